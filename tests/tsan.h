@@ -9,8 +9,8 @@
 #pragma once
 
 #ifdef __SANITIZE_THREAD__
-#include <glib.h>
-#include <sanitizer/tsan_interface.h>
+#	include <glib.h>
+#	include <sanitizer/tsan_interface.h>
 
 static _Thread_local GDestroyNotify tsan_box_clear;
 
@@ -46,8 +46,8 @@ tsan_count_dec(gatomicrefcount *count)
 	return TRUE;
 }
 
-#undef g_atomic_ref_count_dec
-#define g_atomic_ref_count_dec       tsan_count_dec
-#define g_atomic_rc_box_release      tsan_box_release
-#define g_atomic_rc_box_release_full tsan_box_release_full
+#	undef g_atomic_ref_count_dec
+#	define g_atomic_ref_count_dec       tsan_count_dec
+#	define g_atomic_rc_box_release      tsan_box_release
+#	define g_atomic_rc_box_release_full tsan_box_release_full
 #endif

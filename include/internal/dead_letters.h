@@ -19,7 +19,8 @@ typedef struct {
 	uint16_t sender; /* vmq_msg_get_sender() of a job */
 
 	const char *reason;
-	const char *censored; /* the same for those who may not read payloads; NULL: it quotes none */
+	/* the same for those who may not read payloads; NULL: it quotes none */
+	const char *censored;
 	uint32_t    expiry_s; /* how long it is kept; 0: no limit */
 } VmqDeadLetter;
 

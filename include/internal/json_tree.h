@@ -19,7 +19,8 @@
 static inline int
 json_tree_code_unit(VmqBytes text, size_t at)
 {
-	int unit = at + 6 <= text.size && text.data[at] == '\\' && text.data[at + 1] == 'u' ? 0 : -1;
+	int unit =
+		at + 6 <= text.size && text.data[at] == '\\' && text.data[at + 1] == 'u' ? 0 : -1;
 
 	for (size_t i = at + 2; i < at + 6 && unit >= 0; i++)
 		unit = g_ascii_isxdigit(text.data[i])
@@ -74,7 +75,8 @@ static inline bool
 json_tree_load(JsonParser *parser, VmqBytes text, GError **error)
 {
 	if (json_tree_is_safe(text, JSON_TREE_MAX_DEPTH))
-		return json_parser_load_from_data(parser, text.size > 0 ? (const char *) text.data : "",
+		return json_parser_load_from_data(parser,
+		                                  text.size > 0 ? (const char *) text.data : "",
 		                                  (gssize) text.size, error);
 	g_set_error_literal(error, JSON_PARSER_ERROR, JSON_PARSER_ERROR_INVALID_DATA,
 	                    "the JSON is nested too deeply, or has an incomplete escape");

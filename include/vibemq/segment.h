@@ -34,7 +34,8 @@ typedef enum {
  * `blocks` is borrowed, and NULL unless something was read. `why` is NULL, or tells an operator what has
  * failed and what to do, such as which node to start.
  */
-typedef void (*VmqSegmentDone)(VmqSegmentResult result, GBytes *blocks, const char *why, void *data);
+typedef void (*VmqSegmentDone)(VmqSegmentResult result, GBytes *blocks, const char *why,
+                               void *data);
 
 typedef void (*VmqSegmentFunc)(const VmqSegmentName *name, void *data);
 

@@ -11,8 +11,8 @@
 /* The members of each AskKind, as "name=fact" with a fact of list_facts(). "name" is "name=name". */
 typedef const char *const Members[N_ASK_KINDS];
 
-#define OWN_TOPIC       "client_id username address topic action qos retain"
-#define EMQX            "clientid=client_id username=user_text "
+#define OWN_TOPIC "client_id username address topic action qos retain"
+#define EMQX      "clientid=client_id username=user_text "
 #define EMQX_TOPIC \
 	EMQX "peerhost=address topic action qos=qos_text retain=retain_text mountpoint=any_mount"
 #define EMQX4_TOPIC     EMQX "ipaddr=address topic access mountpoint=mount"

@@ -15,10 +15,10 @@ typedef struct Service HttpRights; /* reference-counted; a reload makes a new on
 typedef struct HttpAsk HttpAsk;
 
 typedef struct {
-	const char *host;            /* of rights_url, for messages */
-	unsigned    cache_ms;        /* rights_cache; 0: answers are not remembered */
-	unsigned    rate;            /* rights_rate; 0: no limit */
-	unsigned    cache_size;      /* rights_cache_size: answers for each client */
+	const char *host;       /* of rights_url, for messages */
+	unsigned    cache_ms;   /* rights_cache; 0: answers are not remembered */
+	unsigned    rate;       /* rights_rate; 0: no limit */
+	unsigned    cache_size; /* rights_cache_size: answers for each client */
 } HttpRightsOptions;
 
 typedef struct {

@@ -48,8 +48,8 @@ typedef struct {
 	const Settings *settings; /* valid in this turn */
 	const char     *name;     /* of the user or role; belongs to the request */
 	char           *password, *hash;
-	char           *after;  /* the last user that role-remove has looked at */
-	const char     *result; /* "added", "changed" or "removed" */
+	char           *after;   /* the last user that role-remove has looked at */
+	const char     *result;  /* "added", "changed" or "removed" */
 	const char     *console; /* the user's new console rights; NULL: they stay */
 	VmqStamp        version; /* that a user has got by changing its own password; else 0 */
 	VmqSaving       saving;
@@ -560,9 +560,10 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 		}
 		if (account != NULL &&
 		    g_strv_contains((const char *const *) account->roles, change->name))
-			return refuse_as(G_FILE_ERROR_EXIST, error,
-			                 "the user \"%s\" has this role: \"user roles\" changes that",
-			                 user->key + strlen(ACCOUNTS_USER));
+			return refuse_as(
+				G_FILE_ERROR_EXIST, error,
+				"the user \"%s\" has this role: \"user roles\" changes that",
+				user->key + strlen(ACCOUNTS_USER));
 		after = user->key;
 	}
 	change->after = g_strdup(after);

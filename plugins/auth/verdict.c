@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define UNKNOWN_FORM                                                                              \
+#define UNKNOWN_FORM                                                                             \
 	"its body has no form that the broker knows; say what a yes is with verdict_member and " \
 	"verdict_value, or set ignore_body if status 200 always is one"
 #define OTHER_FORM "its body is no answer of the broker that the option form names"

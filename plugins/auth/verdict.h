@@ -30,9 +30,9 @@ typedef enum {
 } VerdictKind;
 
 typedef struct {
-	VerdictKind kind;      /* never VERDICT_NONE */
-	const char *doubt;     /* with VERDICT_UNCLEAR: cause and remedy; a static string */
-	int64_t     expires_s; /* since the Unix epoch: the end of a yes; 0: none */
+	VerdictKind  kind;      /* never VERDICT_NONE */
+	const char  *doubt;     /* with VERDICT_UNCLEAR: cause and remedy; a static string */
+	int64_t      expires_s; /* since the Unix epoch: the end of a yes; 0: none */
 	LoginRights *rights;    /* of a yes to a login; the caller frees them; NULL: none */
 	bool         is_superuser;
 } Verdict;

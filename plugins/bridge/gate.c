@@ -81,8 +81,8 @@ struct Gate {
 	void         *data;
 	GQueue        waiting; /* of Message */
 	size_t        waiting_bytes;
-	GQueue        flights;        /* of Flight with QoS 1 and 2 */
-	GQueue        unconfirmed;    /* of Flight with QoS 0 */
+	GQueue        flights;     /* of Flight with QoS 1 and 2 */
+	GQueue        unconfirmed; /* of Flight with QoS 0 */
 	size_t        unconfirmed_bytes;
 	unsigned      n_in_state[FLIGHT_RELEASED + 1];
 	Recent        recent[N_RECENT];
@@ -92,8 +92,9 @@ struct Gate {
 	uint16_t      last_id, own_offset;
 	Room          room;
 	bool          is_paused;
-	bool          is_delayed;  /* the first waiting message is counted as such */
-	bool          has_suspect; /* an answer ends the connection, and a trial is to follow soon */
+	bool          is_delayed; /* the first waiting message is counted as such */
+	/* an answer ends the connection, and a trial is to follow soon */
+	bool          has_suspect;
 	int64_t       credit, credit_ms;
 
 	GateCurrentFunc is_current;
@@ -267,8 +268,9 @@ await_room(Gate *gate, Flight *refused, MqttPacket answer)
 	}
 	remove_flight(gate, refused);
 	g_free(gate->relay->problem);
-	gate->relay->problem = g_strdup("the disk here is full, so messages with QoS 1 and 2 wait at "
-	                                "the other broker");
+	gate->relay->problem =
+		g_strdup("the disk here is full, so messages with QoS 1 and 2 wait at "
+	                 "the other broker");
 	vmq_warn_limited(10000, "bridge", "%s: %s. Free some space", gate->relay->name,
 	                 gate->relay->problem);
 }

@@ -57,9 +57,9 @@ const char *gate_check(Gate *gate, int64_t now_ms);
 /* The connections have ended. Returns whether a message may be the reason. */
 bool gate_end(Gate *gate, Blame blame, int64_t now_ms);
 
-size_t   gate_get_waiting_bytes(const Gate *gate);
-bool     gate_is_answered(const Gate *gate); /* the broker has answered all that was sent */
-bool     gate_awaits_pubrel(const Gate *gate);
+size_t gate_get_waiting_bytes(const Gate *gate);
+bool   gate_is_answered(const Gate *gate); /* the broker has answered all that was sent */
+bool   gate_awaits_pubrel(const Gate *gate);
 
 /*
  * The full disk of this broker has refused a message. That one and all later ones with QoS 1 or 2 stay

@@ -24,8 +24,8 @@
 
 /* The members that end in _on have the number of a connection; 0: never. */
 typedef struct {
-	Digest   agreed; /* the last one that came from there, or was taken there */
-	Digest   sent;   /* the last one that went there */
+	Digest   agreed;  /* the last one that came from there, or was taken there */
+	Digest   sent;    /* the last one that went there */
 	Digest   awaited; /* from there, until it is stored here or another is sent; or NOTHING */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
 	uint32_t shown_on;   /* it came after the queue, which is older than the store there */
@@ -34,9 +34,9 @@ typedef struct {
 	uint32_t made_in;    /* `n_lists` at its beginning */
 	uint32_t n_arriving; /* messages from there that the gate has not reported yet */
 	bool     has_agreed;
-	bool     is_unconfirmed; /* `sent` may have arrived or not */
+	bool     is_unconfirmed;         /* `sent` may have arrived or not */
 	bool     went_again, came_again; /* is_repetition() of `sent` and of `awaited` */
-	bool     is_plain;       /* it was taken without the retain flag */
+	bool     is_plain;               /* it was taken without the retain flag */
 	bool     expires;
 
 	/* It was seen in the store here, and cannot expire. Only then does its absence mean "cleared". */
@@ -54,9 +54,9 @@ struct Mirror {
 	Stage       stage;
 	Notes      *notes;
 	GHashTable *entries;
-	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
-	unsigned    n_open_lists;  /* they were asked for, and not read to their end */
-	bool        has_expiry;    /* the protocol of the connection carries it */
+	GHashTable *former;         /* key -> GArray of Digest; NULL: the lists are over */
+	unsigned    n_open_lists;   /* they were asked for, and not read to their end */
+	bool        has_expiry;     /* the protocol of the connection carries it */
 	bool        has_queue_here; /* this broker may still have messages of the outage */
 	bool        has_compared;   /* once, so the entries tell all that was sent since */
 	uint32_t    max_expiry_s;   /* a longer one is shortened there; 0: none is */

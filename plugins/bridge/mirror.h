@@ -25,7 +25,7 @@
 
 typedef struct Mirror Mirror;
 
-Mirror *mirror_new(Notes *notes); /* which must live as long */
+Mirror *mirror_new(Notes *notes);    /* which must live as long */
 void    mirror_free(Mirror *mirror); /* accepts NULL */
 
 /*

@@ -103,10 +103,11 @@ pace_admit_to(Pace *pace, const Relay *relay, SideName side, int64_t now_ms)
 	pace->is_holding = due.size < buf_size(&to->out);
 	if (pace->is_holding && !was_holding) {
 		vmq_counter_add(relay->n_delayed, 1);
-		vmq_info_limited(600000, "bridge",
-		                 "%s: packets wait, as the other broker limits bytes and requests per "
-		                 "second (service)",
-		                 relay->name);
+		vmq_info_limited(
+			600000, "bridge",
+			"%s: packets wait, as the other broker limits bytes and requests per "
+			"second (service)",
+			relay->name);
 	}
 	return due;
 }

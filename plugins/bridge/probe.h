@@ -23,10 +23,10 @@
 
 /* All 0 on a new connection. */
 typedef struct {
-	uint64_t ping;   /* 0: none is on its way */
+	uint64_t ping; /* 0: none is on its way */
 	unsigned
 		n_open; /* messages that were not acknowledged at the PINGREQ, or came before its answer */
-	unsigned most;   /* of these: the broker had room for all, as no answer passed the PINGREQ */
+	unsigned most; /* of these: the broker had room for all, as no answer passed the PINGREQ */
 	unsigned n_results, n_empty;
 	int64_t  next_ms;
 	bool     has_grown; /* one of `n_open` has come after the PINGREQ */

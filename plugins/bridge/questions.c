@@ -43,26 +43,26 @@ typedef struct {
 } Question;
 
 struct Questions {
-	Relay               *relay;
-	const Gate          *gate;
-	Subscriptions       *remote;
-	Notes               *notes;
-	Mirror              *mirror;
-	Step                 step;
-	int64_t              since_ms; /* the step began */
-	int64_t              next_ms;  /* the rate allows the next round */
-	Probe                probe;
-	GQueue               waiting;  /* of Question */
-	GPtrArray           *round;    /* of Question */
-	GHashTable          *by_topic; /* the same */
-	GHashTable *unproven; /* key -> how many of its topics are not known to be absent */
-	unsigned    n_open;
-	bool        has_answered; /* with a message, on this connection */
-	bool                 has_timed_out;
-	bool                 is_removing; /* the UNSUBSCRIBE for a stray has no answer */
-	GHashTable *suspects; /* topic -> closed connections */
-	unsigned    n_closes, n_closes_leaving;
-	int64_t     closes_ms; /* since when they are counted */
+	Relay         *relay;
+	const Gate    *gate;
+	Subscriptions *remote;
+	Notes         *notes;
+	Mirror        *mirror;
+	Step           step;
+	int64_t        since_ms; /* the step began */
+	int64_t        next_ms;  /* the rate allows the next round */
+	Probe          probe;
+	GQueue         waiting;  /* of Question */
+	GPtrArray     *round;    /* of Question */
+	GHashTable    *by_topic; /* the same */
+	GHashTable    *unproven; /* key -> how many of its topics are not known to be absent */
+	unsigned       n_open;
+	bool           has_answered; /* with a message, on this connection */
+	bool           has_timed_out;
+	bool           is_removing; /* the UNSUBSCRIBE for a stray has no answer */
+	GHashTable    *suspects;    /* topic -> closed connections */
+	unsigned       n_closes, n_closes_leaving;
+	int64_t        closes_ms; /* since when they are counted */
 };
 
 static void
@@ -78,8 +78,7 @@ question_free(void *data)
 }
 
 Questions *
-questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes,
-              Mirror *mirror)
+questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes, Mirror *mirror)
 {
 	Questions *questions = g_new0(Questions, 1);
 

@@ -354,8 +354,7 @@ refusals_ended(Refusals *refusals, const Traits *traits, Plan plan, Blame blame,
 
 	Suspect *suspect = suspect_of(refusals, traits, now_ms);
 	unsigned form = plan.form + 1;
-	bool     is_broken =
-		blame == BLAME_CLOSED && seems_broken(refusals, traits, plan.form, now_ms);
+	bool is_broken = blame == BLAME_CLOSED && seems_broken(refusals, traits, plan.form, now_ms);
 	unsigned n_trials = is_broken               ? TRIALS_IF_BROKEN
 	                    : blame == BLAME_CLOSED ? count_trials(refusals, traits, now_ms)
 	                                            : 1;

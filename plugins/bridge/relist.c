@@ -8,7 +8,7 @@
 #define SMALLEST_QUEUE 10
 
 typedef struct {
-	Digest payload;
+	Digest   payload;
 	unsigned n_copies;    /* that may still come */
 	bool     is_replaced; /* by a live message, so only queued copies can follow */
 } Entry;

@@ -37,8 +37,8 @@ typedef struct {
 	unsigned n_beside;   /* the same during the first list of this connection */
 	unsigned n_listed;   /* those of them that are retained */
 	bool     has_lost;   /* a session was lost since a list was whole */
-	GHashTable *entries;    /* key -> Entry, unless RELIST_NONE */
-	GHashTable *deferred;   /* key -> Message, while RELIST_DEFERRING */
+	GHashTable *entries; /* key -> Entry, unless RELIST_NONE */
+	GHashTable *deferred; /* key -> Message, while RELIST_DEFERRING */
 	size_t      deferred_bytes;
 } Relist;
 

@@ -14,8 +14,9 @@ repeats(const Message *message, const Spaced *earlier)
 	if (earlier->is_in_doubt || earlier->payload != message_digest(message->payload))
 		return false;
 	/* Queues round the expiry. Nothing of a clearing is stored. */
-	return earlier->payload == 0 || (earlier->properties == message_digest_properties(message) &&
-	                                 ABS(earlier->expiry_s - message->expiry_s) <= 1);
+	return earlier->payload == 0 ||
+	       (earlier->properties == message_digest_properties(message) &&
+	        ABS(earlier->expiry_s - message->expiry_s) <= 1);
 }
 
 SpacingVerdict

@@ -67,8 +67,8 @@ struct Subscriptions {
 	SideName side;
 	Filter  *filters;
 	unsigned n_filters, n_in_state[N_FILTER_STATES];
-	bool     has_ids; /* on this connection: see subscriptions_identify() */
-	Listing  listing; /* of filters that are asked for at the other broker */
+	bool     has_ids;       /* on this connection: see subscriptions_identify() */
+	Listing  listing;       /* of filters that are asked for at the other broker */
 	unsigned n_list_closes; /* connections in a row that have ended in FILTER_LISTING */
 	int64_t  no_list_until_ms;
 };
@@ -160,11 +160,11 @@ static void
 send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos,
                Purpose purpose, Listing listing)
 {
-	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
-	bool       is_local = subscriptions->side == SIDE_LOCAL;
-	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
-	bool       has_id = subscriptions->has_ids;
-	Buf        filters = {0}, properties = {0};
+	RelaySide       *side = &subscriptions->relay->sides[subscriptions->side];
+	bool             is_local = subscriptions->side == SIDE_LOCAL;
+	uint8_t          protocol = is_local ? MQTT_V5 : side->terms.protocol;
+	bool             has_id = subscriptions->has_ids;
+	Buf              filters = {0}, properties = {0};
 	MqttSubscription wanted = {.filter = vmq_bytes(filter),
 	                           .no_local = true,
 	                           .retain_as_published = !has_id || purpose == FOR_FILTER};
@@ -518,7 +518,8 @@ subscriptions_match_qos(const Subscriptions *subscriptions, const char *topic)
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		const Filter *filter = &subscriptions->filters[i];
 
-		if (vmq_filter_matches(filter->topic->filters[subscriptions->side], vmq_bytes(topic)))
+		if (vmq_filter_matches(filter->topic->filters[subscriptions->side],
+		                       vmq_bytes(topic)))
 			qos = MAX(qos, filter->qos);
 	}
 	return qos;

@@ -42,27 +42,27 @@ typedef enum {
 
 struct Sync {
 	const RemoteSettings *settings;
-	VmqHost       *host;
-	Relay         *relay;
-	Gate          *gates[N_SIDES];
-	Subscriptions *remote;
-	Notes         *notes;
-	Mirror        *mirror;
+	VmqHost              *host;
+	Relay                *relay;
+	Gate                 *gates[N_SIDES];
+	Subscriptions        *remote;
+	Notes                *notes;
+	Mirror               *mirror;
 	Proof                *proof;
 	Questions            *questions;
 	Relist                relist;
-	Phase          phase;
+	Phase                 phase;
 	int64_t               since_ms; /* the phase began, or in a list the quiet time */
 	int64_t               topic_ms; /* the last further topic of a list came */
-	int64_t        retry_ms;
-	Probe          probes[N_SIDES];
-	bool           has_queue; /* the session there may have messages from before */
-	bool           may_clear; /* what was not listed is to be asked for */
+	int64_t               retry_ms;
+	Probe                 probes[N_SIDES];
+	bool                  has_queue; /* the session there may have messages from before */
+	bool                  may_clear; /* what was not listed is to be asked for */
 	bool is_interrupted; /* SYNC_SEND has sent something, and SYNC_DONE is not reached */
 	VmqRetainedScan *scan;
 	guint            next; /* SYNC_SCAN: of the topics; later: of `found`, and then `doubts` */
-	GPtrArray  *found, *doubts; /* VmqMsg that the scan has found; keys that it has not */
-	GByteArray *topic;          /* only used during a call */
+	GPtrArray       *found, *doubts; /* VmqMsg that the scan has found; keys that it has not */
+	GByteArray      *topic;          /* only used during a call */
 };
 
 /* These two know nothing that must be kept but what is in the notes. */

@@ -24,7 +24,8 @@ typedef struct {
 	Notes                *notes;
 	Overflow              overflow;
 	GHashTable           *overtaken; /* keys that went out while older messages waited there */
-	bool has_subscribed; /* the session there has the filters of these settings */
+	/* the session there has the filters of these settings */
+	bool                  has_subscribed;
 } Traffic;
 
 /* `settings` and `relay` must live as long. */

@@ -196,10 +196,11 @@ check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	ReplicatorStatus status = member_get_segments(cluster->member);
 
 	if (status.n_away > 0)
-		vmq_health_report(health, VMQ_DEGRADED, "segments_away", NULL,
-		                  "long queues wait for %u segments that no node in reach has: start "
-		                  "or reconnect %s",
-		                  status.n_away, status.absent);
+		vmq_health_report(
+			health, VMQ_DEGRADED, "segments_away", NULL,
+			"long queues wait for %u segments that no node in reach has: start "
+			"or reconnect %s",
+			status.n_away, status.absent);
 	if (status.n_short > 0) {
 		vmq_health_report(health, VMQ_DEGRADED, "segments_short",
 		                  "wait; if this lasts, check the disks and logs of all nodes",
@@ -230,7 +231,7 @@ check_spools(const Cluster *cluster, VmqHealth *health)
 				health, VMQ_DEGRADED, "spool_on_disk",
 				"wait; `vibemqctl peers` shows how many messages are left",
 				"%s is still taking messages that have waited on the disk of %s, "
-			        "and "
+				"and "
 				"later messages and persistent clients there wait behind them",
 				peer->name, cluster->node_id);
 }

@@ -137,12 +137,14 @@ find_weak_segments(const Cluster *cluster)
 	if (status.untold != NULL)
 		return g_strdup_printf("%s has not told yet which segments it has", status.untold);
 	if (status.n_away > 0)
-		return g_strdup_printf("%u segments of long queues are out of reach: start or reconnect %s",
-		                       status.n_away, status.absent);
+		return g_strdup_printf(
+			"%u segments of long queues are out of reach: start or reconnect %s",
+			status.n_away, status.absent);
 	if (status.n_single > 0)
-		return g_strdup_printf("%u segments of long queues have only one copy: if that lasts, "
-		                       "check that a second node has a disk with room",
-		                       status.n_single);
+		return g_strdup_printf(
+			"%u segments of long queues have only one copy: if that lasts, "
+			"check that a second node has a disk with room",
+			status.n_single);
 	if (status.has_segments && status.is_counting)
 		return g_strdup("the copies of segments are being counted");
 	return NULL;
@@ -172,11 +174,13 @@ find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 		const MapJournal *journal = &map->journals[i];
 
 		if (journal->state == MAP_DRAINING)
-			return g_strdup_printf("the journal of %s is still draining", journal->origin);
-		if (journal->in_sync.n == 1)
-			return g_strdup_printf("the journal of %s has no listed replica: if that lasts, "
-			                       "check `takeover` and the log of that node",
+			return g_strdup_printf("the journal of %s is still draining",
 			                       journal->origin);
+		if (journal->in_sync.n == 1)
+			return g_strdup_printf(
+				"the journal of %s has no listed replica: if that lasts, "
+				"check `takeover` and the log of that node",
+				journal->origin);
 	}
 	return find_weak_segments(cluster);
 }
@@ -275,22 +279,25 @@ may_remove(const Agent *agent, const char *name, bool force, VmqAnswer *answer)
 		vmq_answer_error(answer, "%s is no member: see `vibemqctl cluster`", name);
 		break;
 	case AGENT_MEMBER_ANSWERS:
-		vmq_answer_error(answer,
-		                 "%s answers, or has done so within takeover_after: stop it instead, and "
-		                 "it hands everything over",
-		                 name);
+		vmq_answer_error(
+			answer,
+			"%s answers, or has done so within takeover_after: stop it instead, and "
+			"it hands everything over",
+			name);
 		break;
 	case AGENT_HAS_LAST_COPY:
-		vmq_answer_error(answer,
-		                 "%s has the only listed copy of a journal, so acknowledged messages and "
-		                 "sessions may be lost without it. If it never returns, add --force",
-		                 name);
+		vmq_answer_error(
+			answer,
+			"%s has the only listed copy of a journal, so acknowledged messages and "
+			"sessions may be lost without it. If it never returns, add --force",
+			name);
 		break;
 	case AGENT_NO_MAJORITY:
-		vmq_answer_error(answer,
-		                 "this node reaches no majority of the voters. If the others still run, "
-		                 "removing them splits the cluster, and what only they have is lost. If "
-		                 "they are gone for good, name all of them, with commas, and add --force");
+		vmq_answer_error(
+			answer,
+			"this node reaches no majority of the voters. If the others still run, "
+			"removing them splits the cluster, and what only they have is lost. If "
+			"they are gone for good, name all of them, with commas, and add --force");
 		break;
 	}
 	return false;
@@ -318,9 +325,10 @@ begin_removal(const Cluster *cluster, Agent *agent, char **names, bool force, Vm
 		return false;
 	}
 	if (!force && member_get_segments(cluster->member).n_away > 0) {
-		vmq_answer_error(answer, "long queues have segments that no node in reach has, so "
-		                         "acknowledged messages may be lost without these nodes. If "
-		                         "they never return, add --force");
+		vmq_answer_error(answer,
+		                 "long queues have segments that no node in reach has, so "
+		                 "acknowledged messages may be lost without these nodes. If "
+		                 "they never return, add --force");
 		return false;
 	}
 	for (char **name = names; *name != NULL; name++)
@@ -351,8 +359,9 @@ run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	if (is_any_left && (uint64_t) vmq_now_ms() < *position)
 		return VMQ_ANSWER_LATER;
 	if (is_any_left) {
-		vmq_answer_error(answer, "the map has not changed yet, and this node goes on trying: "
-		                         "every other member has to answer, or to be removed, too");
+		vmq_answer_error(answer,
+		                 "the map has not changed yet, and this node goes on trying: "
+		                 "every other member has to answer, or to be removed, too");
 		return VMQ_ANSWER_DONE;
 	}
 	vmq_answer_line(answer, "removed");
@@ -371,8 +380,9 @@ run_found(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	if (agent == NULL)
 		return VMQ_ANSWER_DONE;
 	if (*position == 0 && !agent_found(agent)) {
-		vmq_answer_error(answer, "this node knows a cluster, or hears a node that does: see "
-		                         "`vibemqctl cluster`");
+		vmq_answer_error(answer,
+		                 "this node knows a cluster, or hears a node that does: see "
+		                 "`vibemqctl cluster`");
 		return VMQ_ANSWER_DONE;
 	}
 	if (*position == 0)
@@ -398,9 +408,9 @@ run_restore(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		[AGENT_LATER_MAP_IS_KNOWN] =
 			"another node knows a later map: run the command there",
 		[AGENT_MEMBER_IS_SILENT] = "a member does not answer (see `vibemqctl cluster`). If "
-	                                   "it knows a later map, "
+					   "it knows a later map, "
 					   "acknowledged messages may be lost: start it, or if it "
-	                                   "is gone for good, add "
+					   "is gone for good, add "
 					   "--force",
 	};
 	Agent     *agent = get_agent(state, answer);

@@ -9,22 +9,22 @@
 static const char usual_words[] =
 	" a access allowed already an and are as at authentication authorization available bad be "
 	"because beyond body boolean bucket by can canceling cannot check closed code column "
-        "conflict "
+	"conflict "
 	"connect connection constraint content could data database denied detail device disk does "
 	"dropped due duplicate empty entity error exceeded exception execute exist exists expected "
 	"extend failed failure field file float for forbidden foreign format found from full "
-        "gateway "
+	"gateway "
 	"got has have in input insert integer internal invalid is it json key large left limit "
-        "line "
+	"line "
 	"lock long many maximum measurement memory message method missing must name new no not "
-        "null "
+	"null "
 	"number of on only or organization out parse partial partition password permission points "
 	"policy protocol quota range rate read refused relation request requests required "
-        "retention "
+	"retention "
 	"row schema series server service should signature size space statement status string such "
 	"syntax table tag the time timeout timestamp to token too transaction type unable "
 	"unauthorized unavailable unique unknown unprocessable update user valid value violates "
-        "was "
+	"was "
 	"with write ";
 
 typedef struct {

@@ -12,10 +12,10 @@
 #include <vibemq/plugin.h>
 #include <vibemq/tap.h>
 
-#define BATCHES_AHEAD   3
+#define BATCHES_AHEAD    3
 #define LOOK_AHEAD_BYTES (UINT64_C(64) * 1024 * 1024)
-#define NO_ROOM_MS      1000
-#define LOG_INTERVAL_MS 60000
+#define NO_ROOM_MS       1000
+#define LOG_INTERVAL_MS  60000
 
 struct Engine {
 	const Shared *shared;
@@ -29,14 +29,14 @@ struct Engine {
 	unsigned      n_held;  /* items that are not acknowledged */
 	uint64_t      held_bytes;
 	bool is_halted; /* it was when the window grew, and the target has taken nothing since */
-	TargetState   target;
-	int64_t       oldest_ms; /* of the sender's last report */
-	int64_t       counts[N_COUNTS];
-	char         *last_error, *last_dead_letter;
-	int64_t       error_ms, dead_letter_ms;
-	int64_t       recovered_ms; /* 0: it has not recovered from its last failure */
-	VmqLogLimit   failure_log, refusal_log;
-	bool          has_warned; /* and has not said since that it works */
+	TargetState target;
+	int64_t     oldest_ms; /* of the sender's last report */
+	int64_t     counts[N_COUNTS];
+	char       *last_error, *last_dead_letter;
+	int64_t     error_ms, dead_letter_ms;
+	int64_t     recovered_ms; /* 0: it has not recovered from its last failure */
+	VmqLogLimit failure_log, refusal_log;
+	bool        has_warned; /* and has not said since that it works */
 };
 
 static void

@@ -81,13 +81,14 @@ struct Plan {
 	unsigned        n_failures;                   /* since the last success */
 	uint64_t        n_begun, taken_at, paused_at; /* numbers of batches */
 	uint64_t proved_at; /* the first taken after max_refusals; what waited then is believed */
-	TargetState     target;
-	unsigned        pause_ms;
-	int64_t resume_ms, repeat_ms; /* the ends of pauses: of all lanes, of failing ones */
+	TargetState target;
+	unsigned    pause_ms;
+	/* the ends of pauses: of all lanes, of failing ones */
+	int64_t     resume_ms, repeat_ms;
 	/* Retries do not pause until then, as an unclear error was just traced to a message. */
-	int64_t         hurry_ms;
-	size_t  max_bytes;
-	int64_t too_long_ms; /* how long the last batch took that was too much */
+	int64_t     hurry_ms;
+	size_t      max_bytes;
+	int64_t     too_long_ms; /* how long the last batch took that was too much */
 };
 
 static bool

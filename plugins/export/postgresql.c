@@ -230,7 +230,7 @@ check_key(Database *db, Attempt *attempt, const PGresult *description)
 			attempt,
 			"the table %s could get a message twice; give it a column \"id uuid\", "
 			"and a unique index with id and otherwise only columns that the export "
-		        "fills",
+			"fills",
 			db->table->str);
 		return false;
 	}

@@ -31,7 +31,7 @@ struct Sender {
 	Settings *settings;
 	void     *state;
 	bool      is_halted; /* for the first plan */
-	Plan     *plan; /* NULL: it has no settings */
+	Plan     *plan;      /* NULL: it has no settings */
 };
 
 /* It brings either items or settings. */

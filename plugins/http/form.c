@@ -60,9 +60,10 @@ form_add_arguments(JsonObject *request, const char *text, char **why)
 		if (**argument == '\0' || add_argument(request, *argument))
 			continue;
 		if (why != NULL)
-			*why = g_strdup_printf("%.*s: this comes twice, has NUL, or is not UTF-8 with "
-			                       "escapes such as %%23",
-			                       (int) strcspn(*argument, "="), *argument);
+			*why = g_strdup_printf(
+				"%.*s: this comes twice, has NUL, or is not UTF-8 with "
+				"escapes such as %%23",
+				(int) strcspn(*argument, "="), *argument);
 		return false;
 	}
 	return true;

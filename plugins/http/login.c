@@ -156,7 +156,7 @@ struct Attempt {
 	const char *refusal; /* the status for a wrong password */
 	char       *user, *password;
 	char       *forwarded; /* see get_forwarded() */
-	VmqStamp    version; /* of the user whose password is checked; it may change meanwhile */
+	VmqStamp    version;   /* of the user whose password is checked; it may change meanwhile */
 	int64_t     lifetime_ms;
 	void       *check; /* NULL: it waits for its turn */
 	void (*forget)(void *check);

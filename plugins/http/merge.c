@@ -83,7 +83,8 @@ merge_take(Merge *merge, VmqBytes line)
 void
 merge_print(const Merge *merge, GString *out)
 {
-	for (GTreeNode *at = g_tree_node_first(merge->items); at != NULL; at = g_tree_node_next(at)) {
+	for (GTreeNode *at = g_tree_node_first(merge->items); at != NULL;
+	     at = g_tree_node_next(at)) {
 		if (out->str[out->len - 1] != '[')
 			g_string_append_c(out, ',');
 		g_string_append(out, g_tree_node_value(at));

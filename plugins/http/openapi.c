@@ -174,7 +174,8 @@ put_responses(GString *out, const VmqCommand *command)
 {
 	put(out, ",'responses':{'200':{'description':");
 	if (command->flags & VMQ_COMMAND_LIVE)
-		put(out, "'An item in each line, as it happens.','content':{'application/x-ndjson':{}}}");
+		put(out, "'An item in each line, as it "
+		         "happens.','content':{'application/x-ndjson':{}}}");
 	else if (schema_is_paged(command))
 		put(out, "'One page for all nodes.'," CONTENT("Page") "}");
 	else

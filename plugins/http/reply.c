@@ -98,7 +98,7 @@ take_lines(Reply *reply, VmqBytes lines)
 {
 	for (size_t at = 0; at < lines.size;) {
 		const uint8_t *start = lines.data + at, *end = memchr(start, '\n', lines.size - at);
-		VmqBytes       line = {start, end != NULL ? (size_t) (end - start) : lines.size - at};
+		VmqBytes line = {start, end != NULL ? (size_t) (end - start) : lines.size - at};
 
 		if (line.size >= strlen(VMQ_ANSWER_ERROR) &&
 		    memcmp(start, VMQ_ANSWER_ERROR, strlen(VMQ_ANSWER_ERROR)) == 0)

@@ -18,8 +18,9 @@ typedef struct {
 	const VmqCommand *command;
 	const char       *request; /* for vmq_ask_new() */
 	const char       *name;    /* of the token */
-	unsigned          flags;   /* VmqAskFlags; VMQ_ASK_MAY_CHANGE only if it does change something */
-	Merge            *merge;   /* is taken over; NULL: the command has no pages */
+	/* VmqAskFlags; VMQ_ASK_MAY_CHANGE only if it does change something */
+	unsigned          flags;
+	Merge            *merge; /* is taken over; NULL: the command has no pages */
 } Order;
 
 void reply_begin(VmqHost *host, Exchange *exchange, const Order *order);

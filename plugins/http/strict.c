@@ -77,7 +77,8 @@ read_all(Parser *parser)
 	while (json_cursor_next(in)) {
 		if (in->kind != JSON_NAME && in->kind != JSON_CLOSE) {
 			if (++parser->n_values > STRICT_MAX_VALUES)
-				return "there are more than " G_STRINGIFY(STRICT_MAX_VALUES) " values";
+				return "there are more than " G_STRINGIFY(
+					STRICT_MAX_VALUES) " values";
 			add_value(parser);
 		}
 		parser->depth = in->depth;
@@ -114,7 +115,8 @@ explain(const Parser *parser, const char *start, const char *mistake)
 	}
 	for (const Level *level = parser->levels; level < parser->levels + parser->depth; level++) {
 		if (level->name != NULL)
-			g_string_append_printf(why, "%s%.64s", why->len > 0 ? "." : "", level->name);
+			g_string_append_printf(why, "%s%.64s", why->len > 0 ? "." : "",
+			                       level->name);
 		else if (JSON_NODE_HOLDS_ARRAY(level->node))
 			g_string_append_printf(why, "[%u]", level->n);
 	}

@@ -34,7 +34,8 @@ refuse(const Call *call, const char *status, const char *why)
 
 	if (call->changes)
 		vmq_info_limited(1000, "audit", "%s at %s: %s: refused: %s", call->holder->name,
-		                 exchange_get_address(call->exchange), call->command->name, escaped);
+		                 exchange_get_address(call->exchange), call->command->name,
+		                 escaped);
 	exchange_refuse(call->exchange, status, "", why);
 	return false;
 }
@@ -51,8 +52,9 @@ read_body(const Call *call, JsonObject **given)
 		return refuse(call, BAD_REQUEST,
 		              "with POST, the arguments belong into the body, not behind the path");
 	if (body.size > 0 && !server_has_type(call->request, "application/json"))
-		return refuse(call, "415 Unsupported Media Type",
-		              "send JSON with \"Content-Type: application/json\", as curl --json does");
+		return refuse(
+			call, "415 Unsupported Media Type",
+			"send JSON with \"Content-Type: application/json\", as curl --json does");
 
 	g_autoptr(JsonNode) root = strict_parse(body.size > 0 ? body : vmq_bytes("{}"), &why);
 

@@ -103,15 +103,16 @@ vault_keep_segments(const char *path)
 		if (g_mkdir_with_parents(aside, 0700) == 0 && link(from, to) == 0)
 			n++;
 		else if (errno != EEXIST && errno != ENOENT)
-			vmq_warn_limited(60000, "persist",
-			                 "cannot link %s: %s. The cluster deletes the segments that "
-			                 "it does not use, so copy them now if you need them",
-			                 to, g_strerror(errno));
+			vmq_warn_limited(
+				60000, "persist",
+				"cannot link %s: %s. The cluster deletes the segments that "
+				"it does not use, so copy them now if you need them",
+				to, g_strerror(errno));
 	}
 	if (n > 0)
 		vmq_warn("persist",
-		         "%u segments are also kept in %s, as a journal that is damaged or set aside "
-		         "may name them. Remove that folder when you do not need it",
+		         "%u segments are also kept in %s, as a journal that is damaged or set "
+		         "aside may name them. Remove that folder when you do not need it",
 		         n, aside);
 }
 

@@ -77,10 +77,12 @@ quote_command(const char *command, const char *client_id, const char *mount)
 
 	g_string_printf(line, "vibemqctl %s %s", command, *client_id == '-' ? "--client\\=" : "");
 	append_shell_word(line, client_id);
-	g_string_append(line, mount != NULL && *mount == '-' ? " --mount-point\\=" : " --mount-point ");
+	g_string_append(line,
+	                mount != NULL && *mount == '-' ? " --mount-point\\=" : " --mount-point ");
 	append_shell_word(line, mount != NULL ? mount : "");
 	if (line->len > COMMAND_MAX_BYTES)
-		g_string_printf(line, "vibemqctl %s (its long name) --mount-point (its mount point)",
+		g_string_printf(line,
+		                "vibemqctl %s (its long name) --mount-point (its mount point)",
 		                command);
 	return g_string_free(line, FALSE);
 }

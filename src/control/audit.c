@@ -10,7 +10,7 @@
 #define VALUE_BYTES 120
 
 struct Audit {
-	GString *line; /* who, and the command */
+	GString *line;    /* who, and the command */
 	char    *subject; /* for the timeline */
 	bool     is_step; /* of an import or a restore, which have too many for the log */
 	bool     has_right;

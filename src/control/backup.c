@@ -306,7 +306,8 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
 		if (reading->snapshot == NULL)
 			reading->has_all = !read(reading, answer);
-		else if ((step = snapshot_put_part(reading->snapshot, &reading->unsent)) == SNAPSHOT_DONE)
+		else if ((step = snapshot_put_part(reading->snapshot, &reading->unsent)) ==
+		         SNAPSHOT_DONE)
 			g_clear_pointer(&reading->snapshot, snapshot_free);
 		else if (step != SNAPSHOT_MORE)
 			break;

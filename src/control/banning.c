@@ -68,7 +68,8 @@ read_name(const VmqRequest *request, Ban *ban, GError **error)
 		return refuse(error, "give exactly one of the arguments client, user and address");
 	ban->mount = (char *) vmq_request_get(request, "mount_point");
 	if (ban->mount != NULL && ban->kind != BAN_CLIENT)
-		return refuse(error, "mount_point: only the ban of a client identifier can have one");
+		return refuse(error,
+		              "mount_point: only the ban of a client identifier can have one");
 	if (ban->kind == BAN_ADDRESS) {
 		if (!subnet_parse(name, &subnet, error))
 			return false;
@@ -134,7 +135,8 @@ remove_ban(G_GNUC_UNUSED const VmqRequest *request, Ban *ban, GError **error)
 
 	if (bans_get(entry) != NULL)
 		g_ptr_array_add(keys, g_strdup(entry->key));
-	entry = ban->kind == BAN_CLIENT && ban->mount == NULL ? vmq_registry_next(prefix, NULL) : NULL;
+	entry = ban->kind == BAN_CLIENT && ban->mount == NULL ? vmq_registry_next(prefix, NULL)
+	                                                      : NULL;
 	for (; entry != NULL; entry = vmq_registry_next(prefix, entry->key))
 		if (bans_get(entry) != NULL)
 			g_ptr_array_add(keys, g_strdup(entry->key));
@@ -243,8 +245,9 @@ run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
          uint64_t *position)
 {
 	const char      *pattern = vmq_request_get(request, "name");
-	g_autofree char *last = *position != 0 ? (char *) (uintptr_t) *position : find_start(request);
-	const char      *after = last;
+	g_autofree char *last =
+		*position != 0 ? (char *) (uintptr_t) *position : find_start(request);
+	const char *after = last;
 
 	*position = 0;
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {

@@ -17,8 +17,8 @@
 #include <vibemq/loop.h>
 
 /* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
-#define LOOK_AT_ONCE 1000
-#define LOOK_BYTES   32
+#define LOOK_AT_ONCE   1000
+#define LOOK_BYTES     32
 #define LOOK_IN_FLIGHT 32
 
 /* Lines of each type from one worker without --all. Metrics and the console ask again and again. */
@@ -252,8 +252,9 @@ groups_end(const char *name, VmqAnswer *answer, uint64_t *position)
 	/* MQTT cannot tell a client that it has lost a subscription. */
 	if (groups_have(name) && (router_count_members(core.router, name).n_connected > 0 ||
 	                          router_count_connected_elsewhere(core.router, name) > 0)) {
-		vmq_answer_error(answer, "members of this group are connected: stop or ban those "
-		                         "that \"groups\" lists, or only empty it with \"queue purge\"");
+		vmq_answer_error(answer,
+		                 "members of this group are connected: stop or ban those "
+		                 "that \"groups\" lists, or only empty it with \"queue purge\"");
 		return VMQ_ANSWER_DONE;
 	}
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {

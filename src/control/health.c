@@ -129,9 +129,8 @@ check_service(VmqHealth *health)
 	if (hold_explain() == NULL && !health_is_ready())
 		vmq_health_report(
 			health, VMQ_NOT_SERVING, "not_ready",
-			is_draining()
-				? "stop it, or let clients in again with `vibemqctl reload`"
-				: "wait, and read its log if this lasts",
+			is_draining() ? "stop it, or let clients in again with `vibemqctl reload`"
+				      : "wait, and read its log if this lasts",
 			"this node is %s", name_state());
 	if (hold_explain() == NULL && is_draining())
 		vmq_health_set_planned(health, true);

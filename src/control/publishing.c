@@ -119,7 +119,8 @@ publish_some(Batch *batch, VmqAnswer *answer)
 		if (wait != NULL && vmq_now_ms() < batch->until_ms)
 			return VMQ_ANSWER_LATER;
 		batch->refusal = wait != NULL ? wait : submit(&message->draft, answer);
-		if (batch->refusal != NULL) /* a part with an error would not wait for the journal */
+		/* a part with an error would not wait for the journal */
+		if (batch->refusal != NULL)
 			return VMQ_ANSWER_MORE;
 	}
 	return VMQ_ANSWER_DONE;

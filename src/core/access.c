@@ -98,7 +98,8 @@ access_may_read(const VmqClient *client, bool is_absent, VmqBytes topic, bool is
 	char             on_stack[256];
 	g_autofree char *on_heap = topic.size >= sizeof(on_stack) ? g_malloc(topic.size + 1) : NULL;
 	char            *name = on_heap != NULL ? on_heap : on_stack;
-	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .topic = name, .is_delivery = is_delivery};
+	VmqAccess        access = {
+		       .kind = VMQ_ACCESS_SUBSCRIBE, .topic = name, .is_delivery = is_delivery};
 
 	memcpy(name, topic.data, topic.size);
 	name[topic.size] = '\0';
@@ -108,7 +109,8 @@ access_may_read(const VmqClient *client, bool is_absent, VmqBytes topic, bool is
 Reach
 access_find_reach(const MembershipEntry *member, const char *filter)
 {
-	VmqClient client = access_describe_absent(member->client_id, member->username, member->listener);
+	VmqClient client =
+		access_describe_absent(member->client_id, member->username, member->listener);
 	size_t    group_size;
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
 	                    .topic = vmq_filter_strip_share(filter, &group_size)};
@@ -125,7 +127,8 @@ access_find_reach(const MembershipEntry *member, const char *filter)
 bool
 access_member_may_read(const MembershipEntry *member, VmqBytes topic, bool is_delivery)
 {
-	VmqClient client = access_describe_absent(member->client_id, member->username, member->listener);
+	VmqClient client =
+		access_describe_absent(member->client_id, member->username, member->listener);
 
 	return access_may_read(&client, true, topic, is_delivery);
 }

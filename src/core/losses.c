@@ -7,8 +7,8 @@
 #include "run/worker.h"
 
 /* A worker shares its lock only with control, so workers that drop do not wait for each other. */
-static Lock   locks[WORKER_MAX] = {[0 ... WORKER_MAX - 1] = LOCK_INIT};
-static Losses noted[WORKER_MAX][VMQ_N_LOSS_KINDS];
+static Lock     locks[WORKER_MAX] = {[0 ... WORKER_MAX - 1] = LOCK_INIT};
+static Losses   noted[WORKER_MAX][VMQ_N_LOSS_KINDS];
 static uint64_t n_dropped[WORKER_MAX];
 
 static void

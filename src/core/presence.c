@@ -170,7 +170,8 @@ vmq_presence_read(uint64_t *position, size_t max_bytes)
 		const Note *note = &notes.ring[*position % notes.capacity];
 
 		if (note->node == HERE)
-			g_byte_array_append(names, (const guint8 *) &note->name, sizeof(note->name));
+			g_byte_array_append(names, (const guint8 *) &note->name,
+			                    sizeof(note->name));
 	}
 	brlock_read_done(notes.lock, vmq_worker_here());
 	if (names->len > most)

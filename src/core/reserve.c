@@ -122,7 +122,8 @@ reserve_close_queue(VmqAddr session)
 	lock_take(&closed.lock);
 	if (reserve_level >= RESERVE_FULL) {
 		if (closed.queues == NULL)
-			closed.queues = g_hash_table_new_full(hash_queue, g_int64_equal, g_free, NULL);
+			closed.queues =
+				g_hash_table_new_full(hash_queue, g_int64_equal, g_free, NULL);
 		g_hash_table_add(closed.queues, g_memdup2(&key, sizeof(key)));
 	}
 	lock_release(&closed.lock);
@@ -168,9 +169,10 @@ reserve_refuses(const VmqDraft *draft, RouteFlags flags)
 	if (!is_refused)
 		return false;
 	vmq_counter_add(core.counters.reserve_refused, 1);
-	vmq_warn_limited(10000, "publish",
-	                 "a message of client=%s for absent clients was refused: a failover needs the "
-	                 "rest of limits.memory_limit. See `vibemqctl queues`, or raise the limit",
-	                 draft->client->id);
+	vmq_warn_limited(
+		10000, "publish",
+		"a message of client=%s for absent clients was refused: a failover needs the "
+		"rest of limits.memory_limit. See `vibemqctl queues`, or raise the limit",
+		draft->client->id);
 	return true;
 }

@@ -27,11 +27,11 @@ typedef struct {
 /* The value of each node of the tree but the root. */
 typedef struct {
 	TreeNode   *node;
-	uint32_t    n_topics;   /* with messages: this one, and those below it */
-	uint32_t n_unretained; /* below it, whose first message was not retained */
-	TrafficRate rate;       /* of this topic */
-	TrafficRate rate_all;   /* and of those below it, too */
-	uint64_t    n_messages; /* of this topic; 0: the members below have no meaning */
+	uint32_t    n_topics;     /* with messages: this one, and those below it */
+	uint32_t    n_unretained; /* below it, whose first message was not retained */
+	TrafficRate rate;         /* of this topic */
+	TrafficRate rate_all;     /* and of those below it, too */
+	uint64_t    n_messages;   /* of this topic; 0: the members below have no meaning */
 	int64_t     at_ms;
 	uint8_t    *value; /* the beginning of the last payload */
 	uint32_t    value_size, value_room, payload_size;
@@ -71,7 +71,7 @@ void           traffic_stop(void);            /* when the workers have ended */
 
 /* To be called only if there is a `traffic_here`. */
 const TrafficRecent *traffic_follow(VmqBytes topic);
-void traffic_record(const VmqMsg *msg, int64_t now_ms);
+void                 traffic_record(const VmqMsg *msg, int64_t now_ms);
 
 /* On average over the last ten seconds. */
 int64_t traffic_per_minute(const Traffic *traffic, TrafficRate rate, int64_t now_ms);

@@ -55,7 +55,7 @@ static void
 on_signal(int fd, G_GNUC_UNUSED VmqIo ready, G_GNUC_UNUSED void *unused)
 {
 	struct signalfd_siginfo pending[8];
-	ssize_t                 n = read(fd, pending, sizeof(pending)) / (ssize_t) sizeof(pending[0]);
+	ssize_t n = read(fd, pending, sizeof(pending)) / (ssize_t) sizeof(pending[0]);
 
 	for (ssize_t i = 0; i < n; i++) {
 		struct signalfd_siginfo info = pending[i];

@@ -48,11 +48,12 @@ stranded_report(const Settings *settings, const Image *image)
 		unsigned n_sessions = count_sessions(image, mount);
 
 		if (n_sessions > 0 || found->len > 0)
-			vmq_warn("broker",
-			         "%u sessions and %u retained messages are stored below the literal "
-			         "prefix \"%s\". Clients of %s do not reach them, because %%u stands "
-			         "for the user name. To reach them, set literal_mount_point: true "
-			         "there, or in another listener with the same mount_point",
-			         n_sessions, found->len, mount, settings->listeners[i].address);
+			vmq_warn(
+				"broker",
+				"%u sessions and %u retained messages are stored below the literal "
+				"prefix \"%s\". Clients of %s do not reach them, because %%u "
+				"stands for the user name. To reach them, set literal_mount_point: "
+				"true there, or in another listener with the same mount_point",
+				n_sessions, found->len, mount, settings->listeners[i].address);
 	}
 }

@@ -10,8 +10,7 @@ hash_delivery(gconstpointer data)
 	const ImageDelivery *delivery = data;
 
 	/* Both keys and addresses lie close together, so their sums would often be equal. */
-	return image_hash(delivery->key * 2 + delivery->is_sent) +
-	       g_direct_hash(delivery->session);
+	return image_hash(delivery->key * 2 + delivery->is_sent) + g_direct_hash(delivery->session);
 }
 
 static gboolean

@@ -10,8 +10,8 @@ image_on_segment(ImageSession *session, const Record *record, VmqBytes encoded)
 	g_autoptr(GBytes) name = g_bytes_new(record->key.data, record->key.size);
 
 	if (session->segment_links == NULL)
-		session->segment_links = g_hash_table_new_full(vmq_bytes_hash, g_bytes_equal,
-		                                               (GDestroyNotify) g_bytes_unref, NULL);
+		session->segment_links = g_hash_table_new_full(
+			vmq_bytes_hash, g_bytes_equal, (GDestroyNotify) g_bytes_unref, NULL);
 
 	GList *link = g_hash_table_lookup(session->segment_links, name);
 

@@ -11,7 +11,7 @@
 #	pragma GCC diagnostic ignored "-Wdangling-pointer"
 #endif
 
-static _Thread_local JournalWait first; /* a ring of those that wait, without this one */
+static _Thread_local JournalWait first;           /* a ring of those that wait, without this one */
 static _Thread_local void (*complete_unit)(void); /* NULL: none */
 
 void

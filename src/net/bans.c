@@ -192,7 +192,8 @@ is_valid_name(BanKind kind, const char *name)
 static bool
 read_key(const char *key, Ban *ban)
 {
-	const char *end = g_str_has_prefix(key, MOUNTED) ? strchr(key + strlen(MOUNTED), '/') : NULL;
+	const char *end =
+		g_str_has_prefix(key, MOUNTED) ? strchr(key + strlen(MOUNTED), '/') : NULL;
 
 	if (end != NULL) {
 		ban->kind = BAN_CLIENT;

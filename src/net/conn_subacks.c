@@ -150,7 +150,8 @@ subacks_answer(VmqTicket ticket)
 	if (conn == NULL || ++conn->subacks->n_answered < conn->subacks->n_asked)
 		return;
 	if (session_is_moving(conn->session) && vmq_now_ms() < conn->subacks->move_due_ms) {
-		worker_set_timer(worker_here(), &conn->subacks->move_timer, vmq_now_ms() + MOVE_POLL_MS);
+		worker_set_timer(worker_here(), &conn->subacks->move_timer,
+		                 vmq_now_ms() + MOVE_POLL_MS);
 		return;
 	}
 	for (guint i = 0; i < conn->subacks->waiting->len; i++)

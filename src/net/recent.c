@@ -286,8 +286,8 @@ count_address(void *data)
 	}
 	host = subnet_widen(&host, MIN(host.n_bits, HOST_BITS));
 	subnet_format(&host, name);
-	count(add(&addresses, name, NULL, end, core_limits()->max_recent_clients), BAN_ADDRESS, name,
-	      NULL);
+	count(add(&addresses, name, NULL, end, core_limits()->max_recent_clients), BAN_ADDRESS,
+	      name, NULL);
 }
 
 /* ---- connections that end ---- */
@@ -339,7 +339,8 @@ vmq_operators_note_refusal(const char *user, const char *address, const char *wh
 {
 	g_autofree char *id = g_strconcat("(console) ", user, NULL);
 
-	recent_note_refusal(&(VmqClient){.id = id, .username = user, .address = address}, NULL, why);
+	recent_note_refusal(&(VmqClient){.id = id, .username = user, .address = address}, NULL,
+	                    why);
 }
 
 /* ---- questions ---- */
@@ -357,7 +358,8 @@ collect(const Pasts *pasts, const char *client_id, GPtrArray *ends)
 {
 	char       key[KEY_BYTES];
 	Name       first = {make_key(client_id, key), NULL};
-	GTreeNode *node = pasts->by_name != NULL ? g_tree_lower_bound(pasts->by_name, &first) : NULL;
+	GTreeNode *node =
+		pasts->by_name != NULL ? g_tree_lower_bound(pasts->by_name, &first) : NULL;
 
 	for (unsigned i = 0; node != NULL && i < MOUNTS_MOST; i++, node = g_tree_node_next(node)) {
 		const Past *past = g_tree_node_value(node);

@@ -13,9 +13,9 @@ tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end, bool is_needed)
 	if (end == NULL || ASN1_TIME_to_tm(end, &date) != 1)
 		return;
 
-	g_autoptr(GDateTime) utc = g_date_time_new_utc(date.tm_year + 1900, date.tm_mon + 1,
-	                                               date.tm_mday, date.tm_hour, date.tm_min,
-	                                               date.tm_sec);
+	g_autoptr(GDateTime) utc =
+		g_date_time_new_utc(date.tm_year + 1900, date.tm_mon + 1, date.tm_mday,
+	                            date.tm_hour, date.tm_min, date.tm_sec);
 	int64_t end_s = utc != NULL ? g_date_time_to_unix(utc) : 0;
 
 	expiry->any_s = MIN(expiry->any_s, end_s);

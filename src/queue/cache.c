@@ -51,7 +51,7 @@ get_usual_budget(void)
 	const Limits *limits = core_limits();
 	uint64_t      disk = segments_get_disk_bytes();
 	uint64_t      budget =
-		limits->memory_limit != 0 ? limits->memory_limit / MEMORY_DIVISOR : UNLIMITED_BYTES;
+                limits->memory_limit != 0 ? limits->memory_limit / MEMORY_DIVISOR : UNLIMITED_BYTES;
 
 	if (limits->queue_memory != 0)
 		return limits->queue_memory;

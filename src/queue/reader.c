@@ -13,8 +13,8 @@ struct QueueReader {
 	GArray       *copies;                     /* of the deliveries in memory */
 	uint32_t      n_given, n_before_segments; /* of these */
 	uint64_t      n_left;
-	GQueue        segments;                   /* of Segment; `n` counts down */
-	SegmentCursor cursor;                     /* in the first one */
+	GQueue        segments; /* of Segment; `n` counts down */
+	SegmentCursor cursor;   /* in the first one */
 	bool          is_waiting;
 	char         *failure;
 };

@@ -47,8 +47,8 @@ typedef struct Sealing {
 	CacheEntry  entry;
 	const Seal *seal; /* CACHE_WRITING, unless it is in `waiting` */
 	GList       link;
-	GQueue     *list;       /* that has `link`: `unweighed`, `waiting`, or NULL */
-	uint64_t    weighed_at; /* the lowest Resident.bytes since it was weighed */
+	GQueue     *list;           /* that has `link`: `unweighed`, `waiting`, or NULL */
+	uint64_t    weighed_at;     /* the lowest Resident.bytes since it was weighed */
 	float       broadcast_part; /* of its bytes, when it was weighed */
 } Sealing;
 
@@ -129,7 +129,7 @@ weigh(Sealing *sealing)
 	QueueOwner      owner = state_get_owner(sealing->state);
 	bool            is_burst = owner.is_consumed && sealing->state->sealed == NULL;
 	uint32_t  n = owner.may_seal && !owner.has_left && !owner.is_undecided ? resident->n : 0;
-	uint64_t        all_bytes = 0, weight = 0, large_weight = 0, broadcast_bytes = 0;
+	uint64_t  all_bytes = 0, weight = 0, large_weight = 0, broadcast_bytes = 0;
 	CacheKind kind = CACHE_SHORT;
 
 	g_assert(sealing->seal == NULL);

@@ -40,9 +40,9 @@ typedef struct {
 
 typedef struct Unsealing {
 	QueueState *state;
-	const Read *read;     /* that has not been answered; NULL: none */
-	GBytes     *blocks;   /* that were read ahead; NULL: none */
-	Position    position; /* of those */
+	const Read *read;        /* that has not been answered; NULL: none */
+	GBytes     *blocks;      /* that were read ahead; NULL: none */
+	Position    position;    /* of those */
 	uint64_t    taken_bytes; /* since its client has connected */
 	uint64_t    portion_bytes;
 	uint64_t    portion_unit; /* with which the portion before has ended */
@@ -220,7 +220,7 @@ push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 	uint32_t group = state_get_owner(state).group;
 	bool     shares = state->queue->ops->share != NULL &&
 	              (rest->is_broadcast || sharing_count_holders(&rest->name) > 1);
-	Record   message, receiver;
+	Record message, receiver;
 
 	for (uint32_t i = 0; rest->n > 0 && block_next(block, &message, &receiver); i++) {
 		worker_take_steps(worker_here(), STEPS_PER_DELIVERY);

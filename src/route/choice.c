@@ -154,7 +154,7 @@ find_owning_node(Choice *choice, uint32_t key, uint64_t best)
 	const Match     *owner = NULL;
 
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const Match *node = grants_at(nodes, i);
+		const Match          *node = grants_at(nodes, i);
 		const MemberCapacity *capacity = find_capacity(choice, node);
 		uint64_t own = score(key, capacity != NULL ? capacity->name : node->addr.slot,
 		                     members_count_on(node, true));

@@ -12,15 +12,15 @@
 #include "route/pool.h"
 
 typedef struct {
-	Members      *members;
-	Pool         *pool;
+	Members          *members;
+	Pool             *pool;
 	const Membership *membership;
-	GHashTable   *capacities; /* a set of MemberCapacity */
-	uint32_t      group, own_name;
-	GroupStrategy strategy;
-	const Job    *job;
-	bool          here, elsewhere; /* where members are looked for */
-	bool          reserves;        /* in the member's capacity */
+	GHashTable       *capacities; /* a set of MemberCapacity */
+	uint32_t          group, own_name;
+	GroupStrategy     strategy;
+	const Job        *job;
+	bool              here, elsewhere; /* where members are looked for */
+	bool              reserves;        /* in the member's capacity */
 
 	Match    chosen;
 	unsigned n_steps;

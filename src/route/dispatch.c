@@ -26,9 +26,9 @@ unlock(Router *router)
 
 /* Checks on the worker of a woken group whether the member still has room for the next one. */
 typedef struct {
-	Router  *router;
+	Router   *router;
 	MemberKey capacity;
-	unsigned worker;
+	unsigned  worker;
 } Recheck;
 
 typedef struct {
@@ -265,8 +265,8 @@ static void
 update_pool(Router *router, Group *group, VmqAddr sink)
 {
 	MemberKey       key = {match_key(sink), group->number};
-	PoolMember  *member = g_hash_table_lookup(router->pool_members, &key);
-	const Match *grant = grants_find(&group->members.connected, sink);
+	PoolMember     *member = g_hash_table_lookup(router->pool_members, &key);
+	const Match    *grant = grants_find(&group->members.connected, sink);
 	MemberCapacity *capacity = choice_find_capacity(router->capacities, sink, 0);
 
 	if (member != NULL) {
@@ -462,7 +462,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 void
 dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way, uint32_t bytes)
 {
-	Group *group = lock_group(router, number);
+	Group          *group = lock_group(router, number);
 	MemberCapacity *capacity = NULL;
 
 	if (way == WAY_DIRECT || way == WAY_FROM_QUEUE) {

@@ -27,15 +27,15 @@ typedef struct DispatchOps {
 	unsigned (*find_worker)(const char *group); /* of its group queue */
 
 	/* At the end of a turn, and without a lock. */
-	void (*wake_queue)(const char *group);  /* there may be room, or the members have changed */
-	void (*tell_room)(const char *group);   /* see dispatch_get_load() */
-	void (*prune)(const char *group);       /* router_prune_group() */
+	void (*wake_queue)(const char *group); /* there may be room, or the members have changed */
+	void (*tell_room)(const char *group);  /* see dispatch_get_load() */
+	void (*prune)(const char *group);      /* router_prune_group() */
 } DispatchOps;
 
 /* Before the first message. Without it, each job is bound to a member at once. */
 void dispatch_start(Router *router, const DispatchOps *ops);
 void dispatch_close(Router *router); /* no group gets a new queue any more */
-void dispatch_stop_worker(void); /* when it has no sinks any more */
+void dispatch_stop_worker(void);     /* when it has no sinks any more */
 
 /*
  * Adds a receiver for each group in matches->groups, and empties that list. A group that cannot take the
@@ -100,7 +100,7 @@ typedef struct {
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t number);
 VmqGroupLoad dispatch_get_load(Router *router, uint32_t number); /* see vmq_group_get_load() */
-bool         dispatch_is_open(const Router *router);            /* false after dispatch_close() */
+bool         dispatch_is_open(const Router *router);             /* false after dispatch_close() */
 
 /* Whether returned jobs wait although their group has no member: that may be changing its node. */
 bool dispatch_awaits_members(const Router *router);

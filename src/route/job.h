@@ -48,7 +48,7 @@ typedef struct {
 	GroupStrategy (*get_strategy)(const char *group); /* NULL: GROUP_PREFER_LOCAL */
 
 	const MembershipEntry **takers;   /* the members that may read it */
-	unsigned            n_takers; /* 0: all */
+	unsigned                n_takers; /* 0: all */
 
 	uint32_t owners_version; /* with JOB_QUEUED in a keyed group: see GroupCensus */
 } Job;

@@ -86,7 +86,7 @@ uint32_t
 pool_count_room(PoolMember *member, CapacityNeed need)
 {
 	MemberCapacity *capacity = member->capacity;
-	uint32_t n;
+	uint32_t        n;
 
 	need = pool_adapt_need(member, need);
 	n = capacity_left_after(capacity, need, capacity->n_coming);
@@ -105,7 +105,7 @@ Pool *
 pool_unpark(MemberCapacity *capacity)
 {
 	static const CapacityNeed needs[] = {NEED_BYTES, NEED_FREE, NEED_IDLE};
-	PoolMember           *member = NULL;
+	PoolMember               *member = NULL;
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(needs) && member == NULL; i++) {
 		if (!capacity_has_awaited(capacity, needs[i]))

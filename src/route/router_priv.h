@@ -37,10 +37,10 @@ typedef struct {
 /* A shared group. Groups with one name on different filters have nothing to do with each other. */
 typedef struct Group Group;
 struct Group {
-	GroupKey     key;
-	uint32_t     number;
-	Group       *next, *prev;             /* of the same filter */
-	Members      members;
+	GroupKey      key;
+	uint32_t      number;
+	Group        *next, *prev; /* of the same filter */
+	Members       members;
 	GroupPresence presence;
 
 	/* For dispatch.c. */
@@ -55,7 +55,7 @@ struct Group {
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
 	atomic_bool      is_blocked, is_watched; /* the group queue, or a plugin, waits for room */
 
-	char         text[]; /* "$share/<name>/<filter>" */
+	char text[]; /* "$share/<name>/<filter>" */
 };
 
 /* The value of a node in the tree: the subscriptions to one filter. */
@@ -86,7 +86,7 @@ struct Router {
 	atomic_bool keeps_members;  /* see router_keep_members() */
 
 	GHashTable               *capacities;   /* a set of MemberCapacity */
-	GHashTable        *pool_members; /* a set of PoolMember */
+	GHashTable               *pool_members; /* a set of PoolMember */
 	const struct DispatchOps *ops;
 	void (*_Atomic on_desertion)(const char *group, uint64_t member_ms);
 

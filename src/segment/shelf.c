@@ -57,8 +57,8 @@ typedef struct {
 	JobKind        kind;
 	VmqSegmentName name;
 	uint64_t       offset;
-	uint64_t       size;       /* on the disk, of what is put or removed */
-	uint64_t       n_puts;     /* these two as the shelf had them when the job was added */
+	uint64_t       size;   /* on the disk, of what is put or removed */
+	uint64_t       n_puts; /* these two as the shelf had them when the job was added */
 	uint64_t       last_read;
 	bool           is_removed; /* a removal follows this put */
 	VmqSegmentDone done;
@@ -81,10 +81,10 @@ static struct {
 	uint64_t     n_puts, last_read;
 	VmqTimer    *timer;
 	Space        space;
-	uint64_t     file_bytes;   /* also of files whose removal has not ended */
-	uint64_t     needed_bytes; /* of entries that are not spent */
-	uint64_t     coming_bytes; /* of puts that have not ended */
-	uint64_t     going_bytes;  /* of removals, likewise */
+	uint64_t     file_bytes;                  /* also of files whose removal has not ended */
+	uint64_t     needed_bytes;                /* of entries that are not spent */
+	uint64_t     coming_bytes;                /* of puts that have not ended */
+	uint64_t     going_bytes;                 /* of removals, likewise */
 	uint64_t     n_files, n_needed, n_coming; /* the files with these bytes */
 
 	_Atomic bool     exists, is_tight, lacks_inodes;
@@ -157,8 +157,8 @@ set_gauge(VmqCounter gauge, uint64_t value)
 static bool
 are_segments_to_blame(void)
 {
-	return shelf.needed_bytes > (shelf.max_bytes != 0 ? shelf.max_bytes / 10 * 9
-	                                                  : shelf.disk_bytes / BLAME_DIVISOR);
+	return shelf.needed_bytes >
+	       (shelf.max_bytes != 0 ? shelf.max_bytes / 10 * 9 : shelf.disk_bytes / BLAME_DIVISOR);
 }
 
 static void
@@ -584,7 +584,8 @@ vmq_shelf_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, voi
 void
 vmq_shelf_read(const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data)
 {
-	add_job(&(Job){.kind = JOB_READ, .name = *name, .offset = offset, .done = done, .data = data});
+	add_job(&(Job){
+		.kind = JOB_READ, .name = *name, .offset = offset, .done = done, .data = data});
 }
 
 void
@@ -659,14 +660,16 @@ shelf_tidy(GHashTable *used)
 	if (names->len == 0)
 		return;
 	if (shelf.kind == VMQ_SHELF_SHARED) {
-		vmq_info("persist", "%s: %u segments are kept, as the cluster of this folder may need them",
+		vmq_info("persist",
+		         "%s: %u segments are kept, as the cluster of this folder may need them",
 		         shelf.folder, names->len);
 		return;
 	}
 	if (shelf.kind == VMQ_SHELF_DOUBTFUL)
 		vmq_error("persist",
-		          "the journal is damaged or new, and does not say whose messages %u segments "
-		          "have. These are not delivered, and are moved to %s: see vibemq-journal(1)",
+		          "the journal is damaged or new, and does not say whose messages %u "
+		          "segments have. These are not delivered, and are moved to %s: see "
+		          "vibemq-journal(1)",
 		          names->len, shelf.aside);
 	for (unsigned i = 0; i < names->len; i++)
 		take_off(&g_array_index(names, VmqSegmentName, i),

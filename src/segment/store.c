@@ -104,7 +104,8 @@ on_use(void *data)
 	if (store.state == STORE_STOPPED)
 		return;
 	if (store.uses == NULL)
-		store.uses = g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free, NULL);
+		store.uses =
+			g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free, NULL);
 
 	Use *use = g_hash_table_lookup(store.uses, name);
 
@@ -143,8 +144,9 @@ static void
 on_poll(void *unused)
 {
 	(void) unused;
-	if (vmq_journal_exists() && (journal_is_stalled() || commit_safe_bytes() < store.batch_end ||
-	                             !commit_is_on_disk(store.batch_end))) {
+	if (vmq_journal_exists() &&
+	    (journal_is_stalled() || commit_safe_bytes() < store.batch_end ||
+	     !commit_is_on_disk(store.batch_end))) {
 		vmq_timer_set(store.timer, POLL_MS);
 		return;
 	}
@@ -274,15 +276,19 @@ void
 segment_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data,
             VmqInvokeFunc drop)
 {
-	send_call((Call){
-		.name = *name, .file = g_bytes_ref(file), .done = done, .data = data, .drop = drop});
+	send_call((Call){.name = *name,
+	                 .file = g_bytes_ref(file),
+	                 .done = done,
+	                 .data = data,
+	                 .drop = drop});
 }
 
 void
 segment_read(const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data,
              VmqInvokeFunc drop)
 {
-	send_call((Call){.name = *name, .offset = offset, .done = done, .data = data, .drop = drop});
+	send_call(
+		(Call){.name = *name, .offset = offset, .done = done, .data = data, .drop = drop});
 }
 
 /* ---- a plugin that keeps the segments ---- */

@@ -340,8 +340,8 @@ static void
 visit(void *data)
 {
 	EvictionPass *pass = data;
-	Session     *session;
-	unsigned     next = vmq_worker_here() + 1;
+	Session      *session;
+	unsigned      next = vmq_worker_here() + 1;
 
 	pass->n_steps += worker_slots(worker_here())->n_slots;
 	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
@@ -437,7 +437,7 @@ static void
 on_visited(void *data)
 {
 	EvictionPass *pass = data;
-	bool  is_due = false;
+	bool          is_due = false;
 
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		Bill *bill = &pass->bills[budget];

@@ -363,7 +363,7 @@ vmq_dead_letters_keep(const VmqDeadLetter *letter)
 	if (session == NULL)
 		session = make_queue(letter->owner);
 
-	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
+	Delivery    delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
 	VmqConsumer owner = consumer_of_service(letter->owner);
 
 	vmq_losses_note(VMQ_LOSS_DEAD_LETTER, &owner, 1, "\"vibemqctl dead-letters\" tells why");

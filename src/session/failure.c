@@ -160,7 +160,7 @@ static bool
 count_return(const InFlight *flight, unsigned n_jobs, bool is_oldest)
 {
 	const Delivery *job = &flight->delivery;
-	Returns before = returns_get(job->msg, job->group);
+	Returns         before = returns_get(job->msg, job->group);
 	Returns         after = {(uint16_t) MIN(before.n + 1, UINT16_MAX),
 	                         .state = is_oldest ? RETURN_LEADING : RETURN_QUEUED,
 	                         .since_s = before.since_s != 0 ? before.since_s : flight->since_s};

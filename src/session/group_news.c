@@ -10,11 +10,12 @@
 typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
 
 typedef struct {
-	NewsKind     kind;
-	char        *filter;
+	NewsKind         kind;
+	char            *filter;
 	MembershipEntry *member; /* NULL with NEWS_ROOM */
-	LastMember   last; /* these two with NEWS_LEFT; `last` counts only if no member remains */
-	VmqAddr      hold;
+	/* these two with NEWS_LEFT; `last` counts only if no member remains */
+	LastMember       last;
+	VmqAddr          hold;
 } News;
 
 /* Whether a member here may have the same user. Only entries with REACH_PART stand for a single client. */

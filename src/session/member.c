@@ -36,7 +36,8 @@ find_room(const Session *session)
 		bytes = MIN(bytes, max_bytes - MIN(max_bytes, window->bytes));
 	if (!queue_is_empty(&session->queue))
 		n = 0;
-	if (queue_has_qos0(&session->queue) || session->scans != NULL || !window_is_all_sent(window))
+	if (queue_has_qos0(&session->queue) || session->scans != NULL ||
+	    !window_is_all_sent(window))
 		bytes = 0; /* not even with QoS 0 */
 	return (VmqGroupRoom){.n_idle =
 	                              MIN(n, minus_or_zero(KEEPS_UP_MESSAGES, window->n_in_flight)),

@@ -362,7 +362,8 @@ rules_let_read(Session *session, VmqBytes topic, bool is_question)
 
 	VmqClient absent;
 
-	return access_may_read(get_client(session, &absent), session->client == NULL, topic, !is_question);
+	return access_may_read(get_client(session, &absent), session->client == NULL, topic,
+	                       !is_question);
 }
 
 static bool
@@ -648,8 +649,8 @@ is_deserted(const Session *session)
 bool
 rights_may_replace(const Session *session, const char *successor)
 {
-	const char *username = session->owner.username;
-	ListenerCounts      counts = access_count_listeners(session->listener);
+	const char    *username = session->owner.username;
+	ListenerCounts counts = access_count_listeners(session->listener);
 	bool identifies = counts.own != NULL ? counts.own->identifies : counts.n_identifying > 0;
 
 	/* A process without listeners, such as a stand-in, has no plugin that knows users. */

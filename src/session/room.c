@@ -177,7 +177,8 @@ room_get_left_for_jobs(const Session *session)
 static bool
 is_above_half(QueueSize used, QueueSize most)
 {
-	return (most.n != 0 && used.n > most.n / 2) || (most.bytes != 0 && used.bytes > most.bytes / 2);
+	return (most.n != 0 && used.n > most.n / 2) ||
+	       (most.bytes != 0 && used.bytes > most.bytes / 2);
 }
 
 /* Returns the limit of this queue alone that the delivery would exceed, or any for NULL. */
@@ -342,12 +343,13 @@ warn_at_half(const Session *session, const Delivery *pushed)
 	g_autofree char *command =
 		quote_command("kick --end-session", session->owner.client_id, session->owner.mount);
 
-	vmq_warn_limited(1000, "session",
-	                 "the queue of client=%s is half full, with %" G_GUINT64_FORMAT
-	                 " messages and %" G_GUINT64_FORMAT " MiB. Unless it is read, it drops messages "
-	                 "in about %" G_GINT64_FORMAT " min. If it is abandoned%s: %s",
-	                 session->owner.client_id, used.n, used.bytes >> 20, MAX(age_s, 0) / 60 + 1,
-	                 is_inside ? ", remove it from the settings, reload, and run" : "", command);
+	vmq_warn_limited(
+		1000, "session",
+		"the queue of client=%s is half full, with %" G_GUINT64_FORMAT
+		" messages and %" G_GUINT64_FORMAT " MiB. Unless it is read, it drops messages "
+		"in about %" G_GINT64_FORMAT " min. If it is abandoned%s: %s",
+		session->owner.client_id, used.n, used.bytes >> 20, MAX(age_s, 0) / 60 + 1,
+		is_inside ? ", remove it from the settings, reload, and run" : "", command);
 }
 
 void

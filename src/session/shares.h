@@ -24,7 +24,7 @@ typedef struct {
 	const Session *session;
 	uint64_t       n_sent;
 	bool           is_group_queue; /* the session is the group's queue, not a client's */
-	uint32_t       n_postponed; /* of a group queue: see retry.h */
+	uint32_t       n_postponed;    /* of a group queue: see retry.h */
 } GroupMember;
 
 /*

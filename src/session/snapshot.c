@@ -92,8 +92,8 @@ describe(Snapshot *snapshot, const Session *session)
 Snapshot *
 snapshot_new(const Session *session)
 {
-	Snapshot    *snapshot = g_new0(Snapshot, 1);
-	uint32_t     i = 0;
+	Snapshot *snapshot = g_new0(Snapshot, 1);
+	uint32_t  i = 0;
 
 	g_assert(session->move == NULL && session->left == NULL && session->note == NULL);
 	snapshot->addr = session->addr;
@@ -169,8 +169,8 @@ take_message(Snapshot *snapshot, Held *held)
 static SnapshotStep
 move_messages(Snapshot *snapshot, Buf *part, size_t most)
 {
-	Buf  records = {0};
-	Held held;
+	Buf        records = {0};
+	Held       held;
 	ReadResult result = READ_FROM_MEMORY;
 
 	journal_copy_to(&records);
@@ -210,7 +210,8 @@ snapshot_put_part(Snapshot *snapshot, Buf *out)
 	SnapshotStep next = move_messages(snapshot, &part, most);
 
 	if (!snapshot->has_begun || buf_size(&part) > buf_size(&snapshot->start))
-		backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION, buf_bytes(&part));
+		backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION,
+		           buf_bytes(&part));
 	buf_free(&part);
 	snapshot->has_begun = true;
 	return next;
@@ -274,7 +275,7 @@ snapshot_load_is_behind(const BackupEntry *part)
 	g_autofree char *client_id = record_dup(first.client_id), *mount = record_dup(first.mount);
 	SessionOwner     owner = {.client_id = client_id, .mount = g_intern_string(mount)};
 	const Session   *session =
-		session_worker_for(client_id) == vmq_worker_here() ? session_find(&owner) : NULL;
+                session_worker_for(client_id) == vmq_worker_here() ? session_find(&owner) : NULL;
 
 	return session != NULL && queue_is_sealing(&session->queue);
 }

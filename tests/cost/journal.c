@@ -38,8 +38,10 @@ add_sessions(GByteArray *units, unsigned n, RecordFlags start)
 	for (unsigned i = 0; i < n; i++) {
 		VmqBytes name = vmq_bytes(names->pdata[i]);
 
-		add(units, (Record){.type = RECORD_SESSION, .session = address(i), .client_id = name});
-		add(units, (Record){.type = RECORD_SUBSCRIBE, .session = address(i), .filter = name});
+		add(units,
+		    (Record){.type = RECORD_SESSION, .session = address(i), .client_id = name});
+		add(units,
+		    (Record){.type = RECORD_SUBSCRIBE, .session = address(i), .filter = name});
 	}
 }
 

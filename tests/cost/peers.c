@@ -437,7 +437,8 @@ link_with_groups(unsigned n)
 	start_node(members_draft(NEW_LINK_MEMBERS));
 	for (unsigned i = 0; i < n; i++)
 		groups_update(cluster.groups, groups->pdata[i]);
-	g_assert_cmpuint(peer_get_dialled(measure_link())->sent->len, >, n * strlen(groups->pdata[0]));
+	g_assert_cmpuint(peer_get_dialled(measure_link())->sent->len, >,
+	                 n * strlen(groups->pdata[0]));
 	stop_node();
 	client_close(&client);
 }

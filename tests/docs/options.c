@@ -43,7 +43,7 @@ on_check(const VmqConf *conf, GError **error)
 
 	print_table("vibemqd", settings_options, false);
 	for (unsigned i = 0; i < vmq_conf_length(files); i++) {
-		void *library = dlopen(vmq_conf_scalar(vmq_conf_at(files, i)), RTLD_NOW);
+		void            *library = dlopen(vmq_conf_scalar(vmq_conf_at(files, i)), RTLD_NOW);
 		const VmqPlugin *plugin = library != NULL ? dlsym(library, "vmq_plugin") : NULL;
 
 		if (plugin == NULL) {

@@ -163,6 +163,7 @@ static const VmqOption renamed_options[] = {
 	VMQ_OPTIONS_END,
 };
 
+/* clang-format off */
 static const VmqHooks renamed_hooks = {
 	VMQ_HOOKS_INIT,
 	.on_connect = on_connect,
@@ -170,6 +171,7 @@ static const VmqHooks renamed_hooks = {
 	.on_authorize = on_authorize,
 	.on_rewrite = on_rewrite,
 };
+/* clang-format on */
 
 VMQ_PLUGIN_DEFINE(renamed, "Uses earlier names", renamed_options, &renamed_hooks, renamed_init,
                   renamed_exit);

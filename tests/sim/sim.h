@@ -70,8 +70,8 @@ typedef struct {
 	bool     disks_lag; /* the agents are told so; sim_lag() makes it true */
 	bool     keeps_log;
 	uint64_t max_backlog;
-	int64_t  stop_ms;   /* after so long a node that stops is killed; 0: 20 seconds */
-	bool     goes_back; /* sim_play() has that fault, too */
+	int64_t  stop_ms;      /* after so long a node that stops is killed; 0: 20 seconds */
+	bool     goes_back;    /* sim_play() has that fault, too */
 	unsigned slow_sync_ms; /* the longest sync of sim_slow_disk(); 0: 2.5 seconds */
 	SimBreak broken;
 } SimConfig;

@@ -2,9 +2,9 @@
 /* sim_check.c - what must be true after every step, and after healing */
 #include "sim_priv.h"
 
-#define SETTLE_MS (90 * SECONDS)
+#define SETTLE_MS  (90 * SECONDS)
 #define TROUBLE_MS (8 * SECONDS) /* for so long after a fault, messages may be late */
-#define QUIET_MS  (2 * SECONDS) /* without a new map */
+#define QUIET_MS   (2 * SECONDS) /* without a new map */
 
 #define MAX_PASSES 12
 

@@ -16,7 +16,7 @@ typedef enum { RECORD_UNITS, RECORD_BEGIN, RECORD_END } RecordKind;
 
 typedef struct {
 	uint32_t kind, word; /* RECORD_BEGIN: Content.is_old */
-	uint64_t mask; /* RECORD_BEGIN: the name of the snapshot */
+	uint64_t mask;       /* RECORD_BEGIN: the name of the snapshot */
 } Record;
 
 int64_t
@@ -385,8 +385,8 @@ on_add(void *data, uint64_t journal, VmqBytes units)
 			content->units.words[record.word] |= record.mask;
 		extend(content, &record);
 		if (record.kind == RECORD_BEGIN) /* an old copy stays old if its writer's is */
-			content->is_old = record.word != 0 &&
-			                  (copy->written.is_old || !copy->written.exists);
+			content->is_old =
+				record.word != 0 && (copy->written.is_old || !copy->written.exists);
 		copy->has_seen_begin |= record.kind == RECORD_BEGIN;
 		is_complete |= record.kind == RECORD_END && copy->has_seen_begin;
 	}

@@ -107,27 +107,27 @@ struct Event {
 };
 
 struct Sim {
-	SimConfig  config;
-	uint64_t   random;
-	int64_t    now_ms;
-	uint64_t   serial;
-	GArray    *events; /* a heap */
-	Node       nodes[SIM_NODES];
-	unsigned   n_names;
-	int64_t    no_dns_ms;
-	Map       *stored; /* in the external store */
-	unsigned   n_units;
-	GPtrArray *journals;
-	GPtrArray *maps; /* all that were chosen, of all clusters */
-	const Map *latest;
+	SimConfig   config;
+	uint64_t    random;
+	int64_t     now_ms;
+	uint64_t    serial;
+	GArray     *events; /* a heap */
+	Node        nodes[SIM_NODES];
+	unsigned    n_names;
+	int64_t     no_dns_ms;
+	Map        *stored; /* in the external store */
+	unsigned    n_units;
+	GPtrArray  *journals;
+	GPtrArray  *maps; /* all that were chosen, of all clusters */
+	const Map  *latest;
 	GHashTable *parents; /* of GBytes: for each encoded map, the one before it */
 	bool        has_forked;
-	Units      ever_acknowledged, destroyed;
-	bool       may_overrule, is_tracing;
-	GString   *log;
-	SimCounts  counts;
-	SimVerdict verdict;
-	char      *explanation;
+	Units       ever_acknowledged, destroyed;
+	bool        may_overrule, is_tracing;
+	GString    *log;
+	SimCounts   counts;
+	SimVerdict  verdict;
+	char       *explanation;
 };
 
 /* sim.c */

@@ -233,7 +233,8 @@ START_TEST(a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer)
 {
 	for (unsigned i = 0; i < 2; i++) {
 		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 5, .is_external = i});
-		unsigned replica = find_replica(sim, 0), others = ALL_NODES & ~NODE(0) & ~NODE(replica);
+		unsigned replica = find_replica(sim, 0),
+			 others = ALL_NODES & ~NODE(0) & ~NODE(replica);
 
 		ck_assert(sim_back_up(sim, replica));
 		sim_freeze(sim, NODE(0), 30 * SECONDS);

@@ -451,8 +451,8 @@ START_TEST(a_pod_that_starts_while_dns_is_away_does_not_serve_alone)
 		sim_has_logged(sim, "node3: this node knows no cluster, and waits for the names"));
 	sim_lose_dns(sim, 0);
 	RUN(sim, SECONDS);
-	ck_assert(sim_has_logged(sim,
-	                         "node3: this node knows no cluster, and waits for an answer from its seeds node0 node1"));
+	ck_assert(sim_has_logged(sim, "node3: this node knows no cluster, and waits for an answer "
+	                              "from its seeds node0 node1"));
 	sim_heal(sim);
 	SETTLE(sim);
 }

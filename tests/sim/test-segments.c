@@ -15,7 +15,7 @@
 #define RUNS_TO_NOTICE 2000
 #define SECONDS        INT64_C(1000)
 
-#define NODE(i) (&world.nodes[(i) - 1])
+#define NODE(i) (&world.nodes[(i) -1])
 
 static unsigned
 count_files(unsigned segment)
@@ -119,15 +119,17 @@ end(void)
 START_TEST(random_faults_delete_no_named_segment_and_leave_none_over)
 {
 	const char *wanted = g_getenv("VMQ_RUNS");
-	uint64_t    n_runs = wanted != NULL ? g_ascii_strtoull(wanted, NULL, 10) : unit_rounds(RUNS);
-	unsigned    n_moves = 0, n_reads = 0, n_removals = 0;
+	uint64_t n_runs = wanted != NULL ? g_ascii_strtoull(wanted, NULL, 10) : unit_rounds(RUNS);
+	unsigned n_moves = 0, n_reads = 0, n_removals = 0;
 
 	for (unsigned seed = unit_seed(); n_runs > 0; seed++, n_runs--) {
 		play(seed, BREAK_NOTHING);
 		recover();
 		for (unsigned i = 0; i < world.n_segments && world.fault == NULL; i++)
-			if (world.segments[i].journal != 0 ? world_count_copies(i) < 2 : count_files(i) > 0)
-				ck_abort_msg("VMQ_SEED=%u: segment %u has %u copies", seed, i, count_files(i));
+			if (world.segments[i].journal != 0 ? world_count_copies(i) < 2
+			                                   : count_files(i) > 0)
+				ck_abort_msg("VMQ_SEED=%u: segment %u has %u copies", seed, i,
+				             count_files(i));
 		ck_assert_msg(world.n_open == 0, "VMQ_SEED=%u: a put or a read hangs", seed);
 		world_end();
 		ck_assert_msg(world.fault == NULL, "VMQ_SEED=%u: %s", seed, world.fault);

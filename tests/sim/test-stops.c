@@ -236,13 +236,12 @@ START_TEST(planned_changes_of_nodes_with_and_without_disks_lose_nothing)
 		RUN(sim, 12 * SECONDS);
 		sim_destroy(sim, go);
 		sim_settle(sim);
-		ck_assert_msg(sim_get_verdict(sim) == SIM_FINE &&
-		                      sim_get_counts(sim)->n_destroyed == 0 &&
-		                      sim_get_counts(sim)->n_maps - n_maps <= 15 * (n + 1),
-		              "round %u: %u nodes, %#x without disks, %#x go: %u maps, %u lost; %s",
-		              round, n, diskless, go,
-		              (unsigned) (sim_get_counts(sim)->n_maps - n_maps),
-		              (unsigned) sim_get_counts(sim)->n_destroyed, sim_explain(sim));
+		ck_assert_msg(
+			sim_get_verdict(sim) == SIM_FINE && sim_get_counts(sim)->n_destroyed == 0 &&
+				sim_get_counts(sim)->n_maps - n_maps <= 15 * (n + 1),
+			"round %u: %u nodes, %#x without disks, %#x go: %u maps, %u lost; %s",
+			round, n, diskless, go, (unsigned) (sim_get_counts(sim)->n_maps - n_maps),
+			(unsigned) sim_get_counts(sim)->n_destroyed, sim_explain(sim));
 	}
 }
 END_TEST
@@ -356,7 +355,8 @@ END_TEST
 START_TEST(a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier)
 {
 	for (unsigned ms = 0; ms <= 900; ms += 50) {
-		g_autoptr(Sim) sim = start((SimConfig){.seed = ms, .n_nodes = 3, .diskless = ~NODE(0)});
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = ms, .n_nodes = 3, .diskless = ~NODE(0)});
 
 		sim_end(sim, NODE(0), SIM_STOP, FOREVER);
 		RUN(sim, ms);

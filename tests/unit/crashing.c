@@ -32,8 +32,9 @@ static GRand     *dice;
 static GArray    *published;
 static SpoolLoad *load;
 static uint64_t   n_starts;
-static int  stalled; /* a worker that does nothing for now, counted through all nodes; -1: none */
-static int  slow_disk; /* the node where nothing becomes safe for now; -1: none */
+/* a worker that does nothing for now, counted through all nodes; -1: none */
+static int        stalled;
+static int        slow_disk; /* the node where nothing becomes safe for now; -1: none */
 static bool is_in_order; /* until the node of the session crashes: see BUGS in vibemq-cluster(7) */
 static GArray *answers;  /* of ClaimsResult */
 

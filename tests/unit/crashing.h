@@ -89,8 +89,8 @@ typedef struct {
 	const VmqMoveOps *move;
 	void             *move_data;
 	void (*write_note)(void *data); /* at the end of its worker's turn; NULL: none is due */
-	bool              is_merged, has_note;
-	unsigned          n_pins;
+	bool     is_merged, has_note;
+	unsigned n_pins;
 } Sink;
 
 typedef struct Broker Broker;

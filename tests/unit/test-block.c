@@ -32,7 +32,8 @@ make_file(unsigned n, size_t size)
 		                               .topic = vmq_bytes("a/b"),
 		                               .payload = {payload, size}};
 
-		block_writer_add(writer, message, (Record){.type = RECORD_RECEIVER, .qos = 1 + i % 2});
+		block_writer_add(writer, message,
+		                 (Record){.type = RECORD_RECEIVER, .qos = 1 + i % 2});
 	}
 	return block_writer_finish(writer);
 }
@@ -71,8 +72,9 @@ read_from(const char *folder, unsigned first, size_t size, VmqSegmentResult expe
 	Record           message, receiver;
 	unsigned         i = first;
 
-	for (CursorStep step; why == NULL &&
-	                      (step = segment_cursor_next(&cursor, &message, &receiver)) != CURSOR_END;) {
+	for (CursorStep step;
+	     why == NULL &&
+	     (step = segment_cursor_next(&cursor, &message, &receiver)) != CURSOR_END;) {
 		g_autoptr(GBytes) blocks = NULL;
 		g_autofree uint8_t *payload = make_payload(i, size);
 
@@ -131,9 +133,12 @@ START_TEST(a_block_is_valid_only_in_its_own_place)
 	g_autoptr(GBytes) file = make_file(1, 1);
 	bool has_end;
 
-	ck_assert(vmq_segment_check(&name, 0, bytes_of(file), &has_end) == VMQ_SEGMENT_OK && has_end);
-	ck_assert_int_eq(vmq_segment_check(&other, 0, bytes_of(file), &has_end), VMQ_SEGMENT_DAMAGED);
-	ck_assert_int_eq(vmq_segment_check(&name, 1, bytes_of(file), &has_end), VMQ_SEGMENT_DAMAGED);
+	ck_assert(vmq_segment_check(&name, 0, bytes_of(file), &has_end) == VMQ_SEGMENT_OK &&
+	          has_end);
+	ck_assert_int_eq(vmq_segment_check(&other, 0, bytes_of(file), &has_end),
+	                 VMQ_SEGMENT_DAMAGED);
+	ck_assert_int_eq(vmq_segment_check(&name, 1, bytes_of(file), &has_end),
+	                 VMQ_SEGMENT_DAMAGED);
 }
 END_TEST
 

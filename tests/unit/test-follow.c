@@ -130,7 +130,10 @@ make_disk(void)
 {
 	const Record records[] = {
 		{.type = RECORD_START, .flags = RECORD_FIRST},
-		{.type = RECORD_SESSION, .session = 1, .flags = RECORD_SINK, .client_id = vmq_bytes("s")},
+		{.type = RECORD_SESSION,
+	         .session = 1,
+	         .flags = RECORD_SINK,
+	         .client_id = vmq_bytes("s")},
 		{.type = RECORD_SUBSCRIBE, .session = 1, .filter = vmq_bytes("f"), .qos = 2},
 		{.type = RECORD_NOTE, .session = 1, .payload = vmq_bytes("note")},
 		{.type = RECORD_MESSAGE, .message = 5, .qos = 1, .topic = vmq_bytes("f")},
@@ -185,8 +188,8 @@ START_TEST(a_journal_stays_as_it_is_while_starts_end_in_fetch)
 		VmqJournalCopy *taken = vmq_journal_take_copy(NULL), *copy = vmq_journal_copy_new();
 		g_autoptr(GBytes) packed = vmq_journal_copy_pack(taken);
 
-		ck_assert(vmq_journal_copy_add(
-			copy, (VmqBytes){g_bytes_get_data(packed, NULL), g_bytes_get_size(packed)}));
+		ck_assert(vmq_journal_copy_add(copy, (VmqBytes){g_bytes_get_data(packed, NULL),
+		                                                g_bytes_get_size(packed)}));
 		expect_sink(copy);
 		vmq_journal_copy_free(taken);
 		fixture_process_mail();

@@ -13,10 +13,11 @@
 #define A 1
 #define B 2
 
-static char        *path;
-static Keeper      *keeper;
-static _Atomic bool saves_fail;
-static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER; /* units of 999 bytes are not written while the test holds it */
+static char           *path;
+static Keeper         *keeper;
+static _Atomic bool    saves_fail;
+/* units of 999 bytes are not written while the test holds it */
+static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
 
 static void *
 on_open(void *data, VmqReplicasFound *found, GError **error)
@@ -105,7 +106,9 @@ pack(const char *letters)
 	uint8_t     unit[999] = {RECORD_VERSION};
 
 	for (const char *at = letters; *at != '\0'; at++) {
-		unit[1] = *at == '(' ? RECORD_ROUND : *at == ')' ? RECORD_ROUND_END : RECORD_MESSAGE;
+		unit[1] = *at == '('   ? RECORD_ROUND
+		          : *at == ')' ? RECORD_ROUND_END
+		                       : RECORD_MESSAGE;
 		unit[2] = (uint8_t) *at;
 		copy_pack_unit(packed, (VmqBytes){unit, *at == '!' ? 666 : *at == '~' ? 999 : 3});
 	}
@@ -335,7 +338,8 @@ START_TEST(a_later_format_or_an_absurd_size_is_unreadable)
 	set_up(false);
 	for (unsigned i = 0; i < G_N_ELEMENTS(heads); i++) {
 		make_replica(A, "(a)");
-		ck_assert_int_eq(keeper_add(keeper, A, (VmqBytes){heads[i], 5}), REPLICA_UNREADABLE);
+		ck_assert_int_eq(keeper_add(keeper, A, (VmqBytes){heads[i], 5}),
+		                 REPLICA_UNREADABLE);
 		ck_assert_int_eq(add(A, "b"), REPLICA_UNREADABLE);
 		expect(A, "(a)");
 	}

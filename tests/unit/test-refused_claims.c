@@ -131,8 +131,9 @@ refuse_eve_and_park_alice(void)
 	static const ClaimsEvents events = {
 		.on_granted = on_granted, .on_refused = on_refused, .on_late = on_late};
 	static const ClaimsPeerOps ops = {take_frames, always, has_messages};
-	ClaimsConfig config = {.node_id = "here", .timeout_ms = TIMEOUT_MS, .patience_ms = TIMEOUT_MS};
-	Claim       *alice;
+	ClaimsConfig               config = {
+			      .node_id = "here", .timeout_ms = TIMEOUT_MS, .patience_ms = TIMEOUT_MS};
+	Claim *alice;
 
 	n_visits = 0;
 	claims = claims_new(&config, &events, NULL);

@@ -40,10 +40,11 @@ START_TEST(nodes_keep_the_same_version_in_whatever_order_they_come)
 		VmqEntry versions[N_VERSIONS];
 
 		for (unsigned i = 0; i < N_VERSIONS; i++)
-			versions[i] = (VmqEntry){.key = "k",
-			                         .value = values[g_rand_int_range(random, 0, 4)],
-			                         .added = (VmqStamp) g_rand_int_range(random, 1, 3),
-			                         .stamp = (VmqStamp) g_rand_int_range(random, 3, 5)};
+			versions[i] =
+				(VmqEntry){.key = "k",
+			                   .value = values[g_rand_int_range(random, 0, 4)],
+			                   .added = (VmqStamp) g_rand_int_range(random, 1, 3),
+			                   .stamp = (VmqStamp) g_rand_int_range(random, 3, 5)};
 
 		uint64_t sum = merge_all(versions, random);
 

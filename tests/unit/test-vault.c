@@ -309,7 +309,8 @@ typedef struct {
 	char     what; /* save, begin, add, replace, discard, set aside (x) */
 	uint8_t  number;
 	unsigned type, size;
-	unsigned round, last; /* the replica afterwards has these units and those between; 0: none */
+	/* the replica afterwards has these units and those between; 0: none */
+	unsigned round, last;
 } Step;
 
 #define ROUND   RECORD_ROUND, 10

@@ -141,7 +141,8 @@ adopt_first(Adoption *adoption)
 		set_state(orphan, ORPHAN_FOUND);
 		return;
 	}
-	vmq_info("cluster", "the journal that a stand-in had written for %s is in the map, and drains",
+	vmq_info("cluster",
+	         "the journal that a stand-in had written for %s is in the map, and drains",
 	         orphan->name);
 	vmq_journal_remove_other(adoption->cluster->host, orphan->name);
 	free_orphan(g_queue_pop_head(&adoption->orphans));
@@ -385,8 +386,8 @@ on_found(const char *node, VmqJournalCopy *copy, void *orphans)
 		g_queue_push_tail(orphans, g_memdup2(&orphan, sizeof(orphan)));
 	} else {
 		vmq_warn("cluster",
-		         "the journal that a stand-in has begun for %s is not complete, and is not used: "
-		         "its folder can be removed",
+		         "the journal that a stand-in has begun for %s is not complete, and is not "
+		         "used: its folder can be removed",
 		         node);
 	}
 	vmq_journal_copy_free(copy);

@@ -108,7 +108,8 @@ agent_tick(Agent *agent, int64_t now_ms)
 {
 	roster_set_time(&agent->roster, now_ms);
 	roster_update(&agent->roster, agent->map);
-	if (now_ms - agent->greeted_ms >= MIN(agent->roster.ack_timeout_ms, GREET_WITHIN_MS) / GREETINGS) {
+	if (now_ms - agent->greeted_ms >=
+	    MIN(agent->roster.ack_timeout_ms, GREET_WITHIN_MS) / GREETINGS) {
 		agent->greeted_ms = now_ms;
 		agent_greet(agent, 0);
 	}

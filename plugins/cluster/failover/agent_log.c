@@ -70,7 +70,7 @@ note_failover(const Agent *agent, AgentLevel level, const char *node, const char
 static void
 begin_failover(const Agent *agent, const Map *old, const MapJournal *entry)
 {
-	Failover failover = {entry->id, agent->roster.now_ms, old->n_members};
+	Failover         failover = {entry->id, agent->roster.now_ms, old->n_members};
 	g_autofree char *text = g_strconcat(agent_name_disk(agent->map, entry->writer_disk),
 	                                    " takes over its sessions", NULL);
 
@@ -84,9 +84,9 @@ begin_failover(const Agent *agent, const Map *old, const MapJournal *entry)
 static void
 log_completion(const Agent *agent, const Failover *failover, const char *origin)
 {
-	const Map *map = agent->map;
-	int64_t    tenths = (agent->roster.now_ms - failover->began_ms + 50) / 100;
-	unsigned   n_up = 0, n_voters = 0, n_votes = 0;
+	const Map          *map = agent->map;
+	int64_t             tenths = (agent->roster.now_ms - failover->began_ms + 50) / 100;
+	unsigned            n_up = 0, n_voters = 0, n_votes = 0;
 	g_autofree MapLoad *loads = map_count_loads(map);
 
 	for (unsigned i = 0; i < map->n_members; i++) {

@@ -269,16 +269,16 @@ log_hold(Agent *agent)
 static void
 check_way(Agent *agent)
 {
-	const MapMember *apart = agent->map != NULL
-	                                 ? plan_find_apart(&agent->self, agent->map,
-	                                                   agent->roster.takeover_after_ms,
-	                                                   agent->self.disk)
-	                                 : NULL;
+	const MapMember *apart =
+		agent->map != NULL
+			? plan_find_apart(&agent->self, agent->map, agent->roster.takeover_after_ms,
+	                                  agent->self.disk)
+			: NULL;
 
 	if (apart != NULL && !agent->gives_way && agent_get_journal(agent) != 0)
 		agent_log(agent, AGENT_LOG_WARN,
-		          "this node does not reach %s, although others do, so its journal fails over "
-		          "if it can: check the network between the two",
+		          "this node does not reach %s, although others do, so its journal fails "
+		          "over if it can: check the network between the two",
 		          apart->name);
 
 	bool has_healed = agent->gives_way && apart == NULL;

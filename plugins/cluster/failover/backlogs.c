@@ -90,7 +90,8 @@ on_synced(void *data)
 static void
 on_sync(void *data, uint64_t ticket)
 {
-	vmq_segments_sync(((const Backlogs *) data)->cluster->host, on_synced, add_call(data, ticket));
+	vmq_segments_sync(((const Backlogs *) data)->cluster->host, on_synced,
+	                  add_call(data, ticket));
 }
 
 static void
@@ -137,7 +138,8 @@ on_repaired(void *data, VmqSegmentResult result, const char *why)
 		vmq_counter_add(backlogs->n_repaired, 1);
 	else if (!backlogs->cluster->stopping)
 		vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
-		                 "a segment has too few copies, and cannot get another one yet: %s", why);
+		                 "a segment has too few copies, and cannot get another one yet: %s",
+		                 why);
 }
 
 static uint64_t
@@ -309,8 +311,9 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 	backlogs->repl = replicator_new(process, n_copies, &replicator_ops, backlogs);
 	backlogs->timer = vmq_timer_new(on_timer, backlogs);
 	backlogs->calls = g_hash_table_new_full(NULL, NULL, g_free, NULL);
-	backlogs->n_short = vmq_counter_register("vibemq_cluster_segments_short",
-	                                         "Segments in the cluster that wait for another copy");
+	backlogs->n_short =
+		vmq_counter_register("vibemq_cluster_segments_short",
+	                             "Segments in the cluster that wait for another copy");
 	backlogs->n_away = vmq_counter_register("vibemq_cluster_segments_away",
 	                                        "Segments that no node has which answers");
 	backlogs->n_repaired = vmq_counter_register(

@@ -136,8 +136,8 @@ channel_unpack_directory(VmqBytes packed)
 		gboolean        flags[4];
 
 		g_variant_get_child(all, i, "(tt&s&s&s&sbbbb)", &entry->journal, &entry->disk,
-		                    &texts[0], &texts[1], &texts[2], &texts[3], &flags[0], &flags[1],
-		                    &flags[2], &flags[3]);
+		                    &texts[0], &texts[1], &texts[2], &texts[3], &flags[0],
+		                    &flags[1], &flags[2], &flags[3]);
 		entry->key = g_intern_string(texts[0]);
 		entry->name = g_intern_string(texts[1]);
 		entry->host = g_intern_string(texts[2]);

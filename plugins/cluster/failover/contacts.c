@@ -99,9 +99,9 @@ get_config(Contacts *all)
 
 	node_address_format(&all->cluster->peer_address.address, address);
 
-	g_autofree char *caps =
-		g_strdup_printf("1 " CLUSTER_CAP_AGENT "=%" G_GINT64_MODIFIER "x " CAP_ADDRESS "=%s",
-	                        all->process, address);
+	g_autofree char *caps = g_strdup_printf("1 " CLUSTER_CAP_AGENT "=%" G_GINT64_MODIFIER
+	                                        "x " CAP_ADDRESS "=%s",
+	                                        all->process, address);
 
 	all->config = all->cluster->link;
 	all->config.caps = g_intern_string(caps);
@@ -146,10 +146,11 @@ on_frame(Link *link, const Frame *frame, void *data)
 	contact->heard_ms = vmq_now_ms();
 	if (frame->type == FRAME_AGENT &&
 	    !all->events->on_message(all->data, contact->process, frame->payload))
-		vmq_warn_limited(60000, "cluster",
-		                 "node %s has sent a malformed message about the cluster map, which "
-		                 "is ignored: check its version",
-		                 contact->name);
+		vmq_warn_limited(
+			60000, "cluster",
+			"node %s has sent a malformed message about the cluster map, which "
+			"is ignored: check its version",
+			contact->name);
 }
 
 static void
@@ -171,7 +172,8 @@ use_link(Contacts *all, Link *link, bool is_dialled)
 	uint64_t         process = link_get_number(link, CLUSTER_CAP_AGENT);
 	g_autofree char *address = link_get_value(link, CAP_ADDRESS);
 
-	if (process == 0 || process == all->process || address == NULL || !link_is_authentic(link)) {
+	if (process == 0 || process == all->process || address == NULL ||
+	    !link_is_authentic(link)) {
 		link_free(link);
 		return;
 	}
@@ -280,7 +282,8 @@ dial(Contact *contact)
 void
 contacts_meet(Contacts *all, uint64_t process, const char *name, const char *address)
 {
-	Contact *contact = process != all->process ? find_or_add(all, process, name, address) : NULL;
+	Contact *contact =
+		process != all->process ? find_or_add(all, process, name, address) : NULL;
 
 	if (contact != NULL && contact->best == NULL && contact->dialling == NULL &&
 	    contact->dial_ms == 0)
@@ -327,7 +330,8 @@ contacts_renew(Contacts *all)
 	for (guint i = 0; i < all->contacts->len; i++) {
 		Contact *contact = all->contacts->pdata[i];
 
-		if (contact->dialled != NULL && !protection_allows(protection, contact->dialled, true))
+		if (contact->dialled != NULL &&
+		    !protection_allows(protection, contact->dialled, true))
 			close_link(contact, contact->dialled);
 		if (contact->accepted != NULL &&
 		    !protection_allows(protection, contact->accepted, false))

@@ -64,7 +64,8 @@ check_backlog(Drain *drain)
 	if (peer != NULL && cluster->catch_up_timeout_ms > 0)
 		vmq_warn("cluster",
 		         "peer %s has not taken the messages of %s within catch_up_timeout: the "
-		         "sessions move now, so newer messages of their clients may arrive there first",
+		         "sessions move now, so newer messages of their clients may arrive there "
+		         "first",
 		         peer_get_name(peer), cluster->node_id);
 	set_state(drain, DRAIN_GIVING);
 	peers_end_delivering(cluster);

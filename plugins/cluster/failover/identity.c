@@ -33,7 +33,8 @@ static void
 on_sink(const char *name, void *data)
 {
 	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
-		*(uint64_t *) data = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
+		*(uint64_t *) data =
+			g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
 }
 
 static Identity
@@ -76,8 +77,8 @@ find_loss(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identit
 }
 
 Agent *
-identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops, void *data,
-                    Identity *identity, GError **error)
+identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
+                    void *data, Identity *identity, GError **error)
 {
 	g_autoptr(GArray) copies = g_array_copy((GArray *) keeper_get_whole(keeper));
 

@@ -202,8 +202,9 @@ introductions_meet_all(const Introductions *introductions, Contacts *contacts)
 	for (unsigned i = 1; i < state_count(state); i++) {
 		const Node *node = state_at(state, i);
 
-		if (node->is_live || (node->received_ms != 0 && vmq_now_ms() - node->received_ms <
-		                                                        2 * cluster->gossip_interval_ms))
+		if (node->is_live ||
+		    (node->received_ms != 0 &&
+		     vmq_now_ms() - node->received_ms < 2 * cluster->gossip_interval_ms))
 			introductions_meet(node, contacts);
 	}
 }

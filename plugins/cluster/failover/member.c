@@ -44,7 +44,7 @@ struct Member {
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
 	int64_t     overtime_from_ms; /* 0: it does not stop, or has no overtime left */
-	bool        is_stale; /* the directory or the hold may have changed */
+	bool        is_stale;         /* the directory or the hold may have changed */
 	bool        is_tending;
 	const char *old_node; /* interned */
 	RollStatus  status;
@@ -76,7 +76,7 @@ hurry(Member *member)
 static void
 tell_stopped(Member *member)
 {
-	void (*on_stopped)(Cluster *cluster) = member->on_stopped;
+	void (*on_stopped)(Cluster * cluster) = member->on_stopped;
 
 	member->on_stopped = NULL;
 	if (on_stopped != NULL)
@@ -126,7 +126,8 @@ note_standstill(Member *member)
 {
 	const MemberConfig *config = &member->config;
 	int64_t             now_ms = vmq_now_ms();
-	int64_t dead_ms = MAX(config->takeover_after_ms - config->ack_timeout_ms, config->ack_timeout_ms);
+	int64_t             dead_ms =
+		MAX(config->takeover_after_ms - config->ack_timeout_ms, config->ack_timeout_ms);
 
 	if (member->ticked_ms != 0 && now_ms - member->ticked_ms >= dead_ms)
 		member->cluster->doubts_until_ms = now_ms + config->takeover_after_ms;
@@ -257,8 +258,8 @@ is_needed(void *data, uint64_t process)
 	return false;
 }
 
-static const ContactsEvents contacts_events = {on_link_up, on_link_down, on_link_drained, on_message,
-                                               is_needed};
+static const ContactsEvents contacts_events = {on_link_up, on_link_down, on_link_drained,
+                                               on_message, is_needed};
 
 static bool
 on_send(void *data, uint64_t process, VmqBytes message, bool is_bulk)
@@ -538,8 +539,8 @@ begin(Member *member, GError **error)
 	                    .process = member->process,
 	                    .wall_ms = (uint64_t) g_get_real_time() / 1000};
 
-	member->agent = identity_make_agent(cluster->host, member->keeper, &setup, &agent_ops, member,
-	                                    &identity, error);
+	member->agent = identity_make_agent(cluster->host, member->keeper, &setup, &agent_ops,
+	                                    member, &identity, error);
 	if (member->agent == NULL)
 		return false;
 	member->own = own_journal_new(cluster, member->keeper, member->agent, identity.found,
@@ -626,8 +627,8 @@ check_old_nodes(Member *member)
 
 	if (old != NULL && member->old_node == NULL)
 		vmq_warn("cluster",
-		         "node %s has no cluster map, so nothing fails over: upgrade it, and give it "
-		         "the same secret_mode, copy and move_sessions",
+		         "node %s has no cluster map, so nothing fails over: upgrade it, and give "
+		         "it the same secret_mode, copy and move_sessions",
 		         old);
 	member->old_node = g_intern_string(old);
 	agent_set_takes_over(member->agent, member->config.takes_over && old == NULL);
@@ -652,8 +653,8 @@ member_accept(Member *member, Link *link, VmqBytes hello)
 	if (!is_running(member) || link_get_key_name(link) == NULL)
 		return false;
 	if (link_get_number(link, CLUSTER_CAP_AGENT) == 0)
-		return stand_ins_accept(member->stand_ins, link_get_number(link, CLUSTER_CAP_TO), link,
-		                        hello);
+		return stand_ins_accept(member->stand_ins, link_get_number(link, CLUSTER_CAP_TO),
+		                        link, hello);
 	contacts_accept(member->contacts, link);
 	return true;
 }

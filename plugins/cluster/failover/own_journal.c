@@ -28,15 +28,16 @@ struct OwnJournal {
 	Keeper  *keeper;
 	OwnState state;
 	Tap      tap;
-	uint64_t mark;     /* when this is safe, the journal has its identity */
-	uint64_t flushed;  /* from this position on, this node's disk has it, too; 0: not known yet */
+	uint64_t mark; /* when this is safe, the journal has its identity */
+	/* from this position on, this node's disk has it, too; 0: not known yet */
+	uint64_t flushed;
 	bool     is_noted; /* see keeper_set_own() */
 
-	uint64_t found;     /* 0: the broker's disk has nothing that is needed */
-	bool     is_marked; /* it says itself which journal it is */
-	VmqJournalCopy *copy; /* of `found`, while that becomes a replica (cluster->vacating) */
-	int64_t  again_ms;  /* when that is tried again; 0: the keeper is at work */
-	bool     has_stream; /* its present writer sends it, too */
+	uint64_t        found;     /* 0: the broker's disk has nothing that is needed */
+	bool            is_marked; /* it says itself which journal it is */
+	VmqJournalCopy *copy;     /* of `found`, while that becomes a replica (cluster->vacating) */
+	int64_t         again_ms; /* when that is tried again; 0: the keeper is at work */
+	bool            has_stream; /* its present writer sends it, too */
 };
 
 static void
@@ -338,7 +339,8 @@ own_journal_begin_anew(OwnJournal *own)
 	vmq_warn("cluster",
 	         "this node was taken for dead, and another one has taken over its sessions: it "
 	         "closes all connections, and joins again");
-	if (keeper_has_disk(own->keeper) || agent_count_listed(own->tap.agent, own->tap.journal) == 0)
+	if (keeper_has_disk(own->keeper) ||
+	    agent_count_listed(own->tap.agent, own->tap.journal) == 0)
 		restart(own);
 	set_state(own, OWN_SAVING);
 	keeper_begin(own->keeper, own->tap.journal);

@@ -192,7 +192,8 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 
 	score = score << 1 | may_list(self, map, n_voters, member->disk);
 	score = score << 1 | (keeps_copies || (contact->hello.flags & HELLO_STOPPING) == 0);
-	score = score << 1 | (!self->takes_over || can_do_without(self, map, n_voters, member->disk));
+	score = score << 1 |
+	        (!self->takes_over || can_do_without(self, map, n_voters, member->disk));
 	score = score << 1 |
 	        (is_new_zone(self, map, chosen, member->zone) && (is_listed || !is_slow));
 	score = score << 1 | member->has_disk;
@@ -241,8 +242,8 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 {
 	g_autofree MapLoad *loads = map_count_loads(map);
 	unsigned            n_voters = count_voters(map);
-	bool do_disks_remain = placement_find_successor(self, map, true) != SUCCESSOR_HEARD;
-	MapCopies           chosen = {0};
+	bool      do_disks_remain = placement_find_successor(self, map, true) != SUCCESSOR_HEARD;
+	MapCopies chosen = {0};
 
 	while (chosen.n < self->n_replicas) {
 		uint64_t best = 0, best_score = 0;
@@ -255,9 +256,8 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 			    !is_candidate(self, map, entry, writer, member, keeps_copies))
 				continue;
 
-			uint64_t score =
-				get_score(self, map, entry, writer, &chosen, member, n_voters,
-			                  loads[i].n_copies, keeps_copies);
+			uint64_t score = get_score(self, map, entry, writer, &chosen, member,
+			                           n_voters, loads[i].n_copies, keeps_copies);
 
 			if (score > best_score) {
 				best = member->disk;

@@ -23,8 +23,8 @@ get_local_address(const Cluster *cluster)
 	if (node_address_is_usable(&address))
 		node_address_format(&address, text);
 	else
-		g_snprintf(text, sizeof(text), address.ip_version == 4 ? "127.0.0.1:%u" : "[::1]:%u",
-		           address.port);
+		g_snprintf(text, sizeof(text),
+		           address.ip_version == 4 ? "127.0.0.1:%u" : "[::1]:%u", address.port);
 	return g_intern_string(text);
 }
 
@@ -41,7 +41,8 @@ static bool
 is_stranded(const MapJournal *journal, const Agent *agent)
 {
 	for (unsigned i = 0; i < journal->in_sync.n; i++) {
-		const MapMember *member = map_find_disk(agent_get_map(agent), journal->in_sync.disks[i]);
+		const MapMember *member =
+			map_find_disk(agent_get_map(agent), journal->in_sync.disks[i]);
 
 		if (member != NULL && agent_guess(agent, member) != AGENT_MEMBER_DEAD)
 			return false;
@@ -50,8 +51,8 @@ is_stranded(const MapJournal *journal, const Agent *agent)
 }
 
 static void
-describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluster, const Agent *agent,
-         const Contacts *contacts)
+describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluster,
+         const Agent *agent, const Contacts *contacts)
 {
 	const MapMember *host = map_find_disk(agent_get_map(agent), journal->writer_disk);
 	const char      *address =
@@ -68,8 +69,8 @@ describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluste
 	                         : g_intern_string(address != NULL ? address : "");
 	entry->has_disk = host != NULL && host->has_disk;
 	entry->is_stranded = is_stranded(journal, agent);
-	entry->is_full = !entry->is_draining && (is_here ? vmq_journal_is_full()
-	                                                 : is_full(cluster, entry->host));
+	entry->is_full = !entry->is_draining &&
+	                 (is_here ? vmq_journal_is_full() : is_full(cluster, entry->host));
 }
 
 bool
@@ -89,8 +90,8 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 		vmq_sessions_share_ids((unsigned) (own - map->members), map->n_members);
 	g_array_set_size(entries, map->n_journals);
 	for (unsigned i = 0; i < map->n_journals; i++)
-		describe(&g_array_index(entries, DirectoryEntry, i), &map->journals[i], cluster, agent,
-		         contacts);
+		describe(&g_array_index(entries, DirectoryEntry, i), &map->journals[i], cluster,
+		         agent, contacts);
 	if (told != NULL && cluster->directory_version == version && told->len == entries->len &&
 	    (told->len == 0 ||
 	     memcmp(told->data, entries->data, told->len * sizeof(DirectoryEntry)) == 0))
@@ -157,10 +158,11 @@ explain_stranded(const Map *map, const MapJournal *journal)
 {
 	GString *text = g_string_new(NULL);
 
-	g_string_printf(text,
-	                "clients whose sessions may be in the journal of %s are refused, because all "
-	                "its listed copies are down: ",
-	                journal->origin);
+	g_string_printf(
+		text,
+		"clients whose sessions may be in the journal of %s are refused, because all "
+		"its listed copies are down: ",
+		journal->origin);
 	for (unsigned i = 0; i < journal->in_sync.n; i++) {
 		const MapMember *member = map_find_disk(map, journal->in_sync.disks[i]);
 
@@ -195,11 +197,11 @@ void
 roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, RollStatus *told,
                  unsigned n_replicas)
 {
-	const Map       *map = agent_get_map(agent);
-	AgentHold        hold = agent_get_hold(agent);
-	bool             has_copy = agent_count_replicas(agent, cluster->journal) > 0;
-	bool             lacks_copy = !has_copy && n_replicas > 0 && map != NULL && map->n_members > 1;
-	int64_t          n_copies = 0;
+	const Map *map = agent_get_map(agent);
+	AgentHold  hold = agent_get_hold(agent);
+	bool       has_copy = agent_count_replicas(agent, cluster->journal) > 0;
+	bool       lacks_copy = !has_copy && n_replicas > 0 && map != NULL && map->n_members > 1;
+	int64_t    n_copies = 0;
 
 	for (unsigned i = 0; map != NULL && i < map->n_journals; i++)
 		n_copies += keeper_has_replica(keeper, map->journals[i].id);

@@ -65,12 +65,12 @@ typedef struct {
 } Arrival;
 
 struct StandIns {
-	Cluster   *cluster;
-	Keeper    *keeper;
-	Agent     *agent;
-	GPtrArray *processes;
-	int64_t    patience_ms, ticked_ms;
-	VmqCounter n_running;
+	Cluster    *cluster;
+	Keeper     *keeper;
+	Agent      *agent;
+	GPtrArray  *processes;
+	int64_t     patience_ms, ticked_ms;
+	VmqCounter  n_running;
 	Replicator *repl;
 
 	GHashTable *arrivals; /* a set, by journal */
@@ -171,7 +171,8 @@ on_closed(void *data)
 static void
 tell_positions(Process *process)
 {
-	uint64_t release = process->is_synced_whole ? MIN(process->tap.released, process->synced) : 0;
+	uint64_t release =
+		process->is_synced_whole ? MIN(process->tap.released, process->synced) : 0;
 	uint64_t pace = MIN(tap_get_pace(&process->tap), process->synced);
 
 	if (release > process->told_release)
@@ -294,8 +295,8 @@ make_environment(const Process *process, bool has_copy)
 	const Arrival   *last = g_hash_table_lookup(process->all->arrivals, &process->tap.journal);
 	g_autofree char *setup = g_strdup_printf(
 		"%" G_GINT64_MODIFIER "x %" G_GINT64_MODIFIER "x %d %d %" G_GINT64_MODIFIER "x",
-		process->tap.journal, process->disk, keeper_has_disk(process->all->keeper), has_copy,
-		last != NULL ? (uint64_t) last->at_ms : 0);
+		process->tap.journal, process->disk, keeper_has_disk(process->all->keeper),
+		has_copy, last != NULL ? (uint64_t) last->at_ms : 0);
 
 	environment = g_environ_setenv(environment, STAND_IN_FOR, process->name, TRUE);
 	return g_environ_setenv(environment, CHANNEL_SETUP, setup, TRUE);
@@ -557,8 +558,12 @@ stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Replicator *repl,
 {
 	StandIns *all = g_new(StandIns, 1);
 
-	*all = (StandIns){cluster, keeper, agent, g_ptr_array_new_with_free_func(free_process),
-	                  STILL_FOR * ack_timeout_ms, .n_running = cluster->counters.stand_ins};
+	*all = (StandIns){cluster,
+	                  keeper,
+	                  agent,
+	                  g_ptr_array_new_with_free_func(free_process),
+	                  STILL_FOR * ack_timeout_ms,
+	                  .n_running = cluster->counters.stand_ins};
 	all->repl = repl;
 	all->arrivals = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	keeper_set_filter(keeper, vmq_replica_read_needed);

@@ -345,7 +345,8 @@ frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,
 }
 
 static void
-put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n, const Trailer *trailer)
+put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n,
+           const Trailer *trailer)
 {
 	size_t   max_size = 1 + NUMBER_BYTES + max_trailer_size(trailer);
 	guint    start;

@@ -86,14 +86,16 @@ use_loan(VmqMsg *msg, const char *peer)
 
 	if (lent == NULL) {
 		lent = g_new(Lent, 1);
-		*lent = (Lent){vmq_msg_ref(msg), .loans = g_ptr_array_new_with_free_func(loan_free)};
+		*lent = (Lent){vmq_msg_ref(msg),
+		               .loans = g_ptr_array_new_with_free_func(loan_free)};
 		g_hash_table_insert(lender.messages, msg, lent);
 	}
 	lent->used_ms = vmq_now_ms();
 	if (loan != NULL)
 		return;
 	loan = g_new(Loan, 1);
-	*loan = (Loan){((uint64_t) g_random_int() << 31 ^ g_random_int()) + 1, peer, LOAN_OFFERED, 0};
+	*loan = (Loan){((uint64_t) g_random_int() << 31 ^ g_random_int()) + 1, peer, LOAN_OFFERED,
+	               0};
 	if (vmq_msg_get_payload(msg).size < DIGEST_LEAST_BYTES)
 		loan->state = LOAN_WANTED;
 	g_ptr_array_add(lent->loans, loan);
@@ -128,7 +130,8 @@ fulfil(Request *request)
 
 	g_hash_table_iter_init(&iter, request->numbers);
 	while (g_hash_table_iter_next(&iter, &msg, &number)) {
-		const Loan *loan = find_loan(g_hash_table_lookup(lender.messages, msg), request->peer);
+		const Loan *loan =
+			find_loan(g_hash_table_lookup(lender.messages, msg), request->peer);
 
 		if (loan != NULL && loan->state != LOAN_SENT)
 			return false;
@@ -308,8 +311,8 @@ bool
 lender_serves(const Peer *peer)
 {
 	FOR_EACH_PEER (other, peer->cluster)
-		if (peer_is_listed(other) &&
-		    (peer_get_dialled(other) == NULL || !link_can(peer_get_dialled(other), LENDER_CAP)))
+		if (peer_is_listed(other) && (peer_get_dialled(other) == NULL ||
+		                              !link_can(peer_get_dialled(other), LENDER_CAP)))
 			return false;
 	return peer_is_listed(peer);
 }

@@ -335,7 +335,8 @@ on_end_late(void *data)
 
 	if (move->is_clean) {
 		move->is_unsafe = true;
-	} else if (vmq_journal_is_full()) { /* that may last, and later claims would wait behind this one */
+		/* that may last, and later claims would wait behind this one */
+	} else if (vmq_journal_is_full()) {
 		move->result = VMQ_LEAVE_FULL;
 	} else {
 		vmq_timer_set(move->timer, SECURE_MS);
@@ -405,10 +406,11 @@ move_leave(void *data)
 	}
 	if (!move->takes_segments && vmq_session_has_segments(&owner)) {
 		move->must_stay = true;
-		vmq_warn_limited(10000, "cluster",
-		                 "the session of client=%s has a long queue on disk, and cannot move to "
-		                 "%s: that needs this version and a cluster map on all nodes",
-		                 move->client_id, move->other);
+		vmq_warn_limited(
+			10000, "cluster",
+			"the session of client=%s has a long queue on disk, and cannot move to "
+			"%s: that needs this version and a cluster map on all nodes",
+			move->client_id, move->other);
 	}
 	move->result =
 		vmq_session_leave(&owner, move->name, &old_ops, move, send_state, &move->session);

@@ -22,13 +22,13 @@ send_clean(const Moves *moves, const void *peer, const VmqSessionOwner *owner, V
            uint8_t flags)
 {
 	VmqAddr sink = moves->ops->get_sink(peer);
-	g_autoptr(VmqMsg) msg = move_message_new(
-		&(MoveMessage){.type = MOVE_CLEAN,
-	                       .flags = flags,
-	                       .number = stamp,
-	                       .client_id = vmq_bytes(owner->client_id),
-	                       .mount = vmq_bytes(owner->mount != NULL ? owner->mount : ""),
-	                       .records = vmq_bytes(owner->username != NULL ? owner->username : "")});
+	g_autoptr(VmqMsg) msg = move_message_new(&(MoveMessage){
+		.type = MOVE_CLEAN,
+		.flags = flags,
+		.number = stamp,
+		.client_id = vmq_bytes(owner->client_id),
+		.mount = vmq_bytes(owner->mount != NULL ? owner->mount : ""),
+		.records = vmq_bytes(owner->username != NULL ? owner->username : "")});
 
 	if (!vmq_addr_is_none(sink))
 		vmq_sink_send(sink, msg);
@@ -47,10 +47,11 @@ moves_send_clean(void *data, void *peer, const VmqSessionOwner *owner, VmqStamp 
 		return true;
 	}
 	vmq_counter_add(moves->cleans_dropped, 1);
-	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
-	                 "peer %s will not learn of the Clean Start of client=%s, because %d KiB "
-	                 "about sessions wait for it: an old session of the client may remain there",
-	                 moves->ops->get_key(peer), owner->client_id, MAX_KEPT_KIB);
+	vmq_warn_limited(
+		LOG_INTERVAL_MS, "cluster",
+		"peer %s will not learn of the Clean Start of client=%s, because %d KiB "
+		"about sessions wait for it: an old session of the client may remain there",
+		moves->ops->get_key(peer), owner->client_id, MAX_KEPT_KIB);
 	return false;
 }
 

@@ -281,7 +281,7 @@ moves_on_overdue(void *data)
 			60000, "cluster",
 			"the move of client=%s between this node and %s has not ended%s: it waits "
 			"for %s; look for nodes that cannot reach each other, or whose disk is "
-		        "full",
+			"full",
 			move->client_id, move->other,
 			is_new && !move->is_let_go ? ", so the session cannot move on" : "",
 			missing != NULL ? missing : move->other);

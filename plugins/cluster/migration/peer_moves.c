@@ -388,9 +388,10 @@ answer_offer(Peer *peer, const MoveMessage *offer)
 	OfferResult result = borrower_consider(get_borrower(peer), offer);
 
 	if (result != OFFER_PENDING)
-		peer_tell_of_loan(peer, &(MoveMessage){.type = MOVE_FOUND,
-		                                       .flags = result == OFFER_HELD ? 0 : MOVE_NONE,
-		                                       .number = offer->number});
+		peer_tell_of_loan(peer,
+		                  &(MoveMessage){.type = MOVE_FOUND,
+		                                 .flags = result == OFFER_HELD ? 0 : MOVE_NONE,
+		                                 .number = offer->number});
 }
 
 static void
@@ -517,7 +518,8 @@ peers_keep_forgotten_session(const Cluster *cluster)
 
 			if (move_message_is(vmq_msg_get_topic(msg)) &&
 			    move_message_read(vmq_msg_get_payload(msg), &message) &&
-			    message.type == MOVE_STATE && !moves_is_leaving(cluster->moves, message.number))
+			    message.type == MOVE_STATE &&
+			    !moves_is_leaving(cluster->moves, message.number))
 				return true;
 		}
 	}

@@ -23,8 +23,8 @@
 
 /* Of a group with connected members on the peer's node. */
 typedef struct {
-	uint32_t     n_idle, n_free;
-	uint32_t     shared_n,
+	uint32_t n_idle, n_free;
+	uint32_t shared_n,
 		looked_n; /* VmqGroupLoad.n_taken here at the last share, and the last look */
 	bool         is_stalled; /* members here have taken nothing between the last two looks */
 	FramePortion unreported;

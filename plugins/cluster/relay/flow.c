@@ -19,8 +19,8 @@
 #define STAND_IN_LEAST_BYTES (UINT64_C(512) << 10)
 
 /* The fixed rate is a threshold in the first time, but no more than a spool in the second. */
-#define THRESHOLD_MS 4000
-#define SPOOL_MS     32000
+#define THRESHOLD_MS   4000
+#define SPOOL_MS       32000
 #define LEAST_MESSAGES 50000 /* in the second time, whatever the spool is */
 
 /* A peer that is absent for longer is not about to fail over. */

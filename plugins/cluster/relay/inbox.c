@@ -84,13 +84,13 @@ struct Inbox {
 	uint64_t chosen_bytes, later_bytes; /* not acknowledged: up to `ack_number`, and after it */
 	uint64_t backlog;
 	uint64_t all_bytes; /* that have been chosen */
-	uint64_t sealed; /* VmqBacklog.sent when that was updated */
+	uint64_t sealed;    /* VmqBacklog.sent when that was updated */
 
 	uint64_t  taken_number; /* of the last message that sessions take; 0: of another process, */
-	uint64_t  taking_number; /* and of the last one that they will have written next */
-	size_t    taking_bytes;  /* the size of all of them */
+	uint64_t  taking_number;    /* and of the last one that they will have written next */
+	size_t    taking_bytes;     /* the size of all of them */
 	bool      takes_only_marks; /* of a journal, since the inbox was last open */
-	size_t    skipped_bytes; /* the room that the first skipped message needs */
+	size_t    skipped_bytes;    /* the room that the first skipped message needs */
 	VmqTimer *room_timer;
 };
 

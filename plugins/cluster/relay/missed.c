@@ -127,8 +127,8 @@ missed_give(Missed *missed)
 	for (; offer.position < missed->end && offer.n_messages <= missed->max_messages &&
 	       offer.n_bytes <= missed->max_bytes;
 	     offer.position++) {
-		offer.msg =
-			spool_get_message(missed->kept, (unsigned) (offer.position - first), &number);
+		offer.msg = spool_get_message(missed->kept, (unsigned) (offer.position - first),
+		                              &number);
 		vmq_group_deliver_new_if(missed->host, offer.msg, takes_kept, &offer);
 	}
 	for (unsigned i = 0; due[i] != NULL; i++)
@@ -137,7 +137,8 @@ missed_give(Missed *missed)
 	if (offer.position == missed->end)
 		g_hash_table_remove_all(missed->due);
 
-	uint64_t work = offer.position - from + offer.n_messages + offer.n_bytes / BYTES_PER_MESSAGE;
+	uint64_t work =
+		offer.position - from + offer.n_messages + offer.n_bytes / BYTES_PER_MESSAGE;
 
 	missed->rested_ms = vmq_now_ms() + (int64_t) (work / MESSAGES_PER_PAUSE_MS);
 }

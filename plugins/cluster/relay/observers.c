@@ -14,11 +14,11 @@ typedef struct {
 } Handler;
 
 struct Observers {
-	GArray      *of_events[PEER_N_EVENTS]; /* of Observer */
-	Handler      of_frames[FRAME_N_TYPES];
+	GArray         *of_events[PEER_N_EVENTS]; /* of Observer */
+	Handler         of_frames[FRAME_N_TYPES];
 	PeerForwardFunc on_forward;
 	PeerMoveFunc    on_move;
-	void        *move_data;
+	void           *move_data;
 };
 
 Observers *

@@ -58,12 +58,13 @@ struct Outbox {
 	OutboxState  state;
 	Link        *link;
 	uint64_t     process;
-	FramePortion portion;        /* what is left of it */
-	int64_t      progress_ms;    /* when the peer was last known to keep up with the spool */
-	int64_t confirmed_ms; /* when it last acknowledged a message, or had none to acknowledge */
-	VmqThrottle *throttle;       /* by the bytes that the link has not sent */
+	FramePortion portion;     /* what is left of it */
+	int64_t      progress_ms; /* when the peer was last known to keep up with the spool */
+	/* when it last acknowledged a message, or had none to acknowledge */
+	int64_t      confirmed_ms;
+	VmqThrottle *throttle; /* by the bytes that the link has not sent */
 	Flow        *flow;
-	GByteArray  *frame;          /* the last one that was made */
+	GByteArray  *frame; /* the last one that was made */
 };
 
 static void
@@ -124,7 +125,7 @@ static void
 pause_if_large(Outbox *outbox)
 {
 	uint64_t unsent = spool_get_unsent(outbox->spool);
-	bool   is_large = unsent >= SMALL_BYTES ||
+	bool     is_large = unsent >= SMALL_BYTES ||
 	                (unsent > 0 && spool_get_length(outbox->spool) >= SMALL_MESSAGES);
 
 	if (is_large && link_can(outbox->link, "portions"))

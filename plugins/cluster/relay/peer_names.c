@@ -70,7 +70,8 @@ to_name(const Peer *peer, const char *key)
 		return cluster->node_id;
 
 	const char *name = find_name(cluster, key), *holder = peer_to_key(peer, name);
-	bool is_free = !g_str_equal(holder, cluster->key) && !g_hash_table_contains(cluster->peers, holder);
+	bool        is_free = !g_str_equal(holder, cluster->key) &&
+	               !g_hash_table_contains(cluster->peers, holder);
 
 	if (is_free || g_str_equal(holder, key))
 		return name;
@@ -84,8 +85,8 @@ translate_move(const Peer *peer, VmqBytes topic, VmqBytes *payload, Translate tr
 {
 	MoveMessage message;
 
-	if (!knows_only_names(peer) || !move_message_is(topic) || !move_message_read(*payload, &message) ||
-	    message.node.size == 0)
+	if (!knows_only_names(peer) || !move_message_is(topic) ||
+	    !move_message_read(*payload, &message) || message.node.size == 0)
 		return NULL;
 
 	g_autofree char *node = g_strndup((const char *) message.node.data, message.node.size);
@@ -124,7 +125,8 @@ peer_give_key(Peer *peer, uint64_t journal)
 	gpointer    name;
 
 	g_assert(peer->former_key == NULL);
-	if (g_hash_table_contains(peers, key) || !g_hash_table_steal_extended(peers, peer->key, &name, NULL))
+	if (g_hash_table_contains(peers, key) ||
+	    !g_hash_table_steal_extended(peers, peer->key, &name, NULL))
 		return;
 	peer->former_key = g_intern_string(name);
 	g_free(name);

@@ -16,10 +16,10 @@
 typedef enum { PUSH_IDLE, PUSH_RUNNING, PUSH_LAST } PushState;
 
 struct Push {
-	Peer            *peer;
-	Cluster         *cluster;
-	PushState        state;
-	bool             is_final;
+	Peer     *peer;
+	Cluster  *cluster;
+	PushState state;
+	bool      is_final;
 
 	/* A bit for each slice that is not known to be the same at the peer. */
 	uint8_t  differs[VMQ_RETAINED_PARTS][VMQ_PART_SLICES / 8];

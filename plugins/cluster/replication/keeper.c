@@ -204,7 +204,7 @@ typedef struct {
 	Keeper        *keeper;
 	Held          *held;
 	uint64_t       own_save;
-	GByteArray    *units; /* are added first, whatever the kind; NULL: none */
+	GByteArray    *units;   /* are added first, whatever the kind; NULL: none */
 	size_t         n_bytes; /* of those */
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;

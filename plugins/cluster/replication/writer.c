@@ -380,7 +380,8 @@ writer_renew(Writer *writer, int64_t now_ms)
 static bool
 is_silent(const Writer *writer, const Feed *feed, int64_t now_ms)
 {
-	return owes_receipt(writer, feed) && now_ms - feed->moved_ms >= writer->config.ack_timeout_ms;
+	return owes_receipt(writer, feed) &&
+	       now_ms - feed->moved_ms >= writer->config.ack_timeout_ms;
 }
 
 uint64_t

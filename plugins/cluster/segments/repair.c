@@ -18,9 +18,9 @@
 #define MAX_COPYING_BYTES (UINT64_C(8) << 20)
 
 typedef struct {
-	unsigned      n_up, n_staying; /* good copies */
-	unsigned      n_free;          /* members that could take one */
-	unsigned      own_bits, all_bits, stopping_bits; /* CensusBits */
+	unsigned           n_up, n_staying;                   /* good copies */
+	unsigned           n_free;                            /* members that could take one */
+	unsigned           own_bits, all_bits, stopping_bits; /* CensusBits */
 	const SegmentPeer *source;                            /* the holder with the highest rank */
 } Copies;
 
@@ -69,8 +69,8 @@ static void
 judge(Repair *repair, const VmqSegmentName *name)
 {
 	const SegmentPeer *self = repair->census->self;
-	Copies        copies = find_copies(repair->census, name);
-	unsigned      found = 0;
+	Copies             copies = find_copies(repair->census, name);
+	unsigned           found = 0;
 
 	if ((copies.all_bits & (CENSUS_USES | CENSUS_PUTS)) == CENSUS_USES) {
 		found = copies.n_up == 0 ? FOUND_NONE : copies.n_up == 1 ? FOUND_SINGLE : 0;
@@ -171,7 +171,7 @@ copy_next(Repair *repair, Finding work)
 void
 repair_run(Repair *repair)
 {
-	const Census  *census = repair->census;
+	const Census      *census = repair->census;
 	const SegmentJobs *jobs = repair->jobs;
 
 	count(repair);

@@ -2,15 +2,15 @@
 /* sweep.c - deletes this node's copies of segments that no journal names */
 #include "segments/sweep.h"
 
-#define PAUSE_MS 3000
+#define PAUSE_MS      3000
 #define BUSY_PAUSE_MS 500 /* after a sweep that has deleted about as many as it can */
 
 typedef struct {
-	uint64_t    process, id;
-	Names       unused;
-	uint64_t    asked_id,
+	uint64_t process, id;
+	Names    unused;
+	uint64_t asked_id,
 		ticket; /* the request that waits for ReplicatorOps.sync; ticket 0: none */
-	int64_t     until_ms;
+	int64_t until_ms;
 } Watch;
 
 static void
@@ -123,7 +123,7 @@ sweep_hears_all_journals(const Census *census)
 	bool has_own = false;
 
 	for (unsigned i = 0; i < census->map->n_journals; i++) {
-		const MapJournal *journal = &census->map->journals[i];
+		const MapJournal  *journal = &census->map->journals[i];
 		const SegmentPeer *writer =
 			journal->writer_disk == census->self->disk
 				? census->self
@@ -192,7 +192,7 @@ ask(Sweep *sweep)
 {
 	sweep->repeat_ms = sweep->census->now_ms + SEGMENT_REPEAT_MS;
 	for (guint i = 0; i < sweep->awaited->len; i++) {
-		uint64_t process = g_array_index(sweep->awaited, uint64_t, i);
+		uint64_t       process = g_array_index(sweep->awaited, uint64_t, i);
 		SegmentMessage msg = {sweep->state == SWEEP_WATCHING ? SEGMENT_WATCH
 		                                                     : SEGMENT_REPORT,
 		                      sweep->id, .own_token = sweep->watch_id};

@@ -13,21 +13,21 @@
 #define MAX_UPLOADS 512
 
 typedef struct {
-	uint64_t process, ticket;
+	uint64_t       process, ticket;
 	SegmentMessage pull;
-	GBytes  *bytes; /* NULL: the shelf is reading */
-	int64_t  asked_ms;
+	GBytes        *bytes; /* NULL: the shelf is reading */
+	int64_t        asked_ms;
 } Upload;
 
 typedef enum { FETCH_WAITS, FETCH_CHECKS, FETCH_PULLS, FETCH_STORES } FetchState;
 
 typedef struct {
-	uint64_t   process;
+	uint64_t       process;
 	SegmentMessage keep;
-	FetchState state;
-	Request    pull;
-	uint64_t   ticket; /* of the check or the store */
-	size_t     size;   /* that was stored */
+	FetchState     state;
+	Request        pull;
+	uint64_t       ticket; /* of the check or the store */
+	size_t         size;   /* that was stored */
 } Fetch;
 
 static VmqBytes
@@ -198,7 +198,7 @@ lacks_spare_room(const Census *census, const SegmentMessage *keep)
 static void
 pull_file(Transfers *all, Fetch *fetch)
 {
-	Census       *census = all->census;
+	Census            *census = all->census;
 	const SegmentPeer *from = census_find(census, fetch->process);
 
 	if (from == NULL || (census->self->is_stopping && from != census->self)) {

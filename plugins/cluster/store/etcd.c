@@ -20,16 +20,16 @@ typedef struct {
 	char    *user, *password_file;
 	char    *token;
 	bool     is_logged_in; /* without a token if etcd has its authentication off */
-	uint64_t revision; /* of the key, when it was read; 0: it did not exist */
+	uint64_t revision;     /* of the key, when it was read; 0: it did not exist */
 } Etcd;
 
 static void
 take_refusal(Remote *remote, JsonNode *answer)
 {
-	JsonNode        *value = remote_get_value(answer, "code", G_TYPE_INT64);
-	int64_t          code = value != NULL ? json_node_get_int(value) : 0;
-	const char      *why = remote_get_refusal(remote);
-	RemoteError      kind = REMOTE_ERROR_ANSWER;
+	JsonNode   *value = remote_get_value(answer, "code", G_TYPE_INT64);
+	int64_t     code = value != NULL ? json_node_get_int(value) : 0;
+	const char *why = remote_get_refusal(remote);
+	RemoteError kind = REMOTE_ERROR_ANSWER;
 
 	if (strstr(why, "CommonName") != NULL) {
 		remote_fail(remote, REMOTE_ERROR_DENIED, why,

@@ -43,7 +43,8 @@ typedef struct {
 	GBytes  *unknown;    /* fields of later versions, which are passed on; may be NULL */
 
 	uint64_t segments_process; /* the last one of a version that knows segments */
-	bool     has_segments; /* it says that the cluster has some. Earlier versions refuse such a map. */
+	/* it says that the cluster has some. Earlier versions refuse such a map. */
+	bool     has_segments;
 } MapMember;
 
 /* An active journal takes new sessions. A draining one gives them away, and then leaves the map. */
@@ -72,22 +73,24 @@ typedef struct {
 } MapLost;
 
 typedef struct {
-	uint64_t    cluster;
-	uint64_t    version;    /* the first one is 1 */
+	uint64_t      cluster;
+	uint64_t      version; /* the first one is 1 */
 	uint64_t      call; /* the version of the last roll call (failover/standing.h); 0: none */
-	uint64_t      answerer;   /* the process that has answered it; 0: none */
-	uint64_t    tiebreaker; /* a disk that has left, but may still vote: see voters.h; 0: none */
-	uint64_t    founded_ms; /* since 1970 */
-	bool        was_shared; /* it has had several members, so it never joins another cluster */
-	unsigned    n_members, n_journals, n_overruled;
-	MapMember  *members;
-	MapJournal *journals;
+	uint64_t      answerer; /* the process that has answered it; 0: none */
+	/* a disk that has left, but may still vote: see voters.h; 0: none */
+	uint64_t      tiebreaker;
+	uint64_t      founded_ms; /* since 1970 */
+	/* it has had several members, so it never joins another cluster */
+	bool          was_shared;
+	unsigned      n_members, n_journals, n_overruled;
+	MapMember    *members;
+	MapJournal   *journals;
 	MapOverruled *overruled;
 	MapLost      *lost; /* the oldest one first */
 	unsigned      n_lost, full_size;
 	GBytes       *ancestors; /* see map_set_parent(); may be NULL */
 	GBytes       *unknown;
-	GBytes       *encoded; /* NULL in a draft */
+	GBytes       *encoded;                 /* NULL in a draft */
 	GHashTable *by_disk, *by_name, *by_id; /* each is made by the first search that needs it */
 } Map;
 

@@ -148,11 +148,11 @@ note_unsettled(Nodes *nodes, const char *node, const char *state)
 static bool
 on_status(JsonObject *line, void *data, GError **error)
 {
-	Nodes       *nodes = data;
-	const char  *node = line_text(line, "node"), *state = line_text(line, "state");
-	NodeStatus   status = {.is_ready = line_has_code(line, "ready"),
-	                       .n_retained = line_number(line, "retained"),
-	                       .n_sessions = line_number(line, "sessions")};
+	Nodes      *nodes = data;
+	const char *node = line_text(line, "node"), *state = line_text(line, "state");
+	NodeStatus  status = {.is_ready = line_has_code(line, "ready"),
+	                      .n_retained = line_number(line, "retained"),
+	                      .n_sessions = line_number(line, "sessions")};
 
 	(void) error;
 	if (!line_is(line, "status"))
@@ -168,8 +168,8 @@ on_status(JsonObject *line, void *data, GError **error)
 static bool
 on_peer(JsonObject *line, void *data, GError **error)
 {
-	Nodes       *nodes = data;
-	const char  *peer = line_text(line, "peer"), *state = line_text(line, "state");
+	Nodes      *nodes = data;
+	const char *peer = line_text(line, "peer"), *state = line_text(line, "state");
 
 	if (!line_is(line, "peer") || !nodes_count(nodes, peer) || line_has_code(line, "stopped") ||
 	    line_has_code(line, "failed_over"))

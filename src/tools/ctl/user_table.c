@@ -84,7 +84,7 @@ typedef struct {
 	char      *text;
 	bool       was_padded; /* with spaces, and without quotes */
 	bool       was_quoted;
-	UserColumn column;     /* in the header */
+	UserColumn column; /* in the header */
 } Cell;
 
 static void

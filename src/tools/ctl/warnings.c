@@ -10,7 +10,7 @@ static const struct {
 
 struct Warnings {
 	GString *texts;
-	size_t   n_printed; /* bytes of them */
+	size_t   n_printed;                         /* bytes of them */
 	gint64   n_letters_made, n_letters_waiting; /* of all exports and nodes */
 
 	/* For each digest: "node1 0a1b2c3d, node2 none", the first value, and whether another one came. */

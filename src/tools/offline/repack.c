@@ -87,8 +87,9 @@ add_delivery(Repacking *repacking, const Record *receiver)
 	made->count++;
 	made->size += buf_size(&repacking->message);
 	made->qos = MIN(made->qos, receiver->qos);
-	made->message =
-		made->message == 0 || message.time_ms == 0 ? 0 : MAX(made->message, message.time_ms);
+	made->message = made->message == 0 || message.time_ms == 0
+	                        ? 0
+	                        : MAX(made->message, message.time_ms);
 }
 
 static const char *

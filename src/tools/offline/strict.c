@@ -30,8 +30,9 @@ describe(const JsonCursor *in, const char *line)
 	if (name == NULL && in->fault == JSON_TRAILING)
 		return g_strdup("goes on after its object: each object needs a line of its own");
 	return g_strdup_printf("is not JSON. Parse error in column %ld%s%s: %s",
-	                       g_utf8_pointer_to_offset(line, in->at) + 1, name != NULL ? ", at " : "",
-	                       name != NULL ? name : "", json_fault_describe(in->fault));
+	                       g_utf8_pointer_to_offset(line, in->at) + 1,
+	                       name != NULL ? ", at " : "", name != NULL ? name : "",
+	                       json_fault_describe(in->fault));
 }
 
 char *

@@ -61,7 +61,8 @@ read_segment(Unpacking *unpacking, const char *folder, Record *rest, char **why)
 			print(unpacking, receiver);
 			rest->count -= rest->count > 0;
 		} else if (step == CURSOR_HUNGRY) {
-			result = segment_file_read(folder, &cursor.name, cursor.offset, &blocks, why);
+			result = segment_file_read(folder, &cursor.name, cursor.offset, &blocks,
+			                           why);
 		} else if (step == CURSOR_END && head.count == 0) {
 			break;
 		} else {
@@ -94,7 +95,8 @@ unpack_segment(Unpacking *unpacking, const Record *segment, VmqBytes client_id)
 		                 ? "; another node may have a copy of the file"
 		                 : "; put a good copy of the file back, or the broker skips them";
 	fprintf(stderr,
-	        "vibemq-journal: %s: %" G_GUINT64_FORMAT " messages for \"%s\" cannot be read: %s%s\n",
+	        "vibemq-journal: %s: %" G_GUINT64_FORMAT
+	        " messages for \"%s\" cannot be read: %s%s\n",
 	        unpacking->path, rest.count, client, why, remedy);
 
 	/* A session that has moved leaves its segments where they are. That is no damage. */
