@@ -20,6 +20,7 @@ UNLINTED = "tests/rules/unlinted.txt"
 FOLDERS = (".ci", "contrib", "docs", "etc", "include", "man", "plugins", "src", "tests")
 PACKAGES = "contrib/docker/mosquitto:contrib/mosquitto2vibemq"      # where scripts find theirs
 ANALYZER_STEPS = 20000      # for each function; clang's default takes ten times as long
+CLANG_FORMAT = ("clang-format", "--dry-run", "--Werror", "--ferror-limit=1")
 # A Node.js that is not Debian's finds Debian's modules only through NODE_PATH.
 ESLINT = ("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix", "--no-eslintrc",
           "--config=tests/rules/eslintrc.json")
@@ -95,6 +96,8 @@ def checks(new, manuals):
     c, python, shell, javascript = ([path for path in new if language(path) == one]
                                     for one in ("c", "python", "shell", "javascript"))
     headers = [path for path in c if path.endswith(".h")]
+    if c:
+        yield "clang-format would change none of %d files" % len(c), [*CLANG_FORMAT, *c], TOP
     for path in c:
         if path.endswith(".c") or path[:-1] + "c" not in c:     # other headers are checked with their source
             yield "clang-tidy accepts " + path, clang_tidy(path, headers), BUILD
