@@ -142,17 +142,34 @@ explain(const Tls *tls, int reason)
 		return has_wrong_key ? "its pre-shared key or identity is not known here" : NULL;
 	case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
 	case SSL_R_SSLV3_ALERT_ILLEGAL_PARAMETER:
+	case SSL_R_TLSV1_ALERT_DECRYPT_ERROR: /* what OpenSSL 3.5 sends for a wrong key */
 		return has_wrong_key && !is_server ? "the other end does not know the key" : NULL;
 	default:
 		return NULL;
 	}
 }
 
+/* Empties OpenSSL's queue of errors, and returns the last one that names a cause. */
+static unsigned long
+take_error(void)
+{
+	unsigned long last = ERR_get_error();
+
+	for (unsigned long next; (next = ERR_get_error()) != 0;) {
+#ifdef SSL_R_RECORD_LAYER_FAILURE /* from OpenSSL 3.2 on, it follows each error in a record */
+		if (ERR_GET_REASON(next) == SSL_R_RECORD_LAYER_FAILURE)
+			continue;
+#endif
+		last = next;
+	}
+	return last;
+}
+
 /* Why the last call failed, for the log. */
 static int
 fail(Tls *tls)
 {
-	unsigned long error = ERR_peek_last_error();
+	unsigned long error = take_error();
 	const char   *why =
                 ERR_GET_LIB(error) == ERR_LIB_SSL ? explain(tls, ERR_GET_REASON(error)) : NULL;
 	long verdict = SSL_get_verify_result(tls->ssl);
