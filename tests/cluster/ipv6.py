@@ -8,6 +8,7 @@ import socket
 
 from lib.cluster import Node, await_interest, await_mesh, await_settled, free_port
 from lib.daemon import Daemon, die_with_parent
+from lib.machine import need_ipv6
 from lib.mqtt import Conversation
 from lib.tap import run, test
 
@@ -20,6 +21,7 @@ def pod(i, seeds):
 
 @test
 def nodes_that_advertise_an_ipv6_address_from_a_variable_form_a_cluster():
+    need_ipv6()
     os.environ["POD_IP"] = "::1"
     with pod(1, ()) as first, pod(2, [first.options["gossip_advertise_addr"]]) as second:
         await_mesh([first, second])

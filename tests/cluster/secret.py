@@ -384,7 +384,8 @@ def ask_tcp(address, probe):
     answer = b""
     with socket.create_connection(address, 20 * PATIENCE) as one, contextlib.suppress(ConnectionError):
         one.sendall(probe)
-        one.shutdown(socket.SHUT_WR)
+        with contextlib.suppress(OSError):      # the node may have reset the connection already
+            one.shutdown(socket.SHUT_WR)
         while more := one.recv(1 << 16):
             answer += more
     return answer

@@ -282,14 +282,14 @@ listeners:
 def listeners_with_pre_shared_keys_are_translated(folder):
     write(folder, "keys", "device:0123456789abcdef\n")
     result = listeners_of(folder, "psk_file keys\nlistener 1 ::1\npsk_hint x\nuse_identity_as_username true\n"
-                          "ciphers PSK-AES128-CCM8:DEFAULT\nciphers_tls1.3 TLS_AES_128_GCM_SHA256\n")
+                          "ciphers PSK-AES128-CCM:DEFAULT\nciphers_tls1.3 TLS_AES_128_GCM_SHA256\n")
     assert_equal(result.yaml, """
 listeners:
   - address: "[::1]:1"
     tls:
       psk_file: %s/keys
       identity: cn
-      ciphers: PSK-AES128-CCM8:DEFAULT
+      ciphers: PSK-AES128-CCM:DEFAULT
       ciphers_tls13: TLS_AES_128_GCM_SHA256
 """ % folder)
     assert result.status == 0

@@ -9,6 +9,7 @@ from contrib.mosquitto_translation import PROGRAM, Translation, assert_equal, ex
 from lib import packet as p
 from lib.cluster import free_port
 from lib.daemon import BUILD
+from lib.machine import need_ipv6
 from lib.mqtt import Conversation
 from lib.secure import Websocket
 from lib.tap import run, test, within
@@ -218,6 +219,7 @@ def the_size_of_packets_is_that_of_the_version(folder):
 @test
 @within(60)
 def large_messages_ipv6_and_every_websocket_path_work_by_default(folder):
+    need_ipv6()
     ports = set()
     while len(ports) < 2:
         ports.add(free_port(socket.SOCK_STREAM))

@@ -9,6 +9,7 @@ import sys
 import tempfile
 
 from lib.daemon import Daemon
+from lib.machine import has_ipv6
 
 TOP = os.environ.get("VMQ_TOP_SRCDIR", os.getcwd())
 PROGRAM = os.path.join(TOP, "contrib/mosquitto2vibemq/mosquitto2vibemq")
@@ -40,6 +41,7 @@ class Translation:
         write(folder, "passwd", "")
         text = re.sub(r"(?m)^( +users: ).*", r"\g<1>%s/passwd" % folder, self.yaml)
         text = re.sub(r"192\.0\.2\.10|\[2001:db8::5\]", "127.0.0.1", re.sub(r"(?m)^ +ca_file: .*\n", "", text))
+        text = text if has_ipv6() else text.replace("[::1]:", "127.0.0.6:")
         done = subprocess.run([Daemon.binary, "--check-config", *(["--user", "root"] if os.getuid() == 0 else []),
                                "-c", write(folder, "vibemqd.yaml", text)],
                               text=True, timeout=60, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,

@@ -60,15 +60,27 @@ class Authority:
         self.sign(self.path("request"), self.path(name + ".pem"), "subjectAltName=" + names, days)
         return {"cert": self.path(name + ".pem"), "key": self.path(name + ".key")}
 
-    def revoke(self, *names):
-        """Makes crl.pem, which lists these certificates."""
+    def expired(self, name):
+        """Makes NAME.pem and NAME.key. Only "openssl ca" takes dates of the past in all versions."""
+        self.certificate(name)
+        self.run("ca", *self.new_signer(), "-batch", "-notext", "-rand_serial", "-in", self.path("request"),
+                 "-extfile", self.path("extensions"), "-startdate", "20200101000000Z", "-enddate", "20200102000000Z",
+                 "-outdir", self.dir, "-out", self.path(name + ".pem"))
+
+    def new_signer(self):
+        """The arguments of "openssl ca", with an empty database."""
         with open(self.path("ca.conf"), "w", encoding="utf-8") as file:
             file.write("[ca]\ndefault_ca=x\n[x]\ndatabase=%s\ncrlnumber=%s\ndefault_md=sha256\n"
-                       "default_crl_days=2\n" % (self.path("index"), self.path("number")))
+                       "default_crl_days=2\nserial=serial\npolicy=y\n[y]\ncommonName=supplied\n"
+                       % (self.path("index"), self.path("number")))
         for name, text in ("index", ""), ("number", "01\n"):
             with open(self.path(name), "w", encoding="utf-8") as file:
                 file.write(text)
-        signer = ("-config", self.path("ca.conf"), "-cert", self.path("ca.pem"), "-keyfile", self.path("ca.key"))
+        return ("-config", self.path("ca.conf"), "-cert", self.path("ca.pem"), "-keyfile", self.path("ca.key"))
+
+    def revoke(self, *names):
+        """Makes crl.pem, which lists these certificates."""
+        signer = self.new_signer()
         for name in names:
             self.run("ca", *signer, "-revoke", self.path(name + ".pem"))
         self.run("ca", *signer, "-gencrl", "-out", self.path("crl.pem"))

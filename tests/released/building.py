@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import tempfile
 
+from lib.daemon import BUILD
 from lib.exports import Exporter, Hook
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -35,7 +36,8 @@ def call(folder, *words, status=0):
 
 
 def configure(folder, *words, status=0):
-    return call(folder, "/bin/sh", "source/configure", "-q", "-C", "--enable-werror", "--disable-dependency-tracking",
+    werror = ["--enable-werror"] if " -Werror" in pathlib.Path(BUILD, "Makefile").read_text() else []
+    return call(folder, "/bin/sh", "source/configure", "-q", "-C", *werror, "--disable-dependency-tracking",
                 "CFLAGS=-O0", "PKG_CONFIG=%s/pkg-config" % folder, *words, status=status)
 
 

@@ -126,7 +126,7 @@ def append(path, other):
 @test
 def certificates_that_are_not_valid_are_refused_and_the_log_says_why():
     with Authority() as stranger, brokers(tls=for_certificates("san")) as (broker, authority):
-        authority.certificate("expired", days=-1)
+        authority.expired("expired")
         authority.certificate("nameless", names="IP:127.0.0.1")
         authority.certificate("long")
         for _ in range(50):

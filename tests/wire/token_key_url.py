@@ -25,6 +25,7 @@ class Handler(BaseHTTPRequestHandler):
         self.server.may_answer.wait()
         status, body = self.server.answer
         self.send_response(status)
+        self.send_header("Content-Length", len(body))   # else libcurl 8 demands the close_notify of TLS
         self.end_headers()
         self.wfile.write(body)
 
