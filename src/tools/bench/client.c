@@ -10,7 +10,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define KEEP_ALIVE_S       65535 /* so long that no PINGREQ is needed; some brokers replace 0 */
+/* So long that no PINGREQ is needed. Some brokers replace 0, and mosquitto 2.0.21 times out at 65535. */
+#define KEEP_ALIVE_S       60000
 #define CLIENTS_PER_SOURCE 20000
 
 void
@@ -177,6 +178,9 @@ send_some(Client *client, VmqBytes bytes)
 {
 	ssize_t sent = send(client->fd, bytes.data, bytes.size, MSG_NOSIGNAL);
 
+	/* A broker may refuse a certificate before it gets CONNECT. The next read finds its alert. */
+	if (sent < 0 && client->state == CLIENT_CONNECTING && (errno == ECONNRESET || errno == EPIPE))
+		return 0;
 	if (sent < 0 && errno != EAGAIN && errno != EINTR) {
 		client_fail(client, "the connection broke", g_strerror(errno));
 		return -1;
