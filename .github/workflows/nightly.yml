@@ -44,6 +44,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+      - run: docker pull debian:bookworm-slim
       - run: sudo ./dev compose 2>&1 | tee compose.log
         shell: bash # with pipefail
       - uses: actions/upload-artifact@v4

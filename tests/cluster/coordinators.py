@@ -12,6 +12,7 @@ from lib import coordinated
 from lib.cluster import Cluster, Node
 from lib.etcd import Etcd
 from lib.kube_mock import NAMESPACE, KubeMock, failure
+from lib.machine import need_ipv6
 from lib.service import Handler, Service
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -77,6 +78,7 @@ def a_node_with_a_wrong_password_says_so_and_starts_when_the_file_is_corrected(f
 @test
 @within(300)
 def two_nodes_fail_over_through_an_api_server_with_an_ipv6_address(folder):
+    need_ipv6()
     with KubeMock(folder, "::1") as mock, Cluster(2, **QUICK, **in_kubernetes(folder, mock)) as nodes:
         coordinated.await_copies(nodes)
         for fault, words in ((failure(429, "TooManyRequests", "later\nplease"), r"later\nplease; check the load"),
