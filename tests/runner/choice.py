@@ -18,9 +18,9 @@ from runner.schedule import Rank
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-# A program is slow if it has taken more CPU time than this, or if its source uses a server, a browser or cargo.
-# `./dev test` does not install those.
-SLOW_CPU_S = 10
+# A program is slow if it has taken more than this share of all programs' CPU time, or if its source uses a server,
+# a browser or cargo. `./dev test` does not install those.
+SLOW_SHARE = 0.01
 NAMES_OTHER_PROGRAM = r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|postgres|promtool|victoria-metrics)"|[{[]"etcd",'
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
                                  r"Victoria|\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
@@ -85,11 +85,12 @@ def needs_threads(name, release_tree):
 @functools.cache
 def recorded_cpu_seconds():
     with open(os.path.join(HERE, "times.tsv"), encoding="utf-8") as file:
-        return {row["program"]: float(row["CPU seconds"]) for row in csv.DictReader(file, delimiter="\t")}
+        return {row["program"]: float(row["CPU seconds"]) for row in csv.DictReader(file, delimiter="\t")
+                if row["program"].startswith("tests/")}
 
 
 def is_slow(name):
-    if recorded_cpu_seconds().get(name, 0) > SLOW_CPU_S:
+    if recorded_cpu_seconds().get(name, 0) > SLOW_SHARE * sum(recorded_cpu_seconds().values()):
         return True
     source = os.path.join(HERE, "../..", name if is_script(name) else name + ".c")
     if not os.path.exists(source):
