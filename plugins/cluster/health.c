@@ -103,6 +103,44 @@ have_all_stopped(const Cluster *cluster, const Agent *agent, const GPtrArray *do
 	return true;
 }
 
+/* Returns `advice` with the ports of these nodes, as far as gossip has told them. */
+static char *
+advise_ports(const Cluster *cluster, const char *advice, const GPtrArray *names)
+{
+	GString *text = g_string_new(advice);
+
+	g_string_append(text, "; a firewall must pass the UDP port of gossip");
+	for (unsigned i = 0; i < names->len; i++) {
+		const Node *node = state_find_name(gossip_state(cluster->gossip), names->pdata[i]);
+		VmqBytes    link = node != NULL ? node_get(node, "peer_addr") : (VmqBytes){0};
+
+		if (link.size > 0)
+			g_string_append_printf(text, " and %.*s/tcp", (int) link.size,
+			                       (const char *) link.data);
+	}
+	return g_string_free(text, FALSE);
+}
+
+/* Each node dials the other, so the port of either can be closed. */
+static void
+report_missing_link(const Cluster *cluster, const Peer *peer, VmqHealth *health)
+{
+	const char *theirs =
+		peer_get_dialled(peer) == NULL ? dialler_get_address(peer->dialler) : NULL;
+	char ours[NODE_ADDRESS_BYTES];
+
+	node_address_format(&cluster->peer_address.address, ours);
+
+	g_autofree char *remedy = g_strdup_printf("if this lasts, open %s/tcp in the firewall, and "
+	                                          "check the network between the two, "
+	                                          "and peer_advertise_addr",
+	                                          theirs != NULL ? theirs : ours);
+
+	vmq_health_report(health, VMQ_DEGRADED, "no_link", remedy,
+	                  "%s has no link with %s, so messages between them wait", cluster->node_id,
+	                  peer->name);
+}
+
 static void
 check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 {
@@ -119,8 +157,10 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 					       : "");
 
 	if (down->len > 0 && is_unsure && !is_apart && !cluster->is_ready) {
-		vmq_health_report(health, VMQ_DEGRADED, "node_down",
-		                  "wait; if this lasts, check those nodes and the network",
+		g_autofree char *advice = advise_ports(
+			cluster, "wait; if this lasts, check those nodes and the network", down);
+
+		vmq_health_report(health, VMQ_DEGRADED, "node_down", advice,
 		                  "%s is starting, and has not heard from %s yet", cluster->node_id,
 		                  names);
 		return;
@@ -130,10 +170,12 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	if (hold == HOLD_DISK_HUNG || cluster->is_drained) /* so the others drop their links */
 		return;
 	if (down->len > 0 && is_apart) {
-		vmq_health_report(
-			health, VMQ_DEGRADED, "node_down",
-			"start what is down, or check the network: others may still serve",
-			"%s does not reach %s", cluster->node_id, names);
+		g_autofree char *advice = advise_ports(
+			cluster, "start what is down, or check the network: others may still serve",
+			down);
+
+		vmq_health_report(health, VMQ_DEGRADED, "node_down", advice, "%s does not reach %s",
+		                  cluster->node_id, names);
 		return;
 	}
 	if (down->len > 0) {
@@ -144,11 +186,7 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	}
 	FOR_EACH_PEER (peer, cluster)
 		if (!peer_has_links(peer) && !peer->entry.is_draining && !peer->said_goodbye)
-			vmq_health_report(health, VMQ_DEGRADED, "no_link",
-			                  "if this lasts, check the network between the two, and "
-			                  "peer_advertise_addr",
-			                  "%s has no link with %s, so messages between them wait",
-			                  cluster->node_id, peer->name);
+			report_missing_link(cluster, peer, health);
 }
 
 static void

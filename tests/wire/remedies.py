@@ -84,10 +84,30 @@ def a_node_that_waits_for_its_cluster_says_so_when_it_refuses_a_change(broker):
             "secret_file": write(broker, "secret", "the only key of the test cluster: 1\n")}]
         with_control(broker).spawn()
         wait_until(lambda: broker.logged("waits for an answer from its seeds"), 30, broker.log)
-        wait_until(lambda: seed in (ask(broker, "status")[0].get("hold_text") or ""), 30, broker.log)
+        wait_until(lambda: seed + "/udp" in (ask(broker, "status")[0].get("hold_text") or ""), 30, broker.log)
         for words in ("user", "add", "ann", "--hash", HASH), ("ban", "c"):
             error = vibemqctl(broker, *words, status=1)
             assert "nothing was changed" in error and seed in error, error
+
+
+@test
+def the_verdict_names_a_closed_port_of_another_node(a):
+    """With a secret the nodes cannot found their cluster, and without one they serve apart."""
+    for options in {"secret_file": write(a, "secret", "the only key of the test cluster: 1\n")}, {}:
+        with Unstarted(name="b") as b, socket.socket() as port_a, socket.socket() as port_b:
+            seeds = ["127.0.0.1:%d" % free_port(socket.SOCK_DGRAM) for _ in range(2)]
+            for node, name, seed, closed in (a, "a", seeds[0], port_a), (b, "b", seeds[1], port_b):
+                closed.bind(("127.0.0.1", 0))
+                node.settings["plugins"] = [{
+                    "name": "cluster", "node_id": name, "gossip_addr": seed, "seeds": seeds,
+                    "peer_addr": "127.0.0.1:%d" % free_port(socket.SOCK_STREAM),
+                    "peer_advertise_addr": "%s:%d" % closed.getsockname(), **options}]
+                with_control(node).spawn()
+            wait_until(lambda: a.logged("waits for an answer from its seeds|listening"), 30, a.log)
+            wait_until(lambda: "%s:%d/tcp" % port_b.getsockname() in str(ask(a, "health")), 30,
+                       lambda: str(ask(a, "health")))
+            assert "cluster found" not in str(ask(a, "health"))
+            a.stop()
 
 
 run(given=lambda _: Unstarted())

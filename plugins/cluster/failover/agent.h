@@ -257,7 +257,7 @@ void agent_continue(Agent *agent, uint64_t process);
 bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms);
 
 typedef struct {
-	const char *address;
+	const char *address; /* for operators: the port whose answer is awaited */
 	uint64_t    process; /* This process answers at the address; 0 if none does. */
 	bool        is_old;  /* The node at the address runs without an agent and a map. */
 	bool        is_twin; /* The node at the address wrongly advertises this node's address. */

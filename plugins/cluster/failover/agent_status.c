@@ -331,11 +331,31 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
+/* Founding a cluster is no remedy while a seed gossips: that node runs, and may found another. */
+static void
+explain_silent_seeds(const Agent *agent, GString *text)
+{
+	const Roster *roster = &agent->roster;
+	bool          does_one_gossip = false;
+
+	g_string_append(text, " an answer from its seeds");
+	for (unsigned i = 0; i < agent->seeds->len; i++) {
+		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
+
+		if (seed->is_old || roster_is_heard(roster, roster_find(roster, seed->process)))
+			continue;
+		g_string_append_printf(text, " %s", seed->address);
+		does_one_gossip |= seed->process != 0;
+	}
+	g_string_append(text, ": start them, open these ports in the firewall, and check ");
+	g_string_append(text, does_one_gossip
+	                              ? "each node's peer_advertise_addr"
+	                              : "`seeds` and the secret, or run `vibemqctl cluster found`");
+}
+
 static void
 explain_founding(const Agent *agent, GString *text)
 {
-	const Roster *roster = &agent->roster;
-
 	if (agent->latest != NULL) {
 		g_string_append(
 			text, "this node is saving the cluster map: check its disk if this lasts");
@@ -358,14 +378,8 @@ explain_founding(const Agent *agent, GString *text)
 	if (agent->founding == FOUNDING_WAITS_FOR_NAMES) {
 		g_string_append(text, " the names of its seeds to resolve");
 	} else if (agent->founding == FOUNDING_WAITS_FOR_SEEDS) {
-		g_string_append(text, " an answer from its seeds");
-		for (unsigned i = 0; i < agent->seeds->len; i++) {
-			const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
-
-			if (!seed->is_old &&
-			    !roster_is_heard(roster, roster_find(roster, seed->process)))
-				g_string_append_printf(text, " %s", seed->address);
-		}
+		explain_silent_seeds(agent, text);
+		return;
 	} else {
 		g_string_append(text, " the map of another node");
 	}

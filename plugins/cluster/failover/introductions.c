@@ -140,6 +140,21 @@ find_latest_at(const State *state, const NodeAddress *address)
 	return latest;
 }
 
+/* A seed has to answer gossip first, and then accept a link. `node` is NULL until it has gossiped. */
+static char *
+name_awaited_port(const Seed *seed, const Node *node)
+{
+	VmqBytes link = node != NULL ? node_get(node, "peer_addr") : (VmqBytes){0};
+	char     text[NODE_ADDRESS_BYTES];
+
+	node_address_format(&seed->address, text);
+	if (seed->kind == SEED_TWIN)
+		return g_strdup(text);
+	if (link.size == 0)
+		return g_strconcat(text, "/udp", NULL);
+	return g_strdup_printf("%.*s/tcp", (int) link.size, (const char *) link.data);
+}
+
 void
 introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 {
@@ -150,12 +165,10 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 	for (guint i = 0; i < introductions->seeds->len; i++) {
 		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
 		const Node *node = find_latest_at(gossip_state(cluster->gossip), &seed->sender);
-		char        text[NODE_ADDRESS_BYTES];
 
 		if (seed->kind == SEED_SELF)
 			continue;
-		node_address_format(&seed->address, text);
-		g_ptr_array_add(texts, g_strdup(text));
+		g_ptr_array_add(texts, name_awaited_port(seed, node));
 
 		AgentSeed told = {texts->pdata[texts->len - 1],
 		                  node != NULL ? get_process(node) : 0,
