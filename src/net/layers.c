@@ -2,6 +2,7 @@
 /* layers.c - the transports that a listener puts above TCP, as its options say */
 #include "net/layers.h"
 
+#include "core/core.h"
 #include "net/networks.h"
 #include "net/proxy.h"
 #include "net/stream.h"
@@ -53,6 +54,7 @@ layers_new(const LayerSettings *settings, GError **error)
 		TlsSettings tls = settings->tls;
 
 		tls.certificates = settings->certificates;
+		tls.records = settings->has_websocket ? TLS_RECORDS_SMALL : TLS_RECORDS_PACKETS;
 		is_good = (layers->tls = tls_context_new(&tls, error)) != NULL;
 	}
 	if (is_good && settings->has_websocket)
@@ -61,6 +63,14 @@ layers_new(const LayerSettings *settings, GError **error)
 	if (!is_good)
 		g_clear_pointer(&layers, layers_free);
 	return layers;
+}
+
+void
+layers_succeed(Layers *next, const Layers *present)
+{
+	if (next->tls != NULL)
+		next->tls = tls_context_succeed(next->tls, present != NULL ? present->tls : NULL,
+		                                core_limits()->memory_limit);
 }
 
 void

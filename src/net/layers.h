@@ -36,6 +36,9 @@ bool layers_use_certificates(const LayerSettings *settings); /* for the names of
 Layers *layers_new(const LayerSettings *settings, GError **error);
 void    layers_free(Layers *layers); /* accepts NULL */
 
+/* Call it before `next` replaces `present`, which may be NULL, so that TLS sessions can be resumed. */
+void layers_succeed(Layers *next, const Layers *present);
+
 /* For a connection that was just accepted. False: it must be closed, and the log says why. */
 bool layers_apply(const Layers *layers, VmqStream *stream);
 

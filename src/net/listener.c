@@ -335,6 +335,7 @@ replace_options(Listener *listener)
 		          g_strerror(errno));
 	vmq_retire(atomic_exchange(&listener->options, g_steal_pointer(&listener->next_options)),
 	           g_free);
+	layers_succeed(listener->next_layers, atomic_load(&listener->layers));
 	vmq_retire(atomic_exchange(&listener->layers, g_steal_pointer(&listener->next_layers)),
 	           free_layers);
 }

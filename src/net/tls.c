@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tls.c - the transport that encrypts, with OpenSSL */
 #include "base/buf.h"
+#include "net/packets.h"
 #include "net/tls_priv.h"
 
 #include <errno.h>
@@ -11,6 +12,9 @@
 
 /* The most that is encrypted before it is sent. */
 #define ENCRYPT_AT_ONCE (64 * 1024)
+
+/* The data in a record that has 2 KiB with its header, IV, MAC and padding, for any cipher. */
+#define SMALL_RECORD (2048 - 5 - 16 - 48 - 16)
 
 /*
  * The work of one read is bounded, whatever a client sends: so many records, and so many bytes that
@@ -31,6 +35,7 @@ typedef struct {
 	VmqTls     *context;
 	Buf         encrypted;      /* bytes that `lower` has not taken yet */
 	size_t      n_without_data; /* bytes that this read has received since the last data */
+	size_t      packet_left;    /* bytes of a packet that has begun in an earlier record */
 	bool        is_at_end;      /* `lower` is */
 	bool        is_drained;     /* `lower` returned less than it could: until the next event */
 	bool        has_received;   /* anything at all */
@@ -230,25 +235,51 @@ tls_read(Transport *transport, void *into, size_t room)
 	}
 }
 
-/*
- * The next bytes of `parts` from `at` on, copied into one piece if it would be a small record
- * otherwise.
- */
-static VmqBytes
-next_record(const struct iovec *parts, int n, size_t at, uint8_t room[SSL3_RT_MAX_PLAIN_LENGTH])
+/* Returns the most bytes for the record that begins with `first`, the rest of a part. */
+static size_t
+plan_record(Tls *tls, VmqBytes first)
 {
-	size_t size = 0;
+	if (tls->context->records == TLS_RECORDS_FULL)
+		return SSL3_RT_MAX_PLAIN_LENGTH;
+	if (tls->context->records == TLS_RECORDS_SMALL)
+		return SMALL_RECORD;
+	if (tls->packet_left == 0)
+		tls->packet_left = packets_get_first_size(first);
 
-	for (int i = 0; i < n && size < SSL3_RT_MAX_PLAIN_LENGTH; i++) {
+	size_t size = tls->packet_left;
+
+	while (size < first.size) {
+		size_t next =
+			packets_get_first_size((VmqBytes){first.data + size, first.size - size});
+
+		if (size + next > MIN(SMALL_RECORD, first.size))
+			break;
+		size += next;
+	}
+	return MIN(size, SSL3_RT_MAX_PLAIN_LENGTH);
+}
+
+/* The next record of `parts` from `at` on. It is copied into `room` if it spans several parts. */
+static VmqBytes
+next_record(Tls *tls, const struct iovec *parts, int n, size_t at,
+            uint8_t room[SSL3_RT_MAX_PLAIN_LENGTH])
+{
+	size_t size = 0, most = SIZE_MAX;
+
+	for (int i = 0; i < n && size < most; i++) {
 		if (at >= parts[i].iov_len) {
 			at -= parts[i].iov_len;
 			continue;
 		}
 
 		const uint8_t *data = (const uint8_t *) parts[i].iov_base + at;
-		size_t         part = MIN(parts[i].iov_len - at, SSL3_RT_MAX_PLAIN_LENGTH - size);
 
-		if (size == 0 && (i == n - 1 || part == SSL3_RT_MAX_PLAIN_LENGTH))
+		if (size == 0)
+			most = plan_record(tls, (VmqBytes){data, parts[i].iov_len - at});
+
+		size_t part = MIN(parts[i].iov_len - at, most - size);
+
+		if (size == 0 && (i == n - 1 || part == most))
 			return (VmqBytes){data, part};
 		memcpy(room + size, data, part);
 		size += part;
@@ -268,10 +299,11 @@ tls_write(Transport *transport, const struct iovec *parts, int n)
 	if (!send_encrypted(tls))
 		return -1;
 	ERR_clear_error();
-	while (all < ENCRYPT_AT_ONCE && (record = next_record(parts, n, all, room)).size > 0) {
+	while (all < ENCRYPT_AT_ONCE && (record = next_record(tls, parts, n, all, room)).size > 0) {
 		if (SSL_write_ex(tls->ssl, record.data, record.size, &written) != 1)
 			return fail(tls);
 		all += written;
+		tls->packet_left -= MIN(tls->packet_left, written);
 	}
 	if (!send_encrypted(tls) && errno != EAGAIN)
 		return -1;
@@ -533,6 +565,8 @@ tls_close(Transport *transport)
 	Tls *tls = (Tls *) transport;
 
 	tls->lower->ops->close(tls->lower);
+	/* Otherwise OpenSSL would forget the session of a device that has lost its line. */
+	SSL_set_shutdown(tls->ssl, SSL_SENT_SHUTDOWN);
 	SSL_free(tls->ssl);
 	vmq_tls_free(tls->context);
 	buf_free(&tls->encrypted);

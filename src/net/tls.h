@@ -2,7 +2,7 @@
 /*
  * tls.h - the transport that encrypts, with OpenSSL
  *
- * TLS 1.2 and 1.3. Bytes of a turn are encrypted together, in records of up to 16 KiB. An idle
+ * TLS 1.2 and 1.3. Bytes of a turn are encrypted together, and their records share a write. An idle
  * connection keeps no buffers.
  *
  * A VmqTls has what all connections of a listener, or of a plugin, have in common: certificates and
@@ -22,6 +22,13 @@ typedef enum {
 	TLS_IDENTITY_SAN,  /* its first DNS name or e-mail address in Subject Alternative Name */
 } TlsIdentity;
 
+/* A device with a small buffer fails at a larger record, and many do not announce their limit. */
+typedef enum {
+	TLS_RECORDS_FULL,    /* up to 16 KiB */
+	TLS_RECORDS_SMALL,   /* up to 2 KiB */
+	TLS_RECORDS_PACKETS, /* whole MQTT packets up to 2 KiB; a larger one has records of its own */
+} TlsRecords;
+
 typedef struct {
 	const char *cert, *key; /* PEM files; the first has the chain, too */
 } TlsCertificate;
@@ -37,11 +44,18 @@ typedef struct {
 	bool        is_1_3_only;
 	bool        ignores_uid;
 	TlsIdentity identity;
+	TlsRecords  records;
 } TlsSettings;
 
 /* Reads all files. NULL with `error`, which names the file, if one cannot be used. */
 VmqTls *tls_context_new(const TlsSettings *settings, GError **error);
 VmqTls *tls_context_ref(VmqTls *context); /* vmq_tls_free() gives the reference back */
+
+/*
+ * Returns the context that a listener uses from now on, and takes over the reference to `next`.
+ * That is `present`, which may be NULL, if clients can resume sessions there and nothing has changed.
+ */
+VmqTls *tls_context_succeed(VmqTls *next, VmqTls *present, uint64_t memory_limit);
 
 /* A warning about the first name in a list of ciphers that has no effect, to be freed; or NULL. */
 char *tls_doubt_ciphers(const char *list, bool is_1_3);

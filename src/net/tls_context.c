@@ -109,7 +109,7 @@ make_ssl(VmqTls *context, const TlsSettings *settings)
 	                                 SSL_OP_PRIORITIZE_CHACHA);
 	SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
 	SSL_CTX_set_read_ahead(ssl, 1);
-	/* Sessions are resumed with tickets, which need no memory here. */
+	/* Tickets need no memory here. Only listeners get a cache, in tls_context_succeed(). */
 	SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_session_id_context(ssl, name, sizeof(name) - 1);
 	SSL_CTX_set_num_tickets(ssl, 1);
@@ -165,19 +165,51 @@ make_context(TlsIdentity identity)
 	return context;
 }
 
+static void
+add_certificate(GChecksum *checksum, const X509 *cert)
+{
+	uint8_t  digest[EVP_MAX_MD_SIZE];
+	unsigned size = 0;
+
+	if (cert != NULL && X509_digest(cert, EVP_sha256(), digest, &size) == 1)
+		g_checksum_update(checksum, digest, size);
+}
+
+/* It covers all that matters without client_ca and psk_file. A certificate implies its key. */
+static char *
+make_checksum(const VmqTls *context, const TlsSettings *settings)
+{
+	g_autoptr(GChecksum) checksum = g_checksum_new(G_CHECKSUM_SHA256);
+
+	for (guint i = 0; i < context->ssl->len; i++) {
+		STACK_OF(X509) *chain = NULL;
+
+		add_certificate(checksum, SSL_CTX_get0_certificate(context->ssl->pdata[i]));
+		SSL_CTX_get0_chain_certs(context->ssl->pdata[i], &chain);
+		for (int k = 0; k < sk_X509_num(chain); k++)
+			add_certificate(checksum, sk_X509_value(chain, k));
+	}
+	return g_strdup_printf("%s %u %d %d\n%s\n%s", g_checksum_get_string(checksum),
+	                       context->ssl->len, settings->is_1_3_only, settings->records,
+	                       settings->ciphers != NULL ? settings->ciphers : "-",
+	                       settings->ciphers_1_3 != NULL ? settings->ciphers_1_3 : "-");
+}
+
 VmqTls *
 tls_context_new(const TlsSettings *settings, GError **error)
 {
 	VmqTls  *context = make_context(settings->identity);
 	unsigned n = MAX(settings->n_certificates, 1); /* none with pre-shared keys only */
 	bool     is_good = true;
+	bool     may_resume = settings->psk_file == NULL && settings->client_ca == NULL;
 
+	context->records = settings->records;
 	context->ignores_uid = settings->ignores_uid;
 	ERR_clear_error();
 	for (unsigned i = 0; is_good && i < n; i++) {
 		SSL_CTX *ssl = make_ssl(context, settings);
 
-		if (settings->psk_file != NULL || settings->client_ca != NULL)
+		if (!may_resume)
 			forbid_tickets(ssl);
 		/* With TLS 1.2 these are also the curves that certificates of clients may have. */
 		set_groups(ssl, "X25519:P-256:P-384:P-521");
@@ -189,9 +221,34 @@ tls_context_new(const TlsSettings *settings, GError **error)
 	}
 	if (is_good && settings->psk_file != NULL)
 		is_good = tls_read_shared_keys(context->keys, settings->psk_file, error);
+	if (is_good && may_resume)
+		context->checksum = make_checksum(context, settings);
 	if (!is_good)
 		g_clear_pointer(&context, vmq_tls_free);
 	return context;
+}
+
+/*
+ * The cache has the sessions of TLS 1.2 clients that take no ticket. Each needs about 1 KiB, so
+ * a full cache takes about 3 % of the memory limit.
+ */
+#define CACHED_SESSIONS   20000
+#define LIMIT_PER_SESSION (32 * 1024)
+
+VmqTls *
+tls_context_succeed(VmqTls *next, VmqTls *present, uint64_t memory_limit)
+{
+	uint64_t n = memory_limit != 0 ? 1 + memory_limit / LIMIT_PER_SESSION : CACHED_SESSIONS;
+
+	if (next->checksum == NULL)
+		return next;
+	if (present != NULL && g_strcmp0(next->checksum, present->checksum) == 0) {
+		vmq_tls_free(next);
+		return tls_context_ref(present);
+	}
+	SSL_CTX_set_session_cache_mode(next->ssl->pdata[0], SSL_SESS_CACHE_SERVER);
+	SSL_CTX_sess_set_cache_size(next->ssl->pdata[0], (long) MIN(n, CACHED_SESSIONS));
+	return next;
 }
 
 VmqTls *
@@ -286,6 +343,7 @@ vmq_tls_free(VmqTls *context)
 	g_hash_table_unref(context->keys);
 	g_free(context->connect_identity);
 	g_free(context->server_name);
+	g_free(context->checksum);
 	BIO_meth_free(context->bio);
 	g_free(context);
 }

@@ -36,6 +36,8 @@ struct VmqTls {
 	BIO_METHOD     *bio;
 	TlsExpiry       expiry;
 	TlsIdentity     identity;
+	TlsRecords      records;
+	char           *checksum; /* of settings and certificates; NULL: no session is resumed */
 	bool            ignores_uid;
 };
 

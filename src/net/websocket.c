@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "net/forwarded.h"
+#include "net/packets.h"
 
 #include <errno.h>
 
@@ -34,6 +35,15 @@ typedef enum {
 #define MAX_HEAD    14  /* bytes before the payload of a frame */
 #define MAX_CONTROL 125 /* bytes of payload of a ping, pong or close */
 
+/* The most bytes of frames that share a write. */
+#define FRAMED_AT_ONCE (64 * 1024)
+
+/* How far a frame of data has been sent. */
+typedef struct {
+	size_t   left;      /* bytes of its packet; 0: no frame is under way */
+	unsigned head_left; /* bytes of its head */
+} OutFrame;
+
 typedef struct {
 	Transport          transport;
 	Transport         *lower;
@@ -54,9 +64,7 @@ typedef struct {
 
 	/* Sending. */
 	Buf      own; /* frames of our own and the response; sent between two frames of data */
-	uint8_t  out_head[MAX_HEAD];
-	unsigned out_head_at, out_head_size;
-	uint64_t out_left; /* bytes of the frame of data that are yet to be sent */
+	OutFrame out;
 	bool     close_sent;
 } Websocket;
 
@@ -96,8 +104,7 @@ add_close(Websocket *websocket, CloseCode code)
 static void
 count_unsent(Websocket *websocket)
 {
-	websocket->transport.unsent = websocket->lower->unsent + buf_size(&websocket->own) +
-	                              websocket->out_head_size - websocket->out_head_at;
+	websocket->transport.unsent = websocket->lower->unsent + buf_size(&websocket->own);
 }
 
 /* False with errno: EAGAIN if some of it has to wait. */
@@ -125,60 +132,110 @@ send_own(Websocket *websocket)
 	return is_sent;
 }
 
+/* Copies what is left of the head, as far as there is room. Returns the number of bytes. */
+static size_t
+put_head(OutFrame *frame, VmqBytes packet, uint8_t *into, size_t room)
+{
+	uint8_t head[MAX_HEAD];
+	bool    is_new = frame->left == 0;
+
+	if (is_new)
+		frame->left = packets_get_first_size(packet);
+
+	unsigned size = write_head(head, OPCODE_BINARY, frame->left);
+	unsigned at = is_new ? 0 : size - frame->head_left;
+	size_t   n = 0;
+
+	while (at < size && n < room)
+		into[n++] = head[at++];
+	frame->head_left = size - at;
+	return n;
+}
+
 /*
- * All that is given at once is one frame. If only a part of it can be sent, the rest comes again
- * with the next calls, as streams keep the order of their bytes.
+ * Fills `framed` with a frame for each packet of `parts`, and reduces its length to what is used.
+ * It stops after a frame if one of our own waits. Returns how many bytes of `parts` it has taken.
  */
+static size_t
+put_frames(Websocket *websocket, const struct iovec *parts, int n, struct iovec *framed)
+{
+	OutFrame *frame = &websocket->out;
+	uint8_t  *into = framed->iov_base;
+	size_t    room = framed->iov_len, size = 0, taken = 0;
+	bool      may_begin = buf_size(&websocket->own) == 0;
+
+	for (int i = 0; i < n; i++) {
+		VmqBytes rest = {parts[i].iov_base, parts[i].iov_len};
+
+		while (rest.size > 0 && size < room && (may_begin || frame->left > 0)) {
+			if (frame->left == 0 || frame->head_left > 0)
+				size += put_head(frame, rest, into + size, room - size);
+
+			size_t piece = MIN(MIN(frame->left, rest.size), room - size);
+
+			memcpy(into + size, rest.data, piece);
+			rest = (VmqBytes){rest.data + piece, rest.size - piece};
+			frame->left -= piece;
+			size += piece;
+			taken += piece;
+		}
+	}
+	framed->iov_len = size;
+	return taken;
+}
+
+/* What cannot be sent is not kept: it comes again, as streams keep the order of their bytes. */
+static ssize_t
+send_frames(Websocket *websocket, const struct iovec *parts, int n)
+{
+	uint8_t      room[FRAMED_AT_ONCE];
+	struct iovec framed = {room, sizeof(room)};
+	OutFrame     before = websocket->out;
+	size_t       taken = put_frames(websocket, parts, n, &framed);
+	ssize_t      sent = websocket->lower->ops->write(websocket->lower, &framed, 1);
+
+	if (sent == (ssize_t) framed.iov_len)
+		return (ssize_t) taken;
+	websocket->out = before;
+	if (sent < 0)
+		return -1;
+	framed.iov_len = (size_t) sent; /* framing again shows where the write has ended */
+	return (ssize_t) put_frames(websocket, parts, n, &framed);
+}
+
+/* The rest of a large payload needs no copy. */
+static ssize_t
+send_payload(Websocket *websocket, const struct iovec *part)
+{
+	ssize_t sent = websocket->lower->ops->write(websocket->lower, part, 1);
+
+	websocket->out.left -= (size_t) MAX(sent, 0);
+	return sent;
+}
+
 static ssize_t
 websocket_write(Transport *transport, const struct iovec *parts, int n)
 {
-	Websocket   *websocket = (Websocket *) transport;
-	struct iovec all[IOV_MAX];
-	uint64_t     size = 0;
-	int          n_all = 0;
+	Websocket *websocket = (Websocket *) transport;
+	size_t     size = 0;
 
-	if (websocket->out_left == 0 && !send_own(websocket))
+	if (websocket->out.left == 0 && !send_own(websocket))
 		return -1;
 	for (int i = 0; i < n; i++)
 		size += parts[i].iov_len;
-	if (websocket->close_sent && websocket->out_left == 0)
+	if (websocket->close_sent && websocket->out.left == 0)
 		return (ssize_t) size; /* nothing may follow a Close */
 	if (size == 0)
 		return websocket->lower->unsent > 0
 		               ? websocket->lower->ops->write(websocket->lower, NULL, 0)
 		               : 0;
-	if (websocket->out_left == 0) {
-		websocket->out_left = size;
-		websocket->out_head_at = 0;
-		websocket->out_head_size = write_head(websocket->out_head, OPCODE_BINARY, size);
-	}
 
-	unsigned head_left = websocket->out_head_size - websocket->out_head_at;
-	uint64_t room = websocket->out_left;
-
-	if (head_left > 0)
-		all[n_all++] =
-			(struct iovec){websocket->out_head + websocket->out_head_at, head_left};
-	for (int i = 0; i < n && n_all < IOV_MAX && room > 0; i++) {
-		all[n_all] = (struct iovec){parts[i].iov_base, MIN(parts[i].iov_len, room)};
-		room -= all[n_all++].iov_len;
-	}
-
-	ssize_t sent = websocket->lower->ops->write(websocket->lower, all, n_all);
+	bool is_large = parts->iov_len >= FRAMED_AT_ONCE && parts->iov_len <= websocket->out.left &&
+	                websocket->out.head_left == 0;
+	ssize_t sent = is_large ? send_payload(websocket, parts) : send_frames(websocket, parts, n);
 
 	transport->why = websocket->lower->why;
-	if (sent >= 0) {
-		unsigned of_head = (unsigned) MIN((size_t) sent, head_left);
-
-		websocket->out_head_at += of_head;
-		sent -= of_head;
-		websocket->out_left -= (uint64_t) sent;
-	}
-
-	int status = errno;
-
 	count_unsent(websocket);
-	errno = status;
 	return sent;
 }
 
@@ -315,7 +372,7 @@ websocket_read(Transport *transport, void *into, size_t room)
 
 	transport->has_unread =
 		buf_size(&websocket->in) > 0 || websocket->lower->has_unread || websocket->is_over;
-	if (buf_size(&websocket->own) > 0 && websocket->out_left == 0)
+	if (buf_size(&websocket->own) > 0 && websocket->out.left == 0)
 		send_own(websocket);
 	count_unsent(websocket);
 	errno = status;

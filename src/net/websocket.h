@@ -2,7 +2,8 @@
 /*
  * websocket.h - the transport that lets browsers in: WebSocket (RFC 6455) as a server
  *
- * MQTT packets travel in binary frames, whose boundaries mean nothing [MQTT-6.0.0-2].
+ * MQTT packets travel in binary frames, whose boundaries mean nothing [MQTT-6.0.0-2]. But some
+ * clients read only the first packet of a frame, so each packet is sent in a frame of its own.
  */
 #pragma once
 

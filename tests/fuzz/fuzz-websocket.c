@@ -4,7 +4,8 @@
  *
  * The first byte of the input says whether a valid request comes before the rest. The bytes arrive
  * in three ways: as much as fits at once, one by one, and in pieces of any length. What the broker
- * reads and answers must be the same each time.
+ * reads and answers must be the same each time. Then the broker sends the input itself, as packets,
+ * and the client takes the frames in the same three ways.
  */
 #include "net/websocket.h"
 
@@ -56,6 +57,10 @@ client_write(Transport *transport, const struct iovec *parts, int n)
 
 	for (int i = 0; i < n; i++)
 		g_string_append_len(client->answer, parts[i].iov_base, (gssize) parts[i].iov_len);
+	if (client->arrival == ONE_BY_ONE)
+		g_string_truncate(client->answer, before + 1);
+	else if (client->arrival == IN_PIECES)
+		g_string_truncate(client->answer, before + before % 31 + 1);
 	return (ssize_t) (client->answer->len - before);
 }
 
@@ -94,6 +99,18 @@ static const TransportOps client_ops = {
 	.close = client_close,
 };
 
+static void
+send_packets(Transport *websocket, VmqBytes rest)
+{
+	while (rest.size > 0) {
+		struct iovec part = {(void *) rest.data, rest.size};
+		ssize_t      n = websocket->ops->write(websocket, &part, 1);
+
+		g_assert(n >= 0 && (size_t) n <= rest.size);
+		rest = (VmqBytes){rest.data + n, rest.size - (size_t) n};
+	}
+}
+
 /* Reads to the end of the connection, as a stream does. Returns the payload. */
 static GString *
 converse(VmqBytes input, Arrival arrival, WebsocketSettings *settings, GString *answer)
@@ -112,8 +129,10 @@ converse(VmqBytes input, Arrival arrival, WebsocketSettings *settings, GString *
 		g_assert(n > 0 || errno == EAGAIN);
 		g_string_append_len(payload, some, MAX(n, 0));
 	}
-	if (status == 0)
+	if (status == 0) {
+		send_packets(websocket, input);
 		websocket->ops->end(websocket);
+	}
 	g_assert(websocket->unsent == 0);
 	websocket->ops->close(websocket);
 	return payload;

@@ -276,6 +276,7 @@ START_TEST(bytes_travel_in_frames_of_any_size)
 	/* And back, more than the socket takes at once. */
 	g_autoptr(GString) heard = g_string_new(NULL);
 
+	memcpy(large, (uint8_t[]){0x30, 0xec, 0xa2, 0x04}, 4); /* a PUBLISH of this size */
 	for (unsigned i = 0; i < 10; i++)
 		vmq_stream_write(stream, (VmqBytes){(const uint8_t *) large, sizeof(large)});
 	while (heard->len < 10 * sizeof(large)) {
@@ -284,8 +285,7 @@ START_TEST(bytes_travel_in_frames_of_any_size)
 		g_string_append_len(heard, some->str, (gssize) some->len);
 	}
 	ck_assert_mem_eq(heard->str, "\x82\x7f\0\0\0\0", 6);
-	for (size_t i = 10; i < sizeof(large); i++)
-		ck_assert_int_eq(heard->str[i], 'x');
+	ck_assert_mem_eq(heard->str + 10, large, sizeof(large));
 	teardown();
 }
 END_TEST
@@ -759,13 +759,13 @@ START_TEST(all_three_stand_on_each_other)
 	ck_assert_int_eq(SSL_write_ex(ssl, data->str, data->len, &n), 1);
 	TURN_UNTIL(received->len == 3);
 	ck_assert_str_eq(vmq_stream_get_address(stream), "192.0.2.1:49152");
-	vmq_stream_write(stream, (VmqBytes){(const uint8_t *) "xyz", 3});
+	vmq_stream_write(stream, (VmqBytes){(const uint8_t *) "\x30\1z", 3});
 	turn_once();
 	ck_assert_int_eq(SSL_read_ex(ssl, some, sizeof(some), &n), 1);
 	ck_assert_int_eq(strncmp(some, "HTTP/1.1 101 ", 13), 0);
 	ck_assert_int_eq(SSL_read_ex(ssl, some, sizeof(some), &n), 1);
 	ck_assert_uint_eq(n, 5);
-	ck_assert_mem_eq(some, "\x82\3xyz", 5);
+	ck_assert_mem_eq(some, "\x82\3\x30\1z", 5);
 	SSL_free(ssl);
 	SSL_CTX_free(context);
 	teardown();
