@@ -107,7 +107,9 @@
 #  max_name_size: 4KiB
   # The longest time from accepting a connection to the end of its handshake, and for authenticating
   # again: 100ms to 1h.
-#  connect_timeout: 10s
+#  connect_timeout: 30s
+  # Keep Alive does not run out while a packet moves at so many bytes per second. 0: at any rate.
+#  min_transfer_rate: 100
   # Connections in all, connections from one IP address, and new connections from one address per
   # second. 0: no limit. For IPv6, an address is a network of 64 bits.
 #  max_connections: 0

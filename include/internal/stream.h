@@ -27,3 +27,21 @@ VMQ_EXPORT int64_t vmq_stream_get_idle_ms(const VmqStream *stream);
  * if it ends within a packet or publishers are throttled. This one is always read in large pieces.
  */
 VMQ_EXPORT void vmq_stream_set_bulk(VmqStream *stream);
+
+/* Replaces VMQ_TLS_HANDSHAKE_MS. Call it directly after vmq_stream_start_tls(). */
+VMQ_EXPORT void vmq_stream_set_handshake_timeout(VmqStream *stream, unsigned timeout_ms);
+
+/* What tells a slow line from a dead one (src/net/progress.h). It is all zero for a new stream. */
+typedef struct {
+	int64_t  alive_ms; /* the last sign of life; the owner raises it for a whole packet */
+	int64_t  moved_ms; /* when bytes last moved; later than alive_ms if they were too few */
+	uint64_t n_in, n_out;
+	bool     has_backlog; /* output waited for the line at the last update */
+} VmqProgress;
+
+/*
+ * Raises `alive_ms` for the bytes that have moved since the last call, as far as
+ * limits.min_transfer_rate allows. It costs one or two system calls.
+ */
+VMQ_EXPORT void vmq_stream_update_progress(const VmqStream *stream, VmqProgress *progress,
+                                           bool counts_output);

@@ -23,6 +23,7 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/proof.c plugins/bridge/proof.h \
 	plugins/bridge/questions.c plugins/bridge/questions.h \
 	plugins/bridge/relist.c plugins/bridge/relist.h \
+	plugins/bridge/keep_alive.c plugins/bridge/keep_alive.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/report.c plugins/bridge/report.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \

@@ -3,6 +3,7 @@
 #include "remote.h"
 
 #include "handshake.h"
+#include "keep_alive.h"
 #include "lookup.h"
 #include "proof.h"
 #include "report.h"
@@ -72,7 +73,6 @@ typedef struct {
 	Remote    *remote;
 	SideName   side;
 	VmqStream *stream;    /* NULL: none */
-	bool       has_sent;  /* anything since the last test of the connection */
 	bool       is_paused; /* it is not read from */
 	Pace       pace;
 } End;
@@ -95,7 +95,7 @@ struct Remote {
 	unsigned              n_attempts;
 	int64_t               changed_ms; /* it came here, became connected, or ceased to be */
 	int64_t               connect_ms; /* the last CONNECT to the other broker; 0: none */
-	int64_t               ping_ms;
+	KeepAlive             keep_alive;
 	char                 *last_why;   /* of the last failure, NULL: it was connected since */
 	char                 *last_error; /* a failure, a drop or a refusal; NULL: none */
 	int64_t               error_ms;
@@ -388,7 +388,7 @@ on_connack(End *end, const MqttConnack *connack)
 	} else if (is_local) {
 		set_stage(remote, STAGE_LOCAL_ACKS, ATTEMPT_MS);
 	} else {
-		remote->ping_ms = vmq_now_ms();
+		keep_alive_begin(&remote->keep_alive);
 		traffic_begin(remote->traffic, vmq_now_ms());
 		set_stage(remote, STAGE_SUBSCRIBING, CHECK_MS);
 		pump(remote);
@@ -499,11 +499,12 @@ on_bytes(void *data, VmqBytes bytes)
 	End   *end = data;
 	size_t at = 0, used = 1;
 
-	end->has_sent = true;
 	while (used > 0 && at < bytes.size && may_read(end)) {
 		used = read_packet(end, (VmqBytes){bytes.data + at, bytes.size - at});
 		at += used;
 	}
+	if (at > 0 && end->side == SIDE_REMOTE)
+		keep_alive_note_packet(&end->remote->keep_alive);
 	if (end->remote->stage == STAGE_LOCAL_ACKS &&
 	    traffic_finds_subacks(end->remote->traffic,
 	                          (VmqBytes){bytes.data + at, bytes.size - at}))
@@ -567,10 +568,12 @@ on_found(const GPtrArray *addresses, const char *why, void *data)
 	}
 	end->stream = vmq_stream_connect(addresses->pdata[remote->n_attempts++ % addresses->len],
 	                                 &events, end, &error);
-	if (end->stream == NULL)
+	if (end->stream == NULL) {
 		fail(remote, error->message);
-	else if (remote->settings->tls != NULL)
+	} else if (remote->settings->tls != NULL) {
 		vmq_stream_start_tls(end->stream, remote->settings->tls, VMQ_TLS_CONNECT);
+		vmq_stream_set_handshake_timeout(end->stream, ATTEMPT_MS);
+	}
 }
 
 static void
@@ -620,16 +623,10 @@ runs_here(const Remote *remote)
 static const char *
 check_connection(Remote *remote)
 {
-	if (vmq_now_ms() - remote->ping_ms >= traffic_get_ping_ms(remote->traffic)) {
-		if (!remote->ends[SIDE_REMOTE].has_sent)
-			return "it does not answer";
-		remote->ping_ms = vmq_now_ms();
-		for (SideName side = 0; side < N_SIDES; side++) {
-			remote->ends[side].has_sent = false;
-			relay_ping(remote->relay, side);
-		}
-	}
-	return traffic_check(remote->traffic, vmq_now_ms());
+	const char *why = keep_alive_check(&remote->keep_alive, remote->ends[SIDE_REMOTE].stream,
+	                                   remote->traffic);
+
+	return why != NULL ? why : traffic_check(remote->traffic, vmq_now_ms());
 }
 
 static void

@@ -29,6 +29,8 @@
 	COUNTER(connect_packets, "vibemq_connect_packets_total", "CONNECT packets received") \
 	COUNTER(connect_timeouts, "vibemq_connect_timeouts_total", \
 	        "Handshakes that took longer than connect_timeout") \
+	COUNTER(slow_transfers, "vibemq_slow_transfers_total", \
+	        "Clients that were disconnected as a packet was slower than min_transfer_rate") \
 	COUNTER(unanswered, "vibemq_unanswered_total", \
 	        "Authentications that a plugin did not decide within connect_timeout") \
 	COUNTER(connects, "vibemq_connects_total", "Clients that were connected") \

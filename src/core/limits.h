@@ -43,8 +43,10 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "the largest packet that a client may send before it is connected") \
 	NUMBER(uint32_t, max_name_size, SIZE, "4KiB", 0, 64 * KIB, \
 	       "the longest client identifier and user name of a client; 0: no limit") \
-	TIME(uint32_t, connect_timeout, ms, "10s", 100, 3600000, \
+	TIME(uint32_t, connect_timeout, ms, "30s", 100, 3600000, \
 	     "the longest time from accepting a connection to the end of its handshake") \
+	NUMBER(uint32_t, min_transfer_rate, SIZE, "100", 0, 256 * MIB, \
+	       "bytes per second at which an incomplete packet is a sign of life; 0: at any rate") \
 	NUMBER(uint32_t, max_connections, INT, "0", 0, 10000000, \
 	       "connections in all; 0: no limit") \
 	NUMBER(uint32_t, max_connections_per_address, INT, "0", 0, 10000000, \

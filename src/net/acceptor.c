@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <gio/gio.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -301,19 +300,6 @@ void
 vmq_stream_set_bulk(VmqStream *stream)
 {
 	stream->is_bulk = true;
-}
-
-int64_t
-vmq_stream_get_idle_ms(const VmqStream *stream)
-{
-	struct tcp_info info = {0};
-	socklen_t       size = sizeof(info);
-	int             fd = stream->watch.fd;
-
-	if (vmq_stream_get_unsent(stream) > 0 || tcp_get_unread(fd) > 0 ||
-	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
-		return 0;
-	return MIN(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }
 
 const char *

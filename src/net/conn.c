@@ -307,6 +307,12 @@ conn_inspect(const VmqClient *client)
 /* How often a connection with PAUSE_MEMORY checks whether memory is still short. */
 #define MEMORY_CHECK_MS 100
 
+static int64_t
+get_alive_ms(const Conn *conn)
+{
+	return MAX(conn->last_seen_ms, conn->rare->progress.alive_ms);
+}
+
 /* When an active client has to be checked next; INT64_MAX: never. */
 static int64_t
 next_due_ms(const Conn *conn)
@@ -314,7 +320,7 @@ next_due_ms(const Conn *conn)
 	int64_t now_ms = vmq_now_ms(), due_ms = INT64_MAX;
 
 	if (conn->keep_alive_s != 0) /* one and a half times the interval [MQTT-3.1.2-22] */
-		due_ms = (pause_stops_keep_alive(conn->paused) ? now_ms : conn->last_seen_ms) +
+		due_ms = (pause_stops_keep_alive(conn->paused) ? now_ms : get_alive_ms(conn)) +
 		         conn->keep_alive_s * 1500LL;
 	if (conn->exchange != NULL)
 		due_ms = MIN(due_ms, conn->exchange->due_ms);
@@ -348,6 +354,37 @@ log_silent_plugin(const Conn *conn)
 	                 hooks_plugin(conn->asked), conn->client.id, conn->client.address);
 }
 
+/*
+ * A client cannot ping within a packet that it sends, and many cannot within one that they receive.
+ * Small packets for it are no excuse, unless the broker does not read its pings because of them.
+ */
+static void
+update_progress(Conn *conn)
+{
+	VmqProgress *progress = &conn_change_rare(conn)->progress;
+	bool         counts_output = conn->is_downloading || pause_has(conn->paused, PAUSE_UNREAD);
+
+	progress->alive_ms = get_alive_ms(conn);
+	vmq_stream_update_progress(conn->stream, progress, counts_output);
+	conn->is_downloading &= progress->has_backlog || buf_size(&conn->held) > 0;
+}
+
+static void
+check_keep_alive(Conn *conn)
+{
+	if (conn->is_downloading || next_due_ms(conn) <= vmq_now_ms())
+		update_progress(conn);
+	if (next_due_ms(conn) > vmq_now_ms()) {
+		conn_set_timer(conn);
+	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn)) {
+		vmq_counter_add(core.counters.slow_transfers, 1);
+		conn_close(conn, VMQ_REASON_KEEP_ALIVE_TIMEOUT,
+		           "keep alive exceeded: a packet is slower than limits.min_transfer_rate");
+	} else {
+		conn_close(conn, VMQ_REASON_KEEP_ALIVE_TIMEOUT, "keep alive exceeded");
+	}
+}
+
 static void
 on_timer(Timer *timer)
 {
@@ -366,10 +403,8 @@ on_timer(Timer *timer)
 	} else if (conn->expires_ms != 0 && conn->expires_ms <= vmq_now_ms()) {
 		conn_close(conn, VMQ_REASON_MAXIMUM_CONNECT_TIME,
 		           "the time is over for which a plugin has let it in");
-	} else if (next_due_ms(conn) <= vmq_now_ms()) {
-		conn_close(conn, VMQ_REASON_KEEP_ALIVE_TIMEOUT, "keep alive exceeded");
 	} else {
-		conn_set_timer(conn);
+		check_keep_alive(conn);
 	}
 }
 

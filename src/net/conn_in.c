@@ -639,7 +639,7 @@ on_bytes(void *data, VmqBytes bytes)
 	/* Clients that have used all MAX_TURN_STEPS leave no steps for others in this turn. */
 	worker_take_steps(worker_here(), (unsigned) (steps * WORKER_STEPS / MAX_TURN_STEPS));
 	if (used > 0)
-		conn->last_seen_ms = vmq_now_ms(); /* only whole packets count [MQTT-3.1.2-22] */
+		conn->last_seen_ms = vmq_now_ms(); /* conn.c looks at incomplete packets */
 	metrics_add(core.counters.bytes_in, (int64_t) used);
 
 	/* Both may pause the client, which is useless when the connection is lost. */

@@ -289,6 +289,8 @@ send_individual(Conn *conn, const Delivery *delivery, uint16_t packet_id, bool d
 			conn->client.id, conn->client.address, size, max_packet(conn));
 		return OUTLET_TOO_LARGE;
 	}
+	if (size >= MIN_REFERENCE_BYTES)
+		conn->is_downloading = true;
 	if (held != NULL) {
 		mqtt_encode_publish(held, &head);
 	} else if (head.payload.size >= MIN_REFERENCE_BYTES) {

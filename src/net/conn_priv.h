@@ -40,6 +40,7 @@
 #include "session/events.h"
 #include "session/session.h"
 
+#include <internal/stream.h>
 #include <vibemq/hooks.h>
 
 #include <string.h>
@@ -104,6 +105,7 @@ typedef struct {
 	Timer        taps_timer;  /* ends PAUSE_TAPS */
 	Timer        former_timer; /* ends the wait for a former connection */
 	PauseWatch  *watch;       /* NULL: the client has never been slowed */
+	VmqProgress   progress;    /* of packets that take longer than the keep alive */
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
@@ -153,6 +155,7 @@ struct Conn {
 	bool is_probe           : 1; /* of a load balancer or health check, not of a client */
 	bool is_bridge          : 1; /* MqttConnect.is_bridge */
 	bool            has_events         : 1; /* conn_events_begin() was called */
+	bool            is_downloading     : 1; /* a large packet may be on its way to the client */
 };
 
 ConnRare *conn_change_rare(Conn *conn);

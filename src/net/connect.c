@@ -273,6 +273,8 @@ set_limits(Conn *conn, const ConnectRequest *request)
 	    (keep_alive_s == 0 || keep_alive_s > limits->keep_alive_max_s))
 		keep_alive_s = MIN(limits->keep_alive_max_s, UINT16_MAX);
 	conn->keep_alive_s = (uint16_t) keep_alive_s;
+	if (keep_alive_s == 0)
+		stream_use_tcp_keepalive(conn->stream);
 }
 
 /* Whether the client can have a session; else it is denied. */

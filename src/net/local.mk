@@ -15,11 +15,13 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
 libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h
-libnet_la_SOURCES += src/net/pause.c src/net/pause.h
+libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/packets.h
+libnet_la_SOURCES += src/net/progress.c src/net/progress.h src/net/stream_progress.c
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \
 	tests/wire/certificates.py tests/wire/control_characters.py tests/wire/devices.py tests/wire/bursts.py
+dist_check_SCRIPTS += tests/wire/slow_lines.py tests/wire/small_clients.py
 
 if HAVE_CHECK
 NET_TEST_LIBS = libnet.la $(UNIT_LIBS)
@@ -44,7 +46,10 @@ tests_unit_test_connect_request_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_exactly_once_SOURCES = tests/unit/test-exactly-once.c
 tests_unit_test_exactly_once_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(NET_TEST_LIBS)
 tests_unit_test_exactly_once_CFLAGS = $(UNIT_CFLAGS)
-check_PROGRAMS += tests/unit/test-pause
+check_PROGRAMS += tests/unit/test-pause tests/unit/test-progress
+tests_unit_test_progress_SOURCES = tests/unit/test-progress.c
+tests_unit_test_progress_LDADD = $(NET_TEST_LIBS)
+tests_unit_test_progress_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_pause_SOURCES = tests/unit/test-pause.c
 tests_unit_test_pause_LDADD = $(FAKE_CLOCK) $(NET_TEST_LIBS)
 tests_unit_test_pause_CFLAGS = $(UNIT_CFLAGS)

@@ -60,6 +60,9 @@ void stream_read_after_reset(VmqStream *stream);
 /* For a stream whose few bytes may cost much, as in a login: it is read with worker_run_rationed(). */
 void stream_set_rationed(VmqStream *stream, bool is_rationed);
 
+/* Lets the kernel probe the connection when it is idle, at the intervals of the system. */
+void stream_use_tcp_keepalive(const VmqStream *stream);
+
 /* Adds every byte that is sent to `counter`, which must live as long as the process. */
 void stream_count_sent(VmqStream *stream, const VmqCounter *counter);
 

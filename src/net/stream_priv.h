@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stream_priv.h - the data of a stream, for stream.c and stream_ahead.c */
+/* stream_priv.h - the data of a stream, for the files stream*.c */
 #pragma once
 
 #include "net/output.h"

@@ -72,7 +72,7 @@ START_TEST(the_defaults_are_those_of_the_manual)
 	ck_assert_uint_eq(settings.limits.topic_alias_maximum, 16);
 	ck_assert_uint_eq(settings.limits.keep_alive_max_s, 0);
 	ck_assert_uint_eq(settings.limits.session_expiry_max_s, UINT32_MAX);
-	ck_assert_uint_eq(settings.limits.connect_timeout_ms, 10000);
+	ck_assert_uint_eq(settings.limits.connect_timeout_ms, 30000);
 	ck_assert_int_eq(settings.limits.drop_policy, DROP_NEWEST);
 	ck_assert(!settings.limits.queue_qos0);
 	ck_assert_uint_eq(settings.limits.max_qos, 2);

@@ -204,7 +204,7 @@ def a_silent_client_is_disconnected_after_one_and_a_half_keep_alives(broker, ver
 @test
 @versions(3, 4, 5)
 @covers("MQTT-3.1.2-22", v311="MQTT-3.1.2-24")
-def an_incomplete_packet_does_not_keep_a_client_alive(broker, version):
+def a_trickle_of_bytes_does_not_keep_a_client_alive(broker, version):
     witness = subscribed_witness(broker, "will")
     client = broker.client("c", version, keep_alive=1, will=p.Will("will", b"late", 1))
     client.send(bytes([p.PUBLISH << 4]) + p.varint(100000))
