@@ -351,7 +351,7 @@ is_listed(const Settings *settings, const char *username)
 	return false;
 }
 
-/* Passwords and tokens are not kept, so this can only tell whether their source and the name remain. */
+/* Passwords and tokens are not kept, so this can only tell whether source, name and hash remain. */
 static VmqVerdict
 auth_on_review(void *state, const VmqReview *review)
 {
@@ -367,6 +367,8 @@ auth_on_review(void *state, const VmqReview *review)
 		return count_knowing(settings, username) > 0 ? VMQ_ALLOW : VMQ_DENY;
 	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)
 		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
+	if (settings->disconnects_on_change && policy_has_new_password(policy, review->client))
+		return VMQ_DENY;
 	return policy_may_know(policy, username, review->checked_by) ? VMQ_ALLOW : VMQ_DENY;
 }
 

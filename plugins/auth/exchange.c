@@ -13,6 +13,8 @@
 typedef struct {
 	Scram *scram;
 	bool   is_user; /* false: the verifier is a mock, and the exchange must fail */
+
+	uint32_t hash_digest; /* of the verifier, which a reload may replace between the steps */
 } Exchange;
 
 static void
@@ -49,6 +51,7 @@ begin(const Passwd *passwd, VmqConnect *connect)
 	if (getrandom(random, sizeof random, 0) != (ssize_t) sizeof random)
 		g_error("getrandom failed");
 	exchange->is_user = passwd_find_scram(passwd, connect->username, &verifier);
+	exchange->hash_digest = source_digest_hash(passwd_find(passwd, connect->username));
 
 	g_autofree char *nonce = g_base64_encode(random, sizeof random);
 	const char      *challenge = scram_challenge(scram, &verifier, nonce);
@@ -68,6 +71,7 @@ finish(VmqConnect *connect)
 	if (signature == NULL || !exchange->is_user)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
 		                   exchange->is_user ? why : "no such user");
+	vmq_client_set_hash_digest(connect, exchange->hash_digest);
 	connect->reply = g_bytes_new(signature, strlen(signature));
 	return VMQ_ALLOW;
 }

@@ -71,6 +71,8 @@ EXTRA_DIST += tests/lib/foreign_services.py
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
+dist_check_SCRIPTS += tests/wire/password_change.py
+EXTRA_DIST += include/internal/logins.h
 
 # The broker's functions are not linked into the tests, which use small fakes instead.
 AUTH_FAKES = $(FAKE_CONF) $(FAKE_PLUGIN_HOST)

@@ -202,16 +202,37 @@ policy_free(Policy *policy)
 	g_free(policy);
 }
 
+static const char *
+find_hash(const Policy *policy, unsigned n_sources, const char *username)
+{
+	const char *hash = NULL;
+
+	for (unsigned i = 0; hash == NULL && i < n_sources; i++) {
+		const Source *source = policy->sources->pdata[i];
+
+		if (source->find_hash != NULL)
+			hash = source->find_hash(source, username);
+	}
+	return hash;
+}
+
 bool
 policy_has_user(const Policy *policy, unsigned n_sources, const char *username)
 {
-	for (unsigned i = 0; i < n_sources; i++) {
-		const Source *source = policy->sources->pdata[i];
+	return find_hash(policy, n_sources, username) != NULL;
+}
 
-		if (source->has_user != NULL && source->has_user(source, username))
-			return true;
-	}
-	return false;
+bool
+policy_has_new_password(const Policy *policy, const VmqClient *client)
+{
+	const char *username = vmq_client_get_username(client);
+	CheckedBy   kind = vmq_client_get_checked_by(client);
+
+	if (username == NULL ||
+	    (kind != CHECKED_BY_FILE && kind != CHECKED_BY_ACCOUNT && kind != CHECKED_BY_NOBODY))
+		return false;
+	return source_digest_hash(find_hash(policy, policy->sources->len, username)) !=
+	       vmq_client_get_hash_digest(client);
 }
 
 bool
@@ -223,7 +244,7 @@ policy_may_know(const Policy *policy, const char *username, CheckedBy kind)
 		const Source *source = policy->sources->pdata[i];
 
 		if ((kind == 0 || kind == source->kind) &&
-		    (source->has_user == NULL || source->has_user(source, username)))
+		    (source->find_hash == NULL || source->find_hash(source, username) != NULL))
 			return true;
 	}
 	return false;

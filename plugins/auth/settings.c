@@ -48,6 +48,13 @@ const VmqOption settings_options[] = {
 		.reload = true,
 	},
 	{
+		.key = "disconnect_on_password_change",
+		.type = VMQ_OPTION_BOOL,
+		.fallback = "false",
+		.help = "end the connections of a user whose password has changed",
+		.reload = true,
+	},
+	{
 		.key = "replace_idle_sessions",
 		.type = VMQ_OPTION_BOOL,
 		.fallback = "false",
@@ -95,6 +102,7 @@ settings_load(const VmqConf *conf, GError **error)
 	settings->closed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	settings->all = g_ptr_array_new();
 	settings->replaces_idle = vmq_conf_get_bool(conf, "replace_idle_sessions");
+	settings->disconnects_on_change = vmq_conf_get_bool(conf, "disconnect_on_password_change");
 	settings->passwords = checks_new(MAX_RUNNING_PASSWORDS, &limits);
 	settings->policy = policy_load(conf, conf, settings->passwords, error);
 	if (settings->policy == NULL)

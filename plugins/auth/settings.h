@@ -17,6 +17,7 @@ typedef struct {
 	GHashTable *closed;    /* the addresses of listeners that nobody may use */
 	unsigned    n_users;   /* in all password files */
 	bool        replaces_idle;
+	bool        disconnects_on_change; /* of a password */
 } Settings;
 
 extern const VmqOption settings_options[];

@@ -8,6 +8,8 @@
  */
 #pragma once
 
+#include <internal/logins.h>
+#include <vibemq/hash.h>
 #include <vibemq/hooks.h>
 
 /* How a client was let in: VmqConnect.checked_by. */
@@ -35,8 +37,8 @@ struct Source {
 	 */
 	VmqVerdict (*refuse)(Source *source, VmqConnect *connect, VmqTicket ticket);
 
-	/* Whether a client with this user name is known, whatever its password is. NULL: none is. */
-	bool (*has_user)(const Source *source, const char *username);
+	/* Returns the user's hash, or NULL. A source that stores no hashes lacks this function. */
+	const char *(*find_hash)(const Source *source, const char *username);
 
 	void (*free)(Source *source);
 
@@ -49,6 +51,13 @@ source_deny(VmqConnect *connect, VmqReason reason, const char *why)
 	connect->reason = reason;
 	connect->why = why;
 	return VMQ_DENY;
+}
+
+/* For vmq_client_set_hash_digest(). `hash` may be NULL. */
+static inline uint32_t
+source_digest_hash(const char *hash)
+{
+	return hash != NULL ? vmq_str_hash(hash) : 0;
 }
 
 static inline void

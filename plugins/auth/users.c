@@ -153,8 +153,10 @@ users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *wh
 }
 
 static const char *
-find_hash(const Users *users, const char *username)
+find_hash(const Source *source, const char *username)
 {
+	const Users *users = (const Users *) source;
+
 	if (users->passwd != NULL)
 		return passwd_find(users->passwd, username);
 
@@ -168,8 +170,9 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Users *users = (const Users *) source;
 	const char  *username = vmq_client_get_username(connect->client);
-	const char  *hash = username != NULL ? find_hash(users, username) : NULL;
+	const char  *hash = username != NULL ? find_hash(source, username) : NULL;
 
+	vmq_client_set_hash_digest(connect, source_digest_hash(hash));
 	return hash != NULL ? check_password(users, hash, true, connect, ticket) : VMQ_NEXT;
 }
 
@@ -181,12 +184,6 @@ on_refuse(Source *source, VmqConnect *connect, VmqTicket ticket)
 	if (users->of_files->n == 0 && accounts_get_decoys()->n == 0)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, "no such user");
 	return check_password(users, "", false, connect, ticket);
-}
-
-static bool
-has_user(const Source *source, const char *username)
-{
-	return find_hash((const Users *) source, username) != NULL;
 }
 
 static void
@@ -203,8 +200,10 @@ users_new(Passwd *passwd, const Decoys *of_files, Checks *checks)
 {
 	Users *users = g_new0(Users, 1);
 
-	users->source = (Source){
-		.connect = on_connect, .refuse = on_refuse, .has_user = has_user, .free = on_free};
+	users->source = (Source){.connect = on_connect,
+	                         .refuse = on_refuse,
+	                         .find_hash = find_hash,
+	                         .free = on_free};
 	users->of_files = of_files;
 	users->passwd = passwd;
 	users->checks = checks;

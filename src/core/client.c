@@ -2,6 +2,7 @@
 /* client.c - a client as plugins see it */
 #include "core/client.h"
 
+#include <internal/logins.h>
 #include <internal/rights_service.h>
 
 const char *
@@ -62,4 +63,22 @@ const char *
 vmq_client_get_mount(const VmqClient *client)
 {
 	return client->mount != NULL ? client->mount : "";
+}
+
+void
+vmq_client_set_hash_digest(VmqConnect *connect, uint32_t digest)
+{
+	((VmqClient *) connect->client)->hash_digest = digest;
+}
+
+uint32_t
+vmq_client_get_hash_digest(const VmqClient *client)
+{
+	return client->hash_digest;
+}
+
+uint32_t
+vmq_client_get_connect_size(const VmqClient *client)
+{
+	return client->connect_size;
 }

@@ -15,6 +15,8 @@ struct VmqClient {
 	/* 1 + the number of the plugin that has let it in, or 0; and VmqConnect.checked_by. */
 	uint16_t admitted_by, checked_by;
 
+	uint32_t hash_digest, connect_size; /* see <internal/logins.h> */
+
 	int64_t     connected_ms;       /* when it was let in */
 	uint64_t    n_received, n_sent; /* PUBLISH packets */
 	const char *listener;           /* its address as configured, interned; NULL: not known */

@@ -145,4 +145,16 @@ def the_status_says_when_password_or_acl_files_differ(cluster):
     assert "different ACL files" in get_warnings()
 
 
+@test
+def a_new_password_can_end_connections_at_another_node(cluster):
+    next(one for one in cluster[2].settings["plugins"] if one["name"] == "auth")["disconnect_on_password_change"] = True
+    cluster[2].reload()
+    add(cluster[1], "eve")
+    wait_until(lambda: users(cluster[2]) == ["eve"], 30)
+    eve, ann = login(cluster[2], "eve"), login(cluster[2], "ann")
+    change(cluster[1], "user-passwd", user="eve", password="another")
+    eve.expect_closed(NOT_AUTHORIZED)
+    ann.pinged()
+
+
 run(for_test)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fake/plugin-host.h"
 
+#include <internal/logins.h>
 #include <internal/operators.h>
 #include <stdarg.h>
 #include <string.h>
@@ -276,4 +277,16 @@ vmq_operators_note_refusal(const char *user, const char *address, const char *wh
 	(void) user;
 	(void) address;
 	(void) why;
+}
+
+/* The clients of unit tests are constants; tests/wire/password_change.py tests the digests. */
+void
+vmq_client_set_hash_digest(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED uint32_t digest)
+{
+}
+
+uint32_t
+vmq_client_get_hash_digest(G_GNUC_UNUSED const VmqClient *client)
+{
+	g_assert_not_reached();
 }

@@ -43,9 +43,9 @@ vmq_rights_service_set(const VmqRightsService *service)
 }
 
 guint
-vmq_str_hash(G_GNUC_UNUSED gconstpointer string)
+vmq_str_hash(gconstpointer string)
 {
-	g_assert_not_reached();
+	return g_str_hash(string);
 }
 
 unsigned

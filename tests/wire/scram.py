@@ -298,4 +298,20 @@ def the_mount_point_has_the_name_of_the_exchange(broker):
     reader.expect_publish("state", b"gone")
 
 
+@test
+def disconnect_on_password_change_also_ends_an_exchange_that_began_before(broker):
+    broker.settings["plugins"][0]["disconnect_on_password_change"] = True
+    broker.write_settings()
+    alice, bob = log_in(broker, Scram("alice", "secret"), "a"), log_in(broker, Scram("bob", "pencil"), "b")
+    scram = Scram("alice", "secret")
+    late, challenge = get_challenge(broker, scram)
+    broker.set_password("alice", "another", "-s", "-i", "4096")
+    broker.reload()
+    alice.expect_closed(0x87)
+    send_final(late, scram.final(challenge))
+    late.expect(p.CONNACK)
+    late.expect_closed(0x87)
+    bob.pinged()
+
+
 run(lambda one: Guarded(one.config))

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* logins.h - what the plugin auth needs to check passwords; not installed, so it may change */
+#pragma once
+
+#include <vibemq/hooks.h>
+
+/*
+ * A digest of the stored hash against which the client's password is checked; 0 if none was set.
+ * on_connect and on_auth may set it with any verdict, so that on_review can notice a new password.
+ */
+VMQ_EXPORT void     vmq_client_set_hash_digest(VmqConnect *connect, uint32_t digest);
+VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
+
+/* The bytes of the names, password, will and properties in the client's CONNECT. */
+VMQ_EXPORT uint32_t vmq_client_get_connect_size(const VmqClient *client);

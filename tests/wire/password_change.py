@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""password_change.py - the option disconnect_on_password_change of the plugin auth"""
+import base64
+import hashlib
+
+from lib import packet as p
+from lib.accounts import NOT_AUTHORIZED, add, change
+from lib.control import with_control
+from lib.tap import run, test
+from lib.users import HASH, PASSWORD, Guarded, login, resume, roles, take, write
+
+
+def for_test(_):
+    return with_control(Guarded(roles(admin=["#"], ann=["#"]), disconnect_on_password_change=True))
+
+
+def hash_of(password, iterations=1):
+    digest = hashlib.pbkdf2_hmac("sha512", password.encode(), bytes(12), iterations)
+    return "$7$%d$%s$%s" % (iterations, "A" * 16, base64.b64encode(digest).decode())
+
+
+def give_ann(broker, hashed):
+    write(broker, "passwd", "ann:%s\nadmin:%s\n" % (hashed, HASH))
+    broker.reload()
+
+
+@test
+def only_the_connections_of_that_user_end_and_its_session_stays(broker):
+    ann, admin = resume(broker, "ann", 0, will=p.Will("will", b"")), login(broker, "admin")
+    remembered = login(broker, "ann", "second")
+    ann.subscribed("a", qos=1)
+    admin.subscribed("will")
+    give_ann(broker, HASH)
+    ann.pinged()
+    give_ann(broker, hash_of("another"))
+    ann.expect_closed(NOT_AUTHORIZED)
+    remembered.expect_closed(NOT_AUTHORIZED)
+    admin.expect_quiet()
+    broker.publish("a")
+    take(broker.client("ann", username="ann", password="another", clean=False, session_present=1), "a")
+
+
+@test
+def connections_stay_until_the_option_is_set(broker):
+    del broker.auth["disconnect_on_password_change"]
+    broker.reload()
+    ann = login(broker, "ann")
+    give_ann(broker, hash_of("another"))
+    ann.pinged()
+    broker.auth["disconnect_on_password_change"] = True
+    broker.reload()
+    ann.expect_closed(NOT_AUTHORIZED)
+
+
+@test
+def a_user_of_the_cluster_stays_connected_until_its_hash_changes(broker):
+    add(broker, "eve")
+    eve = login(broker, "eve")
+    change(broker, "user-roles", user="eve", roles="ann")
+    eve.expect_quiet()
+    change(broker, "user-passwd", user="eve", hash=hash_of(PASSWORD))
+    eve.expect_closed(NOT_AUTHORIZED)
+    login(broker, "eve").pinged()
+
+
+@test
+def a_login_whose_check_is_under_way_does_not_stay(broker):
+    change(broker, "user-add", user="eve", hash=hash_of(PASSWORD, 300000))
+    eve = broker.open()
+    eve.connect("eve", username="eve", password=PASSWORD)
+    change(broker, "user-passwd", user="eve", hash=hash_of("another"))
+    while (packet := eve.receive()).reason == 0:
+        pass
+    assert packet.reason in (NOT_AUTHORIZED, 0x86), packet
+    eve.expect_end()
+
+
+run(given=for_test)
