@@ -103,6 +103,8 @@
   # bytes to 1MiB.
 #  max_packet_size: 1MiB
 #  max_connect_size: 64KiB
+  # The largest payload that a client may publish, up to 256MiB. A larger one is dropped. 0: no limit.
+#  max_payload_size: 0
   # The longest client identifier, and the longest user name, up to 64KiB. 0: no limit.
 #  max_name_size: 4KiB
   # The longest time from accepting a connection to the end of its handshake, and for authenticating

@@ -215,6 +215,8 @@ check_draft(const VmqDraft *draft)
 		return "no message can be retained (limits.retained_available)";
 	if (get_size(draft) > limits->max_packet_size)
 		return "the message is larger than limits.max_packet_size";
+	if (!limits_allow_payload(limits, draft->payload.size))
+		return "the payload is larger than limits.max_payload_size";
 	return NULL;
 }
 

@@ -64,6 +64,8 @@
 	        "Packets that broke the protocol and ended their connection") \
 	COUNTER(packets_too_large, "vibemq_packets_too_large_total", \
 	        "Packets larger than max_packet_size or max_connect_size") \
+	COUNTER(payloads_too_large, "vibemq_payloads_too_large_total", \
+	        "Messages and wills of clients refused because of max_payload_size") \
 	\
 	/* Messages. */ \
 	COUNTER(publishes_in, "vibemq_publishes_received_total", \

@@ -39,6 +39,8 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 #define LIMITS(NUMBER, TIME, SWITCH) \
 	NUMBER(uint32_t, max_packet_size, SIZE, "1MiB", KIB, 256 * MIB, \
 	       "the largest packet that a client may send") \
+	NUMBER(uint32_t, max_payload_size, SIZE, "0", 0, 256 * MIB, \
+	       "the largest payload that a client may publish; 0: no limit") \
 	NUMBER(uint32_t, max_connect_size, SIZE, "64KiB", 256, MIB, \
 	       "the largest packet that a client may send before it is connected") \
 	NUMBER(uint32_t, max_name_size, SIZE, "4KiB", 0, 64 * KIB, \
@@ -192,6 +194,12 @@ static inline const ClientLimits *
 limits_of_rule(const Limits *limits, unsigned rule)
 {
 	return rule == 0 ? &limits->of_others : &limits->client_rules[rule - 1].limits;
+}
+
+static inline bool
+limits_allow_payload(const Limits *limits, size_t size)
+{
+	return limits->max_payload_size == 0 || size <= limits->max_payload_size;
 }
 
 /* `filter` is "$share/GROUP/FILTER". Allocates nothing, so it may be asked for each message. */

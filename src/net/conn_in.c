@@ -90,22 +90,43 @@ refuse_control(const Conn *conn, VmqBytes topic, const char *part)
 	return conn_reason_for_control(topic);
 }
 
+static void
+count_refusal(const Conn *conn, const VmqDraft *draft, const char *why)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	if (trace_is_on())
+		trace(&(TraceEvent){.client = conn->client.id,
+		                    .what = "refused",
+		                    .topic = draft->topic,
+		                    .qos = draft->qos,
+		                    .payload_size = draft->payload.size,
+		                    .detail = why});
+}
+
 static VmqReason
 refuse_by_ruling(const Conn *conn, const VmqDraft *draft)
 {
 	bool        is_denied = conn->rare->ruling == VMQ_RULING_DENY;
 	const char *why = is_denied ? "the client may not publish there" : CONN_NO_RULING;
 
-	vmq_counter_add(core.counters.publishes_refused, 1);
-	if (trace_is_on())
-		trace(&(TraceEvent){
-			.client = conn->client.id,
-			.what = "refused",
-			.topic = draft->topic,
-			.qos = draft->qos,
-			.payload_size = draft->payload.size,
-			.detail = conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why});
+	count_refusal(conn, draft, conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why);
 	return is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_UNSPECIFIED;
+}
+
+#define PAYLOAD_TOO_LARGE "the payload is larger than limits.max_payload_size"
+
+static VmqReason
+refuse_payload(const Conn *conn, const VmqDraft *draft)
+{
+	count_refusal(conn, draft, PAYLOAD_TOO_LARGE);
+	vmq_counter_add(core.counters.payloads_too_large, 1);
+	vmq_warn_limited(
+		10000, "conn",
+		"publish refused: client=%s at %s: its payload of %zu bytes is larger than "
+		"limits.max_payload_size: topic=%.*s",
+		conn->client.id, conn->client.address, draft->payload.size, (int) draft->topic.size,
+		(const char *) draft->topic.data);
+	return VMQ_REASON_PACKET_TOO_LARGE;
 }
 
 static VmqReason
@@ -126,6 +147,10 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 
 	if (part != NULL)
 		return refuse_control(conn, topic, part);
+	/* A repeated message with QoS 2 may have been accepted before the limit was lowered. */
+	if (G_UNLIKELY(!limits_allow_payload(core_limits(), draft->payload.size)) &&
+	    !(draft->qos == 2 && session_has_published(conn->session, draft, publish->packet_id)))
+		return refuse_payload(conn, draft);
 	if (!conn_has_too_many_levels(topic))
 		return G_LIKELY(conn->rare->ruling == VMQ_RULING_ALLOW)
 		               ? session_recv_publish(conn->session, draft, publish->packet_id)
@@ -169,6 +194,10 @@ answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is
 		why = journal_is_full() ? "the disk is full"
 		      : publish->retain ? "no more messages can be retained"
 		                        : "memory for the queues of absent clients is used up";
+	} else if (reason == VMQ_REASON_PACKET_TOO_LARGE) {
+		/* MQTT does not allow that code in an acknowledgement [MQTT-3.4.2-1]. */
+		reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC;
+		why = PAYLOAD_TOO_LARGE;
 	} else if (publish->qos == 2) { /* it may be a repetition */
 		promise.unit = session_promised(conn->session);
 	} else if (is_written) {

@@ -14,6 +14,8 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include <vibemq/log.h>
+
 static char *
 copy_text(VmqBytes bytes)
 {
@@ -98,6 +100,14 @@ read_will(ConnectRequest *request, const MqttConnect *connect, const ListenerOpt
 		return VMQ_REASON_QOS_NOT_SUPPORTED; /* [MQTT-3.2.2-12] */
 	if (connect->will.retain && !limits->retained_available)
 		return VMQ_REASON_RETAIN_NOT_SUPPORTED; /* [MQTT-3.2.2-13] */
+	if (!limits_allow_payload(limits, connect->will.payload.size)) {
+		vmq_counter_add(core.counters.payloads_too_large, 1);
+		vmq_warn_limited(10000, "conn",
+		                 "connection refused: client=%s has a will whose payload of %zu "
+		                 "bytes is larger than limits.max_payload_size",
+		                 request->client_id, connect->will.payload.size);
+		return VMQ_REASON_PACKET_TOO_LARGE;
+	}
 
 	if (!mqtt_topic_is_valid(topic) || mqtt_topic_levels(topic) > limits->max_topic_levels ||
 	    !mount_topic(options->mount, &topic, &mounted))

@@ -467,4 +467,26 @@ def without_try_private_the_level_is_plain_at_once():
         assert [one.level for one in cloud.attempts] == [4]
 
 
+@test
+@within(60)
+def payloads_above_the_limit_of_this_broker_are_dropped_and_stay_retained_at_the_other():
+    with Mosquitto("allow_anonymous true") as far:
+        writer = far.client("writer", 5)
+        writer.published("a/old", b"large", 1, retain=True)
+        with Site(far.port, {"both": "a/#", "qos": 2}, settings={"limits": {"max_payload_size": 2}}) as site:
+            site.await_bridge(retained_synced=True)
+            reader = site.client("reader")
+            reader.subscribed("a/#")
+            for qos in 1, 2:
+                writer.published("a/new", b"large", qos, retain=True)
+            writer.published("a/small", b"ok", 2)
+            reader.expect_publish("a/small", b"ok", timeout=30)
+            site.stop()
+            site.start()
+            site.await_bridge(retained_synced=True)
+            for topic in "a/old", "a/new":
+                writer.subscribed(topic)
+                writer.expect_publish(topic, b"large", retain=1)
+
+
 run(lambda one: contextlib.nullcontext())

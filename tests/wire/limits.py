@@ -5,6 +5,7 @@ import re
 import socket
 
 from lib import daemon, packet as p
+from lib.control import ask, with_control
 from lib.tap import PATIENCE, config, covers, run, test, versions, within
 from lib.wait import wait_until
 
@@ -328,6 +329,57 @@ def above_memory_limit_the_broker_accepts_nothing_new(broker):
 def publish_retained(client, topic, payload=b"x" * 32768):      # larger packets are not read while memory is short
     id = client.publish(topic, payload, 1, retain=True)
     return client.expect(p.PUBACK, id=id).reason
+
+
+# ---- payloads
+
+@test
+@config(limits={"max_payload_size": 100})
+@versions(3, 4, 5)
+def a_larger_payload_is_dropped_and_its_client_stays(broker, version):
+    reader, writer = broker.client("reader"), broker.client("writer", version)
+    reader.subscribed("a")
+    writer.published("a", bytes(100), 1, retain=True)
+    error = 0x83 if version == 5 else 0
+    for size in 101, 900000:
+        writer.publish("a", bytes(size), retain=True)
+        answer = writer.expect(p.PUBACK, id=writer.publish("a", bytes(size), 1, retain=True), reason=error)
+        if version == 5:
+            assert "max_payload_size" in answer.properties["reason_string"]
+            writer.expect(p.PUBREC, id=writer.publish("a", bytes(size), 2, retain=True), reason=error)
+        else:
+            writer.published("a", bytes(size), 2, retain=True)
+    writer.published("a", b"last", 1)
+    reader.expect_publish("a", bytes(100))
+    reader.expect_publish("a", b"last")
+    writer.subscribed("a")
+    writer.expect_publish("a", bytes(100), retain=1)
+    assert broker.logged("client=writer .*101 bytes .*limits.max_payload_size")
+
+
+@test
+@versions(4, 5)
+def max_payload_size_counts_refusals_and_applies_to_wills_and_commands(_, version):
+    with with_control(daemon.Daemon({"limits": {"max_payload_size": 3}})) as broker:
+        refused = broker.open(version)
+        refused.connect("large", will=p.Will("a", b"1234"))
+        refused.expect_rejected(0x95)
+        client = broker.client("small", version, will=p.Will("a", b"123"))
+        client.publish("a", b"1234")
+        client.pinged()
+        assert ask(broker, "counters", counter="vibemq_payloads_too_large_total")[0]["value"] == 2
+        assert "max_payload_size" in ask(broker, "publish", topic="a", payload="1234")[0]["error"]
+
+
+@test
+def a_lower_max_payload_size_does_not_refuse_the_repetition_of_an_accepted_message(broker):
+    client = broker.client("c", 5)
+    broker.client("reader").subscribed("a")
+    id = client.publish("a", b"1234", 2)
+    client.expect(p.PUBREC, id=id, reason=0)
+    broker.reload(limits={"max_payload_size": 3})
+    client.expect(p.PUBREC, id=client.publish("a", b"1234", 2, id=id, dup=True), reason=0)
+    client.expect(p.PUBREC, id=client.publish("a", b"1234", 2), reason=0x83)
 
 
 run(daemon.for_test)
