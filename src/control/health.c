@@ -12,6 +12,7 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "journal/journal.h"
+#include "net/acceptor.h"
 #include "net/certificates.h"
 #include "queue/stuck.h"
 #include "segment/space.h"
@@ -197,6 +198,13 @@ check_resources(VmqHealth *health)
 		                  "segments take nearly all inodes of the disk, so the queues with "
 		                  "the most small segments lose messages");
 	check_memory(health);
+	if (acceptors_lack_descriptors())
+		vmq_health_report(
+			health, VMQ_DEGRADED, "descriptors",
+			"raise the limit of open files (LimitNOFILE, ulimit -n, or Docker's "
+			"--ulimit nofile), and restart the broker",
+			"the broker has no free file descriptors for clients, so new "
+			"connections are refused");
 	for (unsigned i = 0; certificates_get(i, &owner); i++)
 		if (owner.expires_s < 0)
 			vmq_health_report(

@@ -190,6 +190,7 @@ control_listen(const char *path, mode_t mode, GError **error)
 	control.path = g_strdup(path);
 	control.callers = g_ptr_array_new_with_free_func(free_caller);
 	control.acceptor = acceptor_new(fd, on_stream, NULL);
+	acceptor_use_reserve(control.acceptor);
 	return true;
 }
 

@@ -29,6 +29,7 @@
 #include "daemon/notify.h"
 #include "daemon/operate.h"
 #include "daemon/relief.h"
+#include "daemon/reload_health.h"
 #include "daemon/signals.h"
 #include "daemon/stranded.h"
 #include "net/address.h"
@@ -661,6 +662,7 @@ start(GError **error)
 	memory_watch();
 	control_start();
 	operate_start(&operations);
+	reload_health_start();
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		health_watch();
 	if (!plugins_init(on_plugins_changed, error) || !operate_listen(settings, error))

@@ -19,6 +19,9 @@
 /* Kind, file, line, column, is_plain, text, entries. The only entry of a scalar is its as_list. */
 #define NODE_TYPE "(yayuubmsa(msv))"
 
+/* This key among the files says that a later reload has failed. No file has an empty path. */
+#define OUTDATED_KEY ""
+
 typedef struct {
 	GVariant   *tree; /* as it was before any check */
 	GHashTable *files;
@@ -214,7 +217,8 @@ in_use_begin(const char *path, GError **error)
 {
 	const char *number = g_getenv(VMQ_CONF_FD);
 
-	in_use_end(NULL);
+	text_use_files(NULL);
+	clear(&pending);
 	pending.files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                      (GDestroyNotify) g_bytes_unref);
 	if (number == NULL)
@@ -236,6 +240,7 @@ in_use_end(const VmqConf *conf)
 	text_use_files(NULL);
 	if (conf == NULL) {
 		clear(&pending);
+		g_hash_table_insert(current.files, g_strdup(OUTDATED_KEY), g_bytes_new(NULL, 0));
 		return;
 	}
 	clear(&current);
@@ -245,4 +250,10 @@ in_use_end(const VmqConf *conf)
 		return;
 	first_checked = conf;
 	first_tree = current.tree != NULL ? g_variant_ref(current.tree) : NULL;
+}
+
+bool
+in_use_is_outdated(void)
+{
+	return current.files != NULL && g_hash_table_contains(current.files, OUTDATED_KEY);
 }

@@ -17,3 +17,9 @@ VmqConf *in_use_begin(const char *path, GError **error);
 
 /* Ends it. `conf` is that tree, now checked and applied; NULL: it was refused. The first one must stay. */
 void in_use_end(const VmqConf *conf);
+
+/*
+ * Returns whether the last reload has failed. A process that inherits the configuration inherits
+ * this answer, too.
+ */
+bool in_use_is_outdated(void);

@@ -13,6 +13,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/notify.c src/daemon/notify.h \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
+	src/daemon/reload_health.c src/daemon/reload_health.h \
 	src/daemon/signals.c src/daemon/signals.h \
 	src/daemon/stranded.c src/daemon/stranded.h \
 	src/daemon/version.h \

@@ -9,8 +9,10 @@
 #include "run/worker.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <gio/gio.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -26,6 +28,12 @@
 
 /* Descriptors that are kept for files and other nodes; at most a quarter of all. */
 #define RESERVED_DESCRIPTORS 64
+
+/* Operators may use the reserved descriptors, except for this many. */
+#define LAST_DESCRIPTORS 8
+
+/* Descriptors count as used up for at least this time after a refusal, as clients come and go. */
+#define SHORTAGE_MS 5000
 
 /* How long an acceptor waits when the system has no descriptors or memory. */
 #define PAUSE_MS 100
@@ -44,6 +52,9 @@ struct VmqAcceptor {
 	bool (*has_room)(void *data); /* NULL: always */
 	VmqAcceptor *next;            /* at a further address; this one owns it */
 };
+
+/* When a connection last found no descriptor, on any worker. 0 if that has never happened. */
+static _Atomic int64_t last_shortage_ms;
 
 static void
 start_accepting(VmqAcceptor *acceptor)
@@ -78,6 +89,8 @@ accept_one(VmqAcceptor *acceptor)
 	int     fd = accept4(acceptor->watch.fd, (struct sockaddr *) &peer.storage, &peer.size,
 	                     SOCK_NONBLOCK | SOCK_CLOEXEC);
 
+	if (fd > acceptor->max_fd || (fd < 0 && (errno == EMFILE || errno == ENFILE)))
+		atomic_store(&last_shortage_ms, vmq_now_ms());
 	if (fd < 0) {
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
 			vmq_error_limited(10000, "listener", "%s: cannot accept connections: %s%s",
@@ -223,13 +236,37 @@ acceptor_warn_of_further(const GError *error, const char *first)
 }
 
 static int
-max_fd_of_clients(void)
+get_max_fd(unsigned n_reserved)
 {
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur > INT_MAX)
 		return INT_MAX;
-	return (int) (limit.rlim_cur - MIN(limit.rlim_cur / 4, RESERVED_DESCRIPTORS)) - 1;
+	return (int) (limit.rlim_cur - MIN(limit.rlim_cur / 4, n_reserved)) - 1;
+}
+
+void
+acceptor_use_reserve(VmqAcceptor *acceptor)
+{
+	acceptor->max_fd = get_max_fd(LAST_DESCRIPTORS);
+}
+
+bool
+acceptors_lack_descriptors(void)
+{
+	int64_t shortage_ms = atomic_load(&last_shortage_ms);
+
+	if (shortage_ms == 0)
+		return false;
+	if (vmq_now_ms() - shortage_ms < SHORTAGE_MS)
+		return true;
+
+	int lowest_free = open("/", O_PATH | O_CLOEXEC);
+
+	if (lowest_free < 0)
+		return errno == EMFILE || errno == ENFILE;
+	close(lowest_free);
+	return lowest_free > get_max_fd(RESERVED_DESCRIPTORS);
 }
 
 VmqAcceptor *
@@ -241,7 +278,7 @@ acceptor_new(int fd, VmqAcceptFunc on_stream, void *data)
 	acceptor->pause.func = on_pause_over;
 	acceptor->on_stream = on_stream;
 	acceptor->data = data;
-	acceptor->max_fd = max_fd_of_clients();
+	acceptor->max_fd = get_max_fd(RESERVED_DESCRIPTORS);
 	acceptor->address = acceptor_get_bound(fd);
 	start_accepting(acceptor);
 	return acceptor;

@@ -31,6 +31,12 @@ void acceptor_share_port(int fd, bool is_shared);
 /* Accepts connections of a listening socket. The caller closes the socket. */
 VmqAcceptor *acceptor_new(int fd, VmqAcceptFunc on_stream, void *data);
 
+/* Lets the acceptor use descriptors that clients cannot get, so that operators can still connect. */
+void acceptor_use_reserve(VmqAcceptor *acceptor);
+
+/* Returns whether a connection was refused for lack of descriptors, and they are still used up. */
+bool acceptors_lack_descriptors(void);
+
 /* From now on it accepts only in acceptor_drain(). */
 void acceptor_stand_by(VmqAcceptor *acceptor);
 

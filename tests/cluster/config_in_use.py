@@ -8,6 +8,7 @@ import signal
 
 from lib import packet as p
 from lib.cluster import await_map, await_whole
+from lib.control import ask
 from lib.dead_nodes import Nodes, await_known, connect, find_session, leave_session, publish, take
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -40,6 +41,7 @@ def a_node_fails_over_and_joins_again_whatever_the_files_say(stack):
     await_whole(nodes.nodes)
     take(find_session(nodes[3], "meter"), b"kept")
     assert connect(nodes[3], "new").connack.properties["maximum_packet_size"] == 4321
+    assert "reload" in [line.get("cause") for line in ask(nodes[3], "health-here", node=nodes[3].name)]
 
 
 @test

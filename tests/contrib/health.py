@@ -86,6 +86,18 @@ def without_free_descriptors_a_broker_is_live_and_healthy_but_not_ready(broker):
 
 
 @test
+def operators_are_told_while_clients_have_all_descriptors(_):
+    with with_control(DaemonWithFewDescriptors({"limits": {"connect_timeout": "1h"}})) as full:
+        clients = []
+        wait_until(lambda: clients.append(full.open()) or full.logged("a connection was refused"), 10, full.log)
+        verdict = ask(full, "health")[0]
+        assert (verdict["health"], verdict["cause"]) == ("degraded", "descriptors"), verdict
+        for client in clients:
+            client.drop()
+        wait_until(lambda: ask(full, "health")[0]["health"] == "healthy", 20)
+
+
+@test
 @config(plugins=[{"name": "cluster", "gossip_addr": "127.0.0.1:0", "peer_addr": "127.0.0.1:0",
                   "seeds": ["127.0.0.1:1"], "join_timeout": "1h"}])
 def a_node_that_waits_for_others_is_live_only(broker):

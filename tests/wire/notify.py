@@ -64,6 +64,7 @@ def systemctl_reload_fails_if_the_configuration_is_invalid(broker):
     wait_until(lambda: broker.logged(r"\breloaded\n"), 10, broker.log)
     broker.settings["listenrs"] = 1
     assert reload_like_systemd(broker) == 78
+    wait_until(lambda: broker.logged("reload failed"), 10, broker.log)
 
 
 @test

@@ -9,6 +9,7 @@ import socket
 
 from lib import daemon, packet as p, tiny
 from lib.cluster import free_port
+from lib.control import ask, with_control
 from lib.mqtt import Conversation
 from lib.tap import config, run, test
 from lib.wait import wait_until
@@ -230,6 +231,18 @@ def clients_are_served_while_the_next_reload_is_always_due(broker):
         broker.kill()
     os.unlink(path)
     broker.start()
+
+
+@test
+def a_node_is_degraded_but_ready_from_a_failed_reload_until_one_succeeds(_):
+    with with_control(daemon.Daemon()) as broker:
+        broker.settings["limits"] = {"max_qso": 1}
+        broker.write_settings()
+        assert "error" in ask(broker, "reload")[0]
+        status = ask(broker, "status")[0]
+        assert (status["state"], status["health"], status["cause"]) == ("ready", "degraded", "reload"), status
+        broker.reload(limits={"max_qos": 1})
+        assert ask(broker, "health")[0]["health"] == "healthy"
 
 
 run(daemon.for_test)
