@@ -89,6 +89,8 @@ listeners:
     protocol_versions: [3.1.1, 5.0]
     allow_anonymous: false
 limits:
+  max_packet_size: 256KiB
+  max_payload_size: 128KiB
   max_inflight: 65535
   max_inflight_bytes: 1MiB
   max_queued_bytes: 8MiB
@@ -98,10 +100,10 @@ limits:
   queue_qos0: true
   retained_available: true
   check_retain_source: false
-  max_packet_size: 129KiB
 plugins:
   - name: auth
     allow_anonymous: true
+    disconnect_on_password_change: true
     listeners:
       - address: 127.0.0.1:1883
         allow_unknown_users: true
@@ -112,7 +114,7 @@ plugins:
         users: /etc/mosquitto/passwd
         acl: %s/factory.acl
 """ % (folder, folder))
-    assert result.changed() == ["message_size_limit", "max_keepalive"], result.messages
+    assert result.changed() == ["max_keepalive"], result.messages
     assert result.status == 1
 
 
@@ -148,6 +150,7 @@ def listeners_keep_their_own_password_files_and_acl_files(folder):
     assert_equal(result.yaml.replace(folder, "").partition("plugins:\n")[2], """
   - name: auth
     users: /a
+    disconnect_on_password_change: true
     listeners:
       - address: "[::1]:3"
         users: /b
@@ -200,6 +203,7 @@ def bridges_are_translated_with_their_topics(folder):
         clean_session: true
         keep_alive: 30s
         client_id: site1
+        local_state_topic: "$$SYS/broker/connection/site1/state"
         state_topic: "$$SYS/broker/connection/site1/state"
         topics:
           - {both: "#", qos: 2, prefix: there/, local_prefix: here/}

@@ -92,8 +92,7 @@ def a_bridge_that_would_be_less_secure_is_left_out(folder):
 @test
 def no_listener_is_added_for_options_that_belong_to_none(folder):
     for before, status in (("max_connections -1", 0), ("require_certificate false # as ever", 0),
-                           ("max_connections 5", 1), ("certfile a", 1),
-                           ("per_listener_settings true\npassword_file a", 1)):
+                           ("protocol websockets", 1), ("per_listener_settings true\nallow_anonymous true", 1)):
         result = translated(folder, before + "\nlistener 1 ::1\n")
         assert (result.addresses(), result.status) == (["[::1]:1"], status), (before, result.yaml, result.messages)
     result = translated(folder, "max_connections 5\n")
@@ -103,8 +102,21 @@ def no_listener_is_added_for_options_that_belong_to_none(folder):
 
 
 @test
+@within(60)
+def a_restriction_that_reaches_no_listener_leaves_all_out(folder):
+    write(folder, "d/tls.conf", "require_certificate true\n")
+    own = "per_listener_settings true\n"
+    for before in ("certfile a", "max_connections 5", "mount_point a/", "use_username_as_clientid true", "psk_hint a",
+                   "listener_allow_anonymous false", "bind_address 127.0.0.1", "listener 2\ninclude_dir d",
+                   own + "password_file a", own + "acl_file a", own + "plugin go-auth.so"):
+        result = translated(folder, before + "\nlistener 1883\nallow_anonymous true\n")
+        assert (result.addresses(), result.status) == ([], 1), (before, result.yaml)
+        assert any("`listener" in one and "all listeners" in one for one in result.messages), result.messages
+
+
+@test
 def each_included_file_begins_without_a_listener_and_files_are_sorted_as_in_mosquitto(folder):
-    write(folder, "d/B.conf", "allow_anonymous false\nmax_qos 0\ninclude_dir e\n")
+    write(folder, "d/B.conf", "allow_anonymous false\nprotocol websockets\ninclude_dir e\n")
     write(folder, "d/a.conf", "allow_anonymous true\nlistener 2 ::1\n")
     write(folder, "e/a.conf", "listener 3 ::1\n")
     result = translated(folder, "listener 1 ::1\ninclude_dir d # more\nmax_qos 1\n")
@@ -118,7 +130,7 @@ listeners:
 plugins:
   - name: auth
 """)
-    assert result.changed() == ["max_qos"], result.messages
+    assert result.changed() == ["protocol"], result.messages
 
 
 @test
@@ -169,6 +181,7 @@ plugins:
   - name: auth
     users: /passwd
     allow_anonymous: true
+    disconnect_on_password_change: true
     listeners:
       - address: "[::1]:2"
         users: /passwd
@@ -210,7 +223,7 @@ def the_size_of_packets_is_that_of_the_version(folder):
     for lines, arguments, size in (("", (), "268435455"), ("", ("--mosquitto", "2.1"), "2000000"),
                                    ("global_max_connections -1", (), "2000000"),
                                    ("message_size_limit 0", (), "268435455"),
-                                   ("message_size_limit 3072\nmax_packet_size 9999", (), "4KiB"),
+                                   ("message_size_limit 3072\nmax_packet_size 9999", (), "9999"),
                                    ("max_packet_size 2048\nmessage_size_limit 9999", (), "2KiB"),
                                    ("max_packet_size 268435456", (), "268435455")):
         assert "\n  max_packet_size: %s\n" % size in translated(folder, OPEN + lines, *arguments).yaml, lines

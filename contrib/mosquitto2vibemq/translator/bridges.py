@@ -222,6 +222,8 @@ class Bridge:
         topic = "$SYS/broker/connection/%s/state" % client_id
         if line := self.lines.get("notification_topic"):
             topic = self.plain["local_state_topic"] = values.uncommented(line)
+        elif client_id != self.name and values.is_topic(topic):
+            self.plain["local_state_topic"] = topic
         elif client_id != self.name:
             self.report.note(self.line, "here the state is at $SYS/broker/connection/%s/state" % self.name)
         if not self.switches["notifications_local_only"] and values.is_topic(topic):

@@ -34,6 +34,7 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
     "max_inflight_messages": ("max_inflight", lambda line: values.limit(line, 65535) or 65535),
     "max_queued_bytes": ("max_queued_bytes", lambda line: values.size(values.limit(line, MOST_BYTES))),
     "max_queued_messages": ("max_queued_messages", lambda line: values.limit(line, 100000000)),
+    "message_size_limit": ("max_payload_size", lambda line: values.size(values.limit(line, LARGEST_PACKET))),
     "persistent_client_expiration": ("session_expiry_max", expiration),
     "queue_qos0_messages": ("queue_qos0", values.boolean),
     "retain_available": ("retained_available", values.boolean),
@@ -84,8 +85,7 @@ class Broker:
         self.limits: Section = {}
         self.top: Section = {}
         self.log: Section = {}
-        self.packet_sizes: dict[str, int] = {}      # by option; the least one counts
-        self.connections: dict[str, int] = {}       # the same
+        self.connections: dict[str, int] = {}       # by option; the least one counts
         self.is_persistent = False
 
     @staticmethod
@@ -110,14 +110,7 @@ class Broker:
         n = values.limit(line, LARGEST_PACKET) or LARGEST_PACKET
         if n < KIB:
             raise Untranslatable("vibemqd cannot limit packets to less than %d bytes" % KIB)
-        self.packet_sizes[line.option] = n
-
-    def on_message_size_limit(self, line: Line) -> None:
-        n = values.limit(line, LARGEST_PACKET)
-        self.packet_sizes[line.option] = min(n + KIB, LARGEST_PACKET) if n else LARGEST_PACKET
-        if 0 < n < LARGEST_PACKET:
-            self.report.change(line, "max_packet_size limits whole packets, so 1 KiB was added for the topic and the "
-                                     "properties; a larger packet ends its connection")
+        self.limits["max_packet_size"] = values.size(n)
 
     def on_global_max_connections(self, line: Line) -> None:
         self.connections[line.option] = values.limit(line, 10000000)
@@ -186,12 +179,10 @@ class Broker:
             self.log["level"] = max(level, str(self.log.get("level", level)), key=LOG_LEVELS.index)
 
     def finish(self) -> None:
-        if "max_packet_size" not in self.packet_sizes:
-            if self.version == "2.1":
-                self.packet_sizes["max_packet_size"] = 2000000
-            elif min(self.packet_sizes.values(), default=LARGEST_PACKET) == LARGEST_PACKET:
+        if "max_packet_size" not in self.limits:
+            self.limits["max_packet_size"] = values.size(2000000 if self.version == "2.1" else LARGEST_PACKET)
+            if self.version != "2.1":
                 self.report.note(None, "as in mosquitto 2.0, max_packet_size is 256 MB; that of 2.1 is 2 MB")
-        self.limits["max_packet_size"] = values.size(min(self.packet_sizes.values(), default=LARGEST_PACKET))
         if any(self.connections.values()):
             self.limits["max_connections"] = min(filter(None, self.connections.values()))
         for key, value in DEFAULT_LIMITS.items():

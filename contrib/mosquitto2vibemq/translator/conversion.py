@@ -39,6 +39,13 @@ PLUGINS_OF_2_1 = ("acl_file", "password_file", *OWN_PLUGINS)
 DEFAULTS = {"max_connections": "-1", "max_qos": "2", "maximum_qos": "2", "protocol": "mqtt", "tls_keyform": "pem",
             "require_certificate": "false", "use_identity_as_username": "false", "use_subject_as_username": "false",
             "use_username_as_clientid": "false"}
+# Options and values that keep no client out, so nothing is opened if they reach no listener.
+UNRESTRICTIVE = {"auto_id_prefix", "disable_client_cert_date_checks", "http_dir", "listener_auto_id_prefix",
+                 "max_topic_alias_broker", "protocol"}
+UNRESTRICTIVE_VALUES = {*DEFAULTS.items(), ("allow_anonymous", "true"), ("allow_zero_length_clientid", "true"),
+                        ("listener_allow_anonymous", "true"), ("max_connections", "0"),
+                        ("proxy_protocol_v2_require_tls", "false")}
+STRAY_RESTRICTION = "this restriction belongs to no listener: move it below its `listener` line, in the same file"
 STRAY = ("it belongs to no listener, because none is before it in this file; mosquitto may open port 1883 for it, "
          "vibemqd does not")
 STRAY_ALONE = ("there is no listener, and some versions of mosquitto open port 1883 everywhere for this line; vibemqd "
@@ -50,6 +57,14 @@ def guess_version(lines: list[Line]) -> str:
         return line.option in ONLY_IN_2_1 or (
             line.option in OF_PLUGINS and Plugin(line, line.value).kind() in PLUGINS_OF_2_1)
     return "2.1" if any(map(is_new, lines)) else "2.0"
+
+
+def first_word(line: Line) -> str:
+    return "".join(line.value.lower().replace("#", " ").split()[:1])
+
+
+def may_restrict(line: Line) -> bool:
+    return line.option not in UNRESTRICTIVE and (line.option, first_word(line)) not in UNRESTRICTIVE_VALUES
 
 
 class Place:
@@ -80,6 +95,10 @@ class Conversion:
     def leave_out(self, line: Optional[Line], why: str) -> None:
         self.left_out = self.left_out or ("%s:%d: %s" % (line.file, line.number, why) if line else why)
         self.report.change(line, why + "; all listeners and bridges are left out")
+
+    def refuse(self, line: Line, why: str) -> None:
+        self.is_malformed = True
+        self.leave_out(line, why)
 
     # -- lines
 
@@ -172,20 +191,25 @@ class Conversion:
         if default.line is None:
             strays = [line for line in default.lines.values() if not self.changes_nothing(line)]
             for line in strays:
-                self.report.change(line, STRAY if self.listeners else STRAY_ALONE)
+                if self.listeners and may_restrict(line):
+                    self.refuse(line, STRAY_RESTRICTION)
+                else:
+                    self.report.change(line, STRAY if self.listeners else STRAY_ALONE)
             if self.listeners:
                 harmless = [option for option, line in default.lines.items() if line not in strays]
                 self.report.unused(default.lines, harmless, "no listener is before it in this file")
                 return
             default.is_local, default.is_anonymous = True, not strays
+        elif default.host and any(one.port == default.port and one.host is None for one in self.listeners):
+            self.refuse(default.lines["bind_address"],
+                        "it does not restrict `listener %d`: write the address behind that port" % default.port)
         self.listeners.insert(0, default)
 
     def changes_nothing(self, line: Line) -> bool:
         """Whether mosquitto opens no listener for a line that belongs to none."""
         if line.option in ("max_topic_alias", "dhparamfile") or (line.option in OF_SECURITY and not self.listeners):
             return True
-        value = line.value.lower().replace("#", " ").split()[:1]
-        return (self.version == "2.0" or not self.listeners) and value == [DEFAULTS.get(line.option)]
+        return (self.version == "2.0" or not self.listeners) and first_word(line) == DEFAULTS.get(line.option)
 
     def check_addresses(self) -> None:
         counts = Counter(address for listener in self.kept() for address in listener.addresses)
@@ -276,6 +300,8 @@ class Conversion:
         section: Section = {"name": "auth", **common}
         if any(listener.is_anonymous for listener in self.kept()):
             section["allow_anonymous"] = True
+        if any("users" in listener.files for listener in self.kept()):
+            section["disconnect_on_password_change"] = True
         others: list[str] = []
         for listener in self.kept():
             own: Section = {} if listener.files == common else {**listener.files}
