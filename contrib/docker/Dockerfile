@@ -59,7 +59,7 @@ RUN apt-get update \
         busybox mosquitto-clients netcat-openbsd procps python3 \
  && cd /tmp && apt-get download mosquitto \
  && dpkg-deb --extract mosquitto_*.deb package \
- && install package/usr/bin/mosquitto_passwd /usr/bin/ \
+ && install package/usr/bin/mosquitto_passwd /usr/lib/vibemq/ \
  && install -D -m 644 package/usr/share/doc/mosquitto/copyright /usr/share/doc/mosquitto/copyright \
  && rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
  && ln -sf bash /bin/sh && ln -s bash /bin/ash && ln -s certs/ca-certificates.crt /etc/ssl/cert.pem \
@@ -73,6 +73,7 @@ COPY contrib/mosquitto2vibemq /usr/lib/vibemq/mosquitto2vibemq
 COPY contrib/docker/mosquitto /usr/lib/vibemq/docker/mosquitto
 RUN cd /usr/lib/vibemq/docker/mosquitto \
  && ln -s "$PWD/mosquitto" /usr/sbin/ \
+ && install mosquitto_passwd /usr/bin/ \
  && cp docker-entrypoint.sh mosquitto-no-auth.conf / \
  && install -o mosquitto -g mosquitto -m 644 mosquitto.conf /mosquitto/config/ \
  && python3 -m compileall -q /usr/lib/vibemq

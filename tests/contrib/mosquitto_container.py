@@ -36,6 +36,7 @@ class Container:
         self.environment = dict(os.environ, PATH=BUILD + ":" + os.environ["PATH"], VMQ_PLUGIN_DIR=Daemon.plugin_dir,
                                 VIBEMQ_MOSQUITTO_ROOT=self.root, RUNTIME_DIRECTORY=self.dir + "/run/vibemq",
                                 VIBEMQ__WORKERS="2")
+        self.control = self.dir + "/run/vibemq/control.sock"
         self.conversations = []
         for folder in "run", "mosquitto/data", "mosquitto/config":
             os.makedirs(os.path.join(self.dir, folder))

@@ -4,14 +4,17 @@
 import contextlib
 import http.client
 import os
+import re
 import shutil
 import signal
 import socket
 
-from mosquitto_container import PERSISTENCE, SECRET, add_user, container
+from mosquitto_container import PERSISTENCE, PROGRAM, SECRET, add_user, container, need_mosquitto
 
 from lib.cluster import free_port
+from lib.control import ask
 from lib.daemon import BUILD, share_plugin
+from lib.mosquitto import Mosquitto
 from lib.secure import Authority
 from lib.tap import run, skip, test
 from lib.wait import wait_until
@@ -202,6 +205,73 @@ def the_broker_is_not_root_but_gets_the_files_of_root(box):
         assert os.stat(box.path("passwd")).st_uid == 0
         box.stop()
         assert os.stat(box.path("mosquitto/data/vibemq/single")).st_uid == uid
+
+
+@test
+def a_reload_ends_the_connections_with_an_old_password(box):
+    client = with_alice(box).start().client(username="alice", password=b"right")
+    add_user(box.path("passwd"), "alice", "new")
+    box.reload("configuration reloaded")
+    client.expect_end()
+
+
+@test
+def the_node_is_degraded_from_a_failed_conversion_until_one_succeeds(box):
+    box.write("d/a.conf", "require_certificate true\n")
+    box.configure().start()
+    for line in "nonsense", "include_dir {root}/d", "acl_file " + box.write("acl", "topic raed #\n"):
+        box.configure(line).reload("not reloaded")
+        ask(box, "reload")      # this converts nothing
+        box.await_log("configuration reloaded")
+        status = ask(box, "status")[0]
+        assert (status["state"], status["health"], status["cause"]) == ("ready", "degraded", "reload"), status
+        assert ask(box.configure().reload("configuration reloaded"), "health")[0]["health"] == "healthy"
+
+
+@test
+def a_new_log_is_private_and_an_old_one_keeps_its_mode(box):
+    path = box.write("file.log", "", 0o644)
+    box.configure("log_dest file " + path).start()
+    assert os.stat(path).st_mode & 0o777 == 0o644
+    os.remove(path)
+    box.reload("configuration reloaded").stop()
+    assert os.stat(path).st_mode & 0o777 == 0o600
+
+
+@test
+def even_a_quiet_log_tells_testcontainers_when_clients_can_connect(box):
+    assert box.configure("allow_anonymous true", "log_type error").spawn().await_log(" running").admits()
+    assert len(re.findall(r"mosquitto version \d+\.\d+\.\d+ running.*vibemq", box.stop().log())) == 1
+
+
+@test
+def the_variable_for_anonymous_clients_opens_no_mounted_file(box):
+    assert_only_alice(with_alice(box).start(VIBEMQ_ALLOW_ANONYMOUS="true"))
+    assert "VIBEMQ_ALLOW_ANONYMOUS is ignored" in box.log()
+    box.stop()
+    assert "must be true or false" in box.refusal(VIBEMQ_ALLOW_ANONYMOUS="yes")
+    shutil.copy(PROGRAM + ".conf", box.conf)
+    os.chmod(box.dir, 0o755)
+    os.chmod(box.path("run"), 0o1777)
+    box.spawn("--test-config").process.wait()
+    assert "set VIBEMQ_ALLOW_ANONYMOUS=true" in box.log()
+
+
+@test
+def a_bridge_has_its_state_at_the_topic_of_mosquitto(box):
+    need_mosquitto()
+    topics = ["$SYS/broker/connection/site/state", "$SYS/broker/connection/%s.b1/state" % socket.gethostname(), "own"]
+    with Mosquitto("allow_anonymous true") as far:
+        options = "remote_clientid site", "local_clientid here\nnotifications_local_only true", "notification_topic own"
+        box.configure("allow_anonymous true", *("connection b%d\naddress 127.0.0.1:%d\ntopic a\n%s" % (i, far.port, one)
+                                                for i, one in enumerate(options))).start()
+        wait_until(lambda: [line["state"] for line in ask(box, "bridges")] == ["connected"] * 3, 20)
+        watchers = {topic: box.client(topic) for topic in topics}
+        for topic, watcher in watchers.items():
+            watcher.subscribed(topic)
+            watcher.expect_publish(topic, b"1", retain=1)
+    for topic, watcher in watchers.items():
+        watcher.expect_publish(topic, b"0")
 
 
 run(container)

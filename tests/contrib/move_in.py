@@ -121,6 +121,26 @@ def a_mosquitto_moves_to_the_image_and_on_to_three_nodes(project):
 
 
 @test
+@within(600)
+def three_nodes_become_one_with_all_data(project):
+    project.write("config/mosquitto.conf", PERSISTENCE + "allow_anonymous true\n")
+    with open(EXAMPLE, encoding="utf-8") as file:
+        services = yaml.safe_load(file)["services"]
+    nodes = project.up(services)
+    wait_until(lambda: "survives the loss" in nodes[0].run("vibemqctl cluster"), 60, "replicas")
+    leave_data(nodes[2])
+    for name in "node3", "node2":
+        project.compose("stop", name)
+        assert "this node has left the cluster" in project.compose("logs", name)
+        wait_until(lambda: '"healthy"' in nodes[0].run("vibemqctl --json health || true"), 60, "the verdict")
+    project.compose("down")
+    services["node1"]["environment"]["VIBEMQ_CLUSTER_NODES"] = "node1"
+    [last] = project.up({"node1": services["node1"]})
+    take_queue(last, QUEUED)
+    wait_until(lambda: '"healthy"' in last.run("vibemqctl --json health || true"), 60, "the verdict")
+
+
+@test
 @within(300)
 def scripts_and_health_checks_find_their_tools(project):
     project.write("config/mosquitto.conf", "listener 1883\n" + PASSWORDS)
@@ -132,6 +152,9 @@ def scripts_and_health_checks_find_their_tools(project):
                   nc -z localhost 1883; netstat -ltn | grep :1883; pgrep -x mosquitto; pidof mosquitto; which wget
                   ps | grep '[m]osquitto -v'; ! pgrep -u root vibemqd""")
     broker.run("cd /mosquitto/config; mosquitto_passwd -H sha512 -b passwd bob b; mosquitto_passwd -D passwd alice")
+    assert broker.run("""cd /tmp; install -m 644 /dev/null old; mosquitto_passwd -c -b new a b
+                         mosquitto_passwd -c -b old a b; mosquitto_passwd -b old c d
+                         stat -c %a new old""").split()[-2:] == ["600", "644"]
     output("docker", "kill", "-s", "HUP", broker.id)
     wait_until(lambda: broker.admits("bob", b"b"), 30, "the reload")
     assert not broker.admits("alice", b"a")
@@ -151,7 +174,7 @@ def it_keeps_its_data_with_any_user_and_few_rights(project):
         project.compose("restart")
         wait_until(broker.is_healthy, 90, "a healthy broker")
         broker.client("c", clean=False, session_present=1)
-        broker.run("grep 'broker: stopped' /mosquitto/log/m.log")
+        assert "broker: stopped" in output("docker", "cp", broker.id + ":/mosquitto/log/m.log", "-")
         project.compose("down", "-v")
 
 
@@ -175,12 +198,13 @@ def it_runs_without_a_disk_if_mosquitto_could_not_write_either(project):
 
 @test
 @within(300)
-def only_the_file_without_auth_admits_other_machines(project):
+def only_a_variable_or_the_file_without_auth_admits_other_machines(project):
     broker = project.single()
     broker.run("mosquitto_pub -t a -m b")
     assert {line.split()[3] for line in broker.run("netstat -ltn | grep :1883").splitlines()} <= {"127.0.0.1:1883",
                                                                                                   "::1:1883"}
     assert project.single(command="mosquitto -c /mosquitto-no-auth.conf").admits()
+    assert project.single(environment={"VIBEMQ_ALLOW_ANONYMOUS": "true"}).admits()
 
 
 run(Project)

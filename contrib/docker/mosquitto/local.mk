@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	contrib/docker/mosquitto/mosquitto \
 	contrib/docker/mosquitto/mosquitto-no-auth.conf \
 	contrib/docker/mosquitto/mosquitto.conf \
+	contrib/docker/mosquitto/mosquitto_passwd \
 	contrib/docker/mosquitto/supervisor/__init__.py \
 	contrib/docker/mosquitto/supervisor/account.py \
 	contrib/docker/mosquitto/supervisor/arguments.py \

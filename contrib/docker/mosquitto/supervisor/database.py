@@ -90,7 +90,8 @@ class Database:
                 raise Refusal("%s has changed during the import; stop mosquitto first" % self.path)
         elif self.exists():
             log.warn("%s is not imported, because %s is false" % (self.path, variables.IMPORT))
-        with open(os.path.join(folder, RECORD), "w", encoding="utf-8") as file:
+        with open(os.open(os.path.join(folder, RECORD), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w",
+                  encoding="utf-8") as file:
             file.write("%s\n" % (digest or "none"))
             file.flush()
             os.fsync(file.fileno())

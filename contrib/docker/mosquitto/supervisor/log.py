@@ -57,7 +57,7 @@ def use_file(path: Optional[str]) -> None:
     file = None
     try:
         if path and not (os.path.exists(path) and os.path.samestat(os.stat(path), os.fstat(2))):
-            file = open(path, "ab", buffering=0)
+            file = open(path, "ab", buffering=0, opener=lambda name, flags: os.open(name, flags, 0o600))
     except OSError as why:
         warn("%s; the log goes only to standard error" % describe(why))
     with _lock:

@@ -138,8 +138,12 @@ class Supervisor:
                 try:
                     self._reload()
                 except (OSError, Refusal) as why:
+                    self.runtime.mark_failed_conversion()
                     log.error("not reloaded, so the old configuration and users stay: " + log.describe(why))
                 self._open_log()
+            elif self.broker and not self.broker.is_announced:
+                self.signals.wait(POLL_S)
+                self.broker.announce_if_ready(self.original.conversion.version)
             else:
                 self.signals.wait(POLL_S if self.signals.wants_reload else None)
 

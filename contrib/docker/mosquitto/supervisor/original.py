@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """original.py - the mosquitto.conf: its conversion, and the options that the supervisor carries out itself"""
 import contextlib
+import filecmp
 import glob
 import os
 import socket
@@ -11,13 +12,14 @@ from translator.conversion import Conversion, guess_version
 from translator.reading import Line
 from translator.security import OWN_PLUGINS, Plugin
 
-from . import account, log
+from . import account, log, variables
 from .arguments import Arguments
 from .log import Refusal
 
 # The converter's notes about these do not hold here.
 CARRIED_OUT = ("log_dest", "persistence", "persistence_file", "persistence_location", "pid_file",
                "retained_persistence", "user")
+FILE_OF_IMAGE = os.path.join(os.path.dirname(__file__), "../mosquitto.conf")
 
 
 def _read(path: str) -> list[Line]:
@@ -28,6 +30,12 @@ def _read(path: str) -> list[Line]:
             return lines
     with account.acting_as(os.geteuid() or account.MOSQUITTO_ID):
         return reading.read(path)
+
+
+def _is_file_of_image(path: str) -> bool:
+    with contextlib.suppress(OSError):
+        return filecmp.cmp(path, FILE_OF_IMAGE, shallow=False)
+    return False
 
 
 def _has_ipv6() -> bool:
@@ -45,6 +53,7 @@ class Original:
             self.lines = _read(arguments.config_file) if arguments.config_file else []
         except (OSError, reading.NotText) as why:
             raise Refusal(log.describe(why)) from None
+        self.is_mounted = bool(self.lines or (arguments.config_file and not _is_file_of_image(arguments.config_file)))
         self.conversion = Conversion(self.name, guess_version(self.lines), host)
         with account.acting_as(0):      # it looks into certificates
             self.conversion.translate(self.lines)
@@ -52,9 +61,10 @@ class Original:
 
     def _apply(self, arguments: Arguments) -> None:
         default = self.conversion.default
-        if default.is_local and arguments.ports:
-            default.addresses = [values.address(host, port)
-                                 for port in dict.fromkeys(arguments.ports) for host in default.hosts()]
+        if default.is_local:
+            default.is_local = self.is_mounted or not variables.allows_anonymous()
+            ports = dict.fromkeys(arguments.ports or [default.port])
+            default.addresses = [values.address(host, port) for port in ports for host in default.hosts()]
         elif arguments.ports:
             self.conversion.report.note(None, "-p is not used, because the file has a listener")
         for listener in self.conversion.kept() if not _has_ipv6() else ():
@@ -75,7 +85,13 @@ class Original:
             elif report.found[message] not in carried_out:
                 log.info(message)
         if self.conversion.default.is_local:
-            log.warn("%s has no listener, so only clients in this container can connect" % self.name)
+            remedy = "add one" if self.is_mounted else (
+                "mount your own file, or set %s=true to admit everybody" % variables.ANONYMOUS)
+            log.warn("%s has no listener, so only clients in this container can connect; %s" % (self.name, remedy))
+        if variables.allows_anonymous():
+            log.warn("%s is ignored, because %s decides who may connect" % (variables.ANONYMOUS, self.name)
+                     if self.is_mounted else
+                     "%s is true, so whoever reaches the broker may use every topic" % variables.ANONYMOUS)
 
     def left_out(self) -> set[str]:
         """Listeners and bridges."""

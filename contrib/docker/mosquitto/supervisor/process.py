@@ -46,6 +46,7 @@ def _copy_log(pipe: IO[bytes]) -> None:
 class Broker:
     def __init__(self, file: str, runtime: Runtime) -> None:
         self.status_file = runtime.status_file
+        self.is_announced = False
         with contextlib.suppress(FileNotFoundError):
             os.remove(self.status_file)
         # In its own session, so that it gets Ctrl-C only once.
@@ -64,6 +65,13 @@ class Broker:
             if child.si_pid != self.process.pid:
                 os.waitpid(child.si_pid, 0)
         return True
+
+    def announce_if_ready(self, version: str) -> None:
+        """Logs the words that Testcontainers waits for. `version` is mosquitto's, such as 2.0."""
+        with contextlib.suppress(OSError), open(self.status_file, "rb") as file:
+            if file.read().strip() == b"ready":
+                self.is_announced = True
+                log.info("mosquitto version %s.0 running (this is vibemq, in place of mosquitto)" % version)
 
     def can_reload(self) -> bool:
         """SIGHUP would end a broker that has only just started."""

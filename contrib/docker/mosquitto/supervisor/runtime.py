@@ -21,6 +21,8 @@ class Runtime:
             self.folder = tempfile.mkdtemp(dir=os.path.dirname(wanted)) if self.is_temporary else wanted
             # The socket gets the group of the container's user, whose health check may lack all capabilities.
             os.chmod(self.folder, 0o2755)
+        self.config_link = os.path.join(self.folder, "config")
+        self.failure_file = os.path.join(self.config_link, "conversion-failed")
         self.status_file = os.path.join(self.folder, "status")
         if not self.is_temporary:
             self.status_file = os.environ.get("VIBEMQ__STATUS_FILE") or self.status_file
@@ -38,7 +40,13 @@ class Runtime:
         return False
 
     def environment(self) -> dict[str, str]:
-        return {"RUNTIME_DIRECTORY": self.folder, "VIBEMQ__STATUS_FILE": self.status_file}
+        return {"RUNTIME_DIRECTORY": self.folder, "VIBEMQ__STATUS_FILE": self.status_file,
+                "VMQ_CONVERSION_FAILED_FILE": self.failure_file}
+
+    def mark_failed_conversion(self) -> None:
+        """Makes the broker's verdict `degraded`, until a new configuration replaces the folder with the mark."""
+        with contextlib.suppress(OSError):
+            os.close(os.open(self.failure_file, os.O_WRONLY | os.O_CREAT, 0o600))
 
     def set_status(self, text: str) -> None:
         """For the health check, while no broker runs."""

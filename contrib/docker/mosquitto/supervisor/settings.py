@@ -44,7 +44,7 @@ def without_unusable_users(path: str, data: bytes) -> bytes:
 class Settings:
     def __init__(self, runtime: Runtime) -> None:
         self.runtime = runtime
-        self.link = os.path.join(runtime.folder, "config")
+        self.link = runtime.config_link
         self.file = os.path.join(self.link, "vibemqd.yaml")
         self.folder = tempfile.mkdtemp(prefix="config-", dir=runtime.folder)
         self.shared: dict[tuple[str, str], str] = {}

@@ -11,8 +11,8 @@ from . import account, log
 from .log import Refusal
 
 NODES, NODE, SECRET = "VIBEMQ_CLUSTER_NODES", "VIBEMQ_CLUSTER_NODE", "VIBEMQ_CLUSTER_SECRET"
-TOKEN, IMPORT = "VIBEMQ_CONSOLE_TOKEN", "VIBEMQ_IMPORT"
-OWN = (NODES, NODE, SECRET, SECRET + "_FILE", TOKEN, TOKEN + "_FILE", IMPORT)
+TOKEN, IMPORT, ANONYMOUS = "VIBEMQ_CONSOLE_TOKEN", "VIBEMQ_IMPORT", "VIBEMQ_ALLOW_ANONYMOUS"
+OWN = (NODES, NODE, SECRET, SECRET + "_FILE", TOKEN, TOKEN + "_FILE", IMPORT, ANONYMOUS)
 GOSSIP_PORT = 7946
 SHORTEST_SECRET = 32
 
@@ -90,11 +90,19 @@ def cluster() -> Optional[Cluster]:
     return Cluster(nodes, found[0])
 
 
-def wants_import() -> bool:
-    value = os.environ.get(IMPORT, "").lower() or "true"
+def _switch(variable: str, default: str) -> bool:
+    value = os.environ.get(variable, "").lower() or default
     if value not in ("true", "false"):
-        raise Refusal('%s must be true or false, not "%s"' % (IMPORT, value))
+        raise Refusal('%s must be true or false, not "%s"' % (variable, value))
     return value == "true"
+
+
+def wants_import() -> bool:
+    return _switch(IMPORT, "true")
+
+
+def allows_anonymous() -> bool:
+    return _switch(ANONYMOUS, "false")
 
 
 def for_broker() -> dict[str, str]:
