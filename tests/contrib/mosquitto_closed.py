@@ -115,6 +115,14 @@ def a_restriction_that_reaches_no_listener_leaves_all_out(folder):
 
 
 @test
+def refusing_anonymous_clients_above_the_listener_is_no_mistake(folder):
+    """mosquitto starts with this file, which many guides recommend."""
+    result = translated(folder, "per_listener_settings true\nallow_anonymous false\nlistener 1883 127.0.0.1\n")
+    assert result.addresses() == ["127.0.0.1:1883"], result.yaml
+    assert "name: auth" in result.yaml and "allow_anonymous: true" not in result.yaml, result.yaml
+
+
+@test
 def each_included_file_begins_without_a_listener_and_files_are_sorted_as_in_mosquitto(folder):
     write(folder, "d/B.conf", "allow_anonymous false\nprotocol websockets\ninclude_dir e\n")
     write(folder, "d/a.conf", "allow_anonymous true\nlistener 2 ::1\n")

@@ -40,9 +40,10 @@ DEFAULTS = {"max_connections": "-1", "max_qos": "2", "maximum_qos": "2", "protoc
             "require_certificate": "false", "use_identity_as_username": "false", "use_subject_as_username": "false",
             "use_username_as_clientid": "false"}
 # Options and values that keep no client out, so nothing is opened if they reach no listener.
-UNRESTRICTIVE = {"auto_id_prefix", "disable_client_cert_date_checks", "http_dir", "listener_auto_id_prefix",
-                 "max_topic_alias_broker", "protocol"}
-UNRESTRICTIVE_VALUES = {*DEFAULTS.items(), ("allow_anonymous", "true"), ("allow_zero_length_clientid", "true"),
+# Each listener refuses anonymous clients by default, so `allow_anonymous false` is among them.
+UNRESTRICTIVE = {"allow_anonymous", "auto_id_prefix", "disable_client_cert_date_checks", "http_dir",
+                 "listener_auto_id_prefix", "max_topic_alias_broker", "protocol"}
+UNRESTRICTIVE_VALUES = {*DEFAULTS.items(), ("allow_zero_length_clientid", "true"),
                         ("listener_allow_anonymous", "true"), ("max_connections", "0"),
                         ("proxy_protocol_v2_require_tls", "false")}
 STRAY_RESTRICTION = "this restriction belongs to no listener: move it below its `listener` line, in the same file"
