@@ -201,7 +201,7 @@ static const char *
 explain(const SSL *ssl)
 {
 	long        verdict = SSL_get_verify_result(ssl);
-	const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+	const char *reason = ERR_reason_error_string(ERR_peek_error());
 
 	if (verdict != X509_V_OK && SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE)
 		return X509_verify_cert_error_string(verdict);
