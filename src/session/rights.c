@@ -399,6 +399,14 @@ rights_may_read(Session *session, VmqBytes topic, bool is_question)
 bool
 rights_may_take(Session *session, VmqBytes topic)
 {
+	/* The connection ends with this turn, but its user may still be able to log in again. */
+	if (session->client != NULL && session_is_revoked(session)) {
+		VmqClient absent = access_describe_absent(session->id, session->owner.username,
+		                                          session->listener);
+
+		return !access_is_user_gone(&absent, true) &&
+		       access_may_read(&absent, true, topic, true);
+	}
 	return rules_let_read(session, topic, false) &&
 	       (rights_awaits_service(session) || is_covered(session, topic));
 }

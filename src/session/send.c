@@ -218,7 +218,8 @@ enqueue(Session *session, Delivery delivery)
 static bool
 has_to_wait(const Session *session, uint8_t qos)
 {
-	if (session->hold != HOLD_NONE || waits_for_disk(session, qos) ||
+	if (session->hold != HOLD_NONE || session->rights.state == RIGHTS_REVOKED ||
+	    waits_for_disk(session, qos) ||
 	    (!queue_is_empty(&session->queue) && (qos > 0 || queue_has_qos0(&session->queue))))
 		return true;
 	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
