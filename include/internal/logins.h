@@ -13,3 +13,12 @@ VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 
 /* The bytes of the names, password, will and properties in the client's CONNECT. */
 VMQ_EXPORT uint32_t vmq_client_get_connect_size(const VmqClient *client);
+
+/*
+ * The bytes that the process may still take: up to limits.memory_limit, and in any case up to 80 % of
+ * the memory of its control group or machine. Each call measures. Control.
+ */
+VMQ_EXPORT uint64_t vmq_memory_measure_free(void);
+
+/* The cores that the affinity and the control group allow; at least 1. */
+VMQ_EXPORT unsigned vmq_count_usable_cores(void);

@@ -6,8 +6,9 @@
 #include <argon2.h>
 #include <openssl/crypto.h>
 #include <string.h>
+#include <sys/mman.h>
 
-/* Four checks run at the same time. The work is memory times passes: a few seconds at most. */
+/* The work is memory times passes: a few seconds at most. */
 #define MAX_MEMORY_KIB (256u << 10)
 #define MAX_WORK_KIB   (2048u << 10)
 #define MAX_LANES      64u
@@ -100,6 +101,30 @@ argon2_hash_find_fault(const char *text)
 	return parse(text, &hash);
 }
 
+uint64_t
+argon2_hash_get_bytes(const char *text)
+{
+	Hash hash;
+
+	return parse(text, &hash) == NULL ? (uint64_t) hash.memory_kib << 10 : 0;
+}
+
+/* malloc() would keep a freed block for each thread that has ever computed a hash. */
+static int
+map_memory(uint8_t **memory, size_t size)
+{
+	void *mapped = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	*memory = mapped != MAP_FAILED ? mapped : NULL;
+	return *memory != NULL ? ARGON2_OK : ARGON2_MEMORY_ALLOCATION_ERROR;
+}
+
+static void
+unmap_memory(uint8_t *memory, size_t size)
+{
+	munmap(memory, size);
+}
+
 /* Not argon2_verify(), which starts a thread for each lane. */
 bool
 argon2_hash_matches(const char *text, const char *password)
@@ -120,6 +145,8 @@ argon2_hash_matches(const char *text, const char *password)
 	                          .m_cost = hash.memory_kib,
 	                          .lanes = hash.lanes,
 	                          .threads = 1,
+	                          .allocate_cbk = map_memory,
+	                          .free_cbk = unmap_memory,
 	                          .version = hash.version};
 	bool           is_equal = argon2_ctx(&context, hash.type) == ARGON2_OK &&
 	                CRYPTO_memcmp(digest, hash.digest, hash.digest_size) == 0;

@@ -18,3 +18,6 @@
 const char *argon2_hash_find_fault(const char *text);
 
 bool argon2_hash_matches(const char *text, const char *password);
+
+/* The memory that argon2_hash_matches() takes. */
+uint64_t argon2_hash_get_bytes(const char *text);

@@ -375,7 +375,7 @@ auth_on_review(void *state, const VmqReview *review)
 static bool
 auth_on_check(const VmqConf *conf, GError **error)
 {
-	g_autoptr(Settings) settings = settings_load(conf, error);
+	g_autoptr(Settings) settings = settings_load(conf, NULL, error);
 
 	if (settings == NULL || !settings_check_listeners(conf, error))
 		return false;
@@ -428,7 +428,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 {
 	Auth *auth = state;
 	g_autoptr(GError) error = NULL;
-	Settings *settings = settings_load(conf, &error);
+	Settings *settings = settings_load(conf, get_settings(auth), &error);
 
 	if (settings == NULL) {
 		vmq_counter_add(auth->failed_reloads, 1);
@@ -437,6 +437,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 		return;
 	}
 	key_url_start_all();
+	checks_set_limits(settings->passwords, &settings->limits);
 	settings_close_removed(settings, atomic_load(&auth->settings));
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
 	offer_service(auth);
@@ -455,7 +456,7 @@ auth_on_ready(void *state)
 static void *
 auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
-	Settings *settings = settings_load(conf, error);
+	Settings *settings = settings_load(conf, NULL, error);
 
 	if (settings == NULL)
 		return NULL;

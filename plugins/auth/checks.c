@@ -14,6 +14,14 @@
 #include <string.h>
 
 #define TOO_MANY "too many passwords wait for their check (max_pending)"
+#define TOO_LARGE "the logins that wait for their check take too much memory (max_pending_bytes)"
+
+/* The memory of a waiting login is estimated: its structures, and copies of the parts of its CONNECT. */
+#define PENDING_BYTES  2048u
+#define CONNECT_COPIES 3u
+
+/* Waiting logins take at most this part of limits.memory_limit. */
+#define MEMORY_DIVISOR 8
 
 /* A login at the console is refused as busy if its check would end later. */
 #define LOGIN_LIMIT_MS 20000
@@ -22,11 +30,15 @@
 struct Checks {
 	CheckLimits limits;
 	atomic_uint n_added; /* checks that have not ended, or are on their way to worker 0 */
+	atomic_size_t added_bytes; /* of these */
 
 	/* Worker 0 only. */
 	FairQueue *waiting;   /* of Pending, by address */
 	unsigned   n_pending; /* checks that wait or run */
+	size_t     pending_bytes; /* of these */
 	unsigned   n_running, max_running;
+	unsigned   n_places;   /* how many may run with the memory that is free */
+	uint64_t   work_bytes; /* the most that a check has asked for since the queue was idle */
 	Pace       pace;
 	FairQueue *guests;     /* of Guest */
 	unsigned   n_guests;   /* among n_running */
@@ -42,7 +54,7 @@ typedef struct {
 	FairItem  item;
 	Checks   *checks;
 	VmqTicket ticket;
-	int64_t   added_ms, began_ms;
+	int64_t   added_ms, began_ms, forgotten_ms;
 	int64_t   limit_ms; /* from added_ms until the broker closes the connection */
 	bool      is_done;
 	bool      is_forgotten; /* no client waits for the answer */
@@ -59,9 +71,10 @@ static struct {
 void
 checks_start(void)
 {
-	counters.busy = vmq_counter_register("vibemq_auth_busy_total",
-	                                     "Connections refused because max_pending or "
-	                                     "max_pending_per_address was reached");
+	counters.busy =
+		vmq_counter_register("vibemq_auth_busy_total",
+	                             "Connections refused because max_pending, "
+	                             "max_pending_per_address or max_pending_bytes was reached");
 	counters.late = vmq_counter_register("vibemq_auth_late_total",
 	                                     "Connections refused because the check of their "
 	                                     "password could not have ended in time");
@@ -75,8 +88,8 @@ checks_new(unsigned max_running, const CheckLimits *limits)
 {
 	Checks *checks = g_atomic_rc_box_new0(Checks);
 
-	checks->limits = *limits;
-	checks->max_running = max_running;
+	checks_set_limits(checks, limits);
+	checks->max_running = checks->n_places = max_running;
 	checks->waiting = fair_queue_new();
 	checks->guests = fair_queue_new();
 	return checks;
@@ -109,6 +122,38 @@ checks_limits(const Checks *checks)
 	return &checks->limits;
 }
 
+void
+checks_set_limits(Checks *checks, const CheckLimits *limits)
+{
+	checks->limits.max_pending = limits->max_pending;
+	checks->limits.max_pending_per_address = limits->max_pending_per_address;
+	checks->limits.max_pending_bytes = limits->max_pending_bytes;
+}
+
+static size_t
+get_max_bytes(const Checks *checks)
+{
+	uint64_t most = checks->limits.max_pending_bytes, memory = vmq_memory_get_limit();
+
+	return (size_t) (memory != 0 ? MIN(most, memory / MEMORY_DIVISOR) : most);
+}
+
+/* A running check may not have taken its memory yet, so it needs a part of the free memory, too. */
+static void
+count_places(Checks *checks)
+{
+	uint64_t n = checks->work_bytes != 0 ? vmq_memory_measure_free() / checks->work_bytes
+	                                     : UINT64_MAX;
+
+	checks->n_places = (unsigned) CLAMP(n, 1, checks->max_running);
+}
+
+static void
+note_work_bytes(Checks *checks, uint64_t bytes)
+{
+	checks->work_bytes = checks->n_running > 0 ? MAX(checks->work_bytes, bytes) : bytes;
+}
+
 static void
 pending_free(Pending *pending)
 {
@@ -131,6 +176,8 @@ pending_end(Pending *pending)
 	if (--pending->checks->n_pending == 0)
 		pace_note_idle(&pending->checks->pace);
 	atomic_fetch_sub(&pending->checks->n_added, 1);
+	atomic_fetch_sub(&pending->checks->added_bytes, pending->item.bytes);
+	pending->checks->pending_bytes -= pending->item.bytes;
 	pending->is_done = true;
 	if (pending->is_forgotten)
 		pending_free(pending);
@@ -241,7 +288,7 @@ refuse_if_late(Pending *pending, unsigned n_before)
 	const Checks *checks = pending->checks;
 
 	if (pace_is_in_time(&checks->pace, pending->limit_ms, vmq_now_ms() - pending->added_ms,
-	                    n_before / checks->max_running))
+	                    n_before / checks->n_places))
 		return false;
 	refuse_busy(pending, counters.late,
 	            "so many passwords wait that its check would end after limits.connect_timeout, "
@@ -262,8 +309,7 @@ is_guests_turn(const Checks *checks)
 {
 	unsigned n_others = checks->n_running - checks->n_guests;
 
-	if (fair_queue_is_empty(checks->guests) ||
-	    checks->n_guests >= MAX(checks->max_running - 1, 1))
+	if (fair_queue_is_empty(checks->guests) || checks->n_guests >= MAX(checks->n_places - 1, 1))
 		return false;
 	return fair_queue_is_empty(checks->waiting) || checks->n_guests < n_others ||
 	       (checks->n_guests == n_others && !checks->was_guests);
@@ -273,7 +319,8 @@ is_guests_turn(const Checks *checks)
 static void
 start_checks(Checks *checks)
 {
-	while (checks->n_running < checks->max_running) {
+	count_places(checks);
+	while (checks->n_running < checks->n_places) {
 		bool  is_guest = is_guests_turn(checks);
 		void *next = fair_queue_pop(is_guest ? checks->guests : checks->waiting);
 
@@ -292,6 +339,7 @@ start_checks(Checks *checks)
 void
 checks_add_guest(Checks *checks, const char *key, Guest *guest)
 {
+	note_work_bytes(checks, guest->work_bytes);
 	fair_queue_push(checks_ref(checks)->guests, key, UINT_MAX, &guest->item, guest);
 	start_checks(checks);
 	checks_free(checks);
@@ -325,11 +373,20 @@ leave_running(Pending *pending)
 	checks_free(checks);
 }
 
+static void
+note_waste(Pending *pending)
+{
+	pace_note_waste(&pending->checks->pace, pending->forgotten_ms - pending->added_ms);
+}
+
 void
 check_finish(Check *check, VmqReason reason, const char *why)
 {
 	Pending *pending = (Pending *) check;
 
+	/* Strangers who guess and leave say nothing about the patience of real clients. */
+	if (pending->is_forgotten && why == NULL)
+		note_waste(pending);
 	answer(pending, reason, why);
 	leave_running(pending);
 }
@@ -348,26 +405,43 @@ checks_get_network(const char *address)
 	return g_base64_encode(ip.s6_addr, 8);
 }
 
+/* An address may take only as many bytes as it leaves free, so other addresses still find room. */
 static void
-on_new(void *data)
+enqueue(Pending *pending)
 {
-	Pending         *pending = data;
 	Checks          *checks = pending->checks;
 	g_autofree char *key = checks_get_network(pending->check.address);
 
-	checks->n_pending++;
-	if (skip_check(pending))
-		return;
-	if (checks->n_pending > checks->limits.max_pending)
-		refuse_busy(pending, counters.busy, TOO_MANY);
-	else if (checks->n_running < checks->max_running) /* then nobody waits */
-		start_check(pending);
+	if (checks->pending_bytes + fair_queue_get_bytes(checks->waiting, key) >
+	    get_max_bytes(checks))
+		refuse_busy(pending, counters.busy, TOO_LARGE);
 	else if (!refuse_if_late(pending, fair_queue_count_before(checks->waiting, key)) &&
 	         !fair_queue_push(checks->waiting, key, checks->limits.max_pending_per_address,
 	                          &pending->item, pending))
 		refuse_busy(pending, counters.busy,
 		            "too many passwords from its address wait for their check "
 		            "(max_pending_per_address)");
+}
+
+static void
+on_new(void *data)
+{
+	Pending *pending = data;
+	Checks  *checks = pending->checks;
+
+	checks->n_pending++;
+	checks->pending_bytes += pending->item.bytes;
+	if (skip_check(pending))
+		return;
+	note_work_bytes(checks, pending->check.work_bytes);
+	if (fair_queue_is_empty(checks->waiting))
+		count_places(checks);
+	if (checks->n_pending > checks->limits.max_pending)
+		refuse_busy(pending, counters.busy, TOO_MANY);
+	else if (checks->n_running < checks->n_places) /* then nobody waits */
+		start_check(pending);
+	else
+		enqueue(pending);
 }
 
 /* The broker has answered the client, or the client has left: then its check is not needed. */
@@ -377,17 +451,16 @@ on_forgotten(void *data)
 	Pending *pending = data;
 
 	pending->is_forgotten = true;
+	pending->forgotten_ms = vmq_now_ms();
 	if (pending->is_done) {
 		pending_free(pending);
 	} else if (fair_queue_remove(pending->checks->waiting, &pending->item)) {
 		vmq_counter_add(counters.abandoned, 1);
 		pending_end(pending);
-	} else {
-		pace_note_waste(&pending->checks->pace, vmq_now_ms() - pending->added_ms);
-		if (pending->check.cancel != NULL && pending->check.cancel(&pending->check)) {
-			vmq_counter_add(counters.abandoned, 1);
-			leave_running(pending);
-		}
+	} else if (pending->check.cancel != NULL && pending->check.cancel(&pending->check)) {
+		note_waste(pending);
+		vmq_counter_add(counters.abandoned, 1);
+		leave_running(pending);
 	}
 }
 
@@ -401,30 +474,38 @@ forget(void *pending)
 /*
  * Each client that waits keeps its will in memory, and worker 0 may be late. So clients above the limit are
  * refused before they wait for it. Those that may be approved are not: only worker 0 knows whether they are.
+ * Returns why the client is refused, or NULL.
  */
-static bool
-count_new(Checks *checks, const Check *check)
+static const char *
+count_new(Checks *checks, const Check *check, size_t bytes)
 {
-	if (atomic_fetch_add(&checks->n_added, 1) < checks->limits.max_pending ||
-	    (check->is_approved != NULL && !check->is_known_unapproved))
-		return true;
+	bool has_place = atomic_fetch_add(&checks->n_added, 1) < checks->limits.max_pending;
+	bool has_room = atomic_fetch_add(&checks->added_bytes, bytes) < get_max_bytes(checks);
+
+	if ((has_place && has_room) || (check->is_approved != NULL && !check->is_known_unapproved))
+		return NULL;
 	atomic_fetch_sub(&checks->n_added, 1);
-	return false;
+	atomic_fetch_sub(&checks->added_bytes, bytes);
+	return has_place ? TOO_LARGE : TOO_MANY;
 }
 
 VmqVerdict
 checks_add(Checks *checks, const Check *check, VmqConnect *connect, VmqTicket ticket)
 {
 	const VmqBytes *password = &connect->password;
+	size_t          bytes = PENDING_BYTES +
+	               (size_t) CONNECT_COPIES * vmq_client_get_connect_size(connect->client);
+	const char     *why_not = count_new(checks, check, bytes);
 	Pending        *pending;
 
-	if (!count_new(checks, check)) {
+	if (why_not != NULL) {
 		vmq_counter_add(counters.busy, 1);
 		check->free_data(check->data);
-		return source_deny(connect, VMQ_REASON_SERVER_BUSY, TOO_MANY);
+		return source_deny(connect, VMQ_REASON_SERVER_BUSY, why_not);
 	}
 	pending = g_new0(Pending, 1);
 	pending->checks = g_atomic_rc_box_acquire(checks);
+	pending->item.bytes = bytes;
 	pending->ticket = ticket;
 	pending->added_ms = vmq_now_ms();
 	pending->limit_ms = connect->due_ms - pending->added_ms;

@@ -13,19 +13,26 @@
 #include "fair_queue.h"
 
 #include <internal/operators.h>
+#include <stdatomic.h>
 #include <vibemq/hooks.h>
 
 typedef struct Checks Checks;
 
+#define CHECKS_NO_LIMIT UINT_MAX
+
+/* They are atomic, because a reload sets them while the workers read them. */
 typedef struct {
-	unsigned max_pending; /* checks that may wait or run */
-	unsigned max_pending_per_address;
+	atomic_uint max_pending; /* checks that may wait or run */
+	atomic_uint max_pending_per_address;
+	atomic_uint max_pending_bytes;
 } CheckLimits;
 
+/* Fewer than `max_running` run if the free memory does not suffice for their work_bytes, but always one. */
 Checks *checks_new(unsigned max_running, const CheckLimits *limits);
 void    checks_free(void *checks); /* a GDestroyNotify; lets checks end that were added before */
 
 const CheckLimits *checks_limits(const Checks *checks);
+void               checks_set_limits(Checks *checks, const CheckLimits *limits);
 Checks            *checks_ref(Checks *checks); /* any thread */
 
 /*
@@ -36,6 +43,7 @@ typedef struct Guest Guest;
 struct Guest {
 	FairItem item;
 	bool (*start)(Guest *guest); /* true: it has a place until checks_end_guest() */
+	uint64_t work_bytes;         /* as in Check */
 };
 
 void checks_add_guest(Checks *checks, const char *key, Guest *guest); /* the keys take turns */
@@ -58,6 +66,7 @@ struct Check {
 	bool is_known_unapproved; /* when it is added; so max_pending can refuse it at once */
 
 	void (*start)(Check *check); /* begins the check; check_finish() ends it */
+	uint64_t work_bytes;         /* the memory that it takes while it runs */
 
 	/* The client has left. True: the check was stopped. False, or NULL: check_finish() has to end it. */
 	bool (*cancel)(Check *check);

@@ -5,6 +5,7 @@
 typedef struct KeyQueue {
 	char  *key;
 	GQueue items;
+	size_t bytes;
 	GList  turn; /* link in FairQueue.turns */
 } KeyQueue;
 
@@ -56,6 +57,7 @@ fair_queue_push(FairQueue *queue, const char *key, unsigned max, FairItem *item,
 	}
 	item->link.data = owner;
 	item->in = keyed;
+	keyed->bytes += item->bytes;
 	queue->n_items++;
 	g_queue_push_tail_link(&keyed->items, &item->link);
 	return true;
@@ -69,6 +71,7 @@ fair_queue_remove(FairQueue *queue, FairItem *item)
 	if (keyed == NULL)
 		return false;
 	item->in = NULL;
+	keyed->bytes -= item->bytes;
 	queue->n_items--;
 	g_queue_unlink(&keyed->items, &item->link);
 	if (keyed->items.length == 0) {
@@ -98,6 +101,14 @@ bool
 fair_queue_is_empty(const FairQueue *queue)
 {
 	return queue->n_items == 0;
+}
+
+size_t
+fair_queue_get_bytes(const FairQueue *queue, const char *key)
+{
+	const KeyQueue *keyed = g_hash_table_lookup(queue->by_key, key);
+
+	return keyed != NULL ? keyed->bytes : 0;
 }
 
 unsigned

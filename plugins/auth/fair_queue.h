@@ -19,6 +19,7 @@ typedef struct FairQueue FairQueue;
 typedef struct {
 	GList            link; /* its data is the owner */
 	struct KeyQueue *in;   /* NULL: it is in no queue */
+	size_t           bytes; /* the caller may set them while it is in no queue */
 } FairItem;
 
 FairQueue *fair_queue_new(void);
@@ -31,6 +32,9 @@ void *fair_queue_pop(FairQueue *queue); /* the owner of the item; NULL: the queu
 bool  fair_queue_remove(FairQueue *queue, FairItem *item); /* false: it was in no queue */
 
 bool fair_queue_is_empty(const FairQueue *queue);
+
+/* The sum of the bytes of this key's items. */
+size_t fair_queue_get_bytes(const FairQueue *queue, const char *key);
 
 /* At most so many of the present items would be taken before a new one of this key. */
 unsigned fair_queue_count_before(const FairQueue *queue, const char *key);

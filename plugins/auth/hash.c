@@ -117,6 +117,53 @@ hash_may_be_foreign(const char *text)
 	       has_digest(text) || is_of_old_unix(text);
 }
 
+/* The value of a digit of crypt(5); 64 for any other character. */
+static unsigned
+read_digit(char digit)
+{
+	static const char digits[] =
+		"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+	const char *found = strchr(digits, digit);
+
+	return found != NULL ? (unsigned) (found - digits) : 64;
+}
+
+/*
+ * yescrypt and scrypt fill N blocks of 128 * r bytes. Parameters of several digits, which libcrypt
+ * does not choose, count as all the memory that there is.
+ */
+static uint64_t
+get_crypt_bytes(const char *hash)
+{
+	const char *at = strchr(hash + 1, '$') + 1;
+	unsigned    log_n, r;
+
+	if (g_str_has_prefix(hash, "$y$") || g_str_has_prefix(hash, "$gy$")) {
+		log_n = read_digit(at[1]) + 1;
+		r = read_digit(at[2]) + 1;
+	} else if (g_str_has_prefix(hash, "$7$")) {
+		log_n = read_digit(at[0]);
+		r = g_str_has_prefix(at + 2, "....") ? read_digit(at[1]) : UINT_MAX;
+	} else {
+		return 0;
+	}
+	return log_n <= 48 && r <= 48 ? (uint64_t) 128 * r << log_n : UINT64_MAX;
+}
+
+HashCost
+hash_get_cost(const char *hash)
+{
+	MosquittoHash parsed;
+
+	if (parse_mosquitto(hash, &parsed))
+		return (HashCost){MAX(parsed.iterations, 1), 0};
+	if (g_str_has_prefix(hash, SALTED_PREFIX))
+		return (HashCost){salted_count_rounds(hash), 0};
+	if (g_str_has_prefix(hash, ARGON2_HASH_PREFIX))
+		return (HashCost){UINT_MAX, argon2_hash_get_bytes(hash)};
+	return (HashCost){UINT_MAX, get_crypt_bytes(hash)};
+}
+
 static bool
 verify_mosquitto(const MosquittoHash *hash, const char *password)
 {

@@ -16,7 +16,7 @@
  * crypt and mosquitto use $6$ and $7$ for different hashes. A hash of mosquitto is the Base64 of 64
  * bytes, so it ends with "==", and no hash of crypt contains "=".
  *
- * Threads: any, but never call hash_verify() on a worker: it is slow on purpose.
+ * Threads: any, but a worker may verify only hashes of few rounds: the others are slow on purpose.
  */
 #pragma once
 
@@ -36,6 +36,17 @@ bool hash_may_be_foreign(const char *text);
 
 /* A new hash, with yescrypt. It is as slow as hash_verify(). */
 char *hash_make(const char *password, GError **error);
+
+/* The memory that hash_make() takes with the default cost of libcrypt. */
+#define HASH_MAKE_BYTES (16u << 20)
+
+typedef struct {
+	unsigned n_rounds; /* of a digest such as SHA512; UINT_MAX: a kind that is always slow */
+	uint64_t bytes;    /* of memory; 0: hardly any */
+} HashCost;
+
+/* What hash_verify() takes for a known hash. */
+HashCost hash_get_cost(const char *hash);
 
 /* Takes the same time for right and wrong passwords. */
 bool hash_verify(const char *hash, const char *password);

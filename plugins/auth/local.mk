@@ -20,6 +20,7 @@ libauth_la_SOURCES = \
 	plugins/auth/file.c plugins/auth/file.h \
 	plugins/auth/filter.c plugins/auth/filter.h \
 	plugins/auth/forms.c plugins/auth/forms.h \
+	plugins/auth/generate.c plugins/auth/generate.h \
 	plugins/auth/hash.c plugins/auth/hash.h \
 	plugins/auth/http.c plugins/auth/http.h plugins/auth/http_rights.h \
 	plugins/auth/json.c plugins/auth/json.h \

@@ -2,6 +2,7 @@
 #include "manage.h"
 
 #include "accounts.h"
+#include "generate.h"
 #include "hash.h"
 #include "roles.h"
 #include "wipe.h"
@@ -44,6 +45,8 @@ typedef enum { STEP_CHECK, STEP_HASH, STEP_APPLY, STEP_CONFIRM } Step;
 
 /* Reference-counted: the command holds a reference, and so does the job that hashes. */
 typedef struct {
+	Guest           guest;  /* the first member, so that it can be converted back */
+	Checks         *checks; /* in which the hash takes its turn; NULL: none is computed there */
 	Step            step;
 	const Settings *settings; /* valid in this turn */
 	const char     *name;     /* of the user or role; belongs to the request */
@@ -74,13 +77,18 @@ change_clear(void *data)
 	wipe_free(change->password);
 	g_free(change->hash);
 	g_free(change->after);
+	g_clear_pointer(&change->checks, checks_free);
 }
 
 static void
 end_change(G_GNUC_UNUSED void *state, uint64_t position)
 {
-	if (position != 0)
-		g_rc_box_release_full((Change *) (uintptr_t) position, change_clear);
+	Change *change = (Change *) (uintptr_t) position;
+
+	if (change != NULL && change->checks != NULL)
+		checks_remove_guest(change->checks, &change->guest);
+	if (change != NULL)
+		g_rc_box_release_full(change, change_clear);
 }
 
 static void
@@ -98,7 +106,15 @@ on_hashed(void *data)
 
 	g_assert(change->step == STEP_HASH);
 	change->step = STEP_APPLY;
+	checks_end_guest(change->checks);
 	g_rc_box_release_full(change, change_clear);
+}
+
+static bool
+on_turn(Guest *change)
+{
+	vmq_offload(on_hash, on_hashed, g_rc_box_acquire(change));
+	return true;
 }
 
 static bool
@@ -106,9 +122,15 @@ begin_hash(Change *change, const VmqRequest *request, GError **error)
 {
 	const char *password = vmq_request_get(request, "password");
 	const char *hash = vmq_request_get(request, "hash");
+	bool        generates = vmq_request_get(request, "generate") != NULL;
 
-	if ((password == NULL) == (hash == NULL))
-		return refuse(error, "give either the argument password or the argument hash");
+	if ((password != NULL) + (hash != NULL) + generates != 1)
+		return refuse(error, "give either the argument password, or hash, or generate");
+	if (generates) {
+		change->password = generate_password();
+		change->hash = generate_hash(change->password);
+		return true;
+	}
 	if (hash != NULL && (!hash_is_known(hash) || strchr(hash, '\n') != NULL))
 		return refuse(error, "the hash is not of a kind that vibemq-auth(7) lists");
 	if (hash != NULL) {
@@ -119,7 +141,9 @@ begin_hash(Change *change, const VmqRequest *request, GError **error)
 		return refuse(error, "a password has 1 to %u bytes", HASH_MAX_PASSWORD - 1);
 	change->password = g_strdup(password);
 	change->step = STEP_HASH;
-	vmq_offload(on_hash, on_hashed, g_rc_box_acquire(change));
+	change->guest = (Guest){.start = on_turn, .work_bytes = HASH_MAKE_BYTES};
+	change->checks = checks_ref(change->settings->passwords);
+	checks_add_guest(change->checks, "", &change->guest);
 	return true;
 }
 
@@ -212,6 +236,11 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 	if (vmq_registry_confirm(&change->saving, answer, action->what, change->name,
 	                         change->result) != VMQ_ANSWER_DONE)
 		return VMQ_ANSWER_LATER;
+	/* A change that could not be confirmed may hold, too, so the password also follows an error. */
+	if (vmq_request_get(request, "generate") != NULL) {
+		vmq_answer_line(answer, "password");
+		vmq_answer_text(answer, "password", change->password);
+	}
 	if (change->version != 0)
 		put_version(answer, change->version);
 	else if (g_str_equal(action->what, "user"))
@@ -677,6 +706,7 @@ end_list(G_GNUC_UNUSED void *state, uint64_t position)
 #define SECRET \
 	{.name = "password", .value = "PASSWORD", \
 	 .help = "vibemqctl asks for it, or reads a line of its standard input"}, \
+	{.name = "generate", .help = "instead of a password: make a random one, and show it once"}, \
 	{.name = "hash", .value = "HASH", .help = "instead of a password: its hash, as in a password file"}
 #define ROLES(is_required_) \
 	{.name = "roles", .value = "ROLE,...", .help = "all roles of the user", .is_required = (is_required_)}

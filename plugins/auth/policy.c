@@ -54,7 +54,8 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 }
 
 static bool
-add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error)
+add_source(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLimits *limits,
+           GError **error)
 {
 	bool has_jwt = vmq_conf_has(conf, "jwt"), has_http = vmq_conf_has(conf, "http");
 
@@ -65,9 +66,8 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **erro
 	if (vmq_conf_has(conf, "users"))
 		return add_users(policy, conf, passwords, error);
 
-	Source *source =
-		has_jwt ? tokens_new(vmq_conf_get(conf, "jwt"), error)
-			: http_new(vmq_conf_get(conf, "http"), checks_limits(passwords), error);
+	Source *source = has_jwt ? tokens_new(vmq_conf_get(conf, "jwt"), error)
+	                         : http_new(vmq_conf_get(conf, "http"), limits, error);
 
 	if (source == NULL)
 		return false;
@@ -138,7 +138,8 @@ wants_accounts(const VmqConf *conf, const VmqConf *common)
 }
 
 static bool
-add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error)
+add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLimits *limits,
+            GError **error)
 {
 	const VmqConf *list = vmq_conf_get(conf, "sources");
 
@@ -156,7 +157,7 @@ add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, GError **err
 				"no source after http is ever asked: put http at the end");
 			return false;
 		}
-		if (!add_source(policy, vmq_conf_at(list, i), passwords, error))
+		if (!add_source(policy, vmq_conf_at(list, i), passwords, limits, error))
 			return false;
 	}
 	return true;
@@ -169,7 +170,8 @@ policy_names_users(const VmqConf *conf)
 }
 
 Policy *
-policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords, GError **error)
+policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
+            const CheckLimits *limits, GError **error)
 {
 	g_autoptr(Policy) policy = g_new0(Policy, 1);
 	const VmqConf *of_acl = vmq_conf_has(conf, "acl") ? conf : common;
@@ -178,7 +180,8 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords, GErro
 	policy->sources = g_ptr_array_new_with_free_func(source_free);
 	policy->allow_anonymous = vmq_conf_get_bool(
 		vmq_conf_has(conf, "allow_anonymous") ? conf : common, "allow_anonymous");
-	if (!add_sources(policy, policy_names_users(conf) ? conf : common, passwords, error) ||
+	if (!add_sources(policy, policy_names_users(conf) ? conf : common, passwords, limits,
+	                 error) ||
 	    !file_check(of_acl, "acl", "vibemq-auth(7) describes it", error))
 		return NULL;
 	if (wants_accounts(conf, common))

@@ -62,9 +62,10 @@ extern const VmqOption policy_source_options[];
 
 /*
  * Reads a section and the files that it names; NULL with `error` if one of them is wrong. What `conf` leaves out is
- * read from `common`, which may be the same.
+ * read from `common`, which may be the same. `limits` are for the queue of an HTTP service.
  */
-Policy *policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords, GError **error);
+Policy *policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
+                    const CheckLimits *limits, GError **error);
 void    policy_free(Policy *policy); /* accepts NULL */
 
 /* Whether the section says where users come from. */

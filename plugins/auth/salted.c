@@ -100,6 +100,19 @@ salted_is_valid(const char *hash)
 	return parse(hash, &parsed);
 }
 
+unsigned
+salted_count_rounds(const char *hash)
+{
+	Salted parsed;
+
+	if (!parse(hash, &parsed) || parsed.iterations == 0)
+		return 1;
+
+	size_t n_blocks = (parsed.hash_size - 1) / (size_t) EVP_MD_size(parsed.digest) + 1;
+
+	return (unsigned) (parsed.iterations * n_blocks);
+}
+
 static bool
 is_digest_of(const Salted *salted, VmqBytes first, VmqBytes second)
 {

@@ -21,6 +21,8 @@
 bool salted_is_valid(const char *hash);
 bool salted_matches(const char *hash, const char *password);
 
+unsigned salted_count_rounds(const char *hash); /* see HashCost */
+
 size_t salted_get_size(const char *digest); /* in bytes; 0: there is no such digest */
 
 /* Joins the parts, and checks nothing. */

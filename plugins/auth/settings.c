@@ -6,6 +6,9 @@
 /* Half of the threads in the broker's pool: the cluster's coordinator must not wait behind passwords. */
 #define MAX_RUNNING_PASSWORDS 4u
 
+/* If only max_pending is set, an address gets half of it, but at least so many. */
+#define MIN_PER_ADDRESS 100u
+
 static const VmqOption listener_options[] = {
 	{.key = "address",
          .type = VMQ_OPTION_STRING,
@@ -32,7 +35,6 @@ const VmqOption settings_options[] = {
 	{
 		.key = "max_pending",
 		.type = VMQ_OPTION_INT,
-		.fallback = "1000",
 		.min = 1,
 		.max = 1000000,
 		.help = "passwords that may wait for their check; further clients get Server busy",
@@ -41,10 +43,18 @@ const VmqOption settings_options[] = {
 	{
 		.key = "max_pending_per_address",
 		.type = VMQ_OPTION_INT,
-		.fallback = "100",
 		.min = 1,
 		.max = 1000000,
 		.help = "passwords from one IP address that may wait for their check",
+		.reload = true,
+	},
+	{
+		.key = "max_pending_bytes",
+		.type = VMQ_OPTION_SIZE,
+		.fallback = "64MiB",
+		.min = 64 << 10,
+		.max = 1 << 30,
+		.help = "memory of the logins that wait for their check",
 		.reload = true,
 	},
 	{
@@ -71,7 +81,8 @@ load_listeners(Settings *settings, const VmqConf *conf, GError **error)
 
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
 		const VmqConf *item = vmq_conf_at(list, i);
-		Policy        *policy = policy_load(item, conf, settings->passwords, error);
+		Policy        *policy =
+			policy_load(item, conf, settings->passwords, &settings->limits, error);
 
 		if (policy == NULL)
 			return false;
@@ -87,14 +98,27 @@ load_listeners(Settings *settings, const VmqConf *conf, GError **error)
 	return true;
 }
 
-Settings *
-settings_load(const VmqConf *conf, GError **error)
+static unsigned
+get_limit(const VmqConf *conf, const char *key, unsigned fallback)
 {
-	const CheckLimits limits = {
-		.max_pending = (unsigned) vmq_conf_get_int(conf, "max_pending"),
-		.max_pending_per_address =
-			(unsigned) vmq_conf_get_int(conf, "max_pending_per_address"),
-	};
+	return vmq_conf_has(conf, key) ? (unsigned) vmq_conf_get_int(conf, key) : fallback;
+}
+
+static void
+read_limits(CheckLimits *limits, const VmqConf *conf)
+{
+	unsigned all = get_limit(conf, "max_pending", CHECKS_NO_LIMIT);
+	unsigned share = all == CHECKS_NO_LIMIT ? all : MAX(all / 2, MIN_PER_ADDRESS);
+
+	limits->max_pending = all;
+	limits->max_pending_per_address = get_limit(conf, "max_pending_per_address", share);
+	limits->max_pending_bytes = (unsigned) vmq_conf_get_int(conf, "max_pending_bytes");
+}
+
+Settings *
+settings_load(const VmqConf *conf, const Settings *old, GError **error)
+{
+	unsigned n_cores = vmq_count_usable_cores();
 	g_autoptr(Settings) settings = g_new0(Settings, 1);
 
 	settings->listeners = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
@@ -103,8 +127,11 @@ settings_load(const VmqConf *conf, GError **error)
 	settings->all = g_ptr_array_new();
 	settings->replaces_idle = vmq_conf_get_bool(conf, "replace_idle_sessions");
 	settings->disconnects_on_change = vmq_conf_get_bool(conf, "disconnect_on_password_change");
-	settings->passwords = checks_new(MAX_RUNNING_PASSWORDS, &limits);
-	settings->policy = policy_load(conf, conf, settings->passwords, error);
+	read_limits(&settings->limits, conf);
+	settings->passwords =
+		old != NULL ? checks_ref(old->passwords)
+			    : checks_new(MIN(n_cores, MAX_RUNNING_PASSWORDS), &settings->limits);
+	settings->policy = policy_load(conf, conf, settings->passwords, &settings->limits, error);
 	if (settings->policy == NULL)
 		return NULL;
 	settings->n_users = settings->policy->n_users;

@@ -11,6 +11,7 @@
 
 typedef struct {
 	Checks     *passwords; /* the queue for password checks */
+	CheckLimits limits;
 	Policy     *policy;
 	GHashTable *listeners; /* other policies, by the address of their listener */
 	GPtrArray  *all;       /* `policy` and those of `listeners` */
@@ -22,8 +23,11 @@ typedef struct {
 
 extern const VmqOption settings_options[];
 
-/* Reads the section and the files that it names; NULL with `error` if one of them is wrong. */
-Settings *settings_load(const VmqConf *conf, GError **error);
+/*
+ * Reads the section and the files that it names; NULL with `error` if one of them is wrong. The queue of `old`, unless
+ * that is NULL, is shared, so that reloads let no more checks run. The caller then gives it the new limits.
+ */
+Settings *settings_load(const VmqConf *conf, const Settings *old, GError **error);
 
 /* Whether the listeners exist that the section names. Only in on_check. */
 bool settings_check_listeners(const VmqConf *conf, GError **error);

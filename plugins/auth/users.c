@@ -4,10 +4,14 @@
 #include "accounts.h"
 #include "hash.h"
 #include "verified.h"
+#include "wipe.h"
 
 #include <vibemq/loop.h>
 
 #include <string.h>
+
+/* A hash of so many rounds costs about as much as a TLS handshake, so the client's worker computes it. */
+#define MAX_FAST_ROUNDS 1000u
 
 typedef struct {
 	Source  source;
@@ -23,20 +27,37 @@ typedef struct {
 	bool   is_right;
 	bool   tries_all; /* the right password takes as long as a wrong one */
 
+	unsigned n_rounds[DECOYS_MAX];
+	unsigned verified_rounds; /* the hashes with at most so many have been verified */
+
 	const char *why_not; /* for the log, unless it is right */
 	LoginDigest login;
 } PasswordCheck;
 
-/* Computing a hash takes tens of milliseconds, so a thread of the pool does it. */
+/* Verifies those of the remaining hashes that have at most `max_rounds`. Returns whether the answer is known. */
+static bool
+verify(PasswordCheck *mine, const char *password, unsigned max_rounds)
+{
+	bool has_slower = false;
+
+	for (unsigned i = 0; i < mine->decoys.n && (!mine->is_right || mine->tries_all); i++) {
+		if (mine->n_rounds[i] > max_rounds)
+			has_slower = true;
+		else if (mine->n_rounds[i] > mine->verified_rounds)
+			mine->is_right |= hash_verify(mine->decoys.hashes[i], password) && i == 0 &&
+			                  mine->is_user;
+	}
+	mine->verified_rounds = max_rounds;
+	return !has_slower;
+}
+
+/* A slow hash takes tens of milliseconds, so a thread of the pool computes it. */
 static void
 on_work(void *data)
 {
-	const Check   *check = data;
-	PasswordCheck *mine = check->data;
+	const Check *check = data;
 
-	for (unsigned i = 0; i < mine->decoys.n && (!mine->is_right || mine->tries_all); i++)
-		mine->is_right |= hash_verify(mine->decoys.hashes[i], check->password) && i == 0 &&
-		                  mine->is_user;
+	verify(check->data, check->password, UINT_MAX);
 }
 
 static void
@@ -94,6 +115,7 @@ static Check
 make_check(const char *hash, const char *why_not, LoginDigest login, const Decoys *of_files)
 {
 	PasswordCheck *mine = g_new0(PasswordCheck, 1);
+	uint64_t       work_bytes = 0;
 
 	mine->login = login;
 	mine->is_user = hash != NULL;
@@ -102,11 +124,39 @@ make_check(const char *hash, const char *why_not, LoginDigest login, const Decoy
 		decoys_add(&mine->decoys, hash);
 	decoys_add_all(&mine->decoys, of_files);
 	decoys_add_all(&mine->decoys, accounts_get_decoys());
+	for (unsigned i = 0; i < mine->decoys.n; i++) {
+		HashCost cost = hash_get_cost(mine->decoys.hashes[i]);
+
+		mine->n_rounds[i] = cost.n_rounds;
+		work_bytes = MAX(work_bytes, cost.bytes);
+	}
 	return (Check){.is_approved = is_approved,
 	               .is_known_unapproved = true,
 	               .start = start,
+	               .work_bytes = work_bytes,
 	               .data = mine,
 	               .free_data = password_check_free};
+}
+
+/*
+ * Verifies the fast hashes, so that their users never wait behind slow hashes or wrong passwords.
+ * VMQ_PENDING: slow ones remain. An operator who limits the number of checks gets that limit for all
+ * hashes of more than one round.
+ */
+static VmqVerdict
+check_at_once(const Users *users, PasswordCheck *mine, VmqConnect *connect)
+{
+	bool  is_limited = checks_limits(users->checks)->max_pending_per_address != CHECKS_NO_LIMIT;
+	char *password = g_strndup((const char *) connect->password.data, connect->password.size);
+	bool  is_known = verify(mine, password, is_limited ? 1 : MAX_FAST_ROUNDS);
+
+	wipe_free(password);
+	if (!is_known)
+		return VMQ_PENDING;
+	if (!mine->is_right)
+		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, mine->why_not);
+	verified_add(mine->login);
+	return VMQ_ALLOW;
 }
 
 static VmqVerdict
@@ -125,8 +175,12 @@ check_password(const Users *users, const char *hash, bool is_user, VmqConnect *c
 		return VMQ_ALLOW;
 
 	Check check = make_check(is_user ? hash : NULL, "no such user", login, users->of_files);
+	VmqVerdict verdict = check_at_once(users, check.data, connect);
 
-	return checks_add(users->checks, &check, connect, ticket);
+	if (verdict == VMQ_PENDING)
+		return checks_add(users->checks, &check, connect, ticket);
+	password_check_free(check.data);
+	return verdict;
 }
 
 void *

@@ -63,8 +63,8 @@ find(uint64_t user)
 void
 verified_add(LoginDigest login)
 {
-	static unsigned n_replaced;
-	Entry          *row = table[login.user % N_ROWS], *entry = find(login.user);
+	static atomic_uint n_replaced;
+	Entry             *row = table[login.user % N_ROWS], *entry = find(login.user);
 
 	for (unsigned i = 0; entry == NULL && i < ROW_SIZE; i++)
 		if (row[i].proof == 0)

@@ -5,7 +5,7 @@
  * Only digests under a random key are stored. They cover the hash, so a changed password needs no notice.
  * The table has a fixed size; a user that is pushed out is checked again.
  *
- * Threads: verified_start() in init(), verified_add() on worker 0, verified_try() on any worker.
+ * Threads: verified_start() in init(), all else on any worker.
  */
 #pragma once
 

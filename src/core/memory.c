@@ -2,6 +2,7 @@
 /* memory.c - keeps the process below limits.memory_limit */
 #include "core/memory.h"
 
+#include "base/control_group.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/reserve.h"
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <internal/logins.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -51,6 +53,7 @@ static VmqTimer    *timer;
 static int64_t      next_trim_ms, next_early_trim_ms;
 static bool         is_trimming;
 static uint64_t     most_seen;
+static uint64_t     installed_bytes; /* of the control group or machine; 0: not read yet */
 static int          block_bytes; /* see return_blocks_from(); 0: glibc decides */
 static MemoryRelief relieve;
 
@@ -356,6 +359,7 @@ memory_watch(void)
 {
 	if (timer == NULL)
 		timer = vmq_timer_new(on_look, NULL);
+	installed_bytes = 0;
 	on_look(NULL);
 }
 
@@ -371,6 +375,23 @@ uint64_t
 vmq_memory_get_limit(void)
 {
 	return MAX(core_limits()->memory_limit, core_limits()->node_memory_limit);
+}
+
+uint64_t
+vmq_memory_measure_free(void)
+{
+	if (installed_bytes == 0) {
+		uint64_t group = control_group_memory("/");
+		uint64_t pages = (uint64_t) sysconf(_SC_PHYS_PAGES);
+
+		installed_bytes = MIN(group, pages * (uint64_t) sysconf(_SC_PAGESIZE));
+	}
+
+	uint64_t most = installed_bytes / 100 * 80, used = measure() + children_bytes;
+
+	if (core_limits()->memory_limit != 0)
+		most = MIN(most, core_limits()->memory_limit);
+	return most - MIN(used, most);
 }
 
 #define UNSAFE_MEMORY_DIVISOR 16

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plugin_api.c - functions of <vibemq/broker.h> and <vibemq/group.h> that call the core */
+#include <internal/logins.h>
 #include <internal/membership.h>
 #include <internal/slices.h>
 #include <vibemq/broker.h>
 #include <vibemq/group.h>
 
 #include "base/clock.h"
+#include "base/control_group.h"
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/publish.h"
@@ -273,4 +275,10 @@ vmq_max_packet_size(VmqHost *host)
 {
 	(void) host;
 	return core_limits()->max_packet_size;
+}
+
+unsigned
+vmq_count_usable_cores(void)
+{
+	return control_group_usable_cores();
 }

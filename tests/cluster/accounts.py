@@ -157,4 +157,11 @@ def a_new_password_can_end_connections_at_another_node(cluster):
     ann.pinged()
 
 
+@test
+def a_password_that_another_node_generates_is_in_no_log_or_timeline(cluster):
+    password = ask(cluster[1], "user-add", user="eve", generate=True, node="node2")[1]["password"]
+    wait_until(lambda: all(try_login(node, "eve", password) == LET_IN for node in cluster.nodes), 30)
+    assert not any(password in node.log() + str(ask(node, "timeline")) for node in cluster.nodes)
+
+
 run(for_test)

@@ -85,7 +85,7 @@ vmq_conf_get_int(const VmqConf *conf, const char *key)
 {
 	const char *text = text_of(conf, key);
 
-	return text != NULL ? atoll(text) : 0;
+	return text != NULL ? atoll(text) * (g_str_has_suffix(text, "MiB") ? 1 << 20 : 1) : 0;
 }
 
 const VmqConf *

@@ -67,7 +67,7 @@ fake_host_forget(void)
 {
 	if (fake_host.log != NULL)
 		g_string_free(fake_host.log, TRUE);
-	fake_host = (FakeHost){.log = g_string_new(NULL)};
+	fake_host = (FakeHost){.log = g_string_new(NULL), .free_memory = UINT64_MAX, .n_cores = 4};
 	for (unsigned i = 0; i < n_counters; i++)
 		counters[i].value = 0;
 }
@@ -289,4 +289,28 @@ uint32_t
 vmq_client_get_hash_digest(G_GNUC_UNUSED const VmqClient *client)
 {
 	g_assert_not_reached();
+}
+
+uint32_t
+vmq_client_get_connect_size(const VmqClient *client)
+{
+	return client->connect_size;
+}
+
+uint64_t
+vmq_memory_measure_free(void)
+{
+	return fake_host.free_memory;
+}
+
+uint64_t
+vmq_memory_get_limit(void)
+{
+	return fake_host.memory_limit;
+}
+
+unsigned
+vmq_count_usable_cores(void)
+{
+	return fake_host.n_cores;
 }

@@ -15,6 +15,7 @@ struct VmqClient {
 	const char *id, *username, *address;
 	bool        is_certified;
 	const char *listener;
+	uint32_t    connect_size;
 };
 
 typedef struct {
@@ -22,6 +23,9 @@ typedef struct {
 	int64_t  now_us; /* by which log lines are limited */
 
 	const char *listener; /* the only one that there is */
+
+	uint64_t free_memory, memory_limit;
+	unsigned n_cores;
 
 	unsigned   n_answers; /* of tickets; the rest is the last one */
 	VmqTicket  ticket;

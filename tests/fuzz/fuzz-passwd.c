@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-passwd.c - parses arbitrary password files */
+#include "hash.h"
 #include "passwd.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -16,6 +17,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		passwd_add_decoys(passwd, &decoys);
 		g_assert((decoys.n > 0) == (passwd_count(passwd) > 0));
+		for (unsigned i = 0; i < decoys.n; i++)
+			g_assert(hash_get_cost(decoys.hashes[i]).n_rounds > 0);
 		decoys_clear(&decoys);
 	}
 	return 0;

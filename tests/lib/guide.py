@@ -50,9 +50,12 @@ class Reader:
     def __init__(self, folder):
         self.folder = pathlib.Path(folder)
         self.functions = []     # each command runs in a new shell, which has to define them again
+        self.generated = {}     # the passwords that commands have printed, by user
 
     def shell(self, command):
         """The functions are no argument, or faults.py would take mosquitto_pub's 135 for a crash of vibemqctl."""
+        for user, password in self.generated.items():
+            command = command.replace("-u %s -P %s" % (user, PASSWORD), "-u %s -P %s" % (user, password))
         return subprocess.run(["bash", "-c", 'eval "$FUNCTIONS"\n' + command], cwd=self.folder, check=False,
                               env=dict(os.environ, FUNCTIONS="\n".join(self.functions)), input=PASSWORD + "\n",
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -77,6 +80,8 @@ class Reader:
     def type(self, command):
         if re.match(r"\w+\(\) ", command):
             self.functions.append(command)
+        elif added := re.search(r"user add (\w+) .*--generate", command):
+            self.generated[added[1]] = re.search(r"(?m)\b\w{24}$", self.output(command))[0]
         else:
             self.output(command)
 
@@ -119,7 +124,7 @@ class Reader:
         assert "Not authorized" in self.publish("anna", "sensors/anna/door")
 
         assert self.browse("/")[0] == 200 and self.browse("/api/status")[0] == 401
-        assert not self.log_in("anna", "wrong") and not self.log_in("hall")
+        assert not self.log_in("anna", "wrong") and not self.log_in("hall", self.generated["hall"])
         token = self.log_in("anna")
         assert json.loads(self.browse("/whoami", token=token)[1])["rights"] == ["read", "change", "payloads"]
         assert '"readings"' in self.browse("/api/exports", token=token)[1]

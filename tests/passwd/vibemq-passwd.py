@@ -63,6 +63,16 @@ def option_c_creates_a_file_that_other_users_cannot_read(path):
     assert stat.S_IMODE(os.stat(path).st_mode) == (0o640 if os.geteuid() == 0 else 0o600)
 
 
+def option_g_prints_a_random_password_and_stores_a_fast_hash(path):
+    first, second = succeed("-cg", path, "lamp").stdout, succeed("--generate", path, "lamp").stdout
+    assert first != second and re.fullmatch("[0-9A-Za-z]{24}\n", second), second
+    salt, digest = map(base64.b64decode, users(path)["lamp"].removeprefix("$7$1$").split("$"))
+    assert hashlib.pbkdf2_hmac("sha512", second.strip().encode(), salt, 1) == digest
+    assert refused("-cg", path, "lamp").stdout == ""
+    for words in ("-gb", path, "lamp", "x"), ("-gU", path), ("-gD", path, "lamp"), ("-g", path, "lamp", "x"):
+        refused(*words, status=2, reason="-g ")
+
+
 def a_file_created_by_root_belongs_to_the_group_of_its_folder(path):
     """The package creates /etc/vibemq, whose group is the broker's."""
     if os.geteuid() != 0:
@@ -370,6 +380,7 @@ def an_interrupt_restores_the_terminal(path):
 
 TESTS = [
     option_c_creates_a_file_that_other_users_cannot_read,
+    option_g_prints_a_random_password_and_stores_a_fast_hash,
     a_file_created_by_root_belongs_to_the_group_of_its_folder,
     symbolic_links_of_other_users_are_not_followed,
     a_folder_that_is_replaced_by_a_link_meanwhile_is_still_used,

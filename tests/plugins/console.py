@@ -722,4 +722,21 @@ def dead_letters_are_shown_sent_again_and_discarded(broker):
         broker.stop()
 
 
+@test
+def a_generated_password_is_shown_until_its_dialog_is_closed(broker):
+    restart_with(broker, {"name": "auth"})
+    browser = open_page(broker, "Users")
+    for label, values in ("Add a user", {"user": "lamp"}), ("Password", {}):
+        browser.click("main button", label)
+        browser.click("dialog [name=generate]")
+        browser.submit("dialog", **values)
+        browser.lists("dialog h2", ["The password of lamp"])
+        password, = browser.texts("dialog code")
+        look(browser, "generated-password")
+        broker.client("c", username="lamp", password=password).disconnect()
+        browser.click("dialog button", "Done")
+        browser.lists("dialog", [])
+        assert password not in broker.log() + browser.evaluate("document.body.textContent")
+
+
 run(given)

@@ -182,6 +182,14 @@ def what_is_not_strictly_json_is_refused_with_its_place(broker):
 
 
 @test
+def a_generated_password_is_an_item_of_the_answer(broker):
+    answer = items(broker, "user-add", {"user": "u", "generate": True})
+    password, = (item["password"] for item in answer if item["type"] == "password")
+    broker.client("c", username="u", password=password).pinged()
+    refused(broker, 400, "either", "user-passwd", {"user": "u", "generate": False})
+
+
+@test
 def failures_have_the_usual_status(broker):
     items(broker, "role-set", {"role": "r", "publish": ["a/+", "b"]})
     user = {"user": "u", "password": "p", "roles": ["r"]}

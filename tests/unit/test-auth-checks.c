@@ -58,7 +58,7 @@ leave(Login *login)
 static Outcome
 play(unsigned n_clients, unsigned patience_ms)
 {
-	Checks           *checks = checks_new(THREADS, &(CheckLimits){1000, 100});
+	Checks           *checks = checks_new(THREADS, &(CheckLimits){1000, 100, 64 << 20});
 	g_autofree Login *logins = g_new0(Login, n_clients);
 	unsigned          stay = patience_ms / STEP_MS;
 	Outcome           outcome = {0};
@@ -114,6 +114,31 @@ START_TEST(nobody_is_refused_while_the_queue_ends_in_time)
 }
 END_TEST
 
-UNIT_MAIN("auth-checks", no_check_begins_that_would_end_after_the_timeout,
+START_TEST(strangers_who_guess_and_leave_get_no_patient_client_refused)
+{
+	Checks *checks = checks_new(1, &(CheckLimits){1000, 100, 64 << 20});
+	Login   logins[20];
+
+	checks_start();
+	fake_host_forget();
+	for (unsigned i = 0; i < G_N_ELEMENTS(logins); i++)
+		ck_assert(arrive(checks, &logins[i], i));
+	for (Login *login; (login = g_queue_pop_head(&running)) != NULL; leave(login)) {
+		bool is_stranger = login < &logins[10];
+
+		if (is_stranger)
+			leave(login);
+		fake_host.now_us += CHECK_MS * 1000l;
+		check_finish(login->check,
+		             is_stranger ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_SUCCESS,
+		             is_stranger ? "wrong password" : NULL);
+	}
+	ck_assert_int_eq(fake_host_counter("vibemq_auth_late_total"), 0);
+	checks_free(checks);
+}
+END_TEST
+
+UNIT_MAIN("auth-checks", strangers_who_guess_and_leave_get_no_patient_client_refused,
+          no_check_begins_that_would_end_after_the_timeout,
           few_checks_are_wasted_on_clients_that_give_up_earlier,
           nobody_is_refused_while_the_queue_ends_in_time)

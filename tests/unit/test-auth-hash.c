@@ -128,7 +128,22 @@ START_TEST(the_iteration_count_is_limited)
 }
 END_TEST
 
-UNIT_MAIN("auth-hash", the_right_password_is_accepted_for_every_kind_of_hash,
+START_TEST(the_cost_follows_from_the_parameters)
+{
+	g_autofree char *made = hash_make("x", NULL);
+	const char *argon2 = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA";
+
+	ck_assert_uint_eq(hash_get_cost(hashes[1]).n_rounds, 101);
+	ck_assert_uint_eq(hash_get_cost(hashes[1]).bytes, 0);
+	ck_assert_uint_eq(hash_get_cost(made).n_rounds, UINT_MAX);
+	ck_assert_uint_eq(hash_get_cost(made).bytes, HASH_MAKE_BYTES);
+	ck_assert_uint_eq(hash_get_cost(hashes[5]).bytes, 64 << 20); /* scrypt */
+	ck_assert_uint_eq(hash_get_cost(argon2).bytes, 19 << 20);
+}
+END_TEST
+
+UNIT_MAIN("auth-hash", the_cost_follows_from_the_parameters,
+          the_right_password_is_accepted_for_every_kind_of_hash,
           a_password_can_be_checked_against_a_scram_verifier,
           a_wrong_password_is_refused_for_every_kind_of_hash,
           a_password_may_contain_non_ascii_characters, a_damaged_hash_accepts_no_password,

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """accounts.py - users and roles that an operator makes with commands"""
 import os
+import pathlib
 import subprocess
 
 from lib import packet as p
@@ -277,6 +278,21 @@ def the_certificate_of_a_removed_user_gains_no_rights(_):
             assert not may_publish(connect("hall"), "foreign")
             add(broker, "hall", roles="sensor")
             assert may_publish(connect("hall"), "own")
+
+
+@test
+def a_generated_password_is_shown_once_and_stored_only_as_a_hash(broker):
+    broker.reload(log={"level": "debug"})
+    first = vibemqctl(broker, "user", "add", "eve", "--generate").split()[-1]
+    assert len(first) == 24 and first.isalnum() and try_login(broker, "eve", first) == LET_IN
+    second = ask(broker, "user-passwd", user="eve", generate=True)[1]["password"]
+    shown = broker.log() + vibemqctl(broker, "timeline") + vibemqctl(broker, "user", "list")
+    broker.restart()
+    assert [try_login(broker, "eve", one) for one in (first, second)] == [BAD_PASSWORD, LET_IN]
+    shown += "".join(path.read_text("latin-1") for path in pathlib.Path(broker.dir).rglob("*") if path.is_file())
+    assert "--generate" in shown and "$7$1$" in shown and first not in shown and second not in shown
+    for more in {"hash": HASH}, {"password": "x"}:
+        assert "either" in refusal(broker, "user-passwd", user="eve", generate=True, **more)
 
 
 run(for_test)

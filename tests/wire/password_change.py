@@ -3,6 +3,7 @@
 """password_change.py - the option disconnect_on_password_change of the plugin auth"""
 import base64
 import hashlib
+import signal
 
 from lib import packet as p
 from lib.accounts import NOT_AUTHORIZED, add, change
@@ -12,7 +13,7 @@ from lib.users import HASH, PASSWORD, Guarded, login, resume, roles, take, write
 
 
 def for_test(_):
-    return with_control(Guarded(roles(admin=["#"], ann=["#"]), disconnect_on_password_change=True))
+    return with_control(Guarded(roles(admin=["#"], ann=["#"]), {"workers": 1}, disconnect_on_password_change=True))
 
 
 def hash_of(password, iterations=1):
@@ -74,6 +75,22 @@ def a_login_whose_check_is_under_way_does_not_stay(broker):
         pass
     assert packet.reason in (NOT_AUTHORIZED, 0x86), packet
     eve.expect_end()
+
+
+@test
+def the_session_keeps_the_messages_that_arrive_while_its_connection_ends(broker):
+    ann, admin = resume(broker, "ann", 0), login(broker, "admin")
+    ann.subscribed("a", qos=1)
+    write(broker, "passwd", "ann:%s\nadmin:%s\n" % (hash_of(PASSWORD), HASH))
+    broker.freeze()
+    broker.signal(signal.SIGHUP)
+    for _ in range(20):
+        admin.publish("a", b"a", 1)
+    broker.thaw()
+    for _ in range(20):
+        admin.expect(p.PUBACK)
+    assert ann.next_but_no_message().reason == NOT_AUTHORIZED
+    take(resume(broker, "ann", 1), *"a" * 20)
 
 
 run(given=for_test)

@@ -115,5 +115,27 @@ def clients_that_wait_for_a_password_check_need_little_memory(broker):
     assert grown < hashing + 2 * waiting + 16 * 1024, grown
 
 
+@test
+@within(120)
+def a_crowd_from_one_address_is_not_refused(broker):
+    with broker.busy():
+        clients = [connect_from(broker, "127.0.0.1", "secret") for _ in range(1200)]
+    assert {one.recv(4) for one in clients} == {WELCOME}
+
+
+@test
+@within(120)
+@config(is_measured=True)
+def hashes_are_computed_one_by_one_if_two_do_not_fit_into_memory(broker):
+    before = broker.resident_kib()
+    broker.reload(limits={"memory_limit": "%dKiB" % (before + 30 * 1024)})
+    with broker.busy():
+        clients = [connect_from(broker, "127.0.0.1", "wrong") for _ in range(8)]
+    broker.reload()
+    clients.append(connect_from(broker, "127.0.0.1", "wrong"))
+    assert {one.recv(4) for one in clients} == {BAD_PASSWORD}
+    assert broker.peak_kib() - before < 30 * 1024
+
+
 allow_descriptors()
 run(given=Guarded)

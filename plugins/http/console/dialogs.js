@@ -13,6 +13,15 @@ export function toast(level, text) {
 		setTimeout(() => element.remove(), TOAST_MS);
 }
 
+/* The secret leaves the page when the dialog is closed. */
+export function show_secret(title, secret) {
+	const dialog = h('dialog.card', {onclose: () => dialog.remove()}, form('stack', () => dialog.close(),
+		h('h2.name', title), h('p.soft', 'Copy it now. It cannot be shown again.'), h('p', h('code', secret)),
+		h('footer', h('button.primary', 'Done'))));
+	document.body.append(dialog);
+	dialog.showModal();
+}
+
 /**
  * run(values) makes the change, and returns the answer, or null if there is nothing to change. done(answer) returns a
  * text about it. The dialog stays open if run() throws.

@@ -1,14 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* users.js - the page of the users that all nodes share */
 import {ask, change, has, may} from './api.js';
-import {ask_first} from './dialogs.js';
+import {ask_first, show_secret} from './dialogs.js';
 import {h, patch} from './dom.js';
 import {ago} from './format.js';
 import {Paging} from './paging.js';
 import {button, errors, field, heading, note, pill, search, table} from './parts.js';
 import {poll} from './poll.js';
 
-const password = () => field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'});
+/* A disabled field is neither required nor sent. */
+const password = () => [
+	field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'}),
+	field('Generate a password, as is best for a device', 'generate', {
+		type: 'checkbox',
+		onchange: ({target}) => target.form.elements.password.disabled = target.checked
+	})
+];
+
+async function set_password(command, values) {
+	const answer = await change(command, {...values, generate: Boolean(values.generate)});
+	for (const line of answer.of('password'))
+		show_secret(`The password of ${values.user}`, line.password);
+	return answer;
+}
+
 const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas. They grant the topics for MQTT, beside those that an ACL file gives to all users.'});
 const tidy = (list) => (list || '').split(',').map((name) => name.trim()).filter(Boolean).join(',');
 
@@ -28,7 +43,7 @@ function ask_to_add(then) {
 		then,
 		fields: [field('Name', 'user', {required: true}), password(), roles(), all_topics(false)],
 		run: (values) =>
-			change('user-add', {user: values.user, password: values.password, roles: chosen_roles(values)}),
+			set_password('user-add', {user: values.user, password: values.password, generate: values.generate, roles: chosen_roles(values)}),
 		done: (_, {user}) => `${user} can connect now.`
 	});
 }
@@ -53,7 +68,7 @@ function ask_for_rights(user, had, then) {
 
 const actions = ({user, roles: had, console: rights, every_topic}, then) => [
 	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(),
-		run: (values) => change('user-passwd', {user, ...values}),
+		run: (values) => set_password('user-passwd', {user, ...values}),
 		done: () => `${user} has a new password.`}), 'small'),
 	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: [roles(had), every_topic && all_topics(true)],
 		run: (values) => tidy(values.roles) === tidy(had) && (!every_topic || values.all_topics) ? null :

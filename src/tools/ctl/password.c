@@ -23,7 +23,8 @@ password_add(JsonArray *arguments, JsonObject *request, GError **error)
 		                PASSWORD_VALUE))
 			name = argument;
 	}
-	if (name == NULL || json_object_has_member(request, "hash"))
+	if (name == NULL || json_object_has_member(request, "hash") ||
+	    json_object_has_member(request, "generate"))
 		return true;
 
 	g_autofree char *password = prompt_password(

@@ -10,6 +10,6 @@
 
 /*
  * `arguments` are the lines that describe those of the command. Nothing is asked if the request has a hash
- * instead, or lacks a required argument, which the broker will say.
+ * or "generate" instead, or lacks a required argument, which the broker will say.
  */
 bool password_add(JsonArray *arguments, JsonObject *request, GError **error);

@@ -4,6 +4,7 @@
 #include "tools/passwd/prompt.h"
 #include "tools/passwd/userfile.h"
 
+#include "generate.h"
 #include "hash.h"
 #include "passwd.h"
 #include "saslprep.h"
@@ -22,7 +23,7 @@
 enum { EXIT_USAGE = 2, EXIT_DOUBTFUL = 3 };
 
 typedef struct {
-	gboolean create, remove, convert, batch, scram, plain, version;
+	gboolean create, remove, convert, batch, generate, scram, plain, version;
 	int      iterations;
 	uint8_t  secret[SCRAM_KEY_BYTES]; /* of the file, for the salts of SCRAM */
 } Options;
@@ -87,6 +88,8 @@ make_hash(const Options *options, const char *user, const char *password, GError
 		refuse(error, "the password is longer than 511 bytes");
 		return NULL;
 	}
+	if (options->generate && !options->scram)
+		return generate_hash(password);
 	return options->scram ? make_scram_verifier(options, user, password, error)
 	                      : hash_make(password, error);
 }
@@ -176,12 +179,18 @@ set_user(Options *options, char **argv, GError **error)
 		        "password in the list of processes\n");
 		password = g_strdup(argv[2]);
 		explicit_bzero(argv[2], strlen(argv[2]));
+	} else if (options->generate) {
+		password = generate_password();
 	} else {
 		password = prompt_password(user, error);
 	}
 
 	bool is_done = password != NULL && set_password(options, path, user, password, error);
 
+	if (is_done && options->generate && (puts(password) < 0 || fflush(stdout) != 0))
+		is_done =
+			refuse(error, "the password was set, but cannot be written to the standard "
+		                      "output: generate another one");
 	wipe_free(password);
 	return is_done;
 }
@@ -253,6 +262,10 @@ find_fault(const Options *options, int n)
 		return "-i takes a number from 4096 to 10000000";
 	if (options->batch && (options->remove || options->convert))
 		return "-b cannot be used with -D or -U";
+	if (options->generate && (options->batch || options->remove || options->convert))
+		return "-g cannot be used with -b, -D or -U";
+	if (options->generate && n != 2)
+		return "-g takes a file and a user";
 	if (options->plain && !options->convert)
 		return "--plain requires -U";
 	if (options->convert)
@@ -285,6 +298,8 @@ main(int argc, char **argv)
 	         "With -U: all that is not a known hash is a password, exactly as written", NULL},
 		{"batch", 'b', 0, G_OPTION_ARG_NONE, &options.batch,
 	         "Take the password from the command line, where others can see it", NULL},
+		{"generate", 'g', 0, G_OPTION_ARG_NONE, &options.generate,
+	         "Make a random password, print it, and store a fast hash", NULL},
 		{"scram", 's', 0, G_OPTION_ARG_NONE, &options.scram,
 	         "Store a verifier for SCRAM-SHA-256", NULL},
 		{"iterations", 'i', 0, G_OPTION_ARG_INT, &options.iterations,
