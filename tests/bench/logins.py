@@ -3,16 +3,22 @@
 
 Each client has a user and an address of its own, and a password with the default hash. It tries until it is in.
 The rate is compared with that of eight clients at a time, which keep the broker busy without a long queue.
+Before that, a fleet with generated passwords returns from one address to a broker that has just restarted.
 """
 import argparse
 import asyncio
+import concurrent.futures
 import contextlib
 import os
 import random
+import resource
+import selectors
+import socket
 import subprocess
 import time
 
 from lib import daemon, packet
+from lib.control import ask, with_control
 from machine import describe
 
 WELCOME = b"\x20\x02\x00\x00"
@@ -63,16 +69,70 @@ async def measure(name, broker, users, n_at_once, options):
     return rate
 
 
+def add_device(broker, name):
+    """Returns its CONNECT."""
+    lines = ask(broker, "user-add", user=name, generate=True)
+    password, = (line["password"] for line in lines if line["type"] == "password")
+    return packet.connect(4, name, username=name, password=password, clean=False)
+
+
+def connect_all(address, requests, patience):
+    """Each device tries once, and stays connected. Returns the seconds until the last answer, and how many got in."""
+    with selectors.DefaultSelector() as selector, contextlib.ExitStack() as sockets:
+        began, n_admitted = time.monotonic(), 0
+        for request in requests:
+            one = sockets.enter_context(socket.socket())
+            one.setblocking(False)
+            one.connect_ex(address)
+            selector.register(one, selectors.EVENT_WRITE, request)
+        while selector.get_map() and time.monotonic() < began + patience:
+            for key, _ in selector.select(1):
+                selector.unregister(key.fileobj)
+                with contextlib.suppress(OSError):
+                    if key.data is None:
+                        n_admitted += key.fileobj.recv(4)[3:] == b"\0"
+                    else:
+                        key.fileobj.sendall(key.data)
+                        selector.register(key.fileobj, selectors.EVENT_READ)
+        return time.monotonic() - began, n_admitted
+
+
+def measure_fleet(options):
+    """The devices have persistent sessions, and an operator has a password with the slow hash."""
+    broker = with_control(daemon.Daemon({"workers": "auto", "log": {"connections": False}}))
+    broker.settings["plugins"] = [{"name": "auth"}, {"name": "persist", "path": os.path.join(broker.dir, "journal")}]
+    with broker, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        ask(broker, "user-add", user="operator", password="secret")
+        requests = list(pool.map(lambda i: add_device(broker, "device%d" % i), range(options.devices)))
+        connect_all(broker.addresses[0], requests, options.patience)
+        broker.stop()
+        began = time.monotonic()
+        broker.start()
+        start_s = time.monotonic() - began
+        back_s, n_admitted = connect_all(broker.addresses[0], requests, options.patience)
+        print("%d devices with generated passwords: back in %.2f s after a start of %.2f s, with %.2f s of CPU time; "
+              "%d refused" % (len(requests), back_s, start_s, cpu_seconds(broker), len(requests) - n_admitted))
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench --logins", description=__doc__.partition(" - ")[2])
     parser.add_argument("--clients", type=int, default=5000, help="more than can get in during the run (5000)")
     parser.add_argument("--seconds", type=float, default=30, help="of the run (30)")
     parser.add_argument("--patience", type=float, default=30, help="seconds that a client waits for CONNACK (30)")
     parser.add_argument("--pause", type=float, default=10, help="mean seconds before it tries again (10)")
+    parser.add_argument("--devices", type=int, default=10000, help="of the fleet with generated passwords (10000)")
+    parser.add_argument("--only-fleet", action="store_true", default=argparse.SUPPRESS, help="measure nothing else")
     options = parser.parse_args()
     if min(vars(options).values()) <= 0 or options.clients > 60000:
         parser.error("it needs positive numbers, and at most 60000 clients")
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if options.devices + 100 > most:
+        parser.error("a process may open only %d files: raise ulimit -Hn, or lower --devices" % most)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     print(describe())
+    measure_fleet(options)
+    if "only_fleet" in options:
+        return
     users = range(N_CALM + options.clients)
     with make_broker(len(users)) as broker:
         calm = asyncio.run(measure("eight at a time", broker, users[:N_CALM], 8, options))
