@@ -38,7 +38,7 @@ static bool
 arrive(Checks *checks, Login *login, unsigned number)
 {
 	g_autofree char *address = g_strdup_printf("10.0.%u.%u:1", number / 256, number % 256);
-	const VmqClient  client = {"c", "user", address};
+	const VmqClient  client = {"c", "user", address, .connect_size = 10240};
 	const Check      check = {.start = start, .data = login, .free_data = keep};
 	unsigned         n_answers = fake_host.n_answers;
 
@@ -138,7 +138,28 @@ START_TEST(strangers_who_guess_and_leave_get_no_patient_client_refused)
 }
 END_TEST
 
-UNIT_MAIN("auth-checks", strangers_who_guess_and_leave_get_no_patient_client_refused,
+START_TEST(one_address_leaves_half_of_the_bytes_to_others)
+{
+	Checks *checks = checks_new(THREADS, &(CheckLimits){1000, 100, 64 << 20});
+	Login   logins[40];
+
+	checks_start();
+	fake_host_forget();
+	fake_host.memory_limit = 8 << 20; /* an eighth of it holds 32 logins */
+	for (unsigned i = 0; i < 39; i++)
+		ck_assert(arrive(checks, &logins[i], 0) == (i < THREADS + (32 - THREADS) / 2));
+	ck_assert(arrive(checks, &logins[39], 1));
+	ck_assert_ptr_nonnull(strstr(fake_host.log->str, "(max_pending_bytes)"));
+	for (Login *login; (login = g_queue_pop_head(&running)) != NULL;)
+		check_finish(login->check, VMQ_REASON_SUCCESS, NULL);
+	for (unsigned i = 0; i < G_N_ELEMENTS(logins); i++)
+		leave(&logins[i]);
+	checks_free(checks);
+}
+END_TEST
+
+UNIT_MAIN("auth-checks", one_address_leaves_half_of_the_bytes_to_others,
+          strangers_who_guess_and_leave_get_no_patient_client_refused,
           no_check_begins_that_would_end_after_the_timeout,
           few_checks_are_wasted_on_clients_that_give_up_earlier,
           nobody_is_refused_while_the_queue_ends_in_time)

@@ -423,24 +423,6 @@ START_TEST(max_pending_per_address_limits_the_passwords_from_one_address)
 }
 END_TEST
 
-START_TEST(one_address_leaves_half_of_the_bytes_to_others)
-{
-	const VmqClient large = {"c4", "alice", "192.0.2.4:1", .connect_size = 10240};
-	const VmqClient other = {"c5", "alice", "192.0.2.5:1", .connect_size = 10240};
-	VmqConnect      connect;
-	void           *auth = start("");
-
-	fake_host.memory_limit = 8 << 20; /* for 32 logins, of which 4 run */
-	for (unsigned i = 0; i < 40; i++)
-		connect_as(auth, &large, "correct horse", &connect);
-	ck_assert_int_eq(connect_as(auth, &other, "correct horse", &connect), VMQ_PENDING);
-	ck_assert_int_eq(fake_host_counter("vibemq_auth_busy_total"), 40 - 4 - 14);
-	assert_logged("(max_pending_bytes): client=c4");
-	fake_host_turn();
-	stop(auth);
-}
-END_TEST
-
 START_TEST(a_generated_password_never_waits_but_its_refusal_takes_the_slow_hash)
 {
 	g_autofree char *password = generate_password(), *hash = generate_hash(password);
@@ -796,7 +778,6 @@ UNIT_MAIN("auth", a_client_with_the_right_password_is_accepted_by_ticket,
           a_client_with_a_certificate_needs_no_password,
           a_password_that_cannot_be_right_is_refused_without_a_check,
           an_authentication_method_does_not_bypass_the_password,
-          one_address_leaves_half_of_the_bytes_to_others,
           a_generated_password_never_waits_but_its_refusal_takes_the_slow_hash,
           max_pending_limits_the_passwords_that_wait,
           max_pending_per_address_limits_the_passwords_from_one_address,
