@@ -735,8 +735,13 @@ def a_generated_password_is_shown_until_its_dialog_is_closed(broker):
         look(browser, "generated-password")
         broker.client("c", username="lamp", password=password).disconnect()
         browser.click("dialog button", "Done")
-        browser.lists("dialog", [])
-        assert password not in broker.log() + browser.evaluate("document.body.textContent")
+        wait_until(lambda: password not in browser.evaluate("document.body.textContent"), 60)
+        assert password not in broker.log()
+    change(broker, "user-console", user="lamp", rights="change")
+    change(broker, "user-passwd", user="lamp", password=PASSWORD)
+    browser.leave()
+    open_page(broker, "Users", log_in(broker, "lamp")).click("main button", "Password")
+    browser.lists("dialog label", ["Password"])
 
 
 run(given)

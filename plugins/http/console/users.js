@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* users.js - the page of the users that all nodes share */
-import {ask, change, has, may} from './api.js';
+import {ask, change, has, may, me} from './api.js';
 import {ask_first, show_secret} from './dialogs.js';
 import {h, patch} from './dom.js';
 import {ago} from './format.js';
@@ -8,10 +8,10 @@ import {Paging} from './paging.js';
 import {button, errors, field, heading, note, pill, search, table} from './parts.js';
 import {poll} from './poll.js';
 
-/* A disabled field is neither required nor sent. */
-const password = () => [
+/* Operators cannot generate their own password: their login would end before they have seen it. */
+const password = (is_own = false) => [
 	field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'}),
-	field('Generate a password, as is best for a device', 'generate', {
+	!is_own && field('Generate a password, as is best for a device', 'generate', {
 		type: 'checkbox',
 		onchange: ({target}) => target.form.elements.password.disabled = target.checked
 	})
@@ -67,7 +67,7 @@ function ask_for_rights(user, had, then) {
 }
 
 const actions = ({user, roles: had, console: rights, every_topic}, then) => [
-	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(),
+	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(user === me.user),
 		run: (values) => set_password('user-passwd', {user, ...values}),
 		done: () => `${user} has a new password.`}), 'small'),
 	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: [roles(had), every_topic && all_topics(true)],
