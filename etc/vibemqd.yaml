@@ -251,8 +251,11 @@
 #    allow_anonymous: false
     # Other users, rights or allow_anonymous for clients of some listeners.
     #listeners: [{ address: 127.0.0.1:1883, allow_anonymous: true }]
-#    max_pending: 1000
-#    max_pending_per_address: 100
+    # By default, only time and memory limit the logins that wait for their check.
+    #max_pending: 1000
+    #max_pending_per_address: 100
+#    max_pending_bytes: 64MiB
+#    disconnect_on_password_change: false
 #    replace_idle_sessions: false
 
   # Sessions and messages survive a restart: vibemq-persist(7). Without this plugin they are only in memory.
