@@ -2,6 +2,7 @@
 /* findings.c - what the verdict remembers about messages: late consumers, losses and refusals */
 #include "control/findings.h"
 
+#include "control/damage.h"
 #include "control/health_events.h"
 #include "core/core.h"
 
@@ -192,11 +193,13 @@ findings_update(void)
 		refusals[i].n_seen = n;
 	}
 	forget(false);
+	damage_save();
 }
 
 void
 findings_foreach(FindingFunc func, void *data)
 {
+	damage_foreach(func, data);
 	for (FindingKind kind = 0; kind < N_FINDING_KINDS; kind++) {
 		unsigned n = 0;
 

@@ -3,6 +3,7 @@
 #include "control/history.h"
 
 #include "base/clock.h"
+#include "control/damage.h"
 #include "control/past_file.h"
 #include "core/core.h"
 #include "core/hold.h"
@@ -214,6 +215,7 @@ history_start(void)
 	history.minutes = g_array_new(FALSE, FALSE, sizeof(Minute));
 	history.offset_ms = clock_wall_ms() - clock_monotonic_ms();
 	on_tick(NULL);
+	damage_start();
 }
 
 void
@@ -227,6 +229,7 @@ vmq_history_open(const char *folder)
 	history.n_restored = past->minutes->len;
 	history.unended_ms = past->is_running ? past->saved_ms : 0;
 	past_free(past);
+	damage_open(folder);
 }
 
 static const char *
@@ -265,6 +268,7 @@ vmq_history_close(void)
 		save(false);
 	}
 	past_file_close();
+	damage_close();
 }
 
 void
@@ -272,6 +276,7 @@ history_stop(void)
 {
 	vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_INFO, "stop", 0, "%s has stopped", get_name());
 	vmq_history_close();
+	damage_stop();
 	history.began_ms = 0;
 	g_clear_pointer(&history.minutes, g_array_unref);
 	g_clear_pointer(&history.timer, vmq_timer_free);

@@ -19,7 +19,7 @@ libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h src/control/d
 libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/queues.c src/control/queues.h
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c
 libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \
-	src/control/health_events.c src/control/health_events.h
+	src/control/health_events.c src/control/health_events.h src/control/damage.c src/control/damage.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/damage.h>
 #include <internal/replicas.h>
 
 /* A round waits while the follower lacks so much. */
@@ -287,4 +288,23 @@ vmq_replicas_find(VmqHost *host, void **data)
 	(void) host;
 	*data = offer.data;
 	return offer.ops;
+}
+
+static struct {
+	VmqReplicaDamageFunc func;
+	void                *data;
+} damage_watcher;
+
+void
+vmq_replicas_watch_damage(VmqReplicaDamageFunc func, void *data)
+{
+	damage_watcher.func = func;
+	damage_watcher.data = data;
+}
+
+void
+vmq_replicas_note_damage(uint64_t journal)
+{
+	if (damage_watcher.func != NULL)
+		damage_watcher.func(journal, damage_watcher.data);
 }

@@ -15,6 +15,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/damage.h>
 #include <vibemq/log.h>
 #include <vibemq/metrics.h>
 
@@ -40,6 +41,7 @@ static struct {
 	uint64_t         set_ms;      /* the last steady_get_set_ms() that the journal has */
 	bool             has_lost;    /* units could not be read */
 	bool             is_taken;    /* vmq_journal_take_copy() */
+	bool             is_replaced; /* vmq_journal_is_replaced() */
 	VmqJournalFound  found;
 	bool             is_settling; /* it is written when all is restored, and a round follows */
 } journal;
@@ -670,6 +672,7 @@ journal_prepare(void (*go_on)(void))
 static void
 use_copy(VmqJournalCopy *copy)
 {
+	journal.is_replaced = true;
 	image_free(journal.image);
 	journal.image = copy_take_image(copy);
 	journal.image->open_round = 0; /* what that round has written is not in this journal */
@@ -681,6 +684,12 @@ use_copy(VmqJournalCopy *copy)
 	journal.start.time_ms = journal.clock.time_ms;
 	write_alone(&journal.start, &journal.clock);
 	follow_need_round();
+}
+
+bool
+vmq_journal_is_replaced(void)
+{
+	return journal.is_replaced;
 }
 
 VmqJournalFound
@@ -705,6 +714,7 @@ void
 vmq_journal_restore_empty(VmqHost *host)
 {
 	g_clear_pointer(&journal.image, image_free);
+	journal.is_replaced = true;
 	journal.is_taken = false;
 	if (!journal.is_settling) { /* else the round that follows replaces everything */
 		Record clock = timekeeper_read();
@@ -780,5 +790,5 @@ journal_close(void)
 	vmq_journal_set_more_room(NULL, NULL);
 	journal.begin_round = NULL;
 	journal.round_is_due = journal.is_in_round = journal.is_resumed = false;
-	journal.is_settling = journal.has_lost = journal.is_taken = false;
+	journal.is_settling = journal.has_lost = journal.is_taken = journal.is_replaced = false;
 }

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* damage.c - keeps unrepaired damage in the verdict until an operator confirms it */
+#include "control/damage.h"
+
+#include "base/clock.h"
+
+#include <internal/timeline.h>
+#include <stdatomic.h>
+#include <vibemq/loop.h>
+
+#define CAUSE "disk_damaged"
+#define REMEDY                                                                                   \
+	"check the disk; `vibemqctl restore FILE --merge` adds what is missing from a backup; "  \
+	"check retained messages, users and bans, as removed ones may be back, and let clients " \
+	"subscribe again; then run `vibemqctl confirm-damage`"
+
+#define EXPIRY_MS    (INT64_C(24) * 3600 * 1000)
+#define REPORTS_KEPT 256
+
+static struct {
+	GKeyFile   *reports;
+	char       *path;   /* NULL: there is no file. */
+	VmqSerial  *thread; /* It is started for the first write. */
+	atomic_bool is_unsaved;
+	atomic_uint n_writing;
+} damage;
+
+/* ---- the file ---- */
+
+static void
+write_file(void *data)
+{
+	g_autofree char *text = data;
+	g_autoptr(GError) error = NULL;
+
+	if (!g_file_set_contents_full(damage.path, text, -1,
+	                              G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
+	                              0600, &error)) {
+		vmq_warn_limited(600000, "control",
+		                 "%s; until that succeeds, a restart forgets which damage was found "
+		                 "or confirmed. Check the disk and its free space",
+		                 error->message);
+		damage.is_unsaved = true;
+	}
+	damage.n_writing--;
+}
+
+void
+damage_save(void)
+{
+	if (damage.path == NULL || !atomic_exchange(&damage.is_unsaved, false))
+		return;
+	if (damage.thread == NULL)
+		damage.thread = vmq_serial_new();
+	damage.n_writing++;
+	vmq_serial_add(damage.thread, write_file, NULL,
+	               g_key_file_to_data(damage.reports, NULL, NULL));
+}
+
+void
+vmq_damage_flush(void)
+{
+	damage_save();
+	g_clear_pointer(&damage.thread, vmq_serial_free);
+}
+
+/* ---- reports ---- */
+
+static bool
+is_active(const char *report)
+{
+	int64_t time_ms = g_key_file_get_int64(damage.reports, report, "time_ms", NULL);
+	int64_t now_ms = clock_wall_ms();
+
+	/* A clock that was set back must not prolong the report by as much. */
+	if (time_ms > now_ms)
+		g_key_file_set_int64(damage.reports, report, "time_ms", now_ms);
+	return time_ms > now_ms - EXPIRY_MS &&
+	       !g_key_file_get_boolean(damage.reports, report, "confirmed", NULL);
+}
+
+static char *
+get_reason(const char *report)
+{
+	char *reason = g_key_file_get_string(damage.reports, report, "reason", NULL);
+
+	return reason != NULL ? reason : g_strdup("stored data was damaged");
+}
+
+void
+vmq_damage_report(const char *key, const char *format, ...)
+{
+	va_list arguments;
+
+	if (damage.reports == NULL) /* The broker is about to end. */
+		return;
+	va_start(arguments, format);
+	g_autofree char *reason = g_strdup_vprintf(format, arguments);
+	va_end(arguments);
+
+	g_autofree char *report =
+		g_compute_checksum_for_string(G_CHECKSUM_SHA256, key != NULL ? key : reason, -1);
+	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
+	bool is_known = g_key_file_has_group(damage.reports, report);
+
+	if (is_known && key != NULL)
+		return;
+	if (!is_known || !is_active(report))
+		vmq_timeline_add(VMQ_EVENT_LOSS, VMQ_LOG_ERROR, CAUSE, 0, "%s", reason);
+	if (is_known || g_strv_length(all) >= REPORTS_KEPT)
+		g_key_file_remove_group(damage.reports, is_known ? report : all[0], NULL);
+	g_key_file_set_string(damage.reports, report, "reason", reason);
+	g_key_file_set_int64(damage.reports, report, "time_ms", clock_wall_ms());
+	damage.is_unsaved = true;
+	/* The rest of a burst is saved when the verdict is next computed. */
+	if (damage.n_writing == 0)
+		damage_save();
+}
+
+void
+damage_foreach(FindingFunc func, void *data)
+{
+	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
+
+	for (unsigned i = g_strv_length(all), n = 0; i-- > 0 && n < FINDINGS_SHOWN;) {
+		if (!is_active(all[i]))
+			continue;
+
+		g_autofree char *reason = get_reason(all[i]);
+
+		func(data, CAUSE, reason, REMEDY);
+		n++;
+	}
+}
+
+static unsigned
+confirm_all(void)
+{
+	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
+	unsigned n = 0;
+
+	for (char **report = all; *report != NULL; report++) {
+		n += is_active(*report);
+		g_key_file_set_boolean(damage.reports, *report, "confirmed", true);
+		damage.is_unsaved = true;
+	}
+	damage_save();
+	return n;
+}
+
+/* While the answer waits for the file, `position` is one more than the number of confirmed reports. */
+static VmqAnswerState
+run_confirm(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
+            uint64_t *position)
+{
+	if (*position == 0)
+		*position = 1 + confirm_all();
+	if (damage.n_writing > 0)
+		return VMQ_ANSWER_LATER;
+	vmq_answer_line(answer, "damage");
+	vmq_answer_number(answer, "confirmed", (int64_t) *position - 1);
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqCommand commands[] = {
+	{.name = "confirm-damage",
+         .help = "takes the damage to stored data that was found so far out of the verdict",
+         .flags = VMQ_COMMAND_CHANGES,
+         .run = run_confirm},
+	{.name = NULL},
+};
+
+/* ---- start and end ---- */
+
+void
+damage_start(void)
+{
+	damage.reports = g_key_file_new();
+	vmq_commands_add(NULL, commands, NULL);
+}
+
+void
+damage_open(const char *folder)
+{
+	g_autoptr(GError) error = NULL;
+
+	damage.path = g_build_filename(folder, "damage", NULL);
+	if (g_key_file_load_from_file(damage.reports, damage.path, G_KEY_FILE_NONE, &error) ||
+	    g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
+		return;
+	vmq_warn("control", "%s is damaged or unreadable, and is replaced; check the disk",
+	         damage.path);
+	vmq_damage_report(NULL, "%s, the list of earlier damage, could not be read", damage.path);
+}
+
+void
+damage_close(void)
+{
+	vmq_damage_flush();
+	g_clear_pointer(&damage.path, g_free);
+}
+
+void
+damage_stop(void)
+{
+	g_clear_pointer(&damage.reports, g_key_file_unref);
+}

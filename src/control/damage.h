@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * damage.h - remembers the reports of <internal/damage.h>, and has the command "confirm-damage"
+ *
+ * The reports are kept in the key file "damage" beside the journal, oldest first. Each is a group
+ * that is named after the SHA-256 of its key, with "reason", "time_ms" (since 1970) and "confirmed".
+ * Confirmed and expired reports stay there, so that their damage raises no second alarm.
+ *
+ * Threads: the control thread.
+ */
+#pragma once
+
+#include "control/findings.h"
+
+#include <internal/damage.h>
+
+void damage_start(void);
+void damage_open(const char *folder); /* Without this call the reports are only in memory. */
+void damage_close(void);              /* Blocks until the file is written. */
+void damage_stop(void);
+
+/* Writes the file if it is out of date, as after a full disk. */
+void damage_save(void);
+
+/* Calls func() with the latest reports that are neither confirmed nor expired. */
+void damage_foreach(FindingFunc func, void *data);
