@@ -300,9 +300,11 @@ on_damage(const WalDamage *damage, void *data)
 static bool
 on_progress(uint64_t n_bytes, uint64_t n_all_bytes, void *data)
 {
+	const Reading *reading = data;
+
 	(void) n_bytes;
 	(void) n_all_bytes;
-	return ((const Reading *) data)->damage == NULL;
+	return reading->damage == NULL || reading->func != NULL;
 }
 
 static const WalEvents events = {on_unit, on_damage, on_progress, NULL};

@@ -11,6 +11,8 @@
  * renamed after it, or else at the next start. If that write fails, the change stays in memory, and
  * takes effect with the next one.
  *
+ * vault_read() passes on all readable units of a damaged replica, and then fails with G_FILE_ERROR_IO.
+ *
  * Threads: as in VmqReplicasOps. Only a thread of the vault uses the catalog.
  */
 #pragma once
