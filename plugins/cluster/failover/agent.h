@@ -299,6 +299,12 @@ void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
  */
 void agent_sync_failed(Agent *agent, uint64_t journal);
 
+/*
+ * Has a damaged local replica written anew, from its writer's memory. The host repeats the call
+ * while the damage lasts.
+ */
+void agent_repair_replica(Agent *agent, uint64_t journal);
+
 #define AGENT_WAIT_MS  200
 #define AGENT_NO_PROBE (-1)
 

@@ -376,6 +376,17 @@ agent_sync_failed(Agent *agent, uint64_t journal)
 	replica_fail(holding->replica);
 }
 
+void
+agent_repair_replica(Agent *agent, uint64_t journal)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	if (holding != NULL && holding->writer != NULL)
+		agent->ops->snapshot(agent->data, journal);
+	else if (holding != NULL)
+		replica_request_renewal(holding->replica, find_entry(agent, journal));
+}
+
 static Writer *
 find_writer(const Agent *agent, uint64_t journal)
 {

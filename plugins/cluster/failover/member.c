@@ -16,6 +16,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <internal/damage.h>
 #include <internal/timeline.h>
 #include <vibemq/log.h>
 #include <vibemq/move.h>
@@ -337,6 +338,15 @@ on_sync(void *data, uint64_t journal)
 
 	disk_watch_begin(member->disk_watch, DISK_REPLICAS);
 	keeper_sync(member->keeper, journal, on_synced, member);
+}
+
+static void
+on_replica_damaged(uint64_t journal, void *data)
+{
+	Agent *agent = member_get_agent(data);
+
+	if (agent != NULL)
+		agent_repair_replica(agent, journal);
 }
 
 static void
@@ -718,6 +728,7 @@ member_new(Cluster *cluster, const MemberConfig *config)
 	                             "1 if the cluster would survive the loss of any one node");
 	member->timer = vmq_timer_new(on_timer, member);
 	vmq_journal_follow(cluster->host, &follower_ops, member);
+	vmq_replicas_watch_damage(on_replica_damaged, member);
 	return member;
 }
 
@@ -726,6 +737,7 @@ member_free(Member *member)
 {
 	if (member == NULL)
 		return;
+	vmq_replicas_watch_damage(NULL, NULL);
 	backlogs_free(member->backlogs);
 	contacts_free(member->contacts);
 	keeper_free(member->keeper);

@@ -145,6 +145,19 @@ replica_end_stream(Replica *replica)
 	return true;
 }
 
+/* A writer begins a new stream when a replica takes back what it has confirmed. */
+void
+replica_request_renewal(Replica *replica, const MapJournal *entry)
+{
+	if (replica->state != STREAM_WHOLE || entry == NULL || entry->writer != replica->writer)
+		return;
+
+	StreamReceipt receipt = {replica->journal, entry->epoch, replica->stream, replica->received,
+	                         .has_gap = true};
+
+	replica->host->send(replica->host->send_data, replica->writer, &receipt);
+}
+
 void
 replica_fail(Replica *replica)
 {

@@ -78,6 +78,9 @@ void replica_synced(Replica *replica, const MapJournal *entry);
 /* If the stream is whole, ignores the rest of it, and returns true. */
 bool replica_end_stream(Replica *replica);
 
+/* If the stream is whole, asks the writer for a new one. The request may be lost. */
+void replica_request_renewal(Replica *replica, const MapJournal *entry);
+
 /* Instead of replica_synced(): the disk has failed. Only a new stream goes on. */
 void replica_fail(Replica *replica);
 
