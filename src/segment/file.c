@@ -272,8 +272,11 @@ segment_file_remove(const char *folder, const VmqSegmentName *name, const char *
 {
 	g_autofree char *path = segment_file_path(folder, name);
 	g_autofree char *to = aside != NULL ? segment_file_path(aside, name) : NULL;
-	bool is_gone = to != NULL ? make_folder(aside) && rename(path, to) == 0 && sync_names(aside)
-	                          : unlink(path) == 0;
+
+	/* rename() leaves both names if they are hard links to one file already. */
+	bool is_gone = (to == NULL ||
+	                (make_folder(aside) && rename(path, to) == 0 && sync_names(aside))) &&
+	               unlink(path) == 0;
 
 	return is_gone || errno == ENOENT ? VMQ_SEGMENT_OK : explain_errno("remove", path, why);
 }
