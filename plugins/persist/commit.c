@@ -181,6 +181,31 @@ commit_check(const uint8_t *blocks, uint64_t size)
 	return GUINT32_FROM_LE(crc) == get_checksum(blocks, size);
 }
 
+bool
+commit_scan(CommitScan *scan, WalPlace place, const uint8_t *blocks, size_t size)
+{
+	for (size_t at = 0; at < size; at += COMMIT_BLOCK_BYTES) {
+		const uint8_t *block = blocks + at;
+		CommitHead     head;
+
+		if (scan->n_left > 0) {
+			scan->crc = crc32c(scan->crc, block, MIN(scan->n_left, COMMIT_BLOCK_BYTES));
+		} else if (commit_read_head(block, &head) == COMMIT_KNOWN &&
+		           head.start.segment == place.segment &&
+		           head.start.offset == place.offset + at) {
+			scan->n_left = head.size;
+			scan->crc = get_checksum(block, MIN(head.size, COMMIT_BLOCK_BYTES));
+			memcpy(&scan->wanted_crc, block + CRC_AT, sizeof(scan->wanted_crc));
+		} else {
+			return false;
+		}
+		scan->n_left -= MIN(scan->n_left, COMMIT_BLOCK_BYTES);
+		if (scan->n_left == 0 && scan->crc != GUINT32_FROM_LE(scan->wanted_crc))
+			return false;
+	}
+	return true;
+}
+
 VmqBytes
 commit_unpack(uint8_t *blocks, uint64_t size)
 {

@@ -97,6 +97,18 @@ CommitKind commit_read_head(const uint8_t *block, CommitHead *head);
 /* Whether the checksum is right. */
 bool commit_check(const uint8_t *blocks, uint64_t size);
 
+/* The state of commit_scan(), which is all zeros at the start of a segment. */
+typedef struct {
+	uint64_t n_left; /* The bytes that the present commit has yet to get. */
+	uint32_t crc, wanted_crc;
+} CommitScan;
+
+/*
+ * Checks the next whole blocks of a segment, which begin at `place`, so that a large commit need not
+ * be in memory at once. Returns false unless they continue a gapless series of valid commits.
+ */
+bool commit_scan(CommitScan *scan, WalPlace place, const uint8_t *blocks, size_t size);
+
 /* Joins the parts of the units in `blocks`, which is no commit any more then. */
 VmqBytes commit_unpack(uint8_t *blocks, uint64_t size);
 

@@ -13,6 +13,10 @@
 
 #include <vibemq/types.h>
 
+/* The lock file begins with so many bytes for the ID of the process. end_note.h uses the rest. */
+#define DISK_LOCK_NAME  "lock"
+#define DISK_LOCK_BYTES 32
+
 typedef struct Disk     Disk;
 typedef struct DiskFile DiskFile;
 

@@ -17,8 +17,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LOCK_NAME "lock"
-
 /* How often it is tried whether a lock is free. */
 #define LOCK_INTERVAL_MS 20
 
@@ -245,17 +243,15 @@ on_free(Disk *disk)
 static bool
 lock_folder(PosixDisk *posix, GError **error)
 {
-	char text[32] = "";
+	char text[DISK_LOCK_BYTES] = "";
 
-	posix->lock = openat(posix->folder, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	posix->lock = openat(posix->folder, DISK_LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (posix->lock < 0)
 		return fail(error, "create a lock file in", posix->path);
 	if (flock(posix->lock, LOCK_EX | LOCK_NB) == 0) {
-		int length = g_snprintf(text, sizeof(text), "%d\n", (int) getpid());
-
-		if (pwrite(posix->lock, text, (size_t) length, 0) != length)
-			length = 0;
-		return ftruncate(posix->lock, length) == 0 || errno == ENOSPC ||
+		g_snprintf(text, sizeof(text), "%d\n", (int) getpid());
+		return pwrite(posix->lock, text, sizeof(text), 0) == (ssize_t) sizeof(text) ||
+		       ftruncate(posix->lock, 0) == 0 || errno == ENOSPC ||
 		       fail(error, "write to the lock file in", posix->path);
 	}
 	if (errno != EWOULDBLOCK)
@@ -273,7 +269,7 @@ lock_folder(PosixDisk *posix, GError **error)
 void
 disk_posix_wait(const char *path, unsigned timeout_ms)
 {
-	g_autofree char *lock = g_build_filename(path, LOCK_NAME, NULL);
+	g_autofree char *lock = g_build_filename(path, DISK_LOCK_NAME, NULL);
 	int64_t          end_us = g_get_monotonic_time() + (int64_t) timeout_ms * 1000;
 	int              fd = open(lock, O_RDWR | O_CLOEXEC);
 

@@ -6,6 +6,7 @@ libwal_la_SOURCES = \
 	plugins/persist/commit.c plugins/persist/commit.h \
 	plugins/persist/crc32c.c plugins/persist/crc32c.h \
 	plugins/persist/disk.h plugins/persist/disk_posix.c \
+	plugins/persist/end_note.c plugins/persist/end_note.h \
 	plugins/persist/growth.c plugins/persist/recovery.c plugins/persist/space.c \
 	plugins/persist/wal.c plugins/persist/wal.h plugins/persist/wal_priv.h
 libwal_la_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE
@@ -14,13 +15,15 @@ libwal_la_LIBADD = $(GLIB_LIBS)
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += persist.la
 persist_la_SOURCES = plugins/persist/persist.c plugins/persist/vault.c plugins/persist/vault.h \
+	plugins/persist/repair.c plugins/persist/repair.h \
+	plugins/persist/scrub.c plugins/persist/scrub.h \
 	plugins/persist/watchdog.c plugins/persist/watchdog.h
 persist_la_CFLAGS = $(AM_CFLAGS)
 persist_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 persist_la_LIBADD = libwal.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/wire/journal_format.py tests/wire/no_room.py tests/wire/small_machine.py \
-	tests/wire/stalled.py
+	tests/wire/stalled.py tests/wire/damage.py
 
 if HAVE_CHECK
 WAL_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/persist
@@ -59,10 +62,10 @@ tests_unit_test_feeds_SOURCES = tests/unit/test-feeds.c
 tests_unit_test_feeds_LDADD = libagent.la libengines.la $(WAL_TEST_LIBS)
 tests_unit_test_feeds_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
 check_PROGRAMS += tests/unit/test-keeper tests/unit/test-vault
-tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/vault.c
+tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/scrub.c plugins/persist/vault.c
 tests_unit_test_keeper_LDADD = libcluster.la libjournal.la $(WAL_TEST_LIBS)
 tests_unit_test_keeper_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
-tests_unit_test_vault_SOURCES = tests/unit/test-vault.c plugins/persist/vault.c
+tests_unit_test_vault_SOURCES = tests/unit/test-vault.c plugins/persist/scrub.c plugins/persist/vault.c
 tests_unit_test_vault_LDADD = $(FAKE_DISK) libjournal.la $(WAL_TEST_LIBS)
 tests_unit_test_vault_CFLAGS = $(WAL_TEST_CFLAGS)
 endif
@@ -79,7 +82,7 @@ tests_fuzz_fuzz_catalog_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/fitness.py tests/cluster/floods.py
+dist_check_SCRIPTS += tests/cluster/fitness.py tests/cluster/floods.py tests/cluster/scrub.py
 check_LTLIBRARIES += tests/fake/slow_segments.la
 tests_fake_slow_segments_la_SOURCES = tests/fake/slow_segments.c
 tests_fake_slow_segments_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)

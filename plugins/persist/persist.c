@@ -4,6 +4,7 @@
  *
  * After init() only the thread that commits uses the log, until exit().
  */
+#include "repair.h"
 #include "vault.h"
 #include "wal.h"
 #include "watchdog.h"
@@ -12,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <internal/damage.h>
 #include <internal/segment.h>
 #include <internal/timeline.h>
 #include <vibemq/journal.h>
@@ -56,6 +58,7 @@ typedef struct {
 	Disk     *disk;
 	Wal      *wal;
 	Watchdog *watchdog;
+	Repair   *repair; /* NULL: the log is that of a stand-in, and is only read */
 	Counters  counters;
 	uint64_t  n_counted_bytes; /* of files, as the counter has it */
 	bool      is_full;         /* what needs room is refused */
@@ -261,6 +264,8 @@ on_damage(const WalDamage *damage, void *data)
 	if (store->is_read_again)
 		return;
 	store->is_damaged = true;
+	if (store->repair != NULL)
+		repair_note_damage(store->repair, damage);
 	/* A unit has one change or more. The number is not known if the oldest ones are lost. */
 	vmq_counter_add(store->counters.damages, 1);
 	vmq_error("persist",
@@ -303,7 +308,7 @@ read_again(Store *store, GError **error)
 {
 	WalStats stats;
 
-	if (!store->is_damaged || !vmq_journal_replay_again(store->host))
+	if (!store->is_damaged || !store->has_units || !vmq_journal_replay_again(store->host))
 		return true;
 	store->is_read_again = true;
 	return wal_inspect(store->disk, &events, store, &stats, error);
@@ -459,6 +464,8 @@ on_maintain(void *data)
 		          error->message);
 		return false;
 	}
+	wal_note_end(store->wal, false);
+	repair_update(store->repair, store->wal);
 	count_files(store);
 	check_space(store);
 	return !is_done;
@@ -481,6 +488,8 @@ on_round_is_due(void *data)
 {
 	Store *store = data;
 
+	if (wal_repair_is_due(store->wal))
+		return true;
 	if (has_news(store) && (wal_round_is_due(store->wal) || wal_round_keeps_room(store->wal)))
 		return true;
 	return wal_get_space(store->wal) != WAL_ROOMY &&
@@ -495,7 +504,10 @@ on_round_begin(void *data)
 
 	store->round.began_us = g_get_monotonic_time();
 	store->round.is_repeated = !has_news(store);
-	wal_round_begin(store->wal);
+	if (wal_repair_is_due(store->wal))
+		wal_round_begin_anew(store->wal);
+	else
+		wal_round_begin(store->wal);
 }
 
 static bool
@@ -526,6 +538,7 @@ on_round_end(void *data)
 	WalStats stats;
 
 	wal_round_end(store->wal);
+	repair_update(store->repair, store->wal);
 	wal_get_stats(store->wal, &stats);
 	store->round.next_unit = wal_get_next_unit(store->wal);
 	store->round.next_us =
@@ -611,7 +624,8 @@ on_open_replicas(void *data, VmqReplicasFound *found, GError **error)
 	VaultSetup   setup = {.path = store->path,
 	                      .folders = disk_posix_folders(store->path),
 	                      .most = store->config,
-	                      .leave_bytes = store->leave_bytes};
+	                      .leave_bytes = store->leave_bytes,
+	                      .scrubber = repair_scrub_replicas(store->repair)};
 
 	return vault_open(&setup, found, error);
 }
@@ -628,6 +642,9 @@ free_store(void *data)
 	watchdog_free(store->watchdog);
 	vmq_replicas_offer(store->host, NULL, NULL);
 	g_atomic_rc_box_release((void *) store->leave_bytes);
+	repair_free(store->repair);
+	if (store->wal != NULL && !vmq_disk_is_hung())
+		wal_note_end(store->wal, true);
 	wal_close(store->wal);
 	if (store->disk != NULL)
 		store->disk->free(store->disk);
@@ -648,7 +665,7 @@ register_counters(void)
 		.file_bytes = vmq_counter_register("vibemq_persist_file_bytes",
 	                                           "Bytes of all files of the journal"),
 		.damages = vmq_counter_register("vibemq_persist_damages_total",
-	                                        "Damaged parts found when the journal was read"),
+	                                        "Damaged parts found in the journal or a replica"),
 		.disk_full =
 			vmq_counter_register("vibemq_persist_disk_full_total",
 	                                     "Times that the disk of the journal was nearly full"),
@@ -688,9 +705,11 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 	                   .first_segment_bytes = wal_default_config.first_segment_bytes},
 		.leave_bytes = g_atomic_rc_box_alloc0(sizeof(*store->leave_bytes)),
 	};
+	store->repair = repair_new(host, store->path, store->counters.damages);
 	if (open_log(store, error) && wal_maintain(store->wal, &(bool){false}, error) &&
 	    open_shelf(store, conf, error)) {
 		check_space(store);
+		wal_note_end(store->wal, false);
 		store->watchdog = watchdog_new(store->path,
 		                               (unsigned) vmq_conf_get_int(conf, "hang_timeout"));
 		vmq_journal_set_more_room(host, get_more_room);
@@ -706,7 +725,16 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 	return NULL;
 }
 
-static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check};
+/* Only now is it known whether a cluster had a whole copy of a damaged journal. */
+static void
+on_started(void *data)
+{
+	Store *store = data;
+
+	repair_start(store->repair, store->is_damaged && !vmq_journal_is_replaced());
+}
+
+static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_started = on_started, .on_check = on_check};
 
 VMQ_PLUGIN_DEFINE(persist, "Sessions and messages survive a restart", options, &hooks, init,
                   free_store);

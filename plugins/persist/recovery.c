@@ -4,7 +4,7 @@
  *
  * Each commit says where the one before it ended. If the last valid commit ended earlier, what lies
  * between them is damaged. What follows the last valid commit was being written during a crash, and
- * nobody was told that it is safe.
+ * nobody was told that it is safe, unless the end note (end_note.h) says that the log reached further.
  */
 #include "wal_priv.h"
 
@@ -148,19 +148,6 @@ typedef struct {
 	bool             has_parts; /* all until now */
 } Replay;
 
-/* Returns NULL if the file of the segment is missing. */
-static char *
-get_name(const Wal *wal, uint64_t segment)
-{
-	for (unsigned i = 0; i < wal->files->len; i++) {
-		const WalFile *file = &g_array_index(wal->files, WalFile, i);
-
-		if (file->segment == segment)
-			return wal_file_get_name(file);
-	}
-	return NULL;
-}
-
 static void
 report_damage(const Replay *replay, const CommitHead *head)
 {
@@ -168,7 +155,8 @@ report_damage(const Replay *replay, const CommitHead *head)
 	uint64_t from = replay->end.segment == until.segment ? replay->end.offset : 0;
 	bool     has_lost = replay->next_unit != 0 && head->first_unit > replay->next_unit;
 
-	g_autofree char *name = get_name(replay->wal, until.segment);
+	const WalFile   *file = wal_find_file(replay->wal, until.segment);
+	g_autofree char *name = file != NULL ? wal_file_get_name(file) : NULL;
 
 	WalDamage damage = {
 		.file = name,
@@ -225,7 +213,7 @@ replay_commit(Replay *replay, Reader *reader)
 }
 
 static bool
-replay_file(Replay *replay, Wal *wal, const WalFile *file, GError **error)
+replay_file(Replay *replay, Wal *wal, WalFile *file, GError **error)
 {
 	g_autofree char *name = wal_file_get_name(file);
 	g_auto(Reader) reader = {0};
@@ -237,6 +225,7 @@ replay_file(Replay *replay, Wal *wal, const WalFile *file, GError **error)
 		if (!is_found)
 			return true;
 		replay_commit(replay, &reader);
+		file->end = reader.offset;
 	}
 	return false;
 }
@@ -400,7 +389,7 @@ replay_all(Wal *wal, Replay *replay, GError **error)
 		n_all_bytes += file->segment >= wal->oldest ? file->size : 0;
 	}
 	for (unsigned i = 0; i < wal->files->len; i++) {
-		const WalFile *file = &g_array_index(wal->files, WalFile, i);
+		WalFile *file = &g_array_index(wal->files, WalFile, i);
 
 		if (file->segment < wal->oldest)
 			continue;
@@ -491,14 +480,47 @@ begin_log(Wal *wal, GError **error)
 	       wal_is_only_full(problem, error);
 }
 
+/* Reports it as damage if the log ends before its end note says. */
+static void
+check_end(const Replay *replay, LastCommit *last)
+{
+	EndNote note = end_note_read(replay->wal->disk);
+
+	/* Commits may have followed the note, anywhere in the part of the file that is cut off. */
+	if (last->file.segment == note.end.segment && last->file.size < note.file_size)
+		note.end.offset = note.file_size;
+	if (!wal_place_is_before(replay->end, note.end))
+		return;
+	last->lost = note;
+	report_damage(replay,
+	              &(CommitHead){.previous_end = note.end, .first_unit = note.next_unit});
+}
+
+/*
+ * The log goes on in a new segment, whose first commit names the lost end. So each reader sees the
+ * gap until a round has ended. The last commit needs no copy, as later ones were safe already.
+ */
+static void
+skip_lost_end(Wal *wal, const EndNote *lost)
+{
+	wal->oldest = wal->safe_oldest = MAX(wal->oldest, 1);
+	wal->next = (WalPlace){lost->end.segment, 0};
+	wal->next_unit = MAX(wal->next_unit, lost->next_unit);
+	wal->unwritten_after = lost->end;
+	if (wal->draft != 0)
+		wal->draft = MAX(wal->draft, lost->end.segment + 1);
+}
+
 bool
 recovery_read(Wal *wal, const WalEvents *events, void *data, LastCommit *last, GError **error)
 {
 	*last = (LastCommit){0};
 	if (!find_files(wal, error) || !find_end(wal, last, error))
 		return false;
-	if (last->head.size == 0)
+	if (last->head.size == 0) {
+		check_end(&(Replay){wal, events, data, .next_unit = 1}, last);
 		return true;
+	}
 	wal->oldest = last->head.oldest;
 	wal->round_bytes = last->head.round_bytes;
 	wal->next = (WalPlace){last->head.start.segment,
@@ -517,6 +539,7 @@ recovery_read(Wal *wal, const WalEvents *events, void *data, LastCommit *last, G
 	if (!replay_all(wal, &replay, error))
 		return false;
 	wal->next_unit = replay.next_unit;
+	check_end(&replay, last);
 	return true;
 }
 
@@ -528,7 +551,9 @@ recovery_run(Wal *wal, const WalEvents *events, void *data, GError **error)
 	if (!recovery_read(wal, events, data, &last, error))
 		return false;
 	wal_choose_sizes(wal);
-	if (last.head.size == 0)
+	if (last.lost.end.segment != 0)
+		skip_lost_end(wal, &last.lost);
+	else if (last.head.size == 0)
 		return begin_log(wal, error);
 
 	/* If only the last commit knows which files are free, a draft could not use them yet. */
@@ -546,7 +571,8 @@ recovery_run(Wal *wal, const WalEvents *events, void *data, GError **error)
 			wal->draft = wal->next.segment + 1;
 	}
 	if (wal->draft == 0)
-		return is_repeated || repeat_commit(wal, &last.file, &last.head, error);
+		return is_repeated || last.lost.end.segment != 0 ||
+		       repeat_commit(wal, &last.file, &last.head, error);
 	if (wal->current != NULL)
 		wal->disk->close(g_steal_pointer(&wal->current));
 	wal->current_size = 0;

@@ -195,7 +195,7 @@ wal_try_to_add_file(Wal *wal, uint64_t size, bool *is_added, GError **error)
 static bool
 is_outdated(const Wal *wal, const WalFile *file)
 {
-	return file->size < wal->config.segment_bytes || file->is_copied;
+	return file->size < wal->config.segment_bytes || file->is_copied || file->is_damaged;
 }
 
 /* Whether such a file is free, but cannot be removed, as its room is still needed. */

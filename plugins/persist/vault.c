@@ -20,6 +20,7 @@
 typedef struct {
 	char             *path;
 	Folders          *folders;
+	Scrubber         *scrubber;
 	WalConfig         most;
 	_Atomic uint64_t *leave_bytes;
 	_Atomic uint64_t  last_number;
@@ -40,6 +41,8 @@ typedef struct {
 	Wal     *wal;
 	bool     is_in_round;
 	uint64_t noted_segment; /* the catalog says that the log reaches into it */
+
+	ScrubLog *scrub; /* NULL unless the open log is the replica */
 } Handle;
 
 /* ---- folders ---- */
@@ -364,6 +367,7 @@ list_replica(Handle *handle, GError **error)
 static void
 close_log(Handle *handle)
 {
+	g_clear_pointer(&handle->scrub, scrub_log_end);
 	g_clear_pointer(&handle->wal, wal_close);
 	if (handle->disk != NULL)
 		handle->disk->free(handle->disk);
@@ -458,6 +462,20 @@ commit_all(Handle *handle, const VmqBytes *units, size_t n_units, GError **error
 	return true;
 }
 
+static void
+update_scrub(Handle *handle)
+{
+	const Vault *vault = handle->vault;
+
+	if (handle->scrub == NULL && handle->new_number == 0 && vault->scrubber != NULL) {
+		g_autofree char *name = name_folder(handle->journal, handle->number);
+		g_autofree char *path = g_build_filename(vault->path, name, NULL);
+
+		handle->scrub = scrub_log_begin(vault->scrubber, path, handle->journal);
+	}
+	scrub_log_update(handle->scrub, handle->wal);
+}
+
 /* A log whose last file is gone looks as if it ended earlier. So the catalog hears of each file. */
 bool
 vault_add(void *data, const VmqBytes *units, size_t n, GError **error)
@@ -479,9 +497,11 @@ vault_add(void *data, const VmqBytes *units, size_t n, GError **error)
 	if (handle->is_in_round && vmq_journal_ends_round(units[n - 1])) {
 		handle->is_in_round = false;
 		wal_round_end(handle->wal);
+		update_scrub(handle);
 		if (!wal_trim(handle->wal, error))
 			return false;
 	}
+	update_scrub(handle);
 	return handle->new_number != 0 || wal_get_segment(handle->wal) == handle->noted_segment ||
 	       list_replica(handle, error);
 }
@@ -495,6 +515,7 @@ vault_replace(void *data, GError **error)
 	g_assert(handle->new_number != 0 && handle->wal != NULL);
 	handle->number = handle->new_number;
 	handle->new_number = 0;
+	update_scrub(handle);
 	if (!list_replica(handle, error))
 		return false;
 	remove_folder(handle->vault, handle->journal, old);
@@ -612,7 +633,8 @@ check_replica(Vault *vault, const CatalogEntry *entry, GPtrArray *names, VmqRepl
 		g_propagate_error(error, problem);
 		return false;
 	}
-	vmq_error("persist", "%s; this replica is lost. Check the disk", problem->message);
+	vmq_error("persist", "%s; its writer has to send this replica again. Check the disk",
+	          problem->message);
 	g_array_append_val(found->lost, entry->journal);
 	g_error_free(problem);
 	return true;
@@ -642,6 +664,7 @@ vault_open(const VaultSetup *setup, VmqReplicasFound *found, GError **error)
 
 	vault->path = g_strdup(setup->path);
 	vault->folders = setup->folders;
+	vault->scrubber = setup->scrubber;
 	vault->most = setup->most;
 	vault->leave_bytes = g_atomic_rc_box_acquire((void *) setup->leave_bytes);
 	vault->serial = vmq_serial_new();
@@ -657,6 +680,7 @@ vault_close(void *store)
 {
 	Vault *vault = store;
 
+	scrubber_free(vault->scrubber);
 	vmq_serial_free(vault->serial);
 	catalog_clear(&vault->catalog);
 	if (vault->disk != NULL)

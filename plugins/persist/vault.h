@@ -17,6 +17,7 @@
  */
 #pragma once
 
+#include "scrub.h"
 #include "wal.h"
 
 #include <vibemq/replicas.h>
@@ -30,6 +31,9 @@ typedef struct {
 
 	/* Of g_atomic_rc_box_alloc(): so much of the disk is left to that journal. */
 	_Atomic uint64_t *leave_bytes;
+
+	Scrubber *
+		scrubber; /* The vault takes it over. The ID of a log is its journal. May be NULL. */
 } VaultSetup;
 
 void *vault_open(const VaultSetup *setup, VmqReplicasFound *found, GError **error);

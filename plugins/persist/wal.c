@@ -26,7 +26,16 @@ wal_is_only_full(GError *problem, GError **error)
 char *
 wal_file_get_name(const WalFile *file)
 {
-	return g_strdup_printf("%08u.wal", file->id);
+	return g_strdup_printf(WAL_FILE_FORMAT, file->id);
+}
+
+WalFile *
+wal_find_file(const Wal *wal, uint64_t segment)
+{
+	for (unsigned i = 0; i < wal->files->len; i++)
+		if (g_array_index(wal->files, WalFile, i).segment == segment)
+			return &g_array_index(wal->files, WalFile, i);
+	return NULL;
 }
 
 bool
@@ -109,6 +118,28 @@ wal_add_file(Wal *wal, uint64_t size, GError **error)
 	return wal->disk->sync_names(wal->disk, error);
 }
 
+/* A free file has nothing that is needed, so one that has vanished is created again. */
+static DiskFile *
+open_free_file(Wal *wal, const WalFile *file, GError **error)
+{
+	Disk            *disk = wal->disk;
+	g_autofree char *name = wal_file_get_name(file);
+	g_autoptr(GError) problem = NULL;
+	DiskFile *opened = disk->open(disk, name, false, &problem);
+
+	if (opened != NULL)
+		return opened;
+	if (!g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOENT)) {
+		g_propagate_error(error, g_steal_pointer(&problem));
+		return NULL;
+	}
+	opened = disk->open(disk, name, true, error);
+	if (opened != NULL &&
+	    !(disk->sync_names(disk, error) && disk->allocate(opened, file->size, error)))
+		disk->close(g_steal_pointer(&opened));
+	return opened;
+}
+
 /*
  * Fills a part of a new file with zeros. A sync is faster if the file system need not note for the
  * first time that the blocks contain something.
@@ -116,10 +147,9 @@ wal_add_file(Wal *wal, uint64_t size, GError **error)
 static bool
 fill_file(Wal *wal, WalFile *file, GError **error)
 {
-	g_autofree char    *name = wal_file_get_name(file);
 	uint64_t            n = MIN(FILL_BYTES, file->size - file->n_filled);
 	g_autofree uint8_t *zeros = g_malloc0(n);
-	DiskFile           *opened = wal->disk->open(wal->disk, name, false, error);
+	DiskFile           *opened = open_free_file(wal, file, error);
 
 	if (opened == NULL)
 		return false;
@@ -170,9 +200,8 @@ begin_segment(Wal *wal, uint64_t size, uint64_t first_unit, GError **error)
 	    !wal_add_file(wal, MAX(size, wal->config.segment_bytes), error))
 		return false;
 
-	WalFile         *file = find_free(wal, size);
-	g_autofree char *name = wal_file_get_name(file);
-	DiskFile        *next = wal->disk->open(wal->disk, name, false, error);
+	WalFile  *file = find_free(wal, size);
+	DiskFile *next = open_free_file(wal, file, error);
 
 	if (next == NULL)
 		return false;
@@ -183,6 +212,7 @@ begin_segment(Wal *wal, uint64_t size, uint64_t first_unit, GError **error)
 	wal->next = (WalPlace){wal->next.segment + 1, 0};
 	file->segment = wal->next.segment;
 	file->first_unit = first_unit;
+	file->end = 0;
 	file->n_filled = file->size;
 	return true;
 }
@@ -215,8 +245,11 @@ wal_append(Wal *wal, uint8_t *blocks, CommitHead *head, GError **error)
 	}
 	wal->next.offset += size;
 	wal->n_commits++;
-	if (wal->draft == 0)
+	wal_find_file(wal, wal->next.segment)->end = wal->next.offset;
+	if (wal->draft == 0) {
 		wal->safe_oldest = wal->oldest;
+		wal->safe_end = wal->next;
+	}
 	return true;
 }
 
@@ -340,9 +373,13 @@ static bool
 remove_file(Wal *wal, WalFile *file, GError **error)
 {
 	g_autofree char *name = wal_file_get_name(file);
+	g_autoptr(GError) problem = NULL;
 
-	if (!wal->disk->remove(wal->disk, name, error))
+	if (!wal->disk->remove(wal->disk, name, &problem) &&
+	    !g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOENT)) {
+		g_propagate_error(error, g_steal_pointer(&problem));
 		return false;
+	}
 	g_array_remove_index_fast(wal->files,
 	                          (guint) (file - &g_array_index(wal->files, WalFile, 0)));
 	return true;
@@ -412,6 +449,55 @@ wal_maintain(Wal *wal, bool *is_done, GError **error)
 	return !wal->has_failed;
 }
 
+/* ---- damage ---- */
+
+void
+wal_note_end(Wal *wal, bool is_final)
+{
+	EndNote note = {wal->safe_end, wal->next_unit};
+
+	if (wal->has_failed || wal->draft != 0 || note.end.segment == 0 ||
+	    (!is_final && note.end.segment == wal->noted_segment))
+		return;
+	if (!is_final && note.end.segment == wal->next.segment)
+		wal->disk->get_size(wal->current, &note.file_size, NULL);
+	note.file_size -= note.file_size % COMMIT_BLOCK_BYTES;
+	wal->noted_segment = note.end.segment;
+	end_note_write(wal->disk, &note, NULL);
+}
+
+WalExtent *
+wal_list_extents(const Wal *wal)
+{
+	WalExtent *extents = g_new0(WalExtent, wal->files->len + 1);
+
+	for (unsigned i = 0, n = 0; i < wal->files->len; i++) {
+		const WalFile *file = &g_array_index(wal->files, WalFile, i);
+
+		if (file->segment >= wal->oldest && file->end > 0 &&
+		    file->segment > wal->damaged_segment)
+			extents[n++] = (WalExtent){file->segment, file->end, file->id};
+	}
+	return extents;
+}
+
+void
+wal_set_damaged(Wal *wal, uint64_t segment)
+{
+	WalFile *file = wal_find_file(wal, segment);
+
+	wal->damaged_segment = MAX(wal->damaged_segment, segment);
+	if (file != NULL)
+		file->is_damaged = true;
+}
+
+bool
+wal_repair_is_due(const Wal *wal)
+{
+	return wal->damaged_segment >= wal->oldest && wal->draft == 0 &&
+	       wal_get_space(wal) != WAL_FULL;
+}
+
 /* ---- a log that gets its rounds from elsewhere ---- */
 
 /* Its files become so many times larger, when it has as much as so many of them. */
@@ -476,7 +562,8 @@ char *
 wal_damage_describe(const WalDamage *damage)
 {
 	if (damage->file == NULL)
-		return g_strdup_printf("a file with %" G_GUINT64_FORMAT " bytes is missing",
+		return g_strdup_printf("a file with at least %" G_GUINT64_FORMAT
+		                       " bytes is missing",
 		                       damage->n_bytes);
 	return g_strdup_printf("%s is damaged from byte %" G_GUINT64_FORMAT
 	                       " to %" G_GUINT64_FORMAT,

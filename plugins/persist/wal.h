@@ -37,7 +37,7 @@ typedef struct {
 /* Files from 512 KiB to 16 MiB, and up to 32 MiB between two rounds. */
 extern const WalConfig wal_default_config;
 
-/* A part of the log that could not be read, although something valid follows it. */
+/* A part of the log that could not be read, although a later commit or the end note names it. */
 typedef struct {
 	const char *file; /* its name; NULL: it is missing */
 	uint64_t    segment;
@@ -166,6 +166,34 @@ void wal_want_room(Wal *wal, uint64_t n_bytes);
 
 /* After so many more, a round still fits. */
 uint64_t wal_get_reserve(const Wal *wal);
+
+/* ---- damage ---- */
+
+/*
+ * Writes the end note (end_note.h) if the log has reached another file, or if `is_final` says that
+ * nothing more will be committed. A failure leaves an older note or none, and so is ignored.
+ */
+void wal_note_end(Wal *wal, bool is_final);
+
+#define WAL_FILE_FORMAT "%08u.wal"
+
+/* The commits of a segment, which fill the first `size` bytes of the file with this number. */
+typedef struct {
+	uint64_t segment, size;
+	unsigned file;
+} WalExtent;
+
+/*
+ * Returns the extents that are needed and do not await a repair, in any order, and then one with
+ * segment 0. The caller frees them.
+ */
+WalExtent *wal_list_extents(const Wal *wal);
+
+/* Asks for a repair, which is a round from wal_round_begin_anew(). The file is then replaced. */
+void wal_set_damaged(Wal *wal, uint64_t segment);
+
+/* Returns whether a damaged segment is still needed, and there is room for that round. */
+bool wal_repair_is_due(const Wal *wal);
 
 /*
  * ---- a log that gets its rounds from elsewhere ----

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "commit.h"
+#include "end_note.h"
 #include "wal.h"
 
 /* A file has the same size for ever. Its segments have ascending numbers. */
@@ -13,6 +14,8 @@ typedef struct {
 	uint64_t first_unit; /* of that segment */
 	uint64_t n_filled;   /* bytes that were written since the file was created */
 	bool     is_copied;  /* Disk.is_copied_on_write: it is replaced when it is free */
+	bool     is_damaged; /* wal_set_damaged(): the same */
+	uint64_t end;        /* of the last commit of that segment */
 } WalFile;
 
 struct Wal {
@@ -30,7 +33,8 @@ struct Wal {
 	DiskFile *current;      /* of the segment that is being written; NULL: none yet */
 	uint64_t  current_size; /* of the file */
 	WalPlace  next;         /* in that segment */
-	WalPlace  unwritten_after; /* if the last commit found no space: its previous_end; else 0 */
+	WalPlace
+		unwritten_after; /* the next previous_end, if a commit found no space or is lost; else 0 */
 	uint64_t  next_unit;
 	uint64_t  n_commits;
 
@@ -45,6 +49,10 @@ struct Wal {
 	bool       has_copy;         /* only that is left to do */
 
 	uint64_t draft; /* the segment in which the present draft begins; 0: there is none */
+
+	WalPlace safe_end;        /* of the last commit since the start that is not in a draft */
+	uint64_t noted_segment;   /* of the last wal_note_end() */
+	uint64_t damaged_segment; /* the highest one of wal_set_damaged() */
 
 	bool     is_in_round;
 	uint64_t round_segment; /* where the round began */
@@ -64,6 +72,8 @@ void wal_count_units(Wal *wal, const VmqBytes *units, size_t n_units);
 
 /* Takes over `problem`, and passes it on unless it is a lack of space. Returns whether it is. */
 bool wal_is_only_full(GError *problem, GError **error);
+
+WalFile *wal_find_file(const Wal *wal, uint64_t segment); /* NULL: it is missing */
 
 char *wal_file_get_name(const WalFile *file);
 bool  wal_is_free(const Wal *wal, const WalFile *file); /* it may be overwritten */
@@ -115,6 +125,7 @@ bool wal_append(Wal *wal, uint8_t *blocks, CommitHead *head, GError **error);
 typedef struct {
 	WalFile    file;
 	CommitHead head; /* its size is 0 if there is no commit */
+	EndNote    lost; /* how far the log should have reached; all 0 if it does */
 } LastCommit;
 
 /* Reads all files, reports what they contain, and changes nothing. */

@@ -9,6 +9,7 @@
  * when the log is opened again.
  */
 #include "commit.h"
+#include "end_note.h"
 #include "fake/memory-disk.h"
 #include "wal.h"
 
@@ -86,9 +87,27 @@ put_files(Disk *disk, const uint8_t *data, size_t size)
 		/* From the end, since a checksum covers the heads in the blocks that follow. */
 		for (size_t i = n_blocks; i-- > 0;)
 			seal(content + i * COMMIT_BLOCK_BYTES, (n_blocks - i) * COMMIT_BLOCK_BYTES);
+		commit_scan(&(CommitScan){0}, (WalPlace){id, 0}, content, sizeof(content));
 		g_snprintf(name, sizeof(name), "%08u.wal", id);
 		fake_disk_put(disk, name, content, n_blocks * COMMIT_BLOCK_BYTES);
 	}
+}
+
+/* The input is also the lock file. If its size is odd, its last bytes make a valid end note. */
+static void
+put_note(Disk *disk, const uint8_t *data, size_t size)
+{
+	if (size < 4)
+		return;
+
+	const uint8_t *last = data + size - 4;
+	EndNote        note = {{1 + last[0], last[1] * COMMIT_BLOCK_BYTES},
+	                       1 + last[2],
+	                       last[3] * COMMIT_BLOCK_BYTES};
+
+	fake_disk_put(disk, DISK_LOCK_NAME, data, size);
+	if (size % 2 == 1)
+		end_note_write(disk, &note, NULL);
 }
 
 int
@@ -97,6 +116,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	Disk *disk = fake_disk_new(1);
 
 	put_files(disk, data, MIN(size, MAX_BLOCKS * INPUT_BYTES));
+	put_note(disk, data, size);
 
 	Last last;
 	Wal *wal = wal_open(disk, &config, &events, &last, NULL);

@@ -162,6 +162,7 @@ maintain(Broker *broker)
 {
 	g_autoptr(GError) error = NULL;
 
+	wal_note_end(broker->wal, below(broker, 8) == 0); /* on_damage() fails on a false alarm */
 	return check(broker, wal_maintain(broker->wal, &(bool){false}, &error), &error);
 }
 
@@ -315,6 +316,7 @@ new_broker(uint32_t seed)
 	Broker *broker = g_new0(Broker, 1);
 
 	broker->disk = fake_disk_new(seed);
+	fake_disk_put(broker->disk, DISK_LOCK_NAME, (uint8_t[BLOCK_BYTES]){0}, BLOCK_BYTES);
 	broker->random = g_rand_new_with_seed(seed);
 	broker->units = g_array_new(FALSE, FALSE, sizeof(VmqBytes));
 	return broker;

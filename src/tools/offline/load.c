@@ -2,6 +2,7 @@
 /* load.c - makes an image from lines, and a journal from an image */
 #include "tools/offline/load.h"
 
+#include "end_note.h"
 #include "journal/records.h"
 #include "mqtt/utf8.h"
 #include "tools/offline/line.h"
@@ -246,6 +247,10 @@ load_write(const Image *image, Disk *disk, GError **error)
 {
 	static const WalEvents events = {.on_unit = ignore_unit};
 
+	/* The note may be that of a journal whose files were removed. */
+	if (!end_note_write(disk, &(EndNote){0}, error))
+		return false;
+
 	Wal *wal = wal_open(disk, &wal_default_config, &events, NULL, error);
 	g_autoptr(GArray) units = g_array_new(FALSE, TRUE, sizeof(Buf));
 
@@ -262,6 +267,7 @@ load_write(const Image *image, Disk *disk, GError **error)
 
 	bool is_written = wal_commit(wal, bytes, units->len, error);
 
+	wal_note_end(wal, true);
 	wal_close(wal);
 	return is_written;
 }

@@ -22,6 +22,7 @@ typedef struct {
 	WalStats    stats;
 	unsigned    n_damages;
 	bool        is_unknown; /* a unit was not understood */
+	bool        is_to_be_replaced;
 	Unpacking   unpacking;
 	VmqBytes    client_id; /* of the session whose records are visited */
 } Journal;
@@ -72,6 +73,8 @@ on_damage(const WalDamage *damage, void *data)
 	Journal         *journal = data;
 	g_autofree char *where = wal_damage_describe(damage);
 
+	if (journal->is_to_be_replaced)
+		return;
 	if (journal->image->keeps_all) /* it was reported when the journal was read first */
 		return;
 	journal->n_damages++;
@@ -227,9 +230,10 @@ load(Journal *journal, GError **error)
 static bool
 run(Journal *journal, const char *command, GError **error)
 {
+	journal->is_to_be_replaced = strcmp(command, "load") == 0;
 	if (!open_journal(journal, error))
 		return false;
-	if (strcmp(command, "load") == 0)
+	if (journal->is_to_be_replaced)
 		return load(journal, error);
 
 	bool only_counts = strcmp(command, "stat") == 0;
