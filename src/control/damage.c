@@ -6,6 +6,7 @@
 
 #include <internal/timeline.h>
 #include <stdatomic.h>
+#include <vibemq/control.h>
 #include <vibemq/loop.h>
 
 #define CAUSE "disk_damaged"
@@ -14,8 +15,9 @@
 	"check retained messages, users and bans, as removed ones may be back, and let clients " \
 	"subscribe again; then run `vibemqctl confirm-damage`"
 
-#define EXPIRY_MS    (INT64_C(24) * 3600 * 1000)
-#define REPORTS_KEPT 256
+#define EXPIRY_MS     (INT64_C(24) * 3600 * 1000)
+#define REPORTS_KEPT  256
+#define REPORTS_SHOWN 5
 
 static struct {
 	GKeyFile   *reports;
@@ -36,10 +38,11 @@ write_file(void *data)
 	if (!g_file_set_contents_full(damage.path, text, -1,
 	                              G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE,
 	                              0600, &error)) {
-		vmq_warn_limited(600000, "control",
-		                 "%s; until that succeeds, a restart forgets which damage was found "
-		                 "or confirmed. Check the disk and its free space",
-		                 error->message);
+		vmq_warn_limited(
+			600000, "control",
+			"%s; until that succeeds, a restart forgets which damage was found "
+			"or confirmed. Check the disk and its free space",
+			error->message);
 		damage.is_unsaved = true;
 	}
 	damage.n_writing--;
@@ -117,12 +120,13 @@ vmq_damage_report(const char *key, const char *format, ...)
 		damage_save();
 }
 
-void
-damage_foreach(FindingFunc func, void *data)
+unsigned
+damage_foreach(DamageFunc func, void *data)
 {
 	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
+	unsigned n = 0;
 
-	for (unsigned i = g_strv_length(all), n = 0; i-- > 0 && n < FINDINGS_SHOWN;) {
+	for (unsigned i = g_strv_length(all); i-- > 0 && n < REPORTS_SHOWN;) {
 		if (!is_active(all[i]))
 			continue;
 
@@ -131,6 +135,7 @@ damage_foreach(FindingFunc func, void *data)
 		func(data, CAUSE, reason, REMEDY);
 		n++;
 	}
+	return n;
 }
 
 static unsigned
@@ -185,7 +190,12 @@ damage_open(const char *folder)
 	g_autoptr(GError) error = NULL;
 
 	damage.path = g_build_filename(folder, "damage", NULL);
-	if (g_key_file_load_from_file(damage.reports, damage.path, G_KEY_FILE_NONE, &error) ||
+	g_key_file_load_from_file(damage.reports, damage.path, G_KEY_FILE_NONE, &error);
+
+	/* The file is never written without a report. */
+	g_autofree char *first = g_key_file_get_start_group(damage.reports);
+
+	if ((error == NULL && first != NULL) ||
 	    g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
 		return;
 	vmq_warn("control", "%s is damaged or unreadable, and is replaced; check the disk",

@@ -10,8 +10,6 @@
  */
 #pragma once
 
-#include "control/findings.h"
-
 #include <internal/damage.h>
 
 void damage_start(void);
@@ -22,5 +20,7 @@ void damage_stop(void);
 /* Writes the file if it is out of date, as after a full disk. */
 void damage_save(void);
 
-/* Calls func() with the latest reports that are neither confirmed nor expired. */
-void damage_foreach(FindingFunc func, void *data);
+typedef void (*DamageFunc)(void *data, const char *cause, const char *reason, const char *remedy);
+
+/* Calls func() with the latest reports that are neither confirmed nor expired, and counts them. */
+unsigned damage_foreach(DamageFunc func, void *data);

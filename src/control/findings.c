@@ -32,6 +32,8 @@ static const struct {
 	const char *cause, *remedy;
 } kinds[N_FINDING_KINDS] = {
 	[FINDING_REFUSAL] = {"no_room", "raise that limit, or remove what nobody needs"},
+	[FINDING_SEGMENT_LOSS] = {"messages_lost",
+                                  "`vibemqctl timeline` tells how many; check the disk"},
 	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY
                                   "; durable_groups in limits.groups lets a group outlive its "
                                   "members"},
@@ -136,15 +138,31 @@ static void
 add_loss(VmqLossKind kind, const Loss *loss)
 {
 	g_autofree char *who = consumer_describe(loss_get_consumer(loss));
+	FindingKind      finding =
+                kind == VMQ_LOSS_OF_SERVICE ? FINDING_SERVICE_LOSS : FINDING_CLIENT_LOSS;
 
+	if (g_str_equal(loss->why, LOSS_OF_SEGMENT))
+		finding = FINDING_SEGMENT_LOSS;
 	if (kind == VMQ_LOSS_OF_SERVICE || kind == VMQ_LOSS_OF_CLIENT)
-		findings_add(
-			kind == VMQ_LOSS_OF_SERVICE ? FINDING_SERVICE_LOSS : FINDING_CLIENT_LOSS,
-			g_strdup_printf("messages for %s were lately dropped: %s", who, loss->why));
+		findings_add(finding, g_strdup_printf("messages for %s were lately dropped: %s",
+		                                      who, loss->why));
 	else if (kind == VMQ_LOSS_DEAD_LETTER && core_limits()->health_dead_letters != 0)
 		count(FINDING_DEAD_LETTERS,
 		      g_strdup_printf("many messages of %s have lately become dead letters", who),
 		      loss->n, core_limits()->health_dead_letters);
+}
+
+/* The counter also has the losses of queues that are too many to be named. */
+static void
+report_lost_segments(void)
+{
+	static int64_t n_seen;
+	int64_t        n = vmq_counter_read(core.counters.dropped_with_segment);
+
+	if (n > n_seen)
+		vmq_damage_report(
+			NULL, "queued messages are lost, as their segment is damaged or missing");
+	n_seen = n;
 }
 
 static bool
@@ -193,16 +211,20 @@ findings_update(void)
 		refusals[i].n_seen = n;
 	}
 	forget(false);
+	report_lost_segments();
 	damage_save();
 }
 
 void
 findings_foreach(FindingFunc func, void *data)
 {
-	damage_foreach(func, data);
+	unsigned n_damages = damage_foreach(func, data);
+
 	for (FindingKind kind = 0; kind < N_FINDING_KINDS; kind++) {
 		unsigned n = 0;
 
+		if (kind == FINDING_SEGMENT_LOSS && n_damages == 0)
+			continue;
 		for (const Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++)
 			if (at->is_confirmed && n++ < FINDINGS_SHOWN)
 				func(data, kinds[kind].cause, at->reason, kinds[kind].remedy);

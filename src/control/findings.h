@@ -18,6 +18,7 @@
 /* The most urgent kind comes first. SERVICE means a shared group, an export or a bridge. */
 typedef enum {
 	FINDING_REFUSAL,
+	FINDING_SEGMENT_LOSS, /* It is shown only until the damage is confirmed (damage.h). */
 	FINDING_SERVICE_LOSS,
 	FINDING_CLIENT_LOSS,
 	FINDING_DEAD_LETTERS,

@@ -7,6 +7,9 @@
 #define LOSSES_NAMED        5
 #define CONSUMER_NAME_BYTES 120
 
+/* The verdict has another remedy for losses with this reason, because their consumer is not at fault. */
+#define LOSS_OF_SEGMENT "its segment could not be read"
+
 typedef struct {
 	const char *kind, *mount, *why;
 	char        name[CONSUMER_NAME_BYTES + 2]; /* one more byte shows that it was cut */

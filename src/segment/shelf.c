@@ -653,6 +653,21 @@ vmq_shelf_watch_scrub(VmqShelfScrubFunc func, void *data)
 /* ---- start and end ---- */
 
 void
+shelf_expect(const VmqSegmentName *name)
+{
+	if (find(name) != NULL)
+		return;
+
+	g_autofree char *path = segment_file_path(shelf.folder, name);
+	g_autofree char *why = g_strdup_printf("%s is missing", path);
+
+	vmq_warn_limited(LOG_MS, "persist",
+	                 "%s. Its messages need a copy from a backup; check the disk", why);
+	if (scrub.func != NULL)
+		scrub.func(name, VMQ_SEGMENT_MISSING, why, scrub.data);
+}
+
+void
 shelf_tidy(GHashTable *used)
 {
 	g_autoptr(GArray) names = list_names(used);

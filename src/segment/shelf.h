@@ -38,6 +38,9 @@ void shelf_set_spent(const VmqSegmentName *name, bool is_spent);
  */
 void shelf_tidy(GHashTable *used);
 
+/* If this segment has no file, reports that like a finding of the scrub, which reads only files. */
+void shelf_expect(const VmqSegmentName *name);
+
 /*
  * Waits for the background threads, and calls all pending callbacks with a failure. Call it before
  * the plugins end, as the callbacks may be theirs.

@@ -18,8 +18,9 @@
 typedef struct {
 	VmqSegmentName name;
 	unsigned       n_uses;
-	unsigned       n_releases; /* of these; they have not taken effect */
-	bool           is_private; /* every release has said so */
+	unsigned       n_releases;  /* of these; they have not taken effect */
+	bool           is_private;  /* every release has said so */
+	bool           is_restored; /* The journal has named it, so its file should exist. */
 } Use;
 
 typedef struct {
@@ -111,7 +112,9 @@ on_use(void *data)
 
 	if (use == NULL) {
 		use = g_new(Use, 1);
-		*use = (Use){.name = *name, .is_private = true};
+		*use = (Use){.name = *name,
+		             .is_private = true,
+		             .is_restored = store.state == STORE_RESTORING};
 		g_hash_table_add(store.uses, use);
 	}
 	shelf_set_spent(name, false);
@@ -252,7 +255,10 @@ static void
 on_call(void *data)
 {
 	Call *call = data;
+	Use  *use = store.uses != NULL ? g_hash_table_lookup(store.uses, &call->name) : NULL;
 
+	if (use != NULL && call->file != NULL)
+		use->is_restored = false;
 	if (store.state == STORE_STOPPED)
 		on_done(VMQ_SEGMENT_AWAY, NULL, NULL, call);
 	else if (store.ops != NULL && call->file != NULL)
@@ -335,10 +341,21 @@ vmq_segments_sync(VmqHost *host, void (*done)(void *data), void *data)
 /* ---- start and end ---- */
 
 static void
+expect_file(void *key, G_GNUC_UNUSED void *value, G_GNUC_UNUSED void *unused)
+{
+	const Use *use = key;
+
+	if (use->is_restored && use->n_uses > use->n_releases)
+		shelf_expect(&use->name);
+}
+
+static void
 tidy(void *unused)
 {
 	(void) unused;
 	shelf_tidy(store.uses);
+	if (store.uses != NULL && store.ops == NULL && shelf_get_kind() != VMQ_SHELF_SHARED)
+		g_hash_table_foreach(store.uses, expect_file, NULL);
 }
 
 void

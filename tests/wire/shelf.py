@@ -11,13 +11,14 @@ from unittest import mock
 from lib import packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.checked import Publisher, Subscriber, finish
-from lib.control import vibemqctl
+from lib.control import ask, vibemqctl
 from lib.daemon import BUILD
 from lib.disks import fill, mounted
 from lib.journal import run_program
 from lib.shelves import (await_empty_shelf, broker_with_shelf, counter, dump, files, list_segments, make_backlog,
                          take_all)
 from lib.tap import run, test, within
+from lib.verdicts import DEGRADED, await_output
 from lib.wait import wait_until
 
 # ---- crashes
@@ -100,6 +101,7 @@ def only_the_messages_that_cannot_be_read_are_lost_and_each_loss_is_named(broker
     assert 0 < counts[0] < 10 < counts[1] < len(in_damaged) and counts[2] == len(in_missing), counts
 
     broker.start()
+    await_output(broker, "health", "%s is missing" % missing.name, DEGRADED)
     refusal = vibemqctl(broker, "backup", os.path.join(broker.dir, "backup"), status=1)
     assert re.search(r'no backup was made: .*%d messages for "backend" .*%s.*purge' % (counts[0], cut.name), refusal)
     lost = set(in_cut[-counts[0]:] + in_damaged[-counts[1]:] + in_missing)
@@ -107,6 +109,8 @@ def only_the_messages_that_cannot_be_read_are_lost_and_each_loss_is_named(broker
     for count, name in found:
         assert broker.logged(r"error .* %s messages for client=backend are lost.*%s.*Check the disk" % (count, name))
     assert counter(broker, "persist_segment_errors_total") == 3     # the missing one was never on its list
+    verdict = str(ask(broker, "health"))
+    assert "their segment is damaged or missing" in verdict and "faster" not in verdict, verdict
     check_other_queue(broker)
     await_empty_shelf(broker)
 
@@ -145,6 +149,12 @@ def damage_is_reported_before_the_consumer_comes_back(broker):
     broker.start()
     wait_until(lambda: broker.logged("in the background .*%s is cut or damaged" % path.name), 60, broker.log)
     assert counter(broker, "persist_segments_damaged_total") == 1
+    await_output(broker, "health", "%s is cut or damaged" % path.name, DEGRADED)
+    vibemqctl(broker, "confirm-damage")
+    broker.stop()
+    broker.start()
+    wait_until(lambda: counter(broker, "persist_segments_damaged_total"), 60, broker.log)
+    await_output(broker, "health", "healthy")
 
 
 # ---- segments that nothing names
