@@ -12,7 +12,6 @@
 #include "control/balance.h"
 #include "control/health.h"
 #include "core/client_workers.h"
-#include "core/core.h"
 #include "core/hold.h"
 #include "net/address.h"
 #include "net/conn.h"
@@ -57,8 +56,6 @@ static VmqAnswerState
 run_look(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
          G_GNUC_UNUSED uint64_t *position)
 {
-	int64_t n_gone = vmq_counter_read(core.counters.disconnects);
-
 	if (!takes_clients())
 		return VMQ_ANSWER_DONE;
 	if (!health_is_ready() || hold_explain() != NULL) {
@@ -66,7 +63,7 @@ run_look(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 		return VMQ_ANSWER_DONE;
 	}
 	vmq_answer_line(answer, "load");
-	vmq_answer_number(answer, "clients", vmq_counter_read(core.counters.connects) - n_gone);
+	vmq_answer_number(answer, "clients", conns_count_outside());
 	return VMQ_ANSWER_DONE;
 }
 

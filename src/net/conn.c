@@ -26,6 +26,7 @@
 static _Thread_local Conn     *first_conn, *last_conn; /* from the newest to the oldest */
 static _Thread_local VmqReason stop_reason; /* VMQ_REASON_SUCCESS: the broker is not stopping */
 static atomic_bool             is_cut_off;
+static atomic_uint             n_outside; /* see conns_count_outside() */
 
 void
 conn_list_add(Conn *conn)
@@ -52,13 +53,26 @@ conn_list_remove(Conn *conn)
 		last_conn = conn->prev;
 }
 
+static bool
+is_outside(const Conn *conn)
+{
+	return !client_is_inside(&conn->client);
+}
+
+unsigned
+conns_count_outside(void)
+{
+	return n_outside;
+}
+
 void
 conns_close_all(VmqReason reason)
 {
 	stop_reason = reason;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
-		conn_close(conn, reason, "the broker is stopping");
+		conn_close(conn, is_outside(conn) ? reason : VMQ_REASON_SERVER_SHUTTING_DOWN,
+		           "the broker is stopping");
 	}
 }
 
@@ -92,21 +106,21 @@ close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), VmqReason reason, 
 }
 
 static bool
-is_active(const Conn *conn)
+can_be_sent_away(const Conn *conn)
 {
-	return conn->state == CONN_ACTIVE;
+	return conn->state == CONN_ACTIVE && is_outside(conn);
 }
 
 unsigned
 conns_close_oldest(unsigned n, VmqReason reason)
 {
-	return close_oldest(n, is_active, reason, "the broker will stop soon");
+	return close_oldest(n, can_be_sent_away, reason, "the broker will stop soon");
 }
 
 static bool
 can_go_elsewhere(const Conn *conn)
 {
-	return is_active(conn) && !conn_holds_connack(conn) && !client_is_inside(&conn->client) &&
+	return can_be_sent_away(conn) && !conn_holds_connack(conn) &&
 	       address_unix_name(conn->client.address) == NULL;
 }
 
@@ -247,7 +261,11 @@ conn_set_state(Conn *conn, ConnState next)
 	g_assert(next > conn->state ||
 	         (conn->state == CONN_AWAITING_AUTH && next == CONN_AWAITING_PLUGIN));
 	vmq_debug("conn", "%s: %s -> %s", conn->client.address, names[conn->state], names[next]);
+	if (can_be_sent_away(conn))
+		n_outside--;
 	conn->state = (uint8_t) next;
+	if (can_be_sent_away(conn))
+		n_outside++;
 	if (next != CONN_CLOSING)
 		vmq_stream_set_reading(conn->stream, next != CONN_AWAITING_PLUGIN &&
 		                                             next != CONN_MOVING &&
@@ -679,6 +697,8 @@ typedef enum {
 static size_t
 memory_of(const Conn *conn, MemoryKind kind)
 {
+	if (!is_outside(conn))
+		return 0;
 	if (kind == MEMORY_INCOMPLETE)
 		return stream_get_incomplete(conn->stream);
 
@@ -737,7 +757,7 @@ close_waiting(size_t bytes)
 
 	for (Conn *conn = last_conn, *prev; conn != NULL && freed < bytes; conn = prev) {
 		prev = conn->prev;
-		if (conn->state >= CONN_MOVING)
+		if (conn->state >= CONN_MOVING || !is_outside(conn))
 			continue;
 		freed += sizeof(*conn) + stream_get_incomplete(conn->stream);
 		if (!stream_is_open(conn->stream))

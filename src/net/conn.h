@@ -5,6 +5,9 @@
  * A connection waits for CONNECT and asks the plugins. Then it moves to the worker that the client
  * identifier determines, and is attached to its session, which may outlive it.
  *
+ * A client inside the broker, such as an export or a bridge, is never disconnected to take load off
+ * the node. It cannot go elsewhere, so it would return at once and repeat its unfinished work.
+ *
  * Owner:   itself. Each worker has a list of its connections.
  * Threads: the worker that accepted it, later the one of its client.
  */
@@ -54,6 +57,9 @@ unsigned conns_close_oldest(unsigned n, VmqReason reason);
 
 /* The same for clients that can reach another node. */
 unsigned conns_send_elsewhere(unsigned n);
+
+/* Counts the connected clients of all workers, without those inside the broker. Any thread. */
+unsigned conns_count_outside(void);
 
 /*
  * While the node is cut off from its cluster, clients whose sessions outlive their connections are

@@ -137,7 +137,8 @@ drops_evict(Session *session, QueueVictim victim, DropReason limit)
 void
 drops_disconnect(Session *session)
 {
-	if (session_limits_fast(session)->drop_policy == DROP_DISCONNECT && session->outlet != NULL)
+	if (session_limits_fast(session)->drop_policy == DROP_DISCONNECT &&
+	    session->outlet != NULL && !session_rules(session)->is_inside)
 		session->outlet->close(session->conn, VMQ_REASON_QUOTA_EXCEEDED,
 		                       "its queue is full, and limits.drop_policy is disconnect");
 }

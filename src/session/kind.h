@@ -38,7 +38,10 @@ typedef struct {
 	/* A client from outside has it, so its rights are checked. All other kinds are the broker's own. */
 	bool has_user;
 
-	/* It is at INSIDE_MOUNT, where no listener puts a client. */
+	/*
+	 * It is at INSIDE_MOUNT, where no listener puts a client. Limits may drop its messages, but
+	 * they neither disconnect its client nor end it to free memory.
+	 */
 	bool is_inside;
 
 	/* No connection ever attaches to it. It is no client in lists and counts, and is not ended to free memory. */

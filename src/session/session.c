@@ -71,7 +71,7 @@ static size_t
 disconnected_bytes(const Session *session)
 {
 	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
-	    session_rules(session)->is_only_a_queue)
+	    session_rules(session)->is_only_a_queue || session_rules(session)->is_inside)
 		return 0;
 	return sizeof(Session) + session->window.bytes +
 	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
