@@ -13,8 +13,10 @@
 #include "core/memory.h"
 #include "core/retained.h"
 #include "core/sys.h"
+#include "daemon/drain.h"
 #include "daemon/file_watch.h"
 #include "daemon/version.h"
+#include "net/conn.h"
 #include "net/listener.h"
 #include "session/events.h"
 #include "session/rights.h"
@@ -39,6 +41,9 @@ count(VmqCounter counter)
 static int64_t
 count_clients(void)
 {
+	/* Operators wait for 0 during a drain, which leaves exports and bridges connected. */
+	if (drain_is_on())
+		return conns_count_outside();
 	return MAX(0, count(core.counters.connects) - count(core.counters.disconnects));
 }
 
