@@ -21,3 +21,12 @@ VMQ_EXPORT void     vmq_group_set_returns(const char *group, VmqMsg *msg, uint64
 
 /* The same for the next draft with a group that this worker publishes. Call it with 0 afterwards. */
 VMQ_EXPORT void vmq_group_set_draft_returns(uint64_t packed);
+
+/* Returns whether the group's strategy keeps the order of each publisher or topic. */
+VMQ_EXPORT bool vmq_group_is_keyed(const char *group);
+
+/*
+ * The group's queue is about to move to another node, and gives out no more jobs here. Returns
+ * whether all jobs that it has given to other nodes have reached the sinks of these nodes.
+ */
+VMQ_EXPORT bool vmq_group_pause(const char *group);

@@ -233,6 +233,18 @@ get_strategy(const char *group)
 	return limits_get_group_strategy(core_limits(), group);
 }
 
+bool
+vmq_group_is_keyed(const char *group)
+{
+	return group_strategy_is_keyed(get_strategy(group));
+}
+
+bool
+vmq_group_pause(const char *group)
+{
+	return dispatch_pause_queue(core.router, router_find_group(core.router, group));
+}
+
 Job
 deliver_describe(const VmqMsg *msg, JobKind kind)
 {

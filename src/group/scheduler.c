@@ -340,13 +340,15 @@ scheduler_add_returned(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved(GroupScheduler *self, Delivery job)
 {
-	queue_add(self->queue, job, QUEUE_BACK);
+	queue_add(self->queue, job, scheduler_is_keyed(self) ? QUEUE_MERGED : QUEUE_BACK);
 	selection_rewind(self->selection);
 }
 
 void
 scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 {
+	if (scheduler_is_keyed(self))
+		queue_pin_tail(self->queue);
 	queue_add_segments(self->queue, stored, SEGMENTS_MERGED);
 	selection_rewind(self->selection);
 }
@@ -376,6 +378,12 @@ uint32_t
 scheduler_get_group(const GroupScheduler *self)
 {
 	return self->group;
+}
+
+bool
+scheduler_is_keyed(const GroupScheduler *self)
+{
+	return group_strategy_is_keyed(limits_get_group_strategy(core_limits(), self->filter));
 }
 
 uint32_t

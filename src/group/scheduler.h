@@ -15,6 +15,7 @@
  *	too many jobs before it were skipped       MOST_SKIPPED in selection.c, and read_segment()
  *	its segment is still being read            queue_fetch()
  *	an older job is on its way to a member     n_older in route/dispatch.c
+ *	the queue is about to leave this node      dispatch_pause_queue()
  *
  * The owner of the queue applies its limits. It adds new jobs at the back, and may drop any job; the scheduler has to
  * hear of both. All other changes go through the functions here, which keep the scheduler's state in step.
@@ -70,7 +71,10 @@ void scheduler_note_loss(GroupScheduler *self, const QueueLoss *loss); /* for Qu
 /* A member has left this job, so it goes to the front. */
 void scheduler_add_returned(GroupScheduler *self, Delivery job);
 
-/* The group's queue on another node had these. They may be older than jobs that are here. */
+/*
+ * The group's queue on another node had these. In a keyed group they go behind all jobs that are here, because
+ * these include the older ones that the other node has sent in advance.
+ */
 void scheduler_add_moved(GroupScheduler *self, Delivery job);
 void scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored);
 
@@ -86,6 +90,7 @@ void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 /* ---- questions ---- */
 
 uint32_t scheduler_get_group(const GroupScheduler *self);
+bool     scheduler_is_keyed(const GroupScheduler *self);
 uint32_t scheduler_count_postponed(const GroupScheduler *self);
 
 /* Whether a member that has skipped the jobs up to this place in the queue could get the message. */

@@ -22,6 +22,7 @@ typedef struct {
 	bool is_passed      : 1; /* a repetition gets its room in the queue: see successors.c */
 	bool is_ahead       : 1; /* of the segments of its queue: see queue.h */
 	bool     is_placed      : 1; /* its message may have an earlier name than those before it */
+	bool     is_pinned : 1; /* in the tail, but before later segments: see queue_pin_tail() */
 	bool is_shared : 1; /* the client gets it as a member of a shared group; n_ids is 0 or 1 */
 	union {
 		uint32_t *ids;          /* if n_ids is above 1; the delivery owns them */

@@ -110,6 +110,12 @@ typedef enum {
 	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
 	QUEUE_RESTORED,
 
+	/*
+	 * Appends behind all other deliveries. One with `is_ahead` also stays before the segments
+	 * that are added later, as after queue_pin_tail().
+	 */
+	QUEUE_MERGED,
+
 	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
 } QueueEntrance;
 
@@ -120,6 +126,13 @@ void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
  * that is added with QUEUE_RETURNED therefore becomes the first of the queue.
  */
 void queue_close_front(Queue *queue);
+
+/*
+ * Keeps all present deliveries before the segments that are added later, so that another queue can
+ * be appended. The tail is not sealed, and moves to the ahead part when the present segments are
+ * used up. Until then it counts as the tail in places, in the journal and in a move.
+ */
+void queue_pin_tail(Queue *queue);
 
 /* Starts to read the next block, if there are segments. QueueOps.on_change reports its arrival. */
 void queue_fetch(Queue *queue);

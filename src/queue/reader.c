@@ -35,6 +35,8 @@ end_segment(QueueReader *reader)
 {
 	g_autofree Segment *first = g_queue_pop_head(&reader->segments);
 
+	reader->n_before_segments =
+		MIN(reader->n_before_segments + first->n_pinned, reader->copies->len);
 	segment_release(&first->name, true);
 	begin_segment(reader);
 }
@@ -44,6 +46,7 @@ queue_reader_new(const Queue *queue, uint64_t most)
 {
 	const QueueState *state = queue->state;
 	QueueReader      *reader = g_atomic_rc_box_new0(QueueReader);
+	uint32_t          n_pinned = 0;
 
 	reader->copies = g_array_new(FALSE, FALSE, sizeof(Delivery));
 	reader->n_left = most;
@@ -57,9 +60,11 @@ queue_reader_new(const Queue *queue, uint64_t most)
 		Segment *segment = g_memdup2(link->data, sizeof(Segment));
 
 		most -= MIN(segment->n, most - reader->n_before_segments);
+		n_pinned += segment->n_pinned;
 		segment_use(&segment->name);
 		g_queue_push_tail(&reader->segments, segment);
 	}
+	most = MIN(most, state->resident.n) + n_pinned;
 	for (uint32_t i = 0; i < MIN(state->resident.n, most); i++) {
 		Delivery copy = delivery_copy(resident_at(&state->resident, i));
 

@@ -92,6 +92,45 @@ sealed_make_delivery(const Segment *segment, Record message, const Record *recei
 	return delivery;
 }
 
+/* ---- deliveries in memory whose place is between two segments ---- */
+
+/* Moves up to `n` pinned deliveries from the start of the tail to the end of the ahead part. */
+static void
+unpin(QueueState *state, uint32_t n)
+{
+	Resident *resident = &state->resident;
+
+	for (uint32_t i = resident_count_before_tail(resident);
+	     n > 0 && i < resident->n && resident_at(resident, i)->is_pinned; i++, n--) {
+		Delivery delivery;
+
+		resident_remove(resident, i, &delivery);
+		delivery_write_drop(state->queue, &delivery);
+		delivery.is_pinned = false;
+		delivery.is_ahead = delivery.is_placed = true;
+		delivery_write(state->queue, &delivery);
+		resident_push(resident, PART_AHEAD, &delivery);
+		resident->n_unchecked = resident->n;
+	}
+}
+
+void
+sealed_pin_tail(QueueState *state)
+{
+	Resident *resident = &state->resident;
+	uint32_t  n = 0;
+
+	resident_dissolve_front(resident);
+	for (uint32_t i = resident->n;
+	     i > resident_count_before_tail(resident) && !resident_at(resident, i - 1)->is_pinned;
+	     i--, n++)
+		resident_at(resident, i - 1)->is_pinned = true;
+	if (state->sealed != NULL)
+		((Segment *) state->sealed->segments.tail->data)->n_pinned += n;
+	else
+		unpin(state, n);
+}
+
 /* ---- the list ---- */
 
 typedef struct {
@@ -226,6 +265,10 @@ shrink(QueueState *state, GList *link, const Segment *rest)
 		count(sealed, segment, 1);
 		return;
 	}
+	if (is_first)
+		unpin(state, segment->n_pinned);
+	else
+		((Segment *) link->prev->data)->n_pinned += segment->n_pinned;
 	sharing_drop(&segment->name);
 	segment_release(&segment->name, segment->is_private);
 	g_hash_table_remove(sealed->names, &segment->name);
@@ -266,7 +309,7 @@ sealed_end(QueueState *state)
 	while (state->sealed != NULL) {
 		Segment rest = *sealed_get_first(state);
 
-		rest.n = 0;
+		rest.n = rest.n_pinned = 0;
 		sealed_advance(state, &rest);
 	}
 }

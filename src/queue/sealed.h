@@ -28,6 +28,9 @@ typedef struct {
 
 	uint32_t n;
 
+	/* So many deliveries of the tail come before the next segment: see queue_pin_tail(). */
+	uint32_t n_pinned;
+
 	/*
 	 * A shared file may contain another queue's Subscription Identifiers. If this is 0, those
 	 * in the file apply. Otherwise each delivery gets the identifier `own_id - 1`, where 0
@@ -87,6 +90,9 @@ Segment sealed_read_record(const ImageRecord *stored);
  * journal, unless `is_written` says that it is there already.
  */
 void sealed_add(QueueState *state, const Segment *segment, bool is_written);
+
+/* Does the work of queue_pin_tail(). */
+void sealed_pin_tail(QueueState *state);
 
 /*
  * Builds a delivery from the two records that block_next() has read from the segment. `group` is

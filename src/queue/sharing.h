@@ -46,14 +46,14 @@ unsigned sharing_count_holders(const VmqSegmentName *name);
 /* ---- pieces ---- */
 
 /*
- * Returns whether a delivery may be sealed. It may not if its place is before the segments, or if
+ * Returns whether a delivery may be sealed. It may not if its place is before a segment, or if
  * an interrupted move of the session has yet to decide on it. A message of a shared subscription is
  * sealed only in the group's own queue, as a member must be able to return it at once.
  */
 static inline bool
 seal_accepts(const Delivery *delivery, bool is_of_group)
 {
-	return !delivery->is_ahead && !delivery->is_undecided &&
+	return !delivery->is_ahead && !delivery->is_pinned && !delivery->is_undecided &&
 	       (!delivery->is_shared || is_of_group);
 }
 

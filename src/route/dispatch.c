@@ -356,6 +356,12 @@ get_owners_version(const Router *router, const Group *group)
 	return group->n_changes + router->is_closing;
 }
 
+static bool
+must_queue_wait(const Group *group)
+{
+	return group->n_older > 0 || group->is_paused;
+}
+
 static Way
 find_way(const Router *router, Group *group, Choice *choice)
 {
@@ -368,7 +374,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 		group->is_blocked = true; /* first, so that no room goes unnoticed */
 		if (is_keyed && job->owners_version != get_owners_version(router, group))
 			return WAY_NONE; /* the new owner of its key may have older jobs to get */
-		if (group->n_older > 0 || !choice_make(choice))
+		if (must_queue_wait(group) || !choice_make(choice))
 			return WAY_NONE;
 		if (job->n_takers == 0 && !is_keyed) /* else an earlier job may still wait */
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
@@ -497,8 +503,31 @@ void
 dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue)
 {
 	brlock_write(router->lock);
-	((Group *) g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number)))->queue = queue;
+	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
+
+	group->queue = queue;
+	group->is_paused = false;
 	brlock_write_done(router->lock);
+}
+
+bool
+dispatch_pause_queue(Router *router, uint32_t number)
+{
+	bool have_arrived = true;
+
+	brlock_write(router->lock);
+	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
+
+	if (group != NULL)
+		group->is_paused = true;
+	for (uint32_t i = 0; group != NULL && i < group->members.nodes.n; i++) {
+		const MemberCapacity *capacity = choice_find_capacity(
+			router->capacities, grants_at(&group->members.nodes, i)->addr, number);
+
+		have_arrived &= capacity == NULL || capacity->n_coming == 0;
+	}
+	brlock_write_done(router->lock);
+	return have_arrived;
 }
 
 void
@@ -548,7 +577,8 @@ dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
 		node = grants_find(&group->members.nodes, owner->addr);
 	group->is_blocked = true;
 
-	bool has_room = group->n_older == 0 && (owner == NULL || member != NULL || node != NULL) &&
+	bool has_room = !must_queue_wait(group) &&
+	                (owner == NULL || member != NULL || node != NULL) &&
 	                choice_has_room(&choice, member, node);
 
 	router_n_steps += choice.n_steps;

@@ -69,6 +69,9 @@ void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t 
 
 void dispatch_wake_queue(Router *router, uint32_t number); /* from any worker */
 
+/* See vmq_group_pause(); from any worker. The pause ends with dispatch_set_queue(). */
+bool dispatch_pause_queue(Router *router, uint32_t number);
+
 /* In a keyed group. */
 KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, const Job *job);
 

@@ -47,6 +47,7 @@ struct Group {
 	Pool             pool;
 	Membership       membership;
 	VmqAddr          queue;
+	bool             is_paused; /* see dispatch_pause_queue() */
 	uint32_t         most_members;
 	uint32_t         n_changes; /* of the members */
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */

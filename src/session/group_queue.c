@@ -18,6 +18,7 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "core/returns.h"
 #include "core/slow_consumers.h"
 #include "group/former_members.h"
 #include "run/worker.h"
@@ -306,6 +307,8 @@ group_queue_take_over(Session *session, const ImageDelivery *stored)
 		delivery_read(stored->message->object, &receiver, session_get_group(session));
 
 	delivery.is_ahead = receiver.flags & RECORD_AHEAD;
+	if (receiver.id > 0)
+		returns_set(delivery.msg, delivery.group, (Returns){.n = (uint16_t) receiver.id});
 	make_durable(session);
 	scheduler_add_moved(session->rare->scheduler, delivery);
 }

@@ -199,14 +199,18 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 		load_waiting(session, stored, origin);
 }
 
-/* A job goes through the router, as a member may be connected, unless it has to stay beside its segments. */
+/*
+ * A job returns through the router, and so comes before those that wait here. But it has to keep its
+ * place if its group is keyed, or if the queue has segments.
+ */
 static void
 load_moved_message(Session *session, const ImageDelivery *stored)
 {
 	if (session != NULL && session->kind != SESSION_GROUP_QUEUE)
 		load_message(session, stored, FROM_MOVE);
 	else if (session != NULL && session->rare->scheduler != NULL && !stored->is_sent &&
-	         (queue_has_segments(&session->queue) || is_ahead(stored)))
+	         (scheduler_is_keyed(session->rare->scheduler) ||
+	          queue_has_segments(&session->queue) || is_ahead(stored)))
 		group_queue_take_over(session, stored);
 	else
 		merge_add_message(NULL, stored);

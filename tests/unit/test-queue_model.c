@@ -244,6 +244,18 @@ put_first(void)
 		queue_put_first(&run.queue, 1);
 }
 
+/* Behind segments, pinned deliveries have other places than in the list: cluster/keyed_moves.py tests those. */
+static void
+pin_tail(void)
+{
+	if (run.had_segments)
+		return;
+	queue_pin_tail(&run.queue);
+	run.n_first = 0;
+	for (guint i = 0; i < run.list->len; i++)
+		EXPECT(queue_peek(&run.queue, i)->is_ahead);
+}
+
 static void
 drop(void)
 {
@@ -349,6 +361,7 @@ load(void)
 		Delivery             delivery = delivery_read(waiting->message->object, &record, 0);
 
 		delivery.is_written = true;
+		delivery.is_placed = waiting->is_placed;
 		delivery.is_ahead = record.flags & RECORD_AHEAD;
 		queue_add(&run.queue, delivery, QUEUE_RESTORED);
 	}
@@ -437,8 +450,8 @@ play(unsigned seed)
 {
 	static void (*const usual[])(void) = {add,  take,         give_back,
 	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract, put_first, drop,
-	                                     drop,       recheck, read_some, restart};
+	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,    drop,
+	                                     recheck,    read_some, restart,   pin_tail};
 
 	run.seed = seed;
 	run.dice = g_rand_new_with_seed(seed);

@@ -9,6 +9,7 @@
 #include "relay/peer.h"
 
 #include <internal/long_queues.h>
+#include <internal/membership.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/move.h>
@@ -32,6 +33,7 @@
 
 typedef struct {
 	char *client_id, *mount;
+	enum { LEFT_READY, LEFT_KEYED_GROUP, LEFT_PAUSED_GROUP } state; /* see prepare_move() */
 } Left;
 
 /* What a worker has found. It may still be under way when the hand-over has ended. */
@@ -58,6 +60,9 @@ struct Handover {
 		last_leaving; /* likewise. A later claim can only take a session that they have found. */
 	const char *obstacle;   /* interned; NULL: there is none */
 	uint64_t    looked_at;  /* inboxes_count_bytes() at the last look for long queues */
+
+	/* Maps the key of each peer to the next number of its spool when the last group was paused. */
+	GHashTable *job_ends;
 
 	VmqTimer *timer;
 };
@@ -101,7 +106,16 @@ on_found(void *data)
 static void
 on_session(const char *client_id, const char *mount, void *sessions)
 {
-	Left left = {g_strdup(client_id), g_strdup(mount)};
+	Left left = {g_strdup(client_id), g_strdup(mount), LEFT_READY};
+
+	g_array_append_val((GArray *) sessions, left);
+}
+
+static void
+on_group(const char *group, const char *mount, void *sessions)
+{
+	Left left = {g_strdup(group), g_strdup(mount),
+	             vmq_group_is_keyed(group) ? LEFT_KEYED_GROUP : LEFT_READY};
 
 	g_array_append_val((GArray *) sessions, left);
 }
@@ -114,7 +128,7 @@ find_sessions(void *data)
 	vmq_keepers_close(found->cluster->has_map);
 	found->n_groups = vmq_sessions_foreach(on_session, found->sessions);
 	if (found->cluster->has_map) {
-		vmq_keepers_foreach(on_session, found->sessions);
+		vmq_keepers_foreach(on_group, found->sessions);
 		found->n_groups = 0;
 	}
 	vmq_invoke(0, on_found, found, found_free);
@@ -174,6 +188,47 @@ find_heirs(const Cluster *cluster)
 	return heirs;
 }
 
+static void
+note_job_ends(Handover *handover)
+{
+	FOR_EACH_PEER (peer, handover->cluster) {
+		uint64_t end = spool_next_number(peer_get_spool(peer));
+
+		g_hash_table_insert(handover->job_ends, g_strdup(peer->key),
+		                    g_memdup2(&end, sizeof(end)));
+	}
+}
+
+/* A peer with a full disk may acknowledge nothing for long, and the other members must not wait for it. */
+static bool
+are_jobs_acknowledged(const Handover *handover)
+{
+	FOR_EACH_PEER (peer, handover->cluster) {
+		const uint64_t *end = g_hash_table_lookup(handover->job_ends, peer->key);
+
+		if (end != NULL && peer_is_listed(peer) && peer_has_groups(peer) &&
+		    !peer_is_full(peer) && spool_oldest_number(peer_get_spool(peer)) < *end)
+			return false;
+	}
+	return true;
+}
+
+/*
+ * Returns whether the session may move now. The queue of a keyed group first pauses until the peers have
+ * the jobs that it has sent. Otherwise later jobs could overtake these by way of the queue's next node.
+ */
+static bool
+prepare_move(Handover *handover, Left *left)
+{
+	if (left->state == LEFT_KEYED_GROUP && vmq_group_pause(left->client_id)) {
+		note_job_ends(handover);
+		left->state = LEFT_PAUSED_GROUP;
+	}
+	if (left->state == LEFT_PAUSED_GROUP && are_jobs_acknowledged(handover))
+		left->state = LEFT_READY;
+	return left->state == LEFT_READY;
+}
+
 /*
  * To each heir in turn. While this node has a claim of the client, another node may be fetching the
  * session. That is looked at again later.
@@ -186,15 +241,18 @@ give_some(Handover *handover, const GPtrArray *heirs)
 	GArray       *sessions = handover->sessions;
 	unsigned      most = handover->cluster->has_map ? MAX_LEAVING_IN_BATCHES : MAX_LEAVING;
 
-	while (heirs->len > 0 && sessions->len > 0 && moves_count_leaving(moves) < most) {
-		const Left *left = &g_array_index(sessions, Left, sessions->len - 1);
+	for (guint i = sessions->len;
+	     heirs->len > 0 && i-- > 0 && moves_count_leaving(moves) < most;) {
+		Left *left = &g_array_index(sessions, Left, i);
 
+		if (!prepare_move(handover, left))
+			continue;
 		if (!claims_has_client(claims, left->client_id, left->mount))
 			moves_hand_over(moves, heirs->pdata[handover->n_given++ % heirs->len],
 			                left->client_id, left->mount, false);
 		else
 			handover->is_last = false;
-		g_array_set_size(sessions, sessions->len - 1);
+		g_array_remove_index_fast(sessions, i);
 	}
 }
 
@@ -389,6 +447,7 @@ handover_new(Cluster *cluster, void (*on_done)(Cluster *cluster))
 	handover->on_done = on_done;
 	handover->sessions = g_array_new(FALSE, FALSE, sizeof(Left));
 	g_array_set_clear_func(handover->sessions, left_clear);
+	handover->job_ends = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	handover->obstacle = SEARCH;
 	handover->timer = vmq_timer_new(cluster->has_map ? on_drain_timer : on_timer, handover);
 	vmq_timer_set(handover->timer, INTERVAL_MS);
@@ -437,5 +496,6 @@ handover_free(Handover *handover)
 		return;
 	vmq_timer_free(handover->timer);
 	g_array_unref(handover->sessions);
+	g_hash_table_unref(handover->job_ends);
 	g_free(handover);
 }
