@@ -3,20 +3,33 @@
 
 `./dev upgrade COMMIT` runs this, with the build tree of that commit in VMQ_OLD_BUILDDIR.
 """
+import contextlib
+import itertools
 import os
+import pathlib
 import random
+import re
+import time
 
 from lib.backlogs import await_segments, backend, leave, pile_up
-from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
+from lib.checked import SEED, Publisher, Subscriber, await_messages, finish, without_repetitions
 from lib.cluster import await_filters, await_map, await_whole
+from lib.control import ask
 from lib.daemon import BUILD
-from lib.dead_nodes import Nodes
+from lib.dead_nodes import Nodes, await_known
+from lib.exports import Hook, flood
 from lib.mqtt import Closed
-from lib.pools import work_until
+from lib.pools import Worker, publish_jobs, work_until
 from lib.tap import diagnose, run, skip, test, within
 from lib.wait import wait_until
 
 OLD_BUILD = os.environ["VMQ_OLD_BUILDDIR"]
+OLD_CONFIGURE = (pathlib.Path(OLD_BUILD).parent / "configure.ac").read_text(encoding="utf-8")
+OLD_VERSION = tuple(map(int, re.search(r"AC_INIT\(\[vibemq\], \[(\d+)\.(\d+)", OLD_CONFIGURE).groups()))
+HAS_EXPORTS = os.path.exists(os.path.join(OLD_BUILD, ".libs", "export.so"))
+HAS_KEYED_GROUPS = OLD_VERSION >= (0, 2)
+
+serials = itertools.count()
 
 
 class Balancer:
@@ -65,12 +78,86 @@ def install(node, tree):
     node.binary, node.plugin_dir = os.path.join(tree, "vibemqd"), os.path.join(tree, ".libs")
 
 
+def is_before_0_5(node):
+    return OLD_VERSION < (0, 5) and node.binary == os.path.join(OLD_BUILD, "vibemqd")
+
+
+class Shop(Hook):
+    """A webhook that takes longer for an order than a drain takes for a step."""
+
+    def __init__(self):
+        super().__init__()
+        self.answer = lambda _: time.sleep(0.15) or (200, b"")
+
+    def order(self, node, n):
+        orders = [str(next(serials)) for _ in range(n if HAS_EXPORTS else 0)]
+        client = node.client("", timeout=60)
+        flood(client, "orders", map(str.encode, orders))
+        client.disconnect()
+        return orders
+
+    def expect(self, orders, may_repeat):
+        wait_until(lambda: set(orders) <= set(self.payloads()), 60, lambda: "%s in %s" % (orders, self.payloads()))
+        got = [one for one in self.payloads() if one in orders]
+        assert (without_repetitions(got) if may_repeat else got) == orders, "the webhook got %s" % got
+
+
+def drain(nodes, node):
+    """Before 0.5.0, a drain stalls an export on that node. Returns the orders, which then come after the stop."""
+    other = nodes.without(node)[0]
+    nodes.shop.expect(nodes.shop.order(other, 1), may_repeat=True)      # the export has settled on a node
+    has_export = HAS_EXPORTS and any(line.get("queueing") for line in node.answer("exports"))
+    ask(node, "drain")
+    node.is_open = False
+    orders = nodes.shop.order(other, 8)
+    if not (has_export and is_before_0_5(node)):
+        nodes.shop.expect(orders, may_repeat=False)
+    wait_until(lambda: node.status()["clients"] == 0, 60, "the end of the drain")
+    diagnose("%s is drained%s" % (node.name, ", and has the export" if has_export else ""))
+    return orders
+
+
+@contextlib.contextmanager
+def keyed_backlog(nodes, node):
+    """Jobs wait at the node while it ends. Each of their groups has one busy member at another node.
+
+    With QoS 2, each job comes once. Before 0.5.0, a member's node could put the backlog before older jobs.
+    """
+    topic, jobs, homes = "keyed/%d" % next(serials), list(range(200)), nodes.without(node)
+    members = {Worker(home, "%s/%d" % (topic, i), filters=("$share/keyed%d/%s" % (i, topic),)): home
+               for i, home in enumerate(homes * 4 if HAS_KEYED_GROUPS else [])}
+    for home in homes:
+        await_known(home, node)
+    if members:
+        publish_jobs(node.client(topic, timeout=60), jobs, 2, topic)
+    yield
+    work_until(members, lambda: all(len(set(one.jobs)) == len(jobs) for one in members))
+    for member, home in members.items():
+        member.work()
+        got = sorted(member.jobs) if is_before_0_5(home) else member.jobs
+        assert got == jobs, "a member at %s got the jumps %s" % (home.name, find_jumps(got))
+        leave(member)
+
+
+def find_jumps(numbers):
+    return [(one, following) for one, following in zip([-1] + numbers, numbers) if following != one + 1]
+
+
+@contextlib.contextmanager
 def old_nodes(_):
     nodes = Nodes(on_disk=True)
+    nodes.shop = Shop()
     for node in nodes.nodes:
         node.settings["workers"] = 4
+        if HAS_KEYED_GROUPS:
+            node.settings["limits"] = {**node.settings["limits"],
+                                       "groups": [{"name": "keyed*", "strategy": "by_publisher"}]}
+        if HAS_EXPORTS:
+            node.settings["plugins"].append(
+                {"name": "export", "to": [{"name": "shop", "topics": ["orders"], "webhook": nodes.shop.url}]})
         install(node, OLD_BUILD)
-    return nodes
+    with nodes.shop, nodes:
+        yield nodes
 
 
 def make_clients(kind, nodes):
@@ -91,7 +178,7 @@ def restart_with(tree, nodes, node):
 
 
 def change_under_traffic(nodes, tree):
-    """Restarts each node with that build, and then crashes one. Returns the other two."""
+    """Drains and restarts each node with that build, and then crashes one. Returns the other two."""
     diagnose("VMQ_SEED=%d" % SEED)
     subscribers, publishers = make_clients(Subscriber, nodes), make_clients(Paced, nodes)
     roamers = [Roamer(nodes, one) for one in publishers]
@@ -104,12 +191,19 @@ def change_under_traffic(nodes, tree):
     clients = subscribers + roamers + publishers
     await_traffic(clients, roamers)
     for node in nodes.nodes:
-        restart_with(tree, nodes, node)
+        with keyed_backlog(nodes, node):
+            batches = drain(nodes, node), nodes.shop.order(nodes.without(node)[0], 8)
+            restart_with(tree, nodes, node)
+        for orders in batches:
+            nodes.shop.expect(orders, may_repeat=True)
         await_traffic(clients, roamers)
         diagnose("versions: " + ", ".join(one.status()["version"] for one in nodes.nodes))
     busiest = max(nodes.nodes, key=lambda node: node.status()["sessions"])
-    nodes.crash(busiest)
-    await_map(nodes.without(busiest)[0], lambda map: map.is_served_by(nodes.without(busiest)))
+    with keyed_backlog(nodes, busiest):
+        orders = nodes.shop.order(busiest, 8)
+        nodes.crash(busiest)
+        await_map(nodes.without(busiest)[0], lambda map: map.is_served_by(nodes.without(busiest)))
+    nodes.shop.expect(orders, may_repeat=True)
     await_traffic(clients, roamers)
     finish(publishers, subscribers)
     for one in roamers:
@@ -142,7 +236,7 @@ def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
         work_until([reader], lambda: len(set(reader.jobs)) == len(numbers))
         reader.work()
         got = reader.jobs
-        jumps = [(one, following) for one, following in zip([-1] + got, got) if following != one + 1]
+        jumps = find_jumps(got)
         assert sorted(got) == numbers, "%s got %d messages, so some came twice: %s" % (name, len(got), jumps)
         assert got == numbers, "%s got each message once, but with the jumps %s" % (name, jumps)
 
