@@ -17,7 +17,7 @@ LARGE = 3000
 def for_test(one):
     nodes = dead_nodes.Nodes(**{"on_disk": True, **one.config.get("cluster", {})})
     for node in nodes.nodes:
-        node.settings.update(workers=4, drain_timeout="60s", limits={
+        node.settings.update(workers=4, drain_timeout="20s", limits={
             "groups": [{"name": "*", "strategy": one.config.get("strategy", "by_publisher")}],
             **one.config.get("limits", {})})
     return nodes
@@ -172,7 +172,7 @@ def a_merged_queue_keeps_its_order_in_the_next_failover(nodes):
 
 @test
 @within(180)
-@config(cluster={"behind_proxy": (2, 3), "ack_timeout": "60s"})
+@config(cluster={"behind_proxy": (2, 3), "ack_timeout": "10s"})
 def a_backlog_does_not_overtake_the_jobs_in_a_slow_link(nodes):
     replica = dead_nodes.replica_of(nodes, nodes[1])
     (home,) = nodes.without(nodes[1], replica)

@@ -124,7 +124,7 @@ def keyed_backlog(nodes, node):
     With QoS 2, each job comes once. Before 0.5.0, a member's node could put the backlog before older jobs.
     """
     topic, jobs, homes = "keyed/%d" % next(serials), list(range(200)), nodes.without(node)
-    members = {Worker(home, "%s/%d" % (topic, i), filters=("$share/keyed%d/%s" % (i, topic),)): home
+    members = {Worker(home, "%s/%d" % (topic, i), 20, filters=("$share/keyed%d/%s" % (i, topic),)): home
                for i, home in enumerate(homes * 4 if HAS_KEYED_GROUPS else [])}
     for home in homes:
         await_known(home, node)
