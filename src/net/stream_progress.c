@@ -54,8 +54,9 @@ vmq_stream_update_progress(const VmqStream *stream, VmqProgress *progress, bool 
 	struct tcp_info info;
 
 	if (get_tcp_info(stream, &info) && info.tcpi_bytes_received > 0) {
-		/* On a dead line data is still sent, and a full receiver still answers probes. */
-		uint32_t out_idle_ms = MAX(info.tcpi_last_data_sent, info.tcpi_last_ack_recv);
+		/* A receiver that is full acknowledges no data, but still answers probes. */
+		bool     is_full = info.tcpi_unacked == 0 && info.tcpi_notsent_bytes > 0;
+		uint32_t out_idle_ms = is_full ? info.tcpi_last_data_sent : info.tcpi_last_ack_recv;
 
 		sample.in.n_bytes = info.tcpi_bytes_received;
 		sample.in.moved_ms = now_ms - info.tcpi_last_data_recv;
