@@ -74,6 +74,15 @@ def a_reload_names_the_options_that_need_a_restart(broker):
 
 
 @test
+def a_generated_password_that_cannot_be_printed_is_an_error(broker):
+    broker.settings["plugins"] = [{"name": "auth"}]
+    with open("/dev/full", "wb") as full:
+        done = start_vibemqctl(with_control(broker).start(), "user", "add", "ann", "--generate",
+                               stdout=full, stderr=subprocess.PIPE)
+    assert "its output cannot be written" in done.communicate()[1] and done.returncode == 1
+
+
+@test
 def a_node_that_waits_for_its_cluster_says_so_when_it_refuses_a_change(broker):
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))

@@ -455,6 +455,11 @@ main(int argc, char **argv)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
 	else if (command.hint != NULL && fflush(stdout) == 0)
 		fprintf(stderr, "vibemqctl: %s\n", command.hint);
+	/* The answer may have had the only copy of a generated password. */
+	if (status == EXIT_SUCCESS && (fflush(stdout) != 0 || ferror(stdout))) {
+		fputs("vibemqctl: the command has run, but its output cannot be written\n", stderr);
+		status = EXIT_FAILURE;
+	}
 	connection_close(connection);
 	json_array_unref(command.arguments);
 	g_string_free(command.verbs, TRUE);
