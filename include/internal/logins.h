@@ -11,14 +11,20 @@
 VMQ_EXPORT void     vmq_client_set_hash_digest(VmqConnect *connect, uint32_t digest);
 VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 
-/* The bytes of the names, password, will and properties in the client's CONNECT. */
+/* The bytes of the client's CONNECT, and of what the broker has read behind it. */
 VMQ_EXPORT uint32_t vmq_client_get_connect_size(const VmqClient *client);
 
 /*
- * The bytes that the process may still take: up to limits.memory_limit, and in any case up to 80 % of
- * the memory of its control group or machine. Each call measures. Control.
+ * The bytes that the process may still take: up to 85 % of limits.memory_limit, and in any case up to
+ * 80 % of the memory of its control group or machine. Each call measures. Control.
  */
 VMQ_EXPORT uint64_t vmq_memory_measure_free(void);
+
+/*
+ * The memory of one running hash does not count for limits.memory_limit, up to a third of that. It is
+ * free again in a moment, so no client or message is to be dropped for it. 0: none runs. Control.
+ */
+VMQ_EXPORT void vmq_memory_set_scratch(uint64_t bytes);
 
 /* The cores that the affinity and the control group allow; at least 1. */
 VMQ_EXPORT unsigned vmq_count_usable_cores(void);

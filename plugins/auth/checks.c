@@ -56,7 +56,7 @@ typedef struct {
 	VmqTicket ticket;
 	int64_t   added_ms, began_ms, forgotten_ms;
 	int64_t   limit_ms; /* from added_ms until the broker closes the connection */
-	bool      is_done;
+	bool      is_done, was_deferred;
 	bool      is_forgotten; /* no client waits for the answer */
 
 	/* In place of the ticket, for a login at the console. */
@@ -152,6 +152,14 @@ static void
 note_work_bytes(Checks *checks, uint64_t bytes)
 {
 	checks->work_bytes = checks->n_running > 0 ? MAX(checks->work_bytes, bytes) : bytes;
+}
+
+static void
+set_running(Checks *checks, unsigned n)
+{
+	checks->n_running = n;
+	if (checks->work_bytes != 0)
+		vmq_memory_set_scratch(n > 0 ? checks->work_bytes : 0);
 }
 
 static void
@@ -291,15 +299,30 @@ refuse_if_late(Pending *pending, unsigned n_before)
 	                    n_before / checks->n_places))
 		return false;
 	refuse_busy(pending, counters.late,
-	            "so many passwords wait that its check would end after limits.connect_timeout, "
-	            "or after clients give up");
+	            "so many passwords wait that its check would end after limits.connect_timeout");
 	return true;
+}
+
+/* A client that may be about to give up goes to the end of the queue, once. If it stays, it gets its check. */
+static bool
+defer_if_leaving(Pending *pending)
+{
+	Checks *checks = pending->checks;
+
+	if (pending->was_deferred ||
+	    !pace_expects_to_leave(&checks->pace, vmq_now_ms() - pending->added_ms))
+		return false;
+
+	g_autofree char *key = checks_get_network(pending->check.address);
+
+	pending->was_deferred = true;
+	return fair_queue_push(checks->waiting, key, CHECKS_NO_LIMIT, &pending->item, pending);
 }
 
 static void
 start_check(Pending *pending)
 {
-	pending->checks->n_running++;
+	set_running(pending->checks, pending->checks->n_running + 1);
 	pending->began_ms = vmq_now_ms();
 	pending->check.start(&pending->check);
 }
@@ -328,9 +351,10 @@ start_checks(Checks *checks)
 			return;
 		checks->was_guests = is_guest;
 		if (is_guest && ((Guest *) next)->start(next)) {
-			checks->n_running++;
+			set_running(checks, checks->n_running + 1);
 			checks->n_guests++;
-		} else if (!is_guest && !skip_check(next) && !refuse_if_late(next, 0)) {
+		} else if (!is_guest && !skip_check(next) && !refuse_if_late(next, 0) &&
+		           !defer_if_leaving(next)) {
 			start_check(next);
 		}
 	}
@@ -354,7 +378,7 @@ checks_remove_guest(Checks *checks, Guest *guest)
 void
 checks_end_guest(Checks *checks)
 {
-	checks->n_running--;
+	set_running(checks, checks->n_running - 1);
 	checks->n_guests--;
 	start_checks(checks);
 }
@@ -368,7 +392,7 @@ leave_running(Pending *pending)
 	if (!pending->is_forgotten)
 		pace_note_answer(&checks->pace, vmq_now_ms() - pending->began_ms);
 	pending_end(pending);
-	checks->n_running--;
+	set_running(checks, checks->n_running - 1);
 	start_checks(checks);
 	checks_free(checks);
 }
@@ -384,8 +408,7 @@ check_finish(Check *check, VmqReason reason, const char *why)
 {
 	Pending *pending = (Pending *) check;
 
-	/* Strangers who guess and leave say nothing about the patience of real clients. */
-	if (pending->is_forgotten && why == NULL)
+	if (pending->is_forgotten)
 		note_waste(pending);
 	answer(pending, reason, why);
 	leave_running(pending);

@@ -28,3 +28,6 @@ void pace_note_idle(Pace *pace);                     /* no check waits or runs *
  * have run one after the other.
  */
 bool pace_is_in_time(const Pace *pace, int64_t limit_ms, int64_t waited_ms, unsigned n_before);
+
+/* Whether a client has waited about as long as those that gave up. One that has waited much longer is patient. */
+bool pace_expects_to_leave(const Pace *pace, int64_t waited_ms);

@@ -23,6 +23,8 @@
 
 #define LOOK_MS 100
 
+#define PRESSED_PERCENT 85
+
 /*
  * How often free memory is returned to the kernel while memory is short. It takes a while, and
  * closed connections need up to a second to free theirs.
@@ -47,6 +49,9 @@
 
 static _Atomic uint64_t children_bytes; /* when control last measured them */
 static atomic_uint      n_admitted;     /* since then */
+
+/* See vmq_memory_set_scratch(). The second is the resident set before that memory was taken. */
+static _Atomic uint64_t scratch_bytes, before_scratch;
 
 static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
 static VmqTimer    *timer;
@@ -138,9 +143,26 @@ read_resident(const char *path, bool with_files)
 }
 
 static uint64_t
-measure(void)
+measure_with_scratch(void)
 {
 	return read_resident("/proc/self/statm", true);
+}
+
+/* The scratch memory may not be resident yet, so subtracting all of it could give too little. */
+static uint64_t
+measure(void)
+{
+	uint64_t scratch = scratch_bytes, before = before_scratch, bytes = measure_with_scratch();
+
+	return MAX(bytes - MIN(scratch, bytes), MIN(before, bytes));
+}
+
+void
+vmq_memory_set_scratch(uint64_t bytes)
+{
+	if (scratch_bytes == 0 && bytes != 0)
+		before_scratch = measure_with_scratch();
+	scratch_bytes = MIN(bytes, core_limits()->memory_limit / 3);
 }
 
 /* A child inherits its files in memory as its first descriptors. They are in no resident set. */
@@ -300,7 +322,7 @@ set_levels(uint64_t bytes, uint64_t limit)
 {
 	uint64_t children = children_bytes, own = bytes - MIN(bytes, children);
 
-	is_pressed = limit != 0 && own >= limit / 100 * 85;
+	is_pressed = limit != 0 && own >= limit / 100 * PRESSED_PERCENT;
 	is_overdrawn = limit != 0 && own >= limit / 100 * 110;
 	reserve_measure(limit);
 }
@@ -387,10 +409,10 @@ vmq_memory_measure_free(void)
 		installed_bytes = MIN(group, pages * (uint64_t) sysconf(_SC_PAGESIZE));
 	}
 
-	uint64_t most = installed_bytes / 100 * 80, used = measure() + children_bytes;
+	uint64_t most = installed_bytes / 100 * 80, used = measure_with_scratch() + children_bytes;
 
 	if (core_limits()->memory_limit != 0)
-		most = MIN(most, core_limits()->memory_limit);
+		most = MIN(most, core_limits()->memory_limit / 100 * PRESSED_PERCENT);
 	return most - MIN(used, most);
 }
 

@@ -305,19 +305,6 @@ deny_bad_will(Conn *conn, const MqttWill *will)
 	return true;
 }
 
-static uint32_t
-measure_connect(const MqttConnect *connect)
-{
-	const MqttWill *will = &connect->will;
-	size_t          size = connect->client_id.size + connect->properties.raw.size;
-
-	size += connect->has_username ? connect->username.size : 0;
-	size += connect->has_password ? connect->password.size : 0;
-	if (connect->has_will)
-		size += will->topic.size + will->payload.size + will->properties.raw.size;
-	return (uint32_t) size;
-}
-
 VmqReason
 conn_on_connect(Conn *conn, const MqttPacket *packet)
 {
@@ -359,7 +346,6 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 	conn->client.id = g_steal_pointer(&request->client_id);
 	conn->client.username = g_steal_pointer(&request->username);
 	conn->client.is_certified = user != NULL;
-	conn->client.connect_size = measure_connect(connect);
 	if (request->auth_method != NULL)
 		conn_change_rare(conn)->auth_method = g_steal_pointer(&request->auth_method);
 	if (conn_close_if_shut_out(conn))

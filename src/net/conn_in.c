@@ -565,6 +565,8 @@ process_packets(Conn *conn, VmqBytes bytes)
 	uint64_t      first_step = publish_steps();
 	bool          has_rulings = hooks_get_service() != NULL || conn->rare->inquiry != NULL;
 
+	if (conn->state == CONN_AWAITING_CONNECT)
+		conn->client.connect_size = (uint32_t) all;
 	while (bytes.size > 0 && is_reading(conn)) {
 		bool     is_active = conn->state == CONN_ACTIVE;
 		uint32_t max_size =

@@ -125,17 +125,16 @@ static void
 revoke_user(Session *session)
 {
 	if (session->rights.state != RIGHTS_REVOKED)
-		vmq_info_limited(1000, "session",
-		                 "client=%s user=%s cannot log in any more: %s gets no messages",
+		vmq_info_limited(1000, "session", "client=%s user=%s cannot log in any more%s",
 		                 session->owner.client_id,
 		                 session->owner.username != NULL ? session->owner.username : "-",
-		                 session->outlet != NULL ? "it is disconnected, and"
-		                                         : "its session");
+		                 session->outlet != NULL ? " as it did, and is disconnected"
+		                                         : ": its session gets no messages");
 	await_review(session, RIGHTS_REVOKED);
 	drop_will(session);
 	if (session->outlet != NULL)
 		session->outlet->close(session->conn, VMQ_REASON_NOT_AUTHORIZED,
-		                       "its user cannot log in any more");
+		                       "its user cannot log in any more, or has a new password");
 }
 
 /* ---- rounds of the rights service ---- */

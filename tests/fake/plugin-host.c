@@ -303,6 +303,11 @@ vmq_memory_measure_free(void)
 	return fake_host.free_memory;
 }
 
+void
+vmq_memory_set_scratch(G_GNUC_UNUSED uint64_t bytes)
+{
+}
+
 uint64_t
 vmq_memory_get_limit(void)
 {

@@ -114,7 +114,7 @@ START_TEST(nobody_is_refused_while_the_queue_ends_in_time)
 }
 END_TEST
 
-START_TEST(strangers_who_guess_and_leave_get_no_patient_client_refused)
+START_TEST(clients_that_give_up_get_no_patient_client_refused)
 {
 	Checks *checks = checks_new(1, &(CheckLimits){1000, 100, 64 << 20});
 	Login   logins[20];
@@ -124,16 +124,15 @@ START_TEST(strangers_who_guess_and_leave_get_no_patient_client_refused)
 	for (unsigned i = 0; i < G_N_ELEMENTS(logins); i++)
 		ck_assert(arrive(checks, &logins[i], i));
 	for (Login *login; (login = g_queue_pop_head(&running)) != NULL; leave(login)) {
-		bool is_stranger = login < &logins[10];
+		bool gives_up = login < &logins[10];
 
-		if (is_stranger)
+		if (gives_up)
 			leave(login);
 		fake_host.now_us += CHECK_MS * 1000l;
-		check_finish(login->check,
-		             is_stranger ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_SUCCESS,
-		             is_stranger ? "wrong password" : NULL);
+		check_finish(login->check, VMQ_REASON_SUCCESS, NULL);
 	}
 	ck_assert_int_eq(fake_host_counter("vibemq_auth_late_total"), 0);
+	ck_assert_uint_eq(fake_host.n_answers, G_N_ELEMENTS(logins));
 	checks_free(checks);
 }
 END_TEST
@@ -159,7 +158,7 @@ START_TEST(one_address_leaves_half_of_the_bytes_to_others)
 END_TEST
 
 UNIT_MAIN("auth-checks", one_address_leaves_half_of_the_bytes_to_others,
-          strangers_who_guess_and_leave_get_no_patient_client_refused,
+          clients_that_give_up_get_no_patient_client_refused,
           no_check_begins_that_would_end_after_the_timeout,
           few_checks_are_wasted_on_clients_that_give_up_earlier,
           nobody_is_refused_while_the_queue_ends_in_time)

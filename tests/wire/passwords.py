@@ -137,5 +137,19 @@ def hashes_are_computed_one_by_one_if_two_do_not_fit_into_memory(broker):
     assert broker.peak_kib() - before < 30 * 1024
 
 
+@test
+@within(120)
+@config(is_measured=True)
+def the_one_hash_that_can_always_run_costs_no_client_its_connection(broker):
+    """The hash takes 16 MiB, and only 12 MiB are left below the limit."""
+    filler = broker.client("filler", username="alice", password="secret")
+    for i in range(40):
+        filler.published("ballast/%d" % i, bytes(1000000), 1, retain=True)
+    broker.reload(limits={"memory_limit": "%dKiB" % (broker.resident_kib() + 12 * 1024)})
+    clients = [connect_from(broker, "127.0.0.1", "wrong") for _ in range(40)]
+    assert {one.recv(4) for one in clients} == {BAD_PASSWORD}
+    assert not broker.logged("memory_limit of .* is reached"), broker.log()
+
+
 allow_descriptors()
 run(given=Guarded)
