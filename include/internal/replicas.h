@@ -13,6 +13,34 @@
 VMQ_EXPORT bool vmq_replica_read_needed(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func,
                                         void *data, GError **error);
 
+/*
+ * As ops->read(), but for a damaged replica: it passes on a complete journal that has whatever can
+ * still be read. It fails only for errors other than G_FILE_ERROR_IO.
+ *
+ * Threads: that of `handle`.
+ */
+VMQ_EXPORT bool vmq_replica_salvage(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func,
+                                    void *data, GError **error);
+
+/*
+ * A *watermark* is a unit without records at the end of a commit. It says that all units up to the
+ * previous watermark were acknowledged. So a copy of a journal shows whether it matters that
+ * another copy lacks its end. Versions up to 0.4.0 store watermarks, and otherwise ignore them.
+ */
+typedef struct {
+	VmqJournalExtent last;         /* The last watermark is here. */
+	VmqJournalExtent acknowledged; /* At least this much was acknowledged. */
+} VmqWatermarks;
+
+/* Makes the broker write watermarks from now on. They cause no commits of their own. Control. */
+VMQ_EXPORT void vmq_journal_write_watermarks(void);
+
+/* As vmq_journal_extend(), and also updates `marks`, which begin as all zeros. Any thread. */
+VMQ_EXPORT void vmq_journal_measure(VmqJournalExtent *extent, VmqWatermarks *marks, VmqBytes unit);
+
+/* Returns how much of vmq_journal_get_found_extent() is known to be acknowledged. Control. */
+VMQ_EXPORT VmqJournalExtent vmq_journal_get_found_acknowledged(void);
+
 /* Calls func() with each part of what vmq_journal_copy_pack() would return, so that it is never in memory at once. */
 VMQ_EXPORT void vmq_journal_copy_pack_parts(VmqJournalCopy *copy, VmqUnitFunc func, void *data);
 

@@ -9,6 +9,7 @@
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/retained.h"
+#include "journal/copy.h"
 
 #include <internal/replicas.h>
 #include <vibemq/hash.h>
@@ -159,5 +160,60 @@ vmq_replica_read_needed(const VmqReplicasOps *ops, void *handle, VmqUnitFunc fun
 	g_hash_table_unref(filter.will_topics);
 	g_hash_table_unref(filter.retained);
 	buf_free(&filter.unit);
+	return is_read;
+}
+
+/* ---- a damaged replica ---- */
+
+typedef struct {
+	Image      *image;
+	unsigned    n_parts;
+	VmqUnitFunc func;
+	void       *data;
+} Salvage;
+
+static void
+on_readable_unit(VmqBytes unit, void *data)
+{
+	image_apply(((Salvage *) data)->image, unit);
+}
+
+static bool
+read_despite_damage(const VmqReplicasOps *ops, void *handle, Salvage *salvage, GError **error)
+{
+	g_autoptr(GError) problem = NULL;
+
+	if (ops->read(handle, on_readable_unit, salvage, &problem) ||
+	    g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_IO))
+		return true;
+	g_propagate_error(error, g_steal_pointer(&problem));
+	return false;
+}
+
+/* The parts alternate between the size of a unit and the unit. */
+static void
+on_packed_part(VmqBytes part, void *data)
+{
+	Salvage *salvage = data;
+
+	if (salvage->n_parts++ % 2 == 1)
+		salvage->func(part, salvage->data);
+}
+
+bool
+vmq_replica_salvage(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
+                    GError **error)
+{
+	Salvage salvage = {.image = image_new(), .func = func, .data = data};
+	bool    is_read = read_despite_damage(ops, handle, &salvage, error);
+
+	if (is_read && image_start_again(&salvage.image))
+		is_read = read_despite_damage(ops, handle, &salvage, error);
+
+	VmqJournalCopy *copy = copy_new_for(salvage.image);
+
+	if (is_read)
+		vmq_journal_copy_pack_parts(copy, on_packed_part, &salvage);
+	vmq_journal_copy_free(copy);
 	return is_read;
 }

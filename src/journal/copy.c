@@ -86,6 +86,18 @@ vmq_journal_extend(VmqJournalExtent *extent, VmqBytes unit)
 	extent->n_units += extent->round != 0 && !extent->has_ended;
 }
 
+/* A watermark says nothing about one that an earlier writer has left. Each writer begins a round. */
+void
+vmq_journal_measure(VmqJournalExtent *extent, VmqWatermarks *marks, VmqBytes unit)
+{
+	vmq_journal_extend(extent, unit);
+	if (unit.size != 1 || extent->round == 0 || extent->has_ended)
+		return;
+	if (marks->last.round == extent->round)
+		marks->acknowledged = marks->last;
+	marks->last = *extent;
+}
+
 /* Takes a whole unit from the start; false if there is none. */
 static bool
 take_unit(VmqBytes *bytes, VmqBytes *unit)

@@ -35,6 +35,7 @@ static struct {
 	_Atomic uint64_t      slowest; /* vmq_journal_follow_slowest(); 0: `pace` counts */
 	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
 	VmqJournalExtent      found;
+	VmqWatermarks         found_marks;
 	bool                  disk_lags;
 } follow;
 
@@ -155,7 +156,7 @@ follow_exists(void)
 void
 follow_replay(VmqBytes unit)
 {
-	vmq_journal_extend(&follow.found, unit);
+	vmq_journal_measure(&follow.found, &follow.found_marks, unit);
 }
 
 void
@@ -180,6 +181,7 @@ follow_stop(void)
 	follow.end = follow.safe = follow.pace = follow.slowest = 0;
 	follow.since_round = follow.in_round = 0;
 	follow.found = (VmqJournalExtent){0};
+	follow.found_marks = (VmqWatermarks){0};
 	follow.disk_lags = false;
 }
 
@@ -198,6 +200,18 @@ vmq_journal_get_found_extent(VmqHost *host)
 {
 	(void) host;
 	return follow.found;
+}
+
+VmqJournalExtent
+vmq_journal_get_found_acknowledged(void)
+{
+	return follow.found_marks.acknowledged;
+}
+
+void
+vmq_journal_write_watermarks(void)
+{
+	commit_set_watermark(RECORD_VERSION);
 }
 
 bool

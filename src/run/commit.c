@@ -62,6 +62,9 @@ static uint64_t        told[WORKER_MAX]; /* how many of its units each worker kn
 static uint64_t        taken_end;        /* of the units that the thread has taken */
 static DelayBudget     delays;
 
+static uint8_t  watermark;     /* commit_set_watermark(); 0: none are written */
+static uint64_t watermark_end; /* the position of the last one */
+
 static CommitOps        ops;
 static VmqCounter       times; /* a histogram */
 static pthread_t        thread;
@@ -504,6 +507,28 @@ spare_disk(Pending *taken)
 	pthread_mutex_unlock(&lock);
 }
 
+void
+commit_set_watermark(uint8_t byte)
+{
+	pthread_mutex_lock(&lock);
+	watermark = byte;
+	pthread_mutex_unlock(&lock);
+}
+
+static void
+add_watermark(Pending *taken, uint64_t end)
+{
+	pthread_mutex_lock(&lock);
+	if (watermark != 0 && taken->units->len > 0 && told_end >= watermark_end) {
+		Buf unit = {0};
+
+		buf_append_u8(&unit, watermark);
+		g_array_append_val(taken->units, unit);
+		watermark_end = end;
+	}
+	pthread_mutex_unlock(&lock);
+}
+
 /* Gives the units to the copy, and moves them to those that the disk does not have yet. */
 static void
 pass_on(Pending *taken, uint64_t end, GArray *unwritten)
@@ -552,6 +577,7 @@ run_thread(void *unused)
 			end += taken.bytes;
 			if (taken.n_lazy > 0)
 				spare_disk(&taken);
+			add_watermark(&taken, end);
 			pass_on(&taken, end, unwritten);
 			if (skips_disk) {
 				add_written(&taken, end);
@@ -612,6 +638,7 @@ commit_stop(void)
 	memset(told, 0, sizeof(told));
 	copied = COMMIT_NO_COPY;
 	spared_ms = paid_ms = 0;
+	watermark_end = watermark = 0;
 	unsafe_budget = taken_end = 0;
 	n_appended = n_safe = told_end = disk_end = flush_end = wanted_room = 0;
 	memset(on_disk, 0, sizeof(on_disk));

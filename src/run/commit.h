@@ -71,6 +71,12 @@ typedef struct {
 void commit_start(const CommitOps *ops); /* copies */
 void commit_stop(void); /* writes all that was appended and finds space, and ends the thread */
 
+/*
+ * From now on a commit ends with a unit of this one byte, if all units before the last such unit
+ * are safe. Positions do not count it.
+ */
+void commit_set_watermark(uint8_t byte);
+
 /* Takes the memory of `unit`, and leaves it empty. */
 void commit_append(Buf *unit);
 

@@ -18,6 +18,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <internal/replicas.h>
 #include <vibemq/log.h>
 #include <vibemq/metrics.h>
 
@@ -52,6 +53,7 @@ typedef struct {
 	size_t      n_whole; /* bytes of those that are whole */
 
 	VmqJournalExtent extent, new_extent; /* of the replica, and of the new copy */
+	VmqWatermarks    marks;
 
 	/* These belong to the lane. */
 	void *handle; /* NULL: it is not held */
@@ -69,6 +71,7 @@ struct Keeper {
 	const VmqReplicasOps *ops;
 	void                 *store; /* NULL: there is no disk */
 	KeeperFilter          filter;
+	const GError         *read_error; /* during a KeeperReadFunc */
 	VmqReplicasFound      found;
 	GHashTable           *held; /* by journal */
 	Lane                  lanes[N_LANES];
@@ -208,6 +211,8 @@ typedef struct {
 	size_t         n_bytes; /* of those */
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;
+	KeeperFilter   filter;
+	GError        *read_error;
 	void          *data;
 	int            fd; /* of JOB_READ; -1: none */
 
@@ -241,16 +246,13 @@ add_units(const Job *job, GError **error)
 static void
 read_replica(Job *job)
 {
-	g_autoptr(GError) error = NULL;
-
-	if (keeper_write_file(job->keeper->ops, job->held->handle, job->keeper->filter, job->fd,
-	                      &error))
+	if (keeper_write_file(job->keeper->ops, job->held->handle, job->filter, job->fd,
+	                      &job->read_error))
 		return;
 	vmq_error("cluster",
 	          "cannot read the replica of journal " JOURNAL_FORMAT
-	          ": %s; this node cannot take "
-	          "the journal over. Check its disk and its memory",
-	          job->held->journal, error->message);
+	          ": %s. Check the disk and the memory of this node",
+	          job->held->journal, job->read_error->message);
 	if (job->fd >= 0)
 		close(job->fd);
 	job->fd = -1;
@@ -356,6 +358,7 @@ on_job_done(void *data)
 		uint64_t journal = job->held->journal;
 
 		note_end(keeper, job);
+		keeper->read_error = job->read_error;
 		if (job->on_synced != NULL)
 			job->on_synced(job->data, journal, job->has_failed);
 		else if (job->on_read != NULL)
@@ -363,6 +366,8 @@ on_job_done(void *data)
 	} else if (job->on_read != NULL && job->fd >= 0) {
 		close(job->fd);
 	}
+	keeper->read_error = NULL;
+	g_clear_error(&job->read_error);
 	g_rc_box_release(keeper);
 }
 
@@ -409,6 +414,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 
 	job->keeper = g_rc_box_acquire(keeper);
 	job->held = held;
+	job->filter = keeper->filter;
 	job->own_save = keeper->own_save;
 	job->n_bytes = held->n_whole;
 	job->units = take_whole_units(held);
@@ -474,7 +480,8 @@ find_whole_units(Held *held)
 		if (!keeper_take_unit(&rest, &unit))
 			return;
 		held->n_whole = held->pending->len - rest.size;
-		vmq_journal_extend(held->has_new_copy ? &held->new_extent : &held->extent, unit);
+		vmq_journal_measure(held->has_new_copy ? &held->new_extent : &held->extent,
+		                    &held->marks, unit);
 		if (held->units == UNITS_BEFORE_ROUND && vmq_journal_begins_round(unit))
 			held->units = UNITS_IN_ROUND;
 		else if (held->units == UNITS_IN_ROUND && vmq_journal_ends_round(unit))
@@ -540,6 +547,14 @@ keeper_get_extent(const Keeper *keeper, uint64_t journal)
 	return held != NULL && held->has_replica ? held->extent : (VmqJournalExtent){0};
 }
 
+VmqJournalExtent
+keeper_get_acknowledged(const Keeper *keeper, uint64_t journal)
+{
+	const Held *held = g_hash_table_lookup(keeper->held, &journal);
+
+	return held != NULL ? held->marks.acknowledged : (VmqJournalExtent){0};
+}
+
 void
 keeper_discard(Keeper *keeper, uint64_t journal, bool sets_aside)
 {
@@ -560,6 +575,12 @@ keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *data)
 
 	start_job(keeper, held, (Job){.kind = JOB_READ, .on_read = func, .data = data, .fd = fd});
 	end_stream(held);
+}
+
+const GError *
+keeper_get_read_error(const Keeper *keeper)
+{
+	return keeper->read_error;
 }
 
 void
@@ -665,14 +686,16 @@ on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 static void
 on_found_unit(VmqBytes unit, void *data)
 {
-	vmq_journal_extend(data, unit);
+	Held *held = data;
+
+	vmq_journal_measure(&held->extent, &held->marks, unit);
 }
 
 static bool
 measure(const Keeper *keeper, Held *held, GError **error)
 {
 	void *handle = keeper->ops->hold(keeper->store, held->journal);
-	bool  is_read = keeper->ops->read(handle, on_found_unit, &held->extent, error);
+	bool  is_read = keeper->ops->read(handle, on_found_unit, held, error);
 
 	keeper->ops->release(handle);
 	return is_read;

@@ -65,6 +65,9 @@ bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 /* How far that replica reaches. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
+/* Returns how much of the journal the replica shows to be acknowledged (VmqWatermarks). */
+VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
+
 /* Removes the replica and a new copy; or keeps the replica in a folder for the operator. */
 void keeper_discard(Keeper *keeper, uint64_t journal, bool sets_aside);
 
@@ -76,7 +79,10 @@ typedef void (*KeeperReadFunc)(void *data, uint64_t journal, int fd);
 
 void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *data);
 
-/* Before any keeper_read(): that calls `filter` in the place of ops->read(). NULL: it reads all. */
+/* Within a KeeperReadFunc that gets -1, returns why the replica could not be read. */
+const GError *keeper_get_read_error(const Keeper *keeper);
+
+/* Later calls of keeper_read() use `filter` in the place of ops->read(). NULL: they read all. */
 typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
                              GError **error);
 
