@@ -229,6 +229,29 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 }
 
 static void
+check_readable(const Cluster *cluster, const Map *map, const MapJournal *entry, VmqHealth *health)
+{
+	const char *error = member_get_read_error(cluster->member, entry->id);
+
+	for (unsigned i = 0; error != NULL && i < entry->in_sync.n; i++) {
+		const MapMember *other = map_find_disk(map, entry->in_sync.disks[i]);
+
+		if (other == NULL || other->disk == entry->writer_disk)
+			continue;
+
+		g_autofree char *remedy = g_strdup_printf(
+			"start or reconnect %s with its disk; only if that is gone for good, run "
+			"`vibemqctl cluster remove %s --force`, which loses the damaged part",
+			other->name, other->name);
+
+		vmq_health_report(health, VMQ_DEGRADED, "disk_damaged", remedy,
+		                  "the sessions of %s wait for a whole copy on %s, because %s "
+		                  "cannot read its replica (%s)",
+		                  entry->origin, other->name, cluster->node_id, error);
+	}
+}
+
+static void
 check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 {
 	ReplicatorStatus status = member_get_segments(cluster->member);
@@ -279,7 +302,10 @@ check(void *state, VmqHealth *health)
 {
 	const Cluster *cluster = state;
 	const Agent   *agent = get_agent(cluster);
+	const Map     *map = agent != NULL ? agent_get_map(agent) : NULL;
 
+	for (unsigned i = 0; map != NULL && i < map->n_journals; i++)
+		check_readable(cluster, map, &map->journals[i], health);
 	if (agent != NULL && agent_get_store_problem(agent) != NULL)
 		vmq_health_report(health, VMQ_DEGRADED, "coordinator", NULL,
 		                  "no failover is possible: %s", agent_get_store_problem(agent));

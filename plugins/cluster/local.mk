@@ -87,6 +87,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/migration/lender.c plugins/cluster/migration/lender.h \
 	plugins/cluster/migration/peer_moves.c plugins/cluster/migration/peer_moves.h \
 	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper.h \
+	plugins/cluster/replication/keeper_saves.c plugins/cluster/replication/keeper_saves.h \
 	plugins/cluster/replication/keeper_memory.c plugins/cluster/replication/keeper_priv.h \
 	plugins/cluster/failover/absent.c plugins/cluster/failover/absent.h \
 	plugins/cluster/failover/adoption.c plugins/cluster/failover/adoption.h \
@@ -225,3 +226,4 @@ tests_fuzz_fuzz_gossip_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
 include plugins/cluster/store/local.mk
 include plugins/cluster/segments/local.mk
+dist_check_SCRIPTS += tests/cluster/damaged_copies.py

@@ -35,6 +35,7 @@ make_map(void)
 	map->members[1].votes = map->members[1].is_leaving = map->was_shared = true;
 	map->journals[0].state = MAP_DRAINING;
 	map_overrule(map, 5, 6);
+	map_add_skipped(map, (MapSkipped){5, 7, 8, 9});
 	ck_assert(map_seal(map, NULL));
 	return map;
 }
@@ -69,6 +70,7 @@ START_TEST(a_map_is_read_as_it_was_written)
 
 	ck_assert(read->cluster == 77 && read->version == 1 && read->founded_ms == 1000);
 	ck_assert(read->was_shared && map_is_overruled(read, 5, 6));
+	ck_assert(map_find_skipped(read, 5, 7)->round == 8 && read->skipped->n_units == 9);
 	ck_assert(map_find_name(read, "node1")->votes && !map_find_disk(read, 100)->votes);
 	ck_assert(map_copies_has(&map_find_journal(read, UINT64_MAX)->in_sync, 101));
 	ck_assert_uint_eq(again->version--, 2);

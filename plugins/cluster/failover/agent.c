@@ -74,6 +74,9 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 			return NULL;
 		}
 	}
+	if (agent->latest == NULL && agent->carried.id != 0)
+		agent->former = setup->former;
+	agent->damaged_disk = setup->damaged_disk;
 	agent_init_journals(agent, setup);
 	return agent;
 }

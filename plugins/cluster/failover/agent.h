@@ -39,9 +39,10 @@
  *
  * The host must keep these promises:
  *
- * - `process` is new at each start. `disk` is new whenever the saved state or any copy is missing
- *   or damaged; the rest of that folder is then set aside. So if a listed disk has no copy, nothing
- *   of that journal was ever acknowledged.
+ * - `process` is new at each start. `disk` is new whenever the saved state or the node's own
+ *   journal is missing or damaged; the rest of that folder is then set aside. A missing or damaged
+ *   replica counts as a copy that cannot be read (agent_note_unreadable()). So if a listed disk has
+ *   no copy, nothing of that journal was ever acknowledged.
  * - Whatever depends on a unit (acknowledgements to clients and nodes, deliveries with QoS 2,
  *   wills) waits until the unit is committed here *and* AgentOps.release has passed its position.
  * - A message reaches only the process for which it is meant. It may be lost, late or repeated.
@@ -163,6 +164,12 @@ typedef struct {
 	 */
 	ReplicaExtent (*get_extent)(void *data, uint64_t journal);
 
+	/* Returns how much of that copy is known to be acknowledged. This callback may be NULL. */
+	ReplicaExtent (*get_acknowledged)(void *data, uint64_t journal);
+
+	/* Reports damage that has cost data, for the verdict. This callback may be NULL. */
+	void (*on_damage)(void *data, const char *text);
+
 	/* Reports a newer map, before it is saved and takes effect. This callback may be NULL. */
 	void (*on_learned)(void *data, const Map *map);
 
@@ -186,6 +193,15 @@ typedef struct {
 	/* Starts a *probe*, a timed test write (speed.h). Only agent_tend_disk() calls it. */
 	void (*probe_disk)(void *data);
 } AgentOps;
+
+/* This describes the cluster in whose map a journal has been. */
+typedef struct {
+	bool     exists; /* This is false for a journal that was written without a map. */
+	uint64_t id;     /* This is 0 if it is not known. */
+
+	/* Without an ID, it may be any cluster that was founded by this time (ms since 1970). */
+	uint64_t written_ms;
+} FormerCluster;
 
 typedef struct {
 	const char *name;
@@ -227,6 +243,11 @@ typedef struct {
 	 * that is on it already, or 0.
 	 */
 	uint64_t disk, old_journal;
+
+	/* A node without a map does not carry its journal into this cluster again. */
+	FormerCluster former;
+
+	uint64_t damaged_disk; /* This was the disk's ID until it was found damaged; or 0. */
 } AgentSetup;
 
 /*
@@ -321,6 +342,16 @@ void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t no
  * a unit, so whoever reads a copy must ignore an incomplete last unit.
  */
 void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms);
+
+/*
+ * Reports that the host cannot read its copy of a journal that it is to drain. That holds until the
+ * next agent_append(). The agent hands the journal to another listed disk, as soon as one answers.
+ * If agent_count_listed() is 1, none is left, and the host should go on with what it can read.
+ */
+void agent_note_unreadable(Agent *agent, uint64_t journal);
+
+/* Returns the ID of this node's cluster, or 0 if the node's own journal has yet to enter it. */
+uint64_t agent_get_cluster_of(const Agent *agent, uint64_t journal);
 
 /* Sends all replicas anew. The host calls it after reloading the journal from its local copy. */
 void agent_renew(Agent *agent, uint64_t journal);

@@ -11,11 +11,12 @@
  *
  * A listed disk that is dead cannot be asked, and the journal goes on without it, as in a failover. But a
  * disk that lags is expected to lack something, so it gives even a dead one takeover_after to return.
+ * The map records such a *skipped* disk before the journal is opened (agent_damage.c).
  */
 #include "failover/agent_priv.h"
 
-static ReplicaExtent
-get_extent(const Agent *agent, const Holding *holding)
+ReplicaExtent
+agent_get_extent(const Agent *agent, const Holding *holding)
 {
 	if (agent->ops->get_extent == NULL || !replica_has_copy(holding->replica))
 		return (ReplicaExtent){0};
@@ -42,7 +43,7 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 		if (!is_told(holding))
 			continue;
 
-		ReplicaExtent extent = get_extent(agent, holding);
+		ReplicaExtent extent = agent_get_extent(agent, holding);
 
 		wire_put_numbers(out, (uint64_t[]){holding->journal, extent.round, extent.n_units},
 		                 3);
@@ -50,8 +51,8 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 }
 
 /* Earlier versions tell none. */
-static ReplicaExtent
-find_extent(const Contact *contact, uint64_t journal)
+ReplicaExtent
+agent_find_extent(const Contact *contact, uint64_t journal)
 {
 	Reader in = {.rest = wire_view(contact->extents)};
 
@@ -64,12 +65,6 @@ find_extent(const Contact *contact, uint64_t journal)
 			return extent;
 	}
 	return (ReplicaExtent){0};
-}
-
-static bool
-reaches_further(ReplicaExtent a, ReplicaExtent b)
-{
-	return a.round != b.round ? a.round > b.round : a.n_units > b.n_units;
 }
 
 /* By a later map than this node's it may be the writer already, and then tells no extent. */
@@ -116,6 +111,23 @@ may_lag(const Agent *agent, const MapJournal *entry)
 	       (entry->state == MAP_ACTIVE || g_str_equal(entry->origin, agent->self.name));
 }
 
+/* Returns the listed disks that have not answered, unless the map has recorded that already. */
+static MapCopies
+find_skipped(const Agent *agent, const MapJournal *entry, const Comparison *comparison)
+{
+	MapCopies skipped = {0};
+
+	for (unsigned i = 0; i < entry->in_sync.n; i++) {
+		uint64_t       disk = entry->in_sync.disks[i];
+		const Contact *contact = roster_find_member(&agent->roster, agent->map, disk);
+
+		if (disk != agent->self.disk && !has_answered(agent, contact, comparison) &&
+		    map_find_skipped(agent->map, entry->id, disk) == NULL)
+			map_copies_add(&skipped, disk);
+	}
+	return skipped;
+}
+
 bool
 agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 {
@@ -133,7 +145,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (comparison->version == 0)
 		*comparison = (Comparison){agent->map->version, .looked_ms = roster->now_ms};
 
-	ReplicaExtent furthest = get_extent(agent, holding);
+	ReplicaExtent furthest = agent_get_extent(agent, holding);
 	bool          is_late = has_waited_enough(roster, comparison);
 
 	comparison->awaited = 0;
@@ -146,8 +158,9 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 
 		const Contact *contact = roster_find_member(roster, agent->map, member->disk);
 
-		if (contact != NULL && reaches_further(find_extent(contact, entry->id), furthest)) {
-			furthest = find_extent(contact, entry->id);
+		if (contact != NULL &&
+		    replica_reaches_further(agent_find_extent(contact, entry->id), furthest)) {
+			furthest = agent_find_extent(contact, entry->id);
 			best = member;
 		}
 		if (!is_late && !has_answered(agent, contact, comparison))
@@ -157,7 +170,10 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 		choose_successor(agent, entry, comparison, best);
 	else
 		comparison->further = 0;
-	return comparison->awaited == 0;
+	comparison->extent = furthest;
+	comparison->skipped =
+		comparison->awaited == 0 ? find_skipped(agent, entry, comparison) : (MapCopies){0};
+	return comparison->awaited == 0 && comparison->skipped.n == 0;
 }
 
 const Holding *

@@ -160,6 +160,7 @@ write_journal(Agent *agent, const MapJournal *entry)
 		holding->comparison = (Comparison){0};
 		holding->writer = writer_new(entry, &agent->writer_config, &ops, agent);
 		holding->state = MAP_ACTIVE;
+		holding->load = entry->state == MAP_DRAINING ? LOAD_PENDING : LOAD_DONE;
 		agent->has_adopted |= entry->id == agent->adopted.id;
 		agent->ops->open(agent->data, entry, replica_has_copy(holding->replica));
 	}
@@ -195,6 +196,7 @@ agent_follow_map(Agent *agent)
 			continue;
 		g_clear_pointer(&holding->writer, writer_free);
 		holding->is_empty = false;
+		holding->load = LOAD_DONE;
 		holding->wanted = (MapCopies){0};
 		agent->ops->close(agent->data, holding->journal);
 	}
@@ -213,7 +215,8 @@ agent_follow_map(Agent *agent)
 	}
 	if (find_entry(agent, agent->adopted.id) != NULL)
 		agent->adopted.id = 0;
-	if (agent->carried.id != 0 && find_entry(agent, agent->carried.id) == NULL)
+	if (agent->carried.id != 0 && !agent->former.exists &&
+	    find_entry(agent, agent->carried.id) == NULL)
 		write_journal(agent, &(MapJournal){.id = agent->carried.id,
 		                                   .state = MAP_ACTIVE,
 		                                   .epoch = agent->carried.epoch,
@@ -229,6 +232,8 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	/* Streams need an epoch that belongs to this process. */
 	if (entry == NULL || entry->writer != agent->self.process)
 		return;
+	if (holding->load == LOAD_FAILED)
+		agent_find_whole_copy(agent, entry, holding);
 	for (unsigned i = 0; i < holding->wanted.n; i++) {
 		uint64_t disk = holding->wanted.disks[i];
 		Contact *contact = roster_find_disk(roster, agent->map->cluster, disk);
@@ -258,6 +263,9 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	holding->is_stray = roster->now_ms - holding->useful_ms >=
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
+
+	/* A copy with a surplus takes no stream, so there is none to wait for. */
+	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }
 
@@ -268,12 +276,15 @@ agent_tend_journals(Agent *agent)
 		Holding          *holding = agent->holdings->pdata[i];
 		const MapJournal *entry = find_entry(agent, holding->journal);
 
+		holding->has_surplus = agent_has_surplus(agent, holding);
 		if (holding->writer != NULL) {
 			tend_writer(agent, holding, entry);
 		} else if (tend_copy(agent, holding, entry) &&
 		           !replica_is_syncing(holding->replica)) {
+			if (holding->has_surplus)
+				agent_report_surplus(agent, holding);
 			agent->ops->discard(agent->data, holding->journal,
-			                    holding->is_only ||
+			                    holding->is_only || holding->has_surplus ||
 			                            map_is_overruled(agent->map, holding->journal,
 			                                             agent->self.disk));
 			g_hash_table_remove(agent->by_journal, &holding->journal);
@@ -324,6 +335,8 @@ agent_take_part(Agent *agent, uint64_t process, Reader *in)
 	if (entry == NULL || (holding == NULL && process != entry->writer))
 		return true;
 	if (map_copies_has(&entry->in_sync, agent->self.disk) && !has_recent_map(agent))
+		return true;
+	if (map_find_skipped(agent->map, part.journal, agent->self.disk) != NULL)
 		return true;
 	if (holding == NULL)
 		holding = add_holding(agent, part.journal, false, 0);
@@ -466,10 +479,12 @@ agent_has_adopted(const Agent *agent)
 void
 agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms)
 {
-	const Holding *holding = find_holding(agent, journal);
+	Holding *holding = find_holding(agent, journal);
 
-	if (holding != NULL && holding->writer != NULL)
-		writer_append(holding->writer, units, end, now_ms);
+	if (holding == NULL || holding->writer == NULL)
+		return;
+	holding->load = LOAD_DONE;
+	writer_append(holding->writer, units, end, now_ms);
 }
 
 void

@@ -23,6 +23,21 @@ agent_log(const Agent *agent, AgentLevel level, const char *format, ...)
 	agent->ops->log(agent->data, level, text);
 }
 
+void
+agent_report_damage(const Agent *agent, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+
+	g_autofree char *text = g_strdup_vprintf(format, args);
+
+	va_end(args);
+	agent_log(agent, AGENT_LOG_ERROR, "%s; check the disks, and see `vibemqctl health`", text);
+	if (agent->ops->on_damage != NULL)
+		agent->ops->on_damage(agent->data, text);
+}
+
 const char *
 agent_name_disk(const Map *map, uint64_t disk)
 {
@@ -116,6 +131,12 @@ log_journal(const Agent *agent, const Map *old, const Map *map, const MapJournal
 	bool              is_lost = map_is_overruled(map, was->id, was->writer_disk) &&
 	               (is == NULL || is->writer_disk != was->writer_disk);
 
+	if (is_lost && map_copies_has(&was->in_sync, agent->damaged_disk))
+		agent_report_damage(
+			agent,
+			"the disk of %s was damaged, and no other node has a listed copy "
+			"of the journal of %s",
+			agent->self.name, was->origin);
 	if (is_lost)
 		note_failover(agent, AGENT_LOG_ERROR, was->origin,
 		              is != NULL

@@ -49,6 +49,10 @@ struct Agent {
 	/* This is the node's own journal until it enters this cluster's map; else its ID is 0. */
 	MapJournal carried;
 
+	FormerCluster former;              /* `carried` must not enter this cluster. */
+	uint64_t      damaged_disk;        /* This is AgentSetup.damaged_disk. */
+	int64_t       tells_loss_until_ms; /* Hellos have HELLO_FOUND_LOSS until this time. */
+
 	/* agent_adopt() is adding this journal to the map, unless its ID is 0. It is not saved. */
 	MapJournal adopted;
 
@@ -168,9 +172,14 @@ bool agent_has_orphan(const Agent *agent);
 
 void agent_put_extents(const Agent *agent, GByteArray *out);
 
+/* These return how far this node's copy reaches, and what another node has said of its copy. */
+ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
+ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
+
 /*
  * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
- * opened, and false while an answer is missing or another copy has more.
+ * opened, and false while an answer is missing, another copy has more, or the map has yet to
+ * record a skipped copy.
  */
 bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
 
@@ -179,9 +188,27 @@ void agent_answer_writers(Agent *agent, const Map *old);
 /* Returns a journal for which agent_compare() has not finished, or NULL. */
 const Holding *agent_find_compared(const Agent *agent);
 
+/* ---- agent_damage.c: disks that have lost data ---- */
+
+/* Stops carrying the node's journal if `map`, which it is about to learn, is of its former cluster. */
+void agent_check_former(Agent *agent, const Map *map);
+
+/* Chooses who takes over from an unreadable copy, and notes that in `holding->comparison`. */
+void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding);
+
+/* Returns whether a writer has skipped this copy, and has opened a shorter one. */
+bool agent_has_surplus(const Agent *agent, const Holding *holding);
+
+/* Logs that such a copy is set aside. If its surplus was acknowledged, all nodes report damage. */
+void agent_report_surplus(Agent *agent, const Holding *holding);
+
+/* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
+void agent_hear_of_loss(const Agent *agent, Contact *contact);
+
 /* ---- agent_log.c: logging changes of the map ---- */
 
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
+void        agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRINTF(2, 3);
 const char *agent_name_disk(const Map *map, uint64_t disk);
 void        agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 

@@ -217,7 +217,8 @@ find_hold(Agent *agent)
 		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
 	if (agent->standing.state == STANDING_ISOLATED)
 		return HOLD_ISOLATED;
-	if (own == NULL && compared != NULL && compared->comparison.successor == 0) {
+	if (own == NULL && compared != NULL && compared->comparison.successor == 0 &&
+	    compared->comparison.awaited != 0) {
 		agent->obstacle = compared->comparison.awaited;
 		return HOLD_REPLICA;
 	}

@@ -76,6 +76,7 @@ agent_greet(Agent *agent, uint64_t process)
 		(agent->gives_way ? HELLO_GIVES_WAY : 0) |
 		(agent->hold == HOLD_NAME_IN_USE && hears_rival(agent) ? HELLO_HAS_RIVAL : 0) |
 		(agent_has_orphan(agent) ? HELLO_HAS_ORPHAN : 0) |
+		(agent->roster.now_ms < agent->tells_loss_until_ms ? HELLO_FOUND_LOSS : 0) |
 		(agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
 	hello.flags |= speed_get_flags(&agent->speed);
 	hello.probe_ms = agent->self.has_disk ? speed_get_answer(&agent->speed) : 0;
@@ -102,6 +103,7 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
 	if (own.id == 0)
 		return true;
+	agent_hear_of_loss(agent, roster_find(&agent->roster, process));
 	if (agent_find_compared(agent) != NULL ||
 	    (!was_heard && contact->hello.disk == agent->self.disk && agent->n_saved > 0))
 		agent_follow_map(agent);
@@ -139,6 +141,8 @@ set_problem(Agent *agent, const char *problem)
 static void
 learn(Agent *agent, const Map *map)
 {
+	agent_check_former(agent, map);
+
 	/* Only now is it certain that the journal does not have to be entered again. */
 	if (agent->carried.id != 0 && map_find_journal(map, agent->carried.id) != NULL)
 		agent->carried.id = 0;
@@ -426,6 +430,10 @@ try_founding(Agent *agent)
 	FoundingView view = look_around(agent);
 
 	agent->founding = founding_decide(&view);
+
+	/* A former member may have no seeds, so it gives its cluster the time to find it. */
+	if (agent->founding == FOUNDING_NOW && agent->former.exists && !view.is_late)
+		agent->founding = FOUNDING_WAITS_FOR_FOUNDER;
 	if (agent->phase >= AGENT_STOPPING || view.is_cluster_known ||
 	    (agent->builtin != NULL ? agent->founding != FOUNDING_NOW && !agent->must_found
 	                            : !agent->is_store_empty || !agent->is_settled))

@@ -9,6 +9,9 @@
 
 #include <vibemq/log.h>
 
+/* A round is named by a VmqStamp, which has the milliseconds above so many bits. */
+#define STAMP_COUNTER_BITS 16
+
 uint64_t
 identity_draw(void)
 {
@@ -32,9 +35,13 @@ identity_of_old_journal(const char *name)
 static void
 on_sink(const char *name, void *data)
 {
+	Identity *identity = data;
+
 	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
-		*(uint64_t *) data =
-			g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
+		identity->found = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
+	else if (g_str_has_prefix(name, IDENTITY_CLUSTER_PREFIX))
+		identity->cluster =
+			g_ascii_strtoull(name + strlen(IDENTITY_CLUSTER_PREFIX), NULL, 16);
 }
 
 static Identity
@@ -43,7 +50,7 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 	Identity identity = {0};
 	uint64_t expected = keeper_get_own(keeper);
 
-	vmq_journal_list_sinks(host, on_sink, &identity.found);
+	vmq_journal_list_sinks(host, on_sink, &identity);
 	identity.is_marked = identity.found != 0;
 	if (identity.is_marked || vmq_journal_get_found(host) == VMQ_JOURNAL_EMPTY)
 		return identity;
@@ -64,7 +71,7 @@ find_loss(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identit
 	uint64_t expected = keeper_get_own(keeper);
 
 	if (keeper_get_lost(keeper)->len > 0)
-		return "a replica on its disk is missing or damaged";
+		return "a replica in its memory is incomplete";
 	if (identity->found != 0 && !identity->is_marked && identity->found != expected)
 		return "its journal was written without a cluster map";
 	if (expected != 0 && expected != identity->found && !keeper_has_replica(keeper, expected))
@@ -76,13 +83,39 @@ find_loss(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identit
 	return NULL;
 }
 
+/* Damage may have hit either mark of the journal. Only a map gives it an ID that is not a name's. */
+static FormerCluster
+find_former_cluster(VmqHost *host, const Identity *identity)
+{
+	uint64_t round = vmq_journal_get_found_extent(host).round;
+
+	return (FormerCluster){.exists = identity->is_marked || identity->cluster != 0 ||
+	                                 !directory_is_named(identity->found),
+	                       .id = identity->cluster,
+	                       .written_ms = round != 0 ? round >> STAMP_COUNTER_BITS : UINT64_MAX};
+}
+
+/* The state that is about to be set aside knows the cluster even if the journal does not. */
+static void
+remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
+{
+	uint64_t cluster = agent_get_cluster_of(old, journal);
+
+	if (cluster != 0)
+		setup->former = (FormerCluster){.exists = true, .id = cluster};
+	setup->damaged_disk = agent_get_disk(old);
+}
+
 Agent *
 identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
                     void *data, Identity *identity, GError **error)
 {
+	keeper_keep_damaged(keeper);
+
 	g_autoptr(GArray) copies = g_array_copy((GArray *) keeper_get_whole(keeper));
 
 	*identity = look_at_journal(host, keeper, setup->name);
+	setup->former = find_former_cluster(host, identity);
 	setup->state = keeper_get_state(keeper);
 	if (setup->state != NULL) {
 		bool is_superseded = keeper_has_replica(keeper, identity->found);
@@ -102,6 +135,9 @@ identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const Agen
 		if (loss == NULL)
 			return agent;
 		vmq_warn("cluster", "this node joins as a new disk, because %s", loss);
+		if (identity->is_marked || identity->found == 0 ||
+		    identity->found == keeper_get_own(keeper))
+			remember_old_disk(setup, agent, identity->found);
 		agent_free(agent);
 	}
 	keeper_renew(keeper);

@@ -4,9 +4,9 @@
  *
  * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
  * replicas of each *journal*, a broker's write-ahead log. It names disks by random IDs, and relies
- * on each to have all acknowledged data of certain journals. If one of those copies is missing or
- * damaged, the node must join with a new disk ID. It keeps its own journal even then, which is used
- * if no other node has a better copy.
+ * on each to have all acknowledged data of certain journals. If the node's state or its own journal
+ * is missing or damaged, it must join with a new disk ID. It keeps that journal even then, which is
+ * used if no other node has a better copy. A damaged replica stays until its writer replaces it.
  *
  * Threads: the control (main) thread, while the broker waits to restore its journal.
  */
@@ -15,9 +15,13 @@
 #include "failover/agent.h"
 #include "replication/keeper.h"
 
+/* A journal of the map has a sink of this name, followed by the ID of its cluster. */
+#define IDENTITY_CLUSTER_PREFIX "cluster/member-of/"
+
 typedef struct {
 	uint64_t found; /* This is the ID of the journal that the broker has found on disk, or 0. */
 	bool     is_marked; /* That journal contains its ID, as it was written with a map. */
+	uint64_t cluster;   /* That journal names this cluster, or 0, as versions up to 0.4.0 do. */
 } Identity;
 
 /* Returns a random ID, outside the range reserved for journals that are known by a node's name. */

@@ -361,6 +361,18 @@ on_get_extent(void *data, uint64_t journal)
 	return own_journal_get_extent(((const Member *) data)->own, journal);
 }
 
+static ReplicaExtent
+on_get_acknowledged(void *data, uint64_t journal)
+{
+	return own_journal_get_acknowledged(((const Member *) data)->own, journal);
+}
+
+static void
+on_damage(G_GNUC_UNUSED void *data, const char *text)
+{
+	vmq_damage_report(NULL, "%s", text);
+}
+
 /* The disk of a deposed process stays as it is: its next start decides. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
@@ -503,6 +515,8 @@ static const AgentOps agent_ops = {
 	.discard = on_discard,
 	.copies = {on_begin, on_add, on_replace, on_sync},
 	.get_extent = on_get_extent,
+	.get_acknowledged = on_get_acknowledged,
+	.on_damage = on_damage,
 	.on_changed = on_changed,
 	.log = on_log,
 	.on_failover = on_failover,
@@ -615,6 +629,12 @@ bool
 member_has_replica(const Member *member, uint64_t journal)
 {
 	return member->keeper != NULL && keeper_has_replica(member->keeper, journal);
+}
+
+const char *
+member_get_read_error(const Member *member, uint64_t journal)
+{
+	return stand_ins_get_read_error(member->stand_ins, journal);
 }
 
 ReplicatorStatus

@@ -93,3 +93,6 @@ bool member_is_flowing(const Member *member);
  * node is leaving.
  */
 unsigned member_count_owed_segments(const Member *member);
+
+/* As stand_ins_get_read_error(). The member must have an agent. */
+const char *member_get_read_error(const Member *member, uint64_t journal);

@@ -3,6 +3,7 @@
 #include "failover/own_journal.h"
 
 #include "failover/drain.h"
+#include "failover/identity.h"
 #include "failover/program.h"
 #include "failover/tap.h"
 #include "relay/directory.h"
@@ -33,6 +34,11 @@ struct OwnJournal {
 	uint64_t flushed;
 	bool     is_noted; /* see keeper_set_own() */
 
+	/* This sink makes the journal name its cluster, unless `named_cluster` is 0. */
+	VmqAddr  cluster_sink;
+	uint64_t named_cluster;
+
+	uint64_t        found_at_start;
 	uint64_t        found;     /* 0: the broker's disk has nothing that is needed */
 	bool            is_marked; /* it says itself which journal it is */
 	VmqJournalCopy *copy;     /* of `found`, while that becomes a replica (cluster->vacating) */
@@ -162,6 +168,17 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
+/* When the journal that was found becomes a replica, its watermarks are not copied. */
+ReplicaExtent
+own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
+{
+	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
+
+	if (extent.round == 0 && journal == own->found_at_start)
+		extent = vmq_journal_get_found_acknowledged();
+	return (ReplicaExtent){extent.round, extent.n_units};
+}
+
 void
 own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 {
@@ -250,6 +267,7 @@ restore(OwnJournal *own, const MapJournal *entry, VmqJournalCopy *later)
 	own->cluster->was_restored = is_found;
 	directory_set_own(own->cluster, entry->id, entry->writer_disk, entry->origin);
 	vmq_journal_follow_safe(host, 0, VMQ_FOLLOW_HOLD);
+	vmq_journal_write_watermarks();
 	vmq_journal_follow_begin(host);
 	if (is_found)
 		vmq_journal_restore(host, later);
@@ -298,6 +316,27 @@ note_identity(OwnJournal *own)
 		keeper_set_own(own->keeper, own->tap.journal);
 }
 
+/* The node's state may get lost, and its journal must still not enter the same cluster twice. */
+static void
+name_cluster(OwnJournal *own)
+{
+	static const VmqSinkOps no_messages = {0};
+	const Map              *map = agent_get_map(own->tap.agent);
+
+	if (own->named_cluster == map->cluster || own->cluster->stage == CLUSTER_RESTORING ||
+	    !keeper_has_disk(own->keeper) || map_find_journal(map, own->tap.journal) == NULL)
+		return;
+
+	g_autofree char *name =
+		g_strdup_printf(IDENTITY_CLUSTER_PREFIX "%016" G_GINT64_MODIFIER "x", map->cluster);
+
+	if (own->named_cluster != 0)
+		vmq_sink_close(own->cluster_sink);
+	own->named_cluster = map->cluster;
+	own->cluster_sink = vmq_sink_open(&no_messages, own);
+	vmq_sink_keep(own->cluster_sink, name);
+}
+
 void
 own_journal_tend(OwnJournal *own)
 {
@@ -307,6 +346,7 @@ own_journal_tend(OwnJournal *own)
 		try_to_start(own);
 	if (own->state != OWN_RUNNING)
 		return;
+	name_cluster(own);
 	vmq_journal_follow_slowest(tap_get_pace(&own->tap));
 	if (own->tap.released > 0)
 		cluster_note_release(own->cluster);
@@ -371,7 +411,7 @@ own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, uint64_t found, 
 	own->cluster = cluster;
 	own->keeper = keeper;
 	own->tap.agent = agent;
-	own->found = found;
+	own->found = own->found_at_start = found;
 	own->is_marked = is_marked;
 	return own;
 }
@@ -381,6 +421,8 @@ own_journal_free(OwnJournal *own)
 {
 	if (own == NULL)
 		return;
+	if (own->named_cluster != 0)
+		vmq_sink_close(own->cluster_sink);
 	tap_clear(&own->tap);
 	g_clear_pointer(&own->copy, vmq_journal_copy_free);
 	g_free(own);

@@ -69,6 +69,9 @@ void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 /* Returns how far this node's copy of a journal reaches, be it the found one or a replica. */
 ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
 
+/* Implements AgentOps.get_acknowledged. */
+ReplicaExtent own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal);
+
 /*
  * Deletes this node's copy of a journal, be it the found one or a replica. With `sets_aside`, or if
  * it was written without a map, it is kept elsewhere for the operator.

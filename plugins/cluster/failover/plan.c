@@ -373,6 +373,72 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
+/* The new epoch keeps a skipped disk from taking a stream before it has saved this map. */
+static void
+record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
+{
+	for (unsigned i = 0; i < comparison->skipped.n; i++) {
+		edit_journal(plan, entry);
+		map_add_skipped(plan->draft,
+		                (MapSkipped){entry->id, comparison->skipped.disks[i],
+		                             comparison->extent.round, comparison->extent.n_units});
+	}
+}
+
+static bool
+is_skip_settled(const Plan *plan, const MapSkipped *skipped)
+{
+	const Holding *holding = g_hash_table_lookup(plan->in->holdings, &skipped->journal);
+
+	if (skipped->disk == plan->self->disk)
+		return holding == NULL || !holding->has_surplus;
+	if (holding == NULL || holding->writer == NULL)
+		return false;
+
+	/* Nothing goes on from an unreadable copy. Versions up to 0.4.0 just take a new stream. */
+	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
+}
+
+static void
+forget_skipped(Plan *plan)
+{
+	for (unsigned i = plan->map->n_skipped; i-- > 0;)
+		if (is_skip_settled(plan, &plan->map->skipped[i]))
+			map_remove_skipped(edit(plan), i);
+}
+
+/* The damaged copy is used only when no other listed disk is a member any more. */
+static void
+plan_unreadable(Plan *plan, const MapJournal *entry, const Comparison *comparison)
+{
+	MapCopies others = {0};
+
+	for (unsigned i = 0; i < entry->in_sync.n; i++)
+		if (entry->in_sync.disks[i] != plan->self->disk)
+			map_copies_add(&others, entry->in_sync.disks[i]);
+	if (comparison->successor != 0) {
+		hand_over(plan, entry, comparison);
+		edit_journal(plan, entry)->in_sync = others;
+	} else if (comparison->awaited == 0 && others.n > 0) {
+		edit_journal(plan, entry)->in_sync = (MapCopies){1, {plan->self->disk}};
+		for (unsigned i = 0; i < others.n; i++)
+			map_overrule(plan->draft, entry->id, others.disks[i]);
+	}
+}
+
+static void
+plan_own(Plan *plan, const MapJournal *entry, const Holding *holding)
+{
+	if (holding->writer == NULL) {
+		hand_over(plan, entry, &holding->comparison);
+		record_skipped(plan, entry, &holding->comparison);
+	} else if (holding->load == LOAD_DONE || holding->is_empty) {
+		plan_as_writer(plan, entry, holding);
+	} else if (holding->load == LOAD_FAILED) {
+		plan_unreadable(plan, entry, &holding->comparison);
+	}
+}
+
 static MapJournal *
 take_over(Plan *plan, const MapJournal *entry)
 {
@@ -450,10 +516,8 @@ plan_journal(Plan *plan, const MapJournal *entry)
 {
 	const Holding *holding = g_hash_table_lookup(plan->in->holdings, &entry->id);
 
-	if (entry->writer == plan->self->process && holding->writer == NULL)
-		hand_over(plan, entry, &holding->comparison);
-	else if (entry->writer == plan->self->process)
-		plan_as_writer(plan, entry, holding);
+	if (entry->writer == plan->self->process)
+		plan_own(plan, entry, holding);
 	else if (should_take_over(plan, entry, holding))
 		take_over(plan, entry);
 	else if (map_is_orphan(plan->in->map, entry) && map_is_orphan(plan->map, entry))
@@ -522,6 +586,7 @@ make(Plan *plan)
 	if (!enter(plan))
 		return NULL;
 	tell_of_segments(plan);
+	forget_skipped(plan);
 	if (in->goal == PLAN_LEAVE && !map_find_disk(plan->map, in->self->disk)->is_leaving)
 		map_find_disk(edit(plan), in->self->disk)->is_leaving = true;
 	for (unsigned i = 0; i < in->map->n_journals; i++)

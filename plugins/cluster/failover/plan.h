@@ -18,6 +18,8 @@
  * - A restarted writer enters its new process as the writer.
  * - If another listed copy is more complete than a new writer's own, the writer passes the journal
  *   to the node with that copy. The journal then drains.
+ * - A writer that cannot read its copy does the same, and unlists that copy.
+ * - A new writer records the listed copies that it could not compare. Their nodes remove the records.
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
  * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.
@@ -49,7 +51,18 @@ typedef struct {
 	uint64_t further; /* This disk has more of the journal; 0 if none is known to. */
 	uint64_t successor; /* This process, which has that disk, is to take over; 0 if none yet. */
 	int64_t  waited_ms, looked_ms;
+
+	/* The map has yet to record that a copy of this extent is opened without these disks. */
+	MapCopies     skipped;
+	ReplicaExtent extent;
 } Comparison;
+
+/* This says whether the host has read the copy of a journal that this node has taken over. */
+typedef enum {
+	LOAD_DONE,    /* It has written a unit since, or there is nothing to read. */
+	LOAD_PENDING, /* The copy may turn out to be damaged, so the other copies stay listed. */
+	LOAD_FAILED,  /* The Holding's `comparison` names a listed disk that is to take over. */
+} LoadState;
 
 /* A Holding is this node's state for a journal that it writes or has a copy of. */
 typedef struct {
@@ -62,11 +75,14 @@ typedef struct {
 
 	MapCopies  wanted;
 	Comparison comparison;
-	bool       is_empty; /* The journal has finished draining. */
+	LoadState  load;
+	bool       has_surplus; /* A writer has skipped this copy, and has opened a shorter one. */
+	bool       is_empty;    /* The journal has finished draining. */
 
 	/*
-	 * This is the only listed copy of an active journal, and no other is proposed. No other
-	 * node can have taken its sessions, so AgentOps.discard must keep it for the operator.
+	 * No other node may have taken the sessions of this copy, so AgentOps.discard must keep it
+	 * for the operator. It is the only listed copy of an active journal, and no other is
+	 * proposed; or the node has joined as a new disk, and does not know the journal's fate.
 	 */
 	bool is_only;
 

@@ -50,6 +50,9 @@ typedef enum {
 
 	HELLO_DISK_IS_SLOW = 64,
 	HELLO_DISK_STAYS_SLOW = 128,
+
+	/* The sender has just set aside a copy with acknowledged units that the cluster lacks. */
+	HELLO_FOUND_LOSS = 256,
 } HelloFlags;
 
 #define HELLO_NOT_PROBED UINT32_MAX
@@ -102,11 +105,13 @@ typedef struct Contact {
 	 */
 	int64_t shunned_ms;
 
+	bool is_loss_reported; /* This node has acted on its HELLO_FOUND_LOSS. */
+
 	bool            is_in_map;    /* This is a temporary mark of roster_update(). */
 	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
 } Contact;
 
-/* Only the roster changes these fields, but for `shunned_ms`. */
+/* Only the roster changes these fields, but for `shunned_ms` and `is_loss_reported`. */
 typedef struct {
 	int64_t     ack_timeout_ms, takeover_after_ms;
 	int64_t     now_ms;

@@ -84,6 +84,7 @@ on_fetch(void *data, uint64_t version)
 
 	(void) version;
 	vmq_journal_follow_safe(host, 0, VMQ_FOLLOW_HOLD);
+	vmq_journal_write_watermarks();
 	vmq_journal_follow_begin(host);
 	drain_begin(stand_in->cluster, on_empty, stand_in);
 	vmq_journal_restore(host, stand_in->has_copy ? read_copy(stand_in->fed_ms) : NULL);

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <internal/damage.h>
 #include <internal/replicas.h>
 #include <vibemq/log.h>
 
@@ -27,8 +28,9 @@
 #define BIT(n) (1u << (n))
 
 typedef enum {
-	PROCESS_WAITING, /* until `start_ms`, and until the keeper has answered all requests */
-	PROCESS_READING, /* the keeper reads the replica */
+	PROCESS_WAITING,   /* until `start_ms`, and until the keeper has answered all requests */
+	PROCESS_READING,   /* the keeper reads the replica */
+	PROCESS_SALVAGING, /* the keeper reads what is left of a damaged replica */
 	PROCESS_RUNNING,
 	PROCESS_GONE,   /* it has ended when its journal was empty */
 	PROCESS_CLOSED, /* freed when the keeper has answered */
@@ -44,6 +46,7 @@ typedef struct {
 	unsigned     n_failed;
 	bool         is_asking; /* the keeper */
 	bool         is_empty;
+	GError      *read_error; /* why the last reading of the replica has failed, or NULL */
 
 	/* While it runs. */
 	pid_t      pid;
@@ -80,7 +83,10 @@ static void
 set_state(Process *process, ProcessState next)
 {
 	static const unsigned may_follow[] = {
-		[PROCESS_WAITING] = BIT(PROCESS_READING) | BIT(PROCESS_CLOSED),
+		[PROCESS_WAITING] =
+			BIT(PROCESS_READING) | BIT(PROCESS_SALVAGING) | BIT(PROCESS_CLOSED),
+		[PROCESS_SALVAGING] =
+			BIT(PROCESS_RUNNING) | BIT(PROCESS_WAITING) | BIT(PROCESS_CLOSED),
 		[PROCESS_READING] =
 			BIT(PROCESS_RUNNING) | BIT(PROCESS_WAITING) | BIT(PROCESS_CLOSED),
 		[PROCESS_RUNNING] = BIT(PROCESS_WAITING) | BIT(PROCESS_GONE) | BIT(PROCESS_CLOSED),
@@ -358,18 +364,55 @@ start(Process *process, int copy)
 }
 
 static void
+report_salvage(const Process *process)
+{
+	g_autofree char *text = g_strdup_printf(
+		"the sessions of %s have failed over from a damaged replica (%s), so messages, "
+		"subscriptions or sessions may be missing, and messages may be delivered again",
+		process->name, process->read_error->message);
+
+	vmq_error("cluster", "%s; check the disk", text);
+	vmq_damage_report(NULL, "%s", text);
+}
+
+static void
 on_read(void *data, uint64_t journal, int fd)
 {
 	Process *process = data;
 
-	(void) journal;
 	process->is_asking = false;
-	if (process->state == PROCESS_READING && fd < 0)
-		try_again(process, "cannot read the replica; restart this node if that lasts");
-	else if (process->state == PROCESS_READING)
+	if (process->state == PROCESS_SALVAGING && fd >= 0)
+		report_salvage(process);
+	g_clear_error(&process->read_error);
+	if (process->state != PROCESS_CLOSED && fd < 0) {
+		process->read_error = g_error_copy(keeper_get_read_error(process->all->keeper));
+		agent_note_unreadable(process->all->agent, journal);
+		try_again(process, "cannot read the replica (see `vibemqctl health`)");
+	} else if (process->state != PROCESS_CLOSED) {
 		start(process, fd);
+	}
 	if (fd >= 0)
 		close(fd);
+}
+
+/* Returns whether the replica is damaged, and no other listed copy is left. */
+static bool
+must_salvage(const Process *process)
+{
+	return g_error_matches(process->read_error, G_FILE_ERROR, G_FILE_ERROR_IO) &&
+	       agent_count_listed(process->all->agent, process->tap.journal) == 1;
+}
+
+static void
+salvage(Process *process)
+{
+	Keeper *keeper = process->all->keeper;
+
+	set_state(process, PROCESS_SALVAGING);
+	process->is_asking = true;
+	keeper_set_filter(keeper, vmq_replica_salvage);
+	keeper_read(keeper, process->tap.journal, on_read, process);
+	keeper_set_filter(keeper, vmq_replica_read_needed);
 }
 
 static void
@@ -395,6 +438,8 @@ stand_ins_tend(StandIns *all)
 			tell_positions(process);
 		else if (process->state == PROCESS_CLOSED && !process->is_asking)
 			g_ptr_array_remove_index_fast(all->processes, i);
+		else if (process->state == PROCESS_WAITING && must_salvage(process))
+			salvage(process);
 		else if (process->state == PROCESS_WAITING && !process->is_asking &&
 		         vmq_now_ms() >= process->start_ms &&
 		         process->tap.journal != all->cluster->vacating)
@@ -497,6 +542,14 @@ stand_ins_release(StandIns *all, uint64_t journal, uint64_t position)
 
 /* ---- the node ---- */
 
+const char *
+stand_ins_get_read_error(const StandIns *all, uint64_t journal)
+{
+	const Process *process = find(all, journal);
+
+	return process != NULL && process->read_error != NULL ? process->read_error->message : NULL;
+}
+
 void
 stand_ins_tell_directory(StandIns *all)
 {
@@ -548,6 +601,7 @@ free_process(void *data)
 	Process *process = data;
 
 	g_ptr_array_unref(process->tunnels);
+	g_clear_error(&process->read_error);
 	g_free(process->name);
 	g_free(process);
 }

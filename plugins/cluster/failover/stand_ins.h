@@ -68,3 +68,6 @@ void stand_ins_kill(StandIns *all);
  * the link's on_hello callback. Returns false if no such stand-in is ready.
  */
 bool stand_ins_accept(StandIns *all, uint64_t journal, Link *link, VmqBytes hello);
+
+/* Returns why this node cannot read its replica of a journal that it has taken over, or NULL. */
+const char *stand_ins_get_read_error(const StandIns *all, uint64_t journal);

@@ -13,8 +13,8 @@
 #include "replication/keeper.h"
 
 #include "replication/keeper_priv.h"
+#include "replication/keeper_saves.h"
 
-#include <stdatomic.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -22,8 +22,7 @@
 #include <vibemq/log.h>
 #include <vibemq/metrics.h>
 
-#define N_LANES  6
-#define RETRY_MS 1000
+#define N_LANES 6
 
 /* So much is written without waiting for a sync. */
 #define BATCH_BYTES ((size_t) 1024 * 1024)
@@ -60,12 +59,6 @@ typedef struct {
 	bool  has_failed;
 } Held;
 
-typedef struct {
-	uint64_t      save;
-	VmqInvokeFunc func;
-	void         *data;
-} Waiter;
-
 /* Each job has a reference, as it may end after keeper_free(). */
 struct Keeper {
 	const VmqReplicasOps *ops;
@@ -78,115 +71,40 @@ struct Keeper {
 	VmqCounter            failures;
 	bool                  is_freed;
 
-	GBytes          *state; /* the latest; NULL: none */
-	uint64_t         own;
-	VmqSerial       *saves;
-	uint64_t         last_save; /* saves are numbered as their jobs */
-	uint64_t         own_save;  /* the one of the last keeper_set_own() */
-	_Atomic uint64_t safe_save; /* the last one that has succeeded */
-	GQueue           waiters;
-	VmqTimer        *retry;
+	GBytes  *state; /* the latest; NULL: none */
+	uint64_t own;
+	Saves   *saves;
+	uint64_t own_save; /* the one of the last keeper_set_own() */
 };
 
 /* ---- saves ---- */
 
-typedef struct {
-	Keeper  *keeper;
-	uint64_t number;
-	GBytes  *state;
-	uint64_t own;
-	Lane     after[N_LANES]; /* it waits for their last jobs */
-} Save;
-
-static void
-run_save(void *data)
-{
-	const Save *save = data;
-	Keeper     *keeper = save->keeper;
-	g_autoptr(GError) error = NULL;
-
-	for (unsigned i = 0; i < N_LANES; i++)
-		if (save->after[i].serial != NULL)
-			vmq_serial_wait(save->after[i].serial, save->after[i].last_job);
-	if (keeper->store == NULL ||
-	    keeper->ops->save(keeper->store, save->state, save->own, &error))
-		keeper->safe_save = save->number;
-	else
-		vmq_warn_limited(
-			60000, "cluster",
-			"cannot save this node's state: %s; it takes no part in changes of the "
-			"cluster until it can. Check the disk and its free space",
-			error->message);
-}
-
-static void
-on_save_done(void *data)
-{
-	g_autofree Save *save = data;
-	Keeper          *keeper = save->keeper;
-
-	if (!keeper->is_freed && keeper->safe_save < save->number) {
-		vmq_counter_add(keeper->failures, 1);
-		vmq_timer_set(keeper->retry, RETRY_MS);
-	}
-	while (!keeper->is_freed && keeper->waiters.length > 0 &&
-	       ((const Waiter *) g_queue_peek_head(&keeper->waiters))->save <= keeper->safe_save) {
-		g_autofree Waiter *waiter = g_queue_pop_head(&keeper->waiters);
-
-		waiter->func(waiter->data);
-	}
-	g_clear_pointer(&save->state, g_bytes_unref);
-	g_rc_box_release(keeper);
-}
-
-static void
-start_save(Keeper *keeper, bool waits_for_lanes)
-{
-	Save *save = g_new0(Save, 1);
-
-	save->keeper = g_rc_box_acquire(keeper);
-	save->number = ++keeper->last_save;
-	save->state = keeper->state != NULL ? g_bytes_ref(keeper->state) : NULL;
-	save->own = keeper->own;
-	if (waits_for_lanes)
-		memcpy(save->after, keeper->lanes, sizeof(save->after));
-	vmq_serial_add(keeper->saves, run_save, on_save_done, save);
-}
-
-static void
-on_retry(void *data)
-{
-	Keeper *keeper = data;
-
-	if (keeper->safe_save < keeper->last_save)
-		start_save(keeper, false);
-}
-
 void
 keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *data)
 {
-	Waiter waiter = {keeper->last_save + 1, on_saved, data};
-
 	g_bytes_ref(state);
 	g_clear_pointer(&keeper->state, g_bytes_unref);
 	keeper->state = state;
+	saves_start(keeper->saves, state, keeper->own, NULL, 0);
 	if (on_saved != NULL)
-		g_queue_push_tail(&keeper->waiters, g_memdup2(&waiter, sizeof(waiter)));
-	start_save(keeper, false);
+		saves_notify(keeper->saves, on_saved, data);
 }
 
 void
 keeper_set_own(Keeper *keeper, uint64_t journal)
 {
+	SaveBarrier after[N_LANES];
+
+	for (unsigned i = 0; i < N_LANES; i++)
+		after[i] = (SaveBarrier){keeper->lanes[i].serial, keeper->lanes[i].last_job};
 	keeper->own = journal;
-	start_save(keeper, true);
-	keeper->own_save = keeper->last_save;
+	keeper->own_save = saves_start(keeper->saves, keeper->state, journal, after, N_LANES);
 }
 
 bool
 keeper_is_own_saved(const Keeper *keeper)
 {
-	return keeper->safe_save >= keeper->own_save;
+	return saves_is_safe(keeper->saves, keeper->own_save);
 }
 
 /* ---- jobs, on their lane ---- */
@@ -313,10 +231,10 @@ run_job(void *data)
 	if (job->units != NULL && !held->has_failed && !add_units(job, &error))
 		fail(job, &error);
 	g_clear_pointer(&job->units, g_byte_array_unref);
-	vmq_serial_wait(keeper->saves, job->own_save);
+	saves_wait(keeper->saves, job->own_save);
 	if (!change_replica(job, &error))
 		fail(job, &error);
-	job->has_failed = held->has_failed || keeper->safe_save < job->own_save;
+	job->has_failed = held->has_failed || !saves_is_safe(keeper->saves, job->own_save);
 	job->has_replica = keeper->ops->has_replica(held->handle);
 }
 
@@ -597,7 +515,7 @@ keeper_wait(const Keeper *keeper)
 	for (unsigned i = 0; i < N_LANES; i++)
 		if (keeper->lanes[i].serial != NULL)
 			vmq_serial_wait(keeper->lanes[i].serial, keeper->lanes[i].last_job);
-	vmq_serial_wait(keeper->saves, keeper->last_save);
+	saves_wait_for_all(keeper->saves);
 }
 
 static void
@@ -708,7 +626,9 @@ load(Keeper *keeper, VmqHost *host, GError **error)
 	const VmqReplicasOps *offered = vmq_replicas_find(host, &data);
 
 	keeper->ops = offered != NULL ? offered : &keeper_memory_ops;
-	if (offered != NULL && (keeper->store = offered->open(data, &keeper->found, error)) == NULL)
+	keeper->store = offered != NULL ? offered->open(data, &keeper->found, error) : NULL;
+	keeper->saves = saves_new(keeper->ops, keeper->store, keeper->failures);
+	if (offered != NULL && keeper->store == NULL)
 		return false;
 	if (!keeper_inherit(on_inherited, keeper, error))
 		return false;
@@ -733,8 +653,6 @@ keeper_new(VmqHost *host, GError **error)
 	keeper->found.whole = g_array_new(FALSE, FALSE, sizeof(uint64_t));
 	keeper->found.lost = g_array_new(FALSE, FALSE, sizeof(uint64_t));
 	keeper->held = g_hash_table_new(g_int64_hash, g_int64_equal);
-	keeper->saves = vmq_serial_new();
-	keeper->retry = vmq_timer_new(on_retry, keeper);
 	keeper->failures = vmq_counter_register(
 		"vibemq_cluster_disk_failures_total",
 		"Times that the node's state or a replica could not be written");
@@ -756,20 +674,32 @@ keeper_free(Keeper *keeper)
 	keeper->is_freed = true;
 	for (unsigned i = 0; i < N_LANES; i++)
 		vmq_serial_free(keeper->lanes[i].serial);
-	vmq_serial_free(keeper->saves);
+	saves_free(keeper->saves);
 	g_hash_table_iter_init(&iter, keeper->held);
 	while (g_hash_table_iter_next(&iter, NULL, &held))
 		held_free(keeper, held);
 	if (keeper->store != NULL)
 		keeper->ops->close(keeper->store);
 	g_hash_table_unref(keeper->held);
-	vmq_timer_free(keeper->retry);
-	g_queue_clear_full(&keeper->waiters, g_free);
 	g_clear_pointer(&keeper->state, g_bytes_unref);
 	g_clear_pointer(&keeper->found.state, g_bytes_unref);
 	g_array_unref(keeper->found.whole);
 	g_array_unref(keeper->found.lost);
 	g_rc_box_release(keeper);
+}
+
+void
+keeper_keep_damaged(Keeper *keeper)
+{
+	while (keeper->store != NULL && keeper->found.lost->len > 0) {
+		Held *held = hold(keeper, g_array_index(keeper->found.lost, uint64_t, 0));
+
+		held->has_replica = true;
+		held->units = UNITS_COMPLETE;
+		measure(keeper, held, NULL);
+		g_array_append_val(keeper->found.whole, held->journal);
+		g_array_remove_index(keeper->found.lost, 0);
+	}
 }
 
 /* If the disk cannot be written now, the first save completes this. */

@@ -32,6 +32,12 @@ GBytes *keeper_get_state(const Keeper *keeper); /* NULL: none was saved. The kee
 const GArray *keeper_get_whole(const Keeper *keeper);
 const GArray *keeper_get_lost(const Keeper *keeper);
 
+/*
+ * Moves the lost replicas of a disk to keeper_get_whole(), although keeper_read() will fail for
+ * them. Their writers replace them, or they are salvaged. Call it before any request.
+ */
+void keeper_keep_damaged(Keeper *keeper);
+
 uint64_t keeper_get_own(const Keeper *keeper); /* see keeper_set_own(); 0: none */
 
 /* This is a new disk from now on: the state and all replicas are set aside. Before any request. */

@@ -34,6 +34,12 @@ typedef struct {
 	uint64_t round, n_units;
 } ReplicaExtent;
 
+static inline bool
+replica_reaches_further(ReplicaExtent a, ReplicaExtent b)
+{
+	return a.round != b.round ? a.round > b.round : a.n_units > b.n_units;
+}
+
 typedef enum {
 	REPLICA_UNREADABLE, /* the units are malformed or of a later version; the host has logged that */
 	REPLICA_INCOMPLETE,

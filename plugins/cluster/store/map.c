@@ -49,6 +49,7 @@ clear_map(void *data)
 	g_free(map->members);
 	g_free(map->journals);
 	g_free(map->overruled);
+	g_free(map->skipped);
 	g_bytes_unref(map->ancestors);
 	g_bytes_unref(map->unknown);
 	g_bytes_unref(map->encoded);
@@ -76,6 +77,7 @@ map_edit(const Map *map)
 	draft->members = g_memdup2(map->members, map->n_members * sizeof(MapMember));
 	draft->journals = g_memdup2(map->journals, map->n_journals * sizeof(MapJournal));
 	draft->overruled = g_memdup2(map->overruled, map->n_overruled * sizeof(MapOverruled));
+	draft->skipped = g_memdup2(map->skipped, map->n_skipped * sizeof(MapSkipped));
 	draft->lost = g_memdup2(map->lost, map->n_lost * sizeof(MapLost));
 	for (unsigned i = 0; i < map->n_lost; i++)
 		g_ref_string_acquire(map->lost[i].name);
@@ -346,6 +348,34 @@ map_overrule(Map *draft, uint64_t journal, uint64_t disk)
 		        --draft->n_overruled * sizeof(MapOverruled));
 	draft->overruled = g_renew(MapOverruled, draft->overruled, draft->n_overruled + 1);
 	draft->overruled[draft->n_overruled++] = (MapOverruled){journal, disk};
+}
+
+MapSkipped *
+map_find_skipped(const Map *map, uint64_t journal, uint64_t disk)
+{
+	for (unsigned i = 0; i < map->n_skipped; i++)
+		if (map->skipped[i].journal == journal && map->skipped[i].disk == disk)
+			return &map->skipped[i];
+	return NULL;
+}
+
+void
+map_add_skipped(Map *draft, MapSkipped skipped)
+{
+	g_assert(draft->encoded == NULL);
+	if (draft->n_skipped == MAP_MAX_SKIPPED)
+		map_remove_skipped(draft, 0);
+	draft->skipped = g_renew(MapSkipped, draft->skipped, draft->n_skipped + 1);
+	draft->skipped[draft->n_skipped++] = skipped;
+}
+
+void
+map_remove_skipped(Map *draft, unsigned i)
+{
+	g_assert(draft->encoded == NULL && i < draft->n_skipped);
+	draft->n_skipped--;
+	memmove(&draft->skipped[i], &draft->skipped[i + 1],
+	        (draft->n_skipped - i) * sizeof(MapSkipped));
 }
 
 bool

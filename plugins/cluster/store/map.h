@@ -20,6 +20,7 @@
 #define MAP_MAX_COPIES    8 /* of one journal, with that of the writer */
 #define MAP_MAX_NAME      255
 #define MAP_MAX_OVERRULED 64 /* older entries are forgotten */
+#define MAP_MAX_SKIPPED   64 /* older entries are forgotten */
 #define MAP_MAX_ANCESTORS 128
 
 #define MAP_ERROR map_error_quark()
@@ -66,6 +67,14 @@ typedef struct {
 	uint64_t journal, disk;
 } MapOverruled;
 
+/*
+ * A listed copy that did not answer when a writer compared its own with it. `round` and `n_units`
+ * say how far the writer's copy reached (ReplicaExtent).
+ */
+typedef struct {
+	uint64_t journal, disk, round, n_units;
+} MapSkipped;
+
 /* A former member that has died: see failover/lost.h. */
 typedef struct {
 	char    *name; /* GRefString */
@@ -82,10 +91,11 @@ typedef struct {
 	uint64_t      founded_ms; /* since 1970 */
 	/* it has had several members, so it never joins another cluster */
 	bool          was_shared;
-	unsigned      n_members, n_journals, n_overruled;
+	unsigned      n_members, n_journals, n_overruled, n_skipped;
 	MapMember    *members;
 	MapJournal   *journals;
 	MapOverruled *overruled;
+	MapSkipped   *skipped;
 	MapLost      *lost; /* the oldest one first */
 	unsigned      n_lost, full_size;
 	GBytes       *ancestors; /* see map_set_parent(); may be NULL */
@@ -105,6 +115,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Map, map_unref)
 MapMember  *map_find_disk(const Map *map, uint64_t disk);
 MapMember  *map_find_name(const Map *map, const char *name);
 MapJournal *map_find_journal(const Map *map, uint64_t id);
+MapSkipped *map_find_skipped(const Map *map, uint64_t journal, uint64_t disk);
 
 /* The disk of the member or lost node with this name; 0: there is none. */
 uint64_t map_find_known_disk(const Map *map, const char *name);
@@ -146,6 +157,8 @@ void        map_remove_members(Map *draft, const bool *goes); /* one for each me
 MapJournal *map_add_journal(Map *draft, uint64_t id, const char *origin);
 void        map_remove_journal(Map *draft, MapJournal *journal);
 void        map_overrule(Map *draft, uint64_t journal, uint64_t disk);
+void        map_add_skipped(Map *draft, MapSkipped skipped);
+void        map_remove_skipped(Map *draft, unsigned i);
 void        map_add_lost(Map *draft, const char *name, uint64_t disk);
 void        map_remove_lost(Map *draft, unsigned i);
 

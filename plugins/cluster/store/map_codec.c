@@ -24,6 +24,7 @@ enum {
 	TOP_CALL = 140,
 	TOP_ANSWERER,
 	TOP_TIEBREAKER = 143,
+	TOP_SKIPPED, /* the four numbers of a MapSkipped, of eight bytes each */
 };
 
 enum {
@@ -233,6 +234,14 @@ put_lost(Out *out, const MapLost *lost)
 	end_field(out, begin);
 }
 
+static void
+put_skipped(Out *out, const MapSkipped *skipped)
+{
+	uint64_t numbers[] = {skipped->journal, skipped->disk, skipped->round, skipped->n_units};
+
+	put_numbers(out, TOP_SKIPPED, numbers, G_N_ELEMENTS(numbers));
+}
+
 bool
 map_seal(Map *draft, GError **error)
 {
@@ -268,6 +277,8 @@ map_seal(Map *draft, GError **error)
 	for (unsigned i = 0; i < draft->n_lost; i++)
 		put_lost(&out, &draft->lost[i]);
 	put_number(&out, TOP_FULL_SIZE, draft->full_size);
+	for (unsigned i = 0; i < draft->n_skipped; i++)
+		put_skipped(&out, &draft->skipped[i]);
 	put_raw(&out, wire_view(draft->unknown));
 	wire_put_checksum(out.bytes);
 	if (out.is_too_long || out.bytes->len > MAP_MAX_BYTES) {
@@ -288,7 +299,7 @@ is_known_option(Place place, unsigned tag)
 	if (place != IN_TOP)
 		return place == IN_MEMBER && tag == MEMBER_SEGMENTS_PROCESS;
 	return (tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE) || tag == TOP_CALL ||
-	       tag == TOP_ANSWERER || tag == TOP_TIEBREAKER;
+	       tag == TOP_ANSWERER || tag == TOP_TIEBREAKER || tag == TOP_SKIPPED;
 }
 
 /* The next field with a known tag; false at the end. Others go to `unknown`. */
@@ -415,6 +426,21 @@ take_overruled(Reader *in, VmqBytes value, Map *map)
 }
 
 static void
+take_skipped(Reader *in, VmqBytes value, Map *map)
+{
+	Reader     numbers = {.rest = value};
+	MapSkipped skipped;
+
+	skipped.journal = wire_take(&numbers);
+	skipped.disk = wire_take(&numbers);
+	skipped.round = wire_take(&numbers);
+	skipped.n_units = wire_take(&numbers);
+	map_add_skipped(map, skipped);
+	if (numbers.why != NULL || numbers.rest.size > 0)
+		reader_refuse(in, "a skipped copy has the wrong size");
+}
+
+static void
 take_lost(Reader *in, VmqBytes value, Map *map)
 {
 	Reader   lost = {.rest = value};
@@ -468,6 +494,8 @@ take_map(VmqBytes bytes, Map *map)
 			take_journal(&in, value, map);
 		else if (tag == TOP_OVERRULED)
 			take_overruled(&in, value, map);
+		else if (tag == TOP_SKIPPED)
+			take_skipped(&in, value, map);
 		else if (tag == TOP_LOST)
 			take_lost(&in, value, map);
 		else if (tag == TOP_FULL_SIZE)

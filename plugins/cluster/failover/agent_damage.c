@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * agent_damage.c - what the agent does when a disk has lost data
+ *
+ * - A node that joins as a new disk does not carry a journal back into the cluster that has had it.
+ * - A writer that cannot read its copy hands the journal to another listed disk.
+ * - A copy that a writer had to skip (agent_compare.c) is compared when its node returns. If it has
+ *   a *surplus*, which is more than the writer has opened, it is set aside instead of deleted.
+ */
+#include "failover/agent_priv.h"
+
+/* A node tells the others of a loss for this long, so that one lost hello does not matter. */
+#define TELL_LOSS_MS 30000
+
+/* ---- the journal of a former member ---- */
+
+uint64_t
+agent_get_cluster_of(const Agent *agent, uint64_t journal)
+{
+	return agent->latest != NULL && journal != agent->carried.id ? agent->latest->cluster : 0;
+}
+
+void
+agent_check_former(Agent *agent, const Map *map)
+{
+	const FormerCluster *former = &agent->former;
+	Holding             *holding = g_hash_table_lookup(agent->by_journal, &agent->carried.id);
+
+	if (!former->exists)
+		return;
+	if (map_find_journal(map, agent->carried.id) == NULL) {
+		if (former->id != 0 ? former->id != map->cluster
+		                    : former->written_ms < map->founded_ms)
+			return;
+		agent_log(
+			agent, AGENT_LOG_WARN,
+			"the cluster has retired the journal on this disk, so it is set aside. Do "
+			"not restore it after a failover: its messages would be delivered again");
+		if (holding != NULL)
+			holding->is_only = true;
+	}
+	agent->carried.id = 0;
+	agent->former.exists = false;
+}
+
+/* ---- a copy that cannot be read ---- */
+
+void
+agent_note_unreadable(Agent *agent, uint64_t journal)
+{
+	Holding *holding = g_hash_table_lookup(agent->by_journal, &journal);
+
+	if (holding != NULL && holding->writer != NULL) {
+		g_assert(holding->state == MAP_DRAINING);
+		holding->load = LOAD_FAILED;
+	}
+}
+
+static ReplicaExtent
+get_acknowledged(const Agent *agent, const Holding *holding)
+{
+	return agent->ops->get_acknowledged != NULL
+	               ? agent->ops->get_acknowledged(agent->data, holding->journal)
+	               : (ReplicaExtent){0};
+}
+
+void
+agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding)
+{
+	Comparison   *comparison = &holding->comparison;
+	ReplicaExtent needed = get_acknowledged(agent, holding);
+
+	*comparison = (Comparison){0};
+	for (unsigned i = 0; i < entry->in_sync.n; i++) {
+		const MapMember *member = map_find_disk(agent->map, entry->in_sync.disks[i]);
+
+		if (member == NULL || member->disk == agent->self.disk)
+			continue;
+
+		const Contact *contact =
+			roster_find_member(&agent->roster, agent->map, member->disk);
+
+		comparison->awaited = member->disk;
+		if (contact == NULL || contact->process != member->process ||
+		    replica_reaches_further(needed, agent_find_extent(contact, entry->id)))
+			continue;
+		comparison->further = member->disk;
+		comparison->successor = member->process;
+	}
+}
+
+/* ---- a copy that was skipped ---- */
+
+/* Returns whether a writer has skipped this node's copy, and has opened less than `extent`. */
+static bool
+exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
+{
+	const MapSkipped *skipped = map_find_skipped(agent->map, journal, agent->self.disk);
+
+	return skipped != NULL &&
+	       replica_reaches_further(extent, (ReplicaExtent){skipped->round, skipped->n_units});
+}
+
+bool
+agent_has_surplus(const Agent *agent, const Holding *holding)
+{
+	return holding->writer == NULL &&
+	       exceeds_opened(agent, holding->journal, agent_get_extent(agent, holding));
+}
+
+static void
+report_surplus_on(const Agent *agent, const char *name)
+{
+	agent_report_damage(
+		agent,
+		"acknowledged messages or other changes are lost: a journal went on from "
+		"a copy without its end while %s was away, which has set its longer copy "
+		"aside in a folder aside-*",
+		name);
+}
+
+void
+agent_report_surplus(Agent *agent, const Holding *holding)
+{
+	if (!exceeds_opened(agent, holding->journal, get_acknowledged(agent, holding))) {
+		agent_log(agent, AGENT_LOG_INFO,
+		          "a journal went on without this node, whose copy is longer, and is set "
+		          "aside. That is normal after a crash: the last writes are not known to "
+		          "have been acknowledged");
+		return;
+	}
+	report_surplus_on(agent, agent->self.name);
+	agent->tells_loss_until_ms = agent->roster.now_ms + TELL_LOSS_MS;
+	agent_greet(agent, 0);
+}
+
+void
+agent_hear_of_loss(const Agent *agent, Contact *contact)
+{
+	const MapMember *member = (contact->hello.flags & HELLO_FOUND_LOSS) != 0
+	                                  ? map_find_disk(agent->latest, contact->hello.disk)
+	                                  : NULL;
+
+	if (member != NULL && !contact->is_loss_reported)
+		report_surplus_on(agent, member->name);
+	contact->is_loss_reported = member != NULL;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * keeper_saves.h - writes the node's state for the keeper, and repeats that until it succeeds
+ *
+ * Saves run in their order on a thread of their own, and are numbered from 1.
+ *
+ * Owner: the keeper. Threads: control, unless a function says otherwise.
+ */
+#pragma once
+
+#include <vibemq/loop.h>
+#include <vibemq/metrics.h>
+#include <vibemq/replicas.h>
+
+typedef struct Saves Saves;
+
+/* This is a job of another thread, for which a save waits. `serial` may be NULL. */
+typedef struct {
+	VmqSerial *serial;
+	uint64_t   job;
+} SaveBarrier;
+
+/* Without a `store` each save succeeds at once. `failures` counts those that do not. */
+Saves *saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures);
+
+/* No callback comes afterwards. */
+void saves_free(Saves *saves);
+
+/* Starts a save, and returns its number. `state` may be NULL. */
+uint64_t saves_start(Saves *saves, GBytes *state, uint64_t own, const SaveBarrier *after,
+                     unsigned n_after);
+
+/* Calls func() when the save that was just started, or a later one, has succeeded. */
+void saves_notify(Saves *saves, VmqInvokeFunc func, void *data);
+
+/* Blocks until all saves so far have been tried. */
+void saves_wait_for_all(const Saves *saves);
+
+/* Blocks until this save has been tried. Any thread. */
+void saves_wait(const Saves *saves, uint64_t number);
+
+/* Returns whether this save, or a later one, has succeeded. Any thread. */
+bool saves_is_safe(const Saves *saves, uint64_t number);

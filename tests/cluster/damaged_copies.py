@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""damaged_copies.py - one copy of a journal is damaged or short, while the other one is away or has retired"""
+import pathlib
+import shutil
+
+from lib.cluster import await_map, await_whole, start_together
+from lib.control import vibemqctl
+from lib.dead_nodes import Nodes, await_no_remains, find_session, leave_session, publish, replica_of, take
+from lib.tap import run, test, within
+from lib.verdicts import DEGRADED, HEALTHY, await_output
+from lib.wait import wait_until
+
+MESSAGES = FIRST, SECOND, THIRD = b"first message", b"second message", b"third message"
+
+
+def files(node, pattern):
+    return list(pathlib.Path(node.folder).glob(pattern))
+
+
+def damage(node, pattern, text):
+    hit = [path for path in files(node, pattern) if text in path.read_bytes()]
+    assert hit, (pattern, text)
+    for path in hit:
+        with open(path, "r+b") as file:
+            file.seek(file.read().rindex(text))
+            file.write(b"?")
+
+
+def fill_queue(nodes):
+    """Returns the node with the queue, the one with its replica, and the third one."""
+    await_whole(nodes.nodes)
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], *MESSAGES)
+    holder = replica_of(nodes, nodes[1])
+    return nodes[1], holder, nodes.without(nodes[1], holder)[0]
+
+
+def await_healthy(nodes):
+    for node in nodes.nodes:
+        await_output(node, "health", "healthy", HEALTHY)
+
+
+def forget_state(node):
+    shutil.rmtree(node.folder + "/cluster")
+
+
+def return_after_failover(nodes, harm):
+    writer, holder, third = fill_queue(nodes)
+    nodes.crash(writer)
+    client = find_session(third, "c")
+    take(client, *MESSAGES)
+    client.disconnect()
+    await_map(third, lambda map: map.is_served_by([holder, third]))
+    harm(writer)
+    writer.start()
+    await_whole(nodes.nodes)
+    publish(third, b"new")
+    take(find_session(writer, "c"), b"new")
+    assert writer.logged("has retired the journal on this disk"), writer.log()
+    await_healthy(nodes)
+
+
+@test
+@within(180)
+def a_retired_journal_with_a_flipped_bit_does_not_return(nodes):
+    return_after_failover(nodes, lambda node: damage(node, "*.wal", SECOND))
+
+
+@test
+@within(180)
+def a_retired_journal_does_not_return_without_the_state_of_its_node(nodes):
+    return_after_failover(nodes, forget_state)
+
+
+@test
+@within(180)
+def journals_enter_a_new_cluster_if_all_nodes_have_lost_their_state(nodes):
+    for node in nodes.nodes:
+        leave_session(node, "of " + node.name, qos=2)
+    nodes.crash(*nodes.nodes)
+    for node in nodes.nodes:
+        forget_state(node)
+    start_together(*nodes.nodes)
+    for node in nodes.nodes:
+        find_session(node, "of " + node.name)
+
+
+def fail_over_to_damaged_replica(nodes):
+    writer, holder, third = fill_queue(nodes)
+    damage(holder, "replica-*/*.wal", SECOND)
+    nodes.crash(writer)
+    await_output(holder, "health", r"wait for a whole copy on node1.*replica-.*\.wal", DEGRADED)
+    await_output(third, "health", "wait for a whole copy on node1, because " + holder.name, DEGRADED)
+    return writer, holder, third
+
+
+@test
+@within(180)
+def a_damaged_replica_gives_way_when_its_writer_returns(nodes):
+    writer, _, third = fail_over_to_damaged_replica(nodes)
+    writer.start()
+    take(find_session(third, "c"), *MESSAGES)
+    await_no_remains(nodes.nodes)
+    await_healthy(nodes)
+
+
+@test
+@within(180)
+def the_rest_of_a_damaged_replica_is_used_when_its_writer_is_given_up_also_after_a_restart(nodes):
+    _, holder, third = fail_over_to_damaged_replica(nodes)
+    nodes.crash(holder)
+    holder.start()
+    await_map(third, lambda map: map.members["node1"]["state"] == "dead")
+    vibemqctl(third, "cluster", "remove", "node1", "--force")
+    take(find_session(third, "c"), FIRST, THIRD)
+    await_output(holder, "health", "failed over from a damaged replica", DEGRADED)
+
+
+def start_with_one_late(nodes, late):
+    early = nodes.without(late)
+    for node in early:
+        node.options["takeover_after"] = "4s"
+    start_together(*early)
+    await_map(early[0], lambda map: map.is_served_by(early))
+    late.start()
+    await_whole(nodes.nodes)
+
+
+def lose_end(nodes, short, late):
+    short.freeze()
+    shutil.copytree(short.folder, short.folder + ".old")
+    short.thaw()
+    publish(nodes[1], b"surplus", b"more")
+    nodes.crash(*nodes.nodes)
+    shutil.rmtree(short.folder)
+    shutil.move(short.folder + ".old", short.folder)
+    start_with_one_late(nodes, late)
+    for node in nodes.nodes:
+        await_output(node, "health", "are lost.* while %s was away" % late.name, DEGRADED)
+    wait_until(lambda: any(b"surplus" in path.read_bytes() for path in files(late, "aside-*/*.wal")), 30, late.log)
+    take(find_session(late, "c"), *MESSAGES)
+
+
+@test
+@within(180)
+def a_longer_replica_that_comes_late_is_set_aside_and_reported(nodes):
+    writer, holder, _ = fill_queue(nodes)
+    lose_end(nodes, short=writer, late=holder)
+
+
+@test
+@within(180)
+def a_longer_journal_that_comes_late_is_set_aside_and_reported(nodes):
+    writer, holder, _ = fill_queue(nodes)
+    lose_end(nodes, short=holder, late=writer)
+
+
+@test
+@within(180)
+def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
+    writer, holder, third = fill_queue(nodes)
+    client = writer.client("")
+    holder.freeze()
+    third.freeze()
+    for i, payload in enumerate((b"unconfirmed 1", b"unconfirmed 2", b"unconfirmed 3")):
+        client.publish("a", payload, 1, id=i + 1)
+        wait_until(lambda: any(payload in path.read_bytes() for path in files(writer, "*.wal")), 30, writer.log)
+    nodes.crash(*nodes.nodes)
+    start_with_one_late(nodes, writer)
+    wait_until(lambda: files(writer, "aside-*/*.wal"), 30, writer.log)
+    await_healthy(nodes)
+    take(find_session(writer, "c"), *MESSAGES)
+
+
+run(given=lambda _: Nodes(on_disk=True))
