@@ -10,6 +10,8 @@
  *  - a copy that has gone back in time and lacks one is opened only if no whole one can be asked;
  *  - no writer acknowledges what it has written after another one has opened the journal, unless
  *    that one has gone back in time and neither a quorum nor any disk remembers the failover;
+ *  - a damaged copy is used only if all other listed disks are destroyed;
+ *  - a journal that has retired does not return;
  *  - no journal goes from node to node without end;
  *  - each version has one map, and a journal leaves it only when it is drained or all its listed
  *    disks are destroyed.
@@ -40,6 +42,7 @@ typedef enum {
 	SIM_FINE,
 	SIM_LOSS, /* a listed copy lacks an acknowledged unit, or a unit is in no journal */
 	SIM_TWO_WRITERS,
+	SIM_RETURNED,    /* a retired journal is in the map again */
 	SIM_WRONG_MAP,   /* two maps of one version, or a change that the rules forbid */
 	SIM_STUCK,       /* after healing, service has not returned or something is left over */
 	SIM_FORGOTTEN,   /* no violation: nodes have lost their memory, and act on an old map */
@@ -49,14 +52,16 @@ typedef enum {
 /* The rules of which the design says that each is needed. See broken.c. */
 typedef enum {
 	BREAK_NOTHING,
-	BREAK_ALONE,       /* a writer stops waiting for a silent copy without changing the map */
-	BREAK_LATE_WAIT,   /* it waits for a new copy only after the map lists it */
-	BREAK_NO_SEAL,     /* a node that takes over still accepts units of the old epoch */
-	BREAK_FORGET_SEAL, /* the epoch of a copy is not on its disk */
-	BREAK_SAME_EPOCH,  /* a writer that has restarted goes on in its old epoch */
-	BREAK_BY_NAME,     /* the map lists names, so that an empty disk counts */
-	BREAK_ANY_COPY,    /* a copy that the map does not list may take over */
-	BREAK_NO_EXTENT,   /* all copies seem to reach equally far */
+	BREAK_ALONE,        /* a writer stops waiting for a silent copy without changing the map */
+	BREAK_LATE_WAIT,    /* it waits for a new copy only after the map lists it */
+	BREAK_NO_SEAL,      /* a node that takes over still accepts units of the old epoch */
+	BREAK_FORGET_SEAL,  /* the epoch of a copy is not on its disk */
+	BREAK_SAME_EPOCH,   /* a writer that has restarted goes on in its old epoch */
+	BREAK_BY_NAME,      /* the map lists names, so that an empty disk counts */
+	BREAK_ANY_COPY,     /* a copy that the map does not list may take over */
+	BREAK_NO_EXTENT,    /* all copies seem to reach equally far */
+	BREAK_CARRY_ANY,    /* a new disk carries its journal in, wherever that has been */
+	BREAK_KEEP_DAMAGED, /* a writer that cannot read its copy only tries again */
 } SimBreak;
 
 typedef struct {
@@ -72,6 +77,7 @@ typedef struct {
 	uint64_t max_backlog;
 	int64_t  stop_ms;      /* after so long a node that stops is killed; 0: 20 seconds */
 	bool     goes_back;    /* sim_play() has that fault, too */
+	bool     has_bad_disk; /* sim_play() flips bits and cuts files on node 0 */
 	unsigned slow_sync_ms; /* the longest sync of sim_slow_disk(); 0: 2.5 seconds */
 	SimBreak broken;
 } SimConfig;
@@ -121,6 +127,13 @@ bool sim_go_back(Sim *sim, unsigned node, int64_t ms); /* a power cut; false: it
 void sim_lag(Sim *sim, unsigned i, int64_t ms); /* the same, but only its own journal goes back */
 void sim_start_clone(Sim *sim, unsigned place, unsigned of); /* with that name and that backup */
 
+/*
+ * These damage a node's copy of a journal, if it has one. A flipped bit is noticed when the copy is
+ * read. A cut comes with a power cut, and takes the last syncs away without a trace.
+ */
+void sim_flip_bit(Sim *sim, unsigned node, uint64_t journal);
+void sim_cut_file(Sim *sim, unsigned node, uint64_t journal, int64_t ms);
+
 /* The nodes never return, and their disks are destroyed: at once, or when they have left. */
 void sim_destroy(Sim *sim, unsigned nodes);
 void sim_scale_down(Sim *sim, unsigned nodes);
@@ -146,6 +159,9 @@ typedef struct {
 	uint64_t n_faults, n_failovers, n_maps, n_snapshots, n_set_aside, n_forced;
 	uint64_t n_gone_back,
 		n_unasked; /* disks; their copies that were opened with units missing */
+	uint64_t n_flipped, n_cut, n_salvaged; /* copies */
+	uint64_t n_longer; /* skipped copies that were set aside; n_set_aside has the others */
+	uint64_t n_alarms; /* calls of AgentOps.on_damage */
 } SimCounts;
 
 SimVerdict       sim_get_verdict(const Sim *sim);

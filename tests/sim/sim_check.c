@@ -168,6 +168,19 @@ sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entr
 	}
 }
 
+/* The simulated copy keeps its units, so this is what shows a needless loss. */
+void
+sim_check_salvage(Sim *sim, const Node *node, const Copy *copy)
+{
+	const MapCopies *listed = &copy->listed_at_opening;
+
+	sim->counts.n_salvaged++;
+	for (unsigned i = 0; i < listed->n && !sim->may_overrule; i++)
+		if (listed->disks[i] != node->disk && sim_find_disk(sim, listed->disks[i]) != NULL)
+			sim_fail(sim, SIM_LOSS, "%s uses a damaged copy, though a whole one exists",
+			         node->name);
+}
+
 void
 sim_check_journal(Sim *sim, Journal *journal)
 {
@@ -364,6 +377,11 @@ sim_note_map(Sim *sim, const Map *map)
 	for (unsigned i = 0; i < map->n_journals; i++) {
 		Journal *journal = sim_get_journal(sim, map->journals[i].id);
 
+		if (journal->cluster == map->cluster && old != NULL &&
+		    map_find_journal(old, journal->id) == NULL)
+			sim_fail(sim, SIM_RETURNED, "the retired journal of %s has returned",
+			         map->journals[i].origin);
+		journal->cluster = map->cluster;
 		journal->writer = map->journals[i].writer;
 		journal->listed = map->journals[i].in_sync;
 		journal->is_active = map->journals[i].state == MAP_ACTIVE;
@@ -424,6 +442,9 @@ find_fault_of_node(const Map *map, const Node *node)
 	if (agent_get_phase(node->agent) != AGENT_SERVING ||
 	    agent_get_hold(node->agent) != HOLD_NONE || map_find_disk(map, node->disk) == NULL)
 		return "a node does not serve";
+	for (unsigned i = 0; i < map->n_skipped; i++)
+		if (map->skipped[i].disk == node->disk)
+			return "the record of a skipped copy is left over";
 	for (unsigned i = 0; i < node->copies->len; i++)
 		if (map_find_journal(map, ((Copy *) node->copies->pdata[i])->journal) == NULL)
 			return "the copy of a retired journal is left over";
@@ -480,7 +501,8 @@ check_all_units(Sim *sim, const Map *map)
 	}
 
 	/* By its old map, a disk that has gone back may have had the only copy of a journal. */
-	if (sim->counts.n_set_aside > 0 && !sim->may_overrule && sim->counts.n_gone_back == 0)
+	if (sim->counts.n_set_aside > 0 && !sim->may_overrule && sim->counts.n_gone_back == 0 &&
+	    sim->counts.n_flipped == 0)
 		sim_fail(sim, SIM_STUCK, "a copy was set aside without a reason");
 	if (!sim_has_all(&kept, &sim->ever_acknowledged))
 		sim_fail(sim, SIM_LOSS, "an acknowledged unit is in no journal");

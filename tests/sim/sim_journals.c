@@ -12,7 +12,7 @@
 
 #define MAX_UNITS (64 * WORDS)
 
-typedef enum { RECORD_UNITS, RECORD_BEGIN, RECORD_END } RecordKind;
+typedef enum { RECORD_UNITS, RECORD_BEGIN, RECORD_END, RECORD_WATERMARK } RecordKind;
 
 typedef struct {
 	uint32_t kind, word; /* RECORD_BEGIN: Content.is_old */
@@ -91,6 +91,17 @@ extend(Content *content, const Record *record)
 		content->is_continued = false;
 	}
 	content->extent.n_units += content->extent.round != 0 && !content->is_continued;
+	if (record->kind != RECORD_WATERMARK || content->extent.round == 0 || content->is_continued)
+		return;
+	if (content->watermark.round == content->extent.round)
+		content->acknowledged = content->watermark;
+	content->watermark = content->extent;
+}
+
+static ReplicaExtent
+on_get_acknowledged(void *data, uint64_t journal)
+{
+	return sim_find_copy(data, journal)->written.acknowledged;
 }
 
 static ReplicaExtent
@@ -127,6 +138,8 @@ end_sync(const Event *event)
 
 	if (copy != NULL && event->serial > copy->synced_serial) {
 		copy->synced_serial = event->serial;
+		memmove(copy->earlier, copy->earlier + 1, (KEPT_SYNCS - 1) * sizeof(Content));
+		copy->earlier[KEPT_SYNCS - 1] = copy->synced;
 		memcpy(&copy->synced, wire_view(event->bytes).data, sizeof(copy->synced));
 		check(event->node, event->a);
 	}
@@ -210,12 +223,24 @@ static void
 write_units(Node *node, Copy *copy, unsigned word, uint64_t mask)
 {
 	const Journal *journal = sim_get_journal(node->sim, copy->journal);
-	Waiting        waiting = {copy->end + sizeof(Record), mask, word,
+	Record         records[] = {{RECORD_UNITS, word, mask}, {RECORD_WATERMARK}};
+	bool           is_marked = MIN(copy->released, copy->committed) >= copy->watermark_end;
+	size_t         n = is_marked ? 2 : 1;
+	Waiting        waiting = {copy->end + n * sizeof(Record), mask, word,
 	                          journal->last_opening != copy->opening};
 
 	copy->written.units.words[word] |= mask;
 	g_array_append_val(copy->waiting, waiting);
-	append(node, copy, &(Record){RECORD_UNITS, word, mask}, 1);
+	if (is_marked)
+		copy->watermark_end = waiting.end;
+	append(node, copy, records, n);
+}
+
+/* A writer that has begun has the journal in memory. */
+static bool
+is_unreadable(const Copy *copy)
+{
+	return copy->is_damaged && copy->is_draining && copy->end == 0;
 }
 
 static void
@@ -227,6 +252,10 @@ on_snapshot_part(Sim *sim, const Event *event)
 
 	if (copy == NULL || copy->opening != event->b)
 		return;
+	if (is_unreadable(copy)) {
+		sim_schedule(sim, AGENT_TICK_MS, *event);
+		return;
+	}
 
 	unsigned word = (unsigned) copy->snapshot_word;
 	unsigned n_words = MIN(sim->n_units / 64 + 1, WORDS);
@@ -283,8 +312,11 @@ on_open(void *data, const MapJournal *entry, bool has_copy)
 	sim_check_opening(node->sim, node, copy, entry);
 	copy->written.exists = copy->written.is_continued = true;
 	copy->fresh.exists = copy->is_draining = copy->is_committing = false;
+	copy->listed_at_opening = entry->in_sync;
 	copy->inherited = copy->written.units;
-	copy->end = copy->released = copy->committed = 0;
+	copy->end = copy->released = copy->committed = copy->watermark_end = 0;
+	if (entry->state == MAP_ACTIVE)
+		node->own_journal = entry->id;
 	copy->snapshot_word = -1;
 	g_array_set_size(copy->waiting, 0);
 
@@ -337,6 +369,20 @@ drain(Node *node, Copy *copy)
 	}
 }
 
+/* As a stand-in starts. */
+static void
+load(Node *node, Copy *copy)
+{
+	if (copy->is_damaged && agent_count_listed(node->agent, copy->journal) == 1) {
+		sim_check_salvage(node->sim, node, copy);
+		copy->is_damaged = false;
+	}
+	if (!copy->is_damaged)
+		append(node, copy, &(Record){RECORD_UNITS}, 1);
+	else if (node->sim->config.broken != BREAK_KEEP_DAMAGED)
+		agent_note_unreadable(node->agent, copy->journal);
+}
+
 void
 sim_tick_journals(Node *node)
 {
@@ -347,7 +393,9 @@ sim_tick_journals(Node *node)
 
 		if (copy->opening == 0)
 			continue;
-		if (copy->is_draining) {
+		if (copy->is_draining && copy->end == 0) {
+			load(node, copy);
+		} else if (copy->is_draining) {
 			drain(node, copy);
 		} else if (sim_below(sim, 4) == 0) {
 			/* When the numbers are used up, clients send units without content. */
@@ -401,7 +449,7 @@ on_replace(void *data, uint64_t journal)
 	g_assert(copy->fresh.exists || ((Node *) data)->sim->config.broken == BREAK_NO_SEAL);
 	if (copy->fresh.exists)
 		copy->written = copy->fresh;
-	copy->fresh.exists = false;
+	copy->fresh.exists = copy->is_damaged = false;
 	check(data, journal);
 }
 
@@ -424,7 +472,11 @@ on_discard(void *data, uint64_t journal, bool sets_aside)
 	Node *node = data;
 
 	sim_trace(node->sim, "%s discards %04x", node->name, (unsigned) (journal & UINT16_MAX));
-	node->sim->counts.n_set_aside += sets_aside;
+	/* A skipped copy may be longer after any crash. */
+	if (map_find_skipped(agent_get_map(node->agent), journal, node->disk) != NULL)
+		node->sim->counts.n_longer += sets_aside;
+	else
+		node->sim->counts.n_set_aside += sets_aside;
 	g_ptr_array_remove(node->copies, sim_find_copy(node, journal));
 	check(node, journal);
 }
@@ -439,6 +491,7 @@ sim_fill_journal_ops(AgentOps *ops)
 	ops->release = on_release;
 	ops->discard = on_discard;
 	ops->get_extent = on_get_extent;
+	ops->get_acknowledged = on_get_acknowledged;
 	ops->copies = (ReplicaDiskOps){on_begin, on_add, on_replace, on_sync};
 }
 
@@ -472,4 +525,37 @@ sim_add_old_journal(Node *node)
 	copy->synced = copy->written;
 	note_acknowledged(node, sim_get_journal(sim, copy->journal), unit / 64,
 	                  UINT64_C(1) << unit % 64);
+}
+
+/* ---- damage ---- */
+
+void
+sim_flip_bit(Sim *sim, unsigned node, uint64_t journal)
+{
+	Copy *copy = sim_find_copy(&sim->nodes[node], journal);
+
+	/* A process has read its own journal at its start. */
+	if (copy == NULL || !copy->synced.exists || !sim->nodes[node].has_disk ||
+	    (sim->nodes[node].process != 0 && journal == sim->nodes[node].own_journal &&
+	     copy->end == 0))
+		return;
+	sim_trace(sim, "FLIP %04x on %s", (unsigned) (journal & UINT16_MAX), sim->nodes[node].name);
+	copy->is_damaged = true;
+	sim->counts.n_flipped++;
+}
+
+void
+sim_cut_file(Sim *sim, unsigned node, uint64_t journal, int64_t ms)
+{
+	sim_end(sim, NODE(node), SIM_POWER, ms);
+
+	Copy *copy = sim_find_copy(&sim->nodes[node], journal);
+
+	if (copy == NULL || !copy->earlier[0].exists)
+		return;
+	sim_trace(sim, "CUT %04x on %s", (unsigned) (journal & UINT16_MAX), sim->nodes[node].name);
+	for (unsigned i = 0; i < KEPT_SYNCS; i++)
+		copy->earlier[i].is_old = true;
+	copy->written = copy->synced = copy->earlier[0];
+	sim->counts.n_cut++;
 }

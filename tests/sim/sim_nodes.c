@@ -161,6 +161,16 @@ on_log(void *data, AgentLevel level, const char *text)
 		g_string_append_printf(node->sim->log, "%s: %s\n", node->name, text);
 }
 
+static void
+on_damage(void *data, const char *text)
+{
+	Sim *sim = ((Node *) data)->sim;
+
+	sim->counts.n_alarms++;
+	if (sim->counts.n_gone_back + sim->counts.n_cut == 0 && sim->config.broken == BREAK_NOTHING)
+		sim_fail(sim, SIM_STUCK, "no disk has lost anything, but a node says: %s", text);
+}
+
 static const AgentOps *
 get_ops(const Sim *sim)
 {
@@ -171,6 +181,7 @@ get_ops(const Sim *sim)
 	                       .save = on_save,
 	                       .random = on_random,
 	                       .on_learned = on_learned,
+	                       .on_damage = on_damage,
 	                       .log = logs ? on_log : NULL};
 	sim_fill_journal_ops(&ops[logs]);
 	return &ops[logs];
@@ -191,6 +202,35 @@ draw_identities(Sim *sim, Node *node)
 	node->last_disk = node->disk;
 }
 
+static void destroy_disk(Sim *sim, Node *node);
+
+/* As in identity.c, a node whose own journal is damaged keeps only that, and is a new disk. */
+static void
+check_own_journal(Sim *sim, Node *node)
+{
+	Copy    *own = sim_find_copy(node, node->own_journal);
+	unsigned i;
+
+	if (own == NULL || !own->is_damaged || !g_ptr_array_find(node->copies, own, &i))
+		return;
+	g_ptr_array_steal_index(node->copies, i);
+	destroy_disk(sim, node);
+	g_ptr_array_add(node->copies, own);
+	node->old_journal = own->journal;
+	node->own_journal = 0;
+}
+
+static FormerCluster
+find_former_cluster(Sim *sim, const Node *node)
+{
+	if (node->old_journal == 0 || sim->config.broken == BREAK_CARRY_ANY)
+		return (FormerCluster){0};
+
+	uint64_t cluster = sim_get_journal(sim, node->old_journal)->cluster;
+
+	return (FormerCluster){.exists = cluster != 0, .id = cluster};
+}
+
 static void
 start(Sim *sim, Node *node)
 {
@@ -199,6 +239,7 @@ start(Sim *sim, Node *node)
 	g_autofree uint64_t *copies = g_new(uint64_t, node->copies->len + 1);
 	g_autofree char     *zone = NULL;
 
+	check_own_journal(sim, node);
 	if (config->n_zones > 0)
 		zone = g_strdup_printf("zone%u", node->index % config->n_zones);
 	for (unsigned i = 0; i < node->copies->len; i++)
@@ -222,7 +263,8 @@ start(Sim *sim, Node *node)
 	                    .copies = copies,
 	                    .n_copies = node->state != NULL ? node->copies->len : 0,
 	                    .disk = node->disk,
-	                    .old_journal = node->old_journal};
+	                    .old_journal = node->old_journal,
+	                    .former = find_former_cluster(sim, node)};
 
 	sim_trace(sim, "START %s in place %u", node->name, node->index);
 	memset(node->links, 0, sizeof(node->links));
@@ -409,6 +451,7 @@ sim_lag(Sim *sim, unsigned i, int64_t ms)
 		if (old->journal == own->journal)
 			own->written = own->synced = old->synced;
 	}
+	sim->counts.n_cut++;
 }
 
 void

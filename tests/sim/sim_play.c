@@ -155,12 +155,25 @@ has_running_name(const Sim *sim, const char *name)
 	return false;
 }
 
-/* No program can know that a majority, or all copies of a journal, will never return. */
+static bool
+has_whole_copy(Sim *sim, const MapJournal *entry)
+{
+	for (unsigned i = 0; i < entry->in_sync.n; i++) {
+		const Node *node = sim_find_disk(sim, entry->in_sync.disks[i]);
+		const Copy *copy = node != NULL ? sim_find_copy(node, entry->id) : NULL;
+
+		if (node != NULL && (copy == NULL || !copy->is_damaged))
+			return true;
+	}
+	return false;
+}
+
+/* No program can know that a majority, or all whole copies of a journal, will never return. */
 static bool
 needs_operator(Sim *sim, const Map *map)
 {
 	for (unsigned i = 0; i < map->n_journals; i++)
-		if (sim_are_destroyed(sim, &map->journals[i].in_sync))
+		if (!has_whole_copy(sim, &map->journals[i]))
 			return true;
 	return sim_has_lost_majority(sim, map);
 }
@@ -199,6 +212,22 @@ travel_in_time(Sim *sim)
 		sim_run(sim, sim_below(sim, 4000));
 }
 
+static void
+damage_a_copy(Sim *sim)
+{
+	const GPtrArray *copies = sim->nodes[0].copies;
+
+	if (copies->len == 0)
+		return;
+
+	uint64_t journal = ((const Copy *) copies->pdata[sim_below(sim, copies->len)])->journal;
+
+	if (sim_below(sim, 4) == 0)
+		sim_cut_file(sim, 0, journal, 50 + sim_below(sim, 2000));
+	else
+		sim_flip_bit(sim, 0, journal);
+}
+
 void
 sim_play(Sim *sim, unsigned n_faults)
 {
@@ -218,6 +247,8 @@ sim_play(Sim *sim, unsigned n_faults)
 		sim_run(sim, sim_below(sim, pause_ms));
 		if (sim->config.goes_back && sim_below(sim, 2) == 0)
 			travel_in_time(sim);
+		if (sim->config.has_bad_disk && sim_below(sim, 4) == 0)
+			damage_a_copy(sim);
 	}
 	sim_heal(sim);
 	for (int i = 0; i < 2; i++) {

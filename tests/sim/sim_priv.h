@@ -4,6 +4,8 @@
 
 #include "sim.h"
 
+#define KEPT_SYNCS 4
+
 #define WORDS 32 /* of 64 units each */
 
 typedef struct {
@@ -16,6 +18,7 @@ typedef struct {
 	Units units;
 
 	ReplicaExtent extent;
+	ReplicaExtent watermark, acknowledged; /* as in VmqWatermarks */
 	bool          is_continued; /* by another writer, whose units count from its snapshot on */
 } Content;
 
@@ -30,18 +33,21 @@ typedef struct {
 typedef struct {
 	uint64_t journal;
 	Content  written, synced;
-	Content  fresh; /* the new copy */
+	Content  fresh;               /* the new copy */
+	Content  earlier[KEPT_SYNCS]; /* what the syncs before have left, the oldest first */
+	bool     is_damaged;
 	bool     has_seen_begin;
 	uint64_t synced_serial; /* a sync that was begun before this one changes nothing */
 
 	/* while the node writes it */
-	uint64_t opening; /* 0: it is not open */
-	bool     is_draining, is_committing;
-	Units    inherited;
-	uint64_t end, released, committed;
-	GArray  *waiting;
-	int      snapshot_word; /* -1: there is no snapshot under way */
-	int64_t  move_ms;       /* when it next gives units away */
+	uint64_t  opening; /* 0: it is not open */
+	bool      is_draining, is_committing;
+	Units     inherited;
+	MapCopies listed_at_opening;
+	uint64_t  end, released, committed, watermark_end;
+	GArray   *waiting;
+	int       snapshot_word; /* -1: there is no snapshot under way */
+	int64_t   move_ms;       /* when it next gives units away */
 } Copy;
 
 /* The truth about a journal. */
@@ -50,6 +56,7 @@ typedef struct {
 	MapCopies listed;
 	Units     acknowledged;
 	uint64_t  last_opening, opened_epoch; /* of the latest writer */
+	uint64_t  cluster;                    /* whose map has had it last */
 	bool      is_active, is_drained;
 	unsigned  n_passes;    /* to another disk, since a writer has last released something */
 	unsigned  gone_back;   /* nodes that may have no copy for that reason */
@@ -67,7 +74,8 @@ typedef struct {
 	uint64_t disk, last_disk;       /* 0: it has none yet */
 	uint64_t life;                  /* changes with each start and end */
 	uint64_t old_journal;
-	bool     is_silent; /* while it is down */
+	uint64_t own_journal; /* the active one that it has opened last */
+	bool     is_silent;   /* while it is down */
 
 	GBytes    *state, *saving;
 	GPtrArray *older_states;
@@ -161,6 +169,7 @@ Journal *sim_get_journal(Sim *sim, uint64_t id);
 Node    *sim_find_disk(Sim *sim, uint64_t disk); /* NULL: it is destroyed */
 void     sim_check_journal(Sim *sim, Journal *journal);
 void     sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry);
+void     sim_check_salvage(Sim *sim, const Node *node, const Copy *copy);
 void     sim_judge_stale(Sim *sim, const Node *node, const Journal *journal);
 void     sim_check_descent(Sim *sim, const Node *node, const Map *map);
 void     sim_note_map(Sim *sim, const Map *map);

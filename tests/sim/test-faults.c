@@ -35,6 +35,7 @@ draw_config(uint64_t seed)
 	config.goes_back = g_rand_int_range(rand, 0, 4) == 0;
 	config.disks_lag = g_rand_int_range(rand, 0, 4) == 0;
 	config.stop_ms = g_rand_int_range(rand, 0, 4) == 0 ? g_rand_int_range(rand, 100, 3000) : 0;
+	config.has_bad_disk = !config.goes_back && g_rand_int_range(rand, 0, 3) == 0;
 	return config;
 }
 
@@ -60,6 +61,8 @@ START_TEST(random_faults_lose_nothing_and_leave_nothing)
 		sum.n_failovers += counts->n_failovers;
 		sum.n_maps += counts->n_maps;
 		sum.n_gone_back += counts->n_gone_back;
+		sum.n_flipped += counts->n_flipped;
+		sum.n_cut += counts->n_cut;
 		sum.n_unasked += counts->n_unasked;
 		sum.n_forced += counts->n_forced > 0;
 	}
@@ -72,12 +75,24 @@ START_TEST(random_faults_lose_nothing_and_leave_nothing)
 	printf("# %" G_GUINT64_FORMAT " disks went back; %" G_GUINT64_FORMAT
 	       " old copies were opened while the whole ones were away\n",
 	       sum.n_gone_back, sum.n_unasked);
+	printf("# %" G_GUINT64_FORMAT " bits flipped, and %" G_GUINT64_FORMAT " files were cut\n",
+	       sum.n_flipped, sum.n_cut);
 	fflush(stdout);
 
 	/* Runs that end early must not be what makes this test pass. */
 	ck_assert_uint_le(n_runs - verdicts[SIM_FINE], 3 + n_runs / 20);
 }
 END_TEST
+
+static bool
+is_consequence(SimBreak rule, SimVerdict verdict)
+{
+	if (rule == BREAK_CARRY_ANY)
+		return verdict == SIM_RETURNED;
+	if (rule == BREAK_KEEP_DAMAGED)
+		return verdict == SIM_STUCK;
+	return verdict == SIM_LOSS || verdict == SIM_TWO_WRITERS;
+}
 
 /* The same faults, and always the same seeds. The same run without the broken rule is fine. */
 static void
@@ -89,17 +104,18 @@ notice(SimBreak rule)
 
 		config.broken = rule;
 		config.goes_back = rule == BREAK_NO_EXTENT;
+		config.has_bad_disk = rule == BREAK_CARRY_ANY || rule == BREAK_KEEP_DAMAGED;
 
 		Sim       *sim = sim_new(&config);
 		SimVerdict verdict;
 
 		sim_play(sim, FAULTS_IN_RUN);
 		verdict = sim_get_verdict(sim);
-		if (verdict == SIM_LOSS || verdict == SIM_TWO_WRITERS)
+		if (is_consequence(rule, verdict))
 			printf("# run %u: %s\n", seed, sim_explain(sim));
 		fflush(stdout);
 		sim_free(sim);
-		if (verdict != SIM_LOSS && verdict != SIM_TWO_WRITERS)
+		if (!is_consequence(rule, verdict))
 			continue;
 		config.broken = BREAK_NOTHING;
 		sim = sim_new(&config);
@@ -159,10 +175,24 @@ START_TEST(a_writer_that_trusts_an_old_folder_is_noticed)
 }
 END_TEST
 
+START_TEST(a_retired_journal_that_returns_is_noticed)
+{
+	notice(BREAK_CARRY_ANY);
+}
+END_TEST
+
+START_TEST(a_damaged_copy_that_does_not_give_way_is_noticed)
+{
+	notice(BREAK_KEEP_DAMAGED);
+}
+END_TEST
+
 UNIT_MAIN("faults", random_faults_lose_nothing_and_leave_nothing,
           a_writer_that_goes_on_alone_is_noticed,
           a_writer_that_waits_only_for_listed_copies_is_noticed,
           a_successor_that_accepts_the_old_epoch_is_noticed,
           an_epoch_that_is_not_on_the_disk_is_noticed, a_restart_in_the_same_epoch_is_noticed,
           an_empty_disk_that_counts_by_its_name_is_noticed,
-          a_takeover_by_an_unlisted_copy_is_noticed, a_writer_that_trusts_an_old_folder_is_noticed)
+          a_takeover_by_an_unlisted_copy_is_noticed, a_writer_that_trusts_an_old_folder_is_noticed,
+          a_retired_journal_that_returns_is_noticed,
+          a_damaged_copy_that_does_not_give_way_is_noticed)

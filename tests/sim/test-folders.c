@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test-folders.c - disks that go back in time, simulated */
+/* test-folders.c - disks that go back in time or are damaged, simulated */
 #include "steps.h"
 
 #define HAS_MORE "has more of the journal of"
@@ -300,7 +300,72 @@ START_TEST(a_writer_that_has_offered_its_journal_does_not_open_its_old_copy)
 }
 END_TEST
 
-UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
+START_TEST(a_damaged_replica_waits_for_its_writer_or_for_the_operator)
+{
+	for (unsigned i = 0; i < 2 * 2; i++) {
+		bool returns = i / 2 == 0;
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3 - i % 2, .is_external = i % 2});
+		unsigned replica = find_replica(sim, 0);
+		uint64_t journal = agent_get_journal(sim_get_agent(sim, 0));
+
+		sim_flip_bit(sim, replica, journal);
+		sim_end(sim, NODE(0), SIM_KILL, FOREVER);
+		RUN(sim, 60 * SECONDS);
+		ck_assert_uint_eq(map_find_journal(sim_get_map(sim), journal)->in_sync.n, 2);
+		if (returns) {
+			sim_start(sim, NODE(0));
+		} else {
+			agent_remove(sim_get_agent(sim, 1), sim_get_name(sim, 0), true);
+			sim_destroy(sim, NODE(0));
+		}
+		SETTLE(sim);
+		ck_assert_uint_eq(sim_get_counts(sim)->n_salvaged, !returns);
+	}
+}
+END_TEST
+
+START_TEST(a_damaged_replica_gives_way_to_the_second_one)
+{
+	for (unsigned node = 1; node < 4; node++) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 4, .n_replicas = 2});
+
+		sim_flip_bit(sim, node, agent_get_journal(sim_get_agent(sim, 0)));
+		sim_destroy(sim, NODE(0));
+		SETTLE(sim);
+		ck_assert_uint_eq(sim_get_counts(sim)->n_salvaged, 0);
+	}
+}
+END_TEST
+
+START_TEST(a_whole_copy_is_used_or_set_aside_and_reported_however_late_it_comes)
+{
+	unsigned n_losses = 0, n_runs = 2 * 30;
+
+	for (unsigned i = 0; i < n_runs; i++) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
+		const SimCounts *counts = sim_get_counts(sim);
+		uint64_t         journal = agent_get_journal(sim_get_agent(sim, 0));
+		unsigned         replica = find_replica(sim, 0), late = i % 2 == 0 ? replica : 0;
+
+		RUN(sim, 10 * SECONDS);
+		sim_end(sim, NODE(late), SIM_POWER, 3 * SECONDS + 15 * (i / 2) * (i / 2));
+		sim_end(sim, THREE, SIM_POWER, 100);
+		sim_cut_file(sim, replica - late, journal, 100);
+		RUN(sim, 20 * SECONDS);
+		sim_settle(sim);
+		RUN(sim, 0);
+		ck_assert_uint_eq(counts->n_alarms, 3 * counts->n_unasked);
+		ck_assert_uint_ge(counts->n_longer, counts->n_unasked);
+		n_losses += counts->n_unasked > 0;
+	}
+	ck_assert(n_losses > 0 && n_losses < n_runs);
+}
+END_TEST
+
+UNIT_MAIN("folders", a_damaged_replica_waits_for_its_writer_or_for_the_operator,
+          a_damaged_replica_gives_way_to_the_second_one,
+          a_whole_copy_is_used_or_set_aside_and_reported_however_late_it_comes,
+          a_folder_is_restored_from_a_backup,
           an_old_replica_does_not_take_over_while_a_whole_one_answers,
           a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
           a_clone_starts_while_its_original_stands_still,
