@@ -131,7 +131,6 @@ agent_report_surplus(Agent *agent, const Holding *holding)
 	}
 	report_surplus_on(agent, agent->self.name);
 	agent->tells_loss_until_ms = agent->roster.now_ms + TELL_LOSS_MS;
-	agent_greet(agent, 0);
 }
 
 void

@@ -168,13 +168,15 @@ bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
 bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 bool agent_has_orphan(const Agent *agent);
 
-/* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
+/* ---- agent_extents.c: how far the copies of a journal reach ---- */
 
 void agent_put_extents(const Agent *agent, GByteArray *out);
 
 /* These return how far this node's copy reaches, and what another node has said of its copy. */
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
+
+/* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
 
 /*
  * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
@@ -205,10 +207,13 @@ void agent_report_surplus(Agent *agent, const Holding *holding);
 /* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
 void agent_hear_of_loss(const Agent *agent, Contact *contact);
 
-/* ---- agent_log.c: logging changes of the map ---- */
+/* ---- agent_report.c: the log, and damage for the verdict ---- */
 
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
-void        agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRINTF(2, 3);
+void agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
+/* ---- agent_log.c: logging changes of the map ---- */
+
 const char *agent_name_disk(const Map *map, uint64_t disk);
 void        agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 

@@ -14,7 +14,8 @@ libagent_la_SOURCES = \
 	plugins/cluster/replication/stream.c plugins/cluster/replication/stream.h \
 	plugins/cluster/replication/writer.c plugins/cluster/replication/writer.h \
 	plugins/cluster/failover/agent.c plugins/cluster/failover/agent.h \
-	plugins/cluster/failover/agent_damage.c \
+	plugins/cluster/failover/agent_damage.c plugins/cluster/failover/agent_extents.c \
+	plugins/cluster/failover/agent_report.c \
 	plugins/cluster/failover/agent_compare.c plugins/cluster/failover/agent_log.c \
 	plugins/cluster/failover/standing.c plugins/cluster/failover/standing.h \
 	plugins/cluster/failover/agent_journals.c plugins/cluster/failover/agent_priv.h \

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* agent_extents.c - nodes tell each other in their hellos how far their copies reach */
+#include "failover/agent_priv.h"
+
+ReplicaExtent
+agent_get_extent(const Agent *agent, const Holding *holding)
+{
+	if (agent->ops->get_extent == NULL || !replica_has_copy(holding->replica))
+		return (ReplicaExtent){0};
+	return agent->ops->get_extent(agent->data, holding->journal);
+}
+
+static bool
+is_told(const Holding *holding)
+{
+	return holding->writer == NULL && replica_has_copy(holding->replica);
+}
+
+void
+agent_put_extents(const Agent *agent, GByteArray *out)
+{
+	uint64_t n = 0;
+
+	for (unsigned i = 0; i < agent->holdings->len; i++)
+		n += is_told(agent->holdings->pdata[i]);
+	wire_put_numbers(out, &n, 1);
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding *holding = agent->holdings->pdata[i];
+
+		if (!is_told(holding))
+			continue;
+
+		ReplicaExtent extent = agent_get_extent(agent, holding);
+
+		wire_put_numbers(out, (uint64_t[]){holding->journal, extent.round, extent.n_units},
+		                 3);
+	}
+}
+
+/* Earlier versions tell none. */
+ReplicaExtent
+agent_find_extent(const Contact *contact, uint64_t journal)
+{
+	Reader in = {.rest = wire_view(contact->extents)};
+
+	for (uint64_t n = wire_take(&in); n > 0 && in.why == NULL; n--) {
+		uint64_t      id = wire_take(&in);
+		ReplicaExtent extent = {.round = wire_take(&in)};
+
+		extent.n_units = wire_take(&in);
+		if (id == journal && in.why == NULL)
+			return extent;
+	}
+	return (ReplicaExtent){0};
+}
