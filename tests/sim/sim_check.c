@@ -381,7 +381,10 @@ sim_note_map(Sim *sim, const Map *map)
 		    map_find_journal(old, journal->id) == NULL)
 			sim_fail(sim, SIM_RETURNED, "the retired journal of %s has returned",
 			         map->journals[i].origin);
+		if (journal->cluster != map->cluster && journal->was_shared)
+			sim_fail(sim, SIM_TWO_CLUSTERS, "a journal has entered a second cluster");
 		journal->cluster = map->cluster;
+		journal->was_shared = map->was_shared;
 		journal->writer = map->journals[i].writer;
 		journal->listed = map->journals[i].in_sync;
 		journal->is_active = map->journals[i].state == MAP_ACTIVE;

@@ -251,7 +251,9 @@ sim_play(Sim *sim, unsigned n_faults)
 			damage_a_copy(sim);
 	}
 	sim_heal(sim);
-	for (int i = 0; i < 2; i++) {
+
+	/* A removal may only complete an older ballot, which can bring a dead name back. */
+	for (int i = 0; i < 3; i++) {
 		if (sim_try_settling(sim, 25 * SECONDS))
 			return;
 		sim->counts.n_forced += sim->verdict == SIM_FINE && call_operator(sim);

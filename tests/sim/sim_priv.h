@@ -57,6 +57,7 @@ typedef struct {
 	Units     acknowledged;
 	uint64_t  last_opening, opened_epoch; /* of the latest writer */
 	uint64_t  cluster;                    /* whose map has had it last */
+	bool      was_shared;                 /* as in that map */
 	bool      is_active, is_drained;
 	unsigned  n_passes;    /* to another disk, since a writer has last released something */
 	unsigned  gone_back;   /* nodes that may have no copy for that reason */
