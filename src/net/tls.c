@@ -293,13 +293,22 @@ tls_write(Transport *transport, const struct iovec *parts, int n)
 {
 	Tls     *tls = (Tls *) transport;
 	uint8_t  room[SSL3_RT_MAX_PLAIN_LENGTH];
-	VmqBytes record;
-	size_t   all = 0, written;
+	size_t   size = 0, all = 0, written;
 
 	if (!send_encrypted(tls))
 		return -1;
+	for (int i = 0; i < n; i++)
+		size = MIN(size + parts[i].iov_len, ENCRYPT_AT_ONCE);
+	if (size > SMALL_RECORD) { /* Several records share both buffers, ours and OpenSSL's. */
+		buf_reserve(&tls->encrypted, size + size / 64);
+		SSL_clear_mode(tls->ssl, SSL_MODE_RELEASE_BUFFERS);
+	}
 	ERR_clear_error();
-	while (all < ENCRYPT_AT_ONCE && (record = next_record(tls, parts, n, all, room)).size > 0) {
+	while (all < size) {
+		VmqBytes record = next_record(tls, parts, n, all, room);
+
+		if (size > SMALL_RECORD && all + record.size >= size)
+			SSL_set_mode(tls->ssl, SSL_MODE_RELEASE_BUFFERS);
 		if (SSL_write_ex(tls->ssl, record.data, record.size, &written) != 1)
 			return fail(tls);
 		all += written;
