@@ -32,8 +32,8 @@ typedef struct {
 	/* Of g_atomic_rc_box_alloc(): so much of the disk is left to that journal. */
 	_Atomic uint64_t *leave_bytes;
 
-	Scrubber *
-		scrubber; /* The vault takes it over. The ID of a log is its journal. May be NULL. */
+	/* The vault takes it over. The ID of a log is its journal. May be NULL. */
+	Scrubber *scrubber;
 } VaultSetup;
 
 void *vault_open(const VaultSetup *setup, VmqReplicasFound *found, GError **error);

@@ -33,8 +33,7 @@ struct Wal {
 	DiskFile *current;      /* of the segment that is being written; NULL: none yet */
 	uint64_t  current_size; /* of the file */
 	WalPlace  next;         /* in that segment */
-	WalPlace
-		unwritten_after; /* the next previous_end, if a commit found no space or is lost; else 0 */
+	WalPlace  unwritten_after; /* the next previous_end after a failed or lost commit; else 0 */
 	uint64_t  next_unit;
 	uint64_t  n_commits;
 
