@@ -46,6 +46,12 @@ member_get_old_node(G_GNUC_UNUSED const Member *member)
 	return NULL;
 }
 
+const char *
+member_get_read_error(G_GNUC_UNUSED const Member *member, G_GNUC_UNUSED uint64_t journal)
+{
+	return NULL;
+}
+
 ReplicatorStatus
 member_get_segments(G_GNUC_UNUSED const Member *member)
 {

@@ -177,3 +177,8 @@ commit_skip_disk(void)
 {
 	g_assert_not_reached(); /* answers wait for this disk */
 }
+
+void
+commit_set_watermark(G_GNUC_UNUSED uint8_t byte)
+{
+}
