@@ -340,7 +340,13 @@ scheduler_add_returned(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved(GroupScheduler *self, Delivery job)
 {
-	queue_add(self->queue, job, scheduler_is_keyed(self) ? QUEUE_MERGED : QUEUE_BACK);
+	if (job.is_ahead && scheduler_is_keyed(self)) {
+		job.is_ahead = false; /* it precedes only the segments that are still to come */
+		queue_add(self->queue, job, QUEUE_BACK);
+		queue_pin_tail(self->queue);
+	} else {
+		queue_add(self->queue, job, QUEUE_MERGED);
+	}
 	selection_rewind(self->selection);
 }
 

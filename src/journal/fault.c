@@ -90,6 +90,8 @@ find_missing(const Record *record)
 const char *
 record_find_fault(const Record *record)
 {
+	if (record->pinned > UINT32_MAX)
+		return "pinned is too large";
 	if (record->qos > 2)
 		return "qos is more than 2";
 	if (MAX(record->interval_s, record->delay_s) > UINT32_MAX)

@@ -69,6 +69,7 @@
 	NUMBER(count)       /* of the deliveries in a segment */ \
 	NUMBER(size)        /* their bytes in memory */ \
 	NUMBER(offset)      /* of a block in a segment */ \
+	NUMBER(pinned)      /* a number of deliveries: see queue_pin_tail() */ \
 	NUMBER(own_id)      /* a Subscription Identifier plus 1 */
 
 /* A value without data is not the same as an empty one: a user name may be missing or empty. */
@@ -185,6 +186,7 @@
 	ADDED(16, RECEIVER, id)    /* only in a copy: how often the job has come back (core/returns.h) */ \
 	ADDED(17, CLOCK, stamp)    /* steady_get_set_ms(): lower names of messages tell no age */ \
 	ADDED(18, SEGMENT, own_id) /* replaces those in the file; see write_segment() in queue/sealed.c */ \
+	ADDED(19, SEGMENT, pinned) /* so many without RECORD_AHEAD come between it and the next one */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

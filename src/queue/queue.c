@@ -207,7 +207,7 @@ void
 queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 {
 	QueueState *state = make_state(queue);
-	Part        part = delivery.is_ahead && entrance != QUEUE_MERGED ? PART_AHEAD : PART_TAIL;
+	Part        part = delivery.is_ahead ? PART_AHEAD : PART_TAIL;
 
 	if (entrance == QUEUE_RETURNED) {
 		part = PART_FRONT;
@@ -218,10 +218,10 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 	if (!delivery.is_written && journal_is_open())
 		delivery_write(queue, &delivery);
 	resident_push(&state->resident, part, &delivery);
-	if (entrance == QUEUE_MERGED && delivery.is_ahead)
-		sealed_pin_tail(state);
-	else if ((entrance == QUEUE_BACK || entrance == QUEUE_MERGED) &&
-	         state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES && journal_is_open())
+	if (part == PART_TAIL && entrance != QUEUE_BACK)
+		sealed_restore_pin(state);
+	if ((entrance == QUEUE_BACK || entrance == QUEUE_MERGED) &&
+	    state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES && journal_is_open())
 		sealing_note_added(state, &delivery);
 }
 
@@ -447,15 +447,12 @@ queue_write_segments(Queue *queue)
 }
 
 static void
-write_resident(Queue *queue, bool before_segments, uint64_t latest[2])
+write_range(Queue *queue, uint32_t first, uint32_t end, uint64_t latest[2])
 {
-	const Resident *resident = &get_state(queue)->resident;
+	for (uint32_t i = first; i < end; i++) {
+		Delivery *delivery = resident_at(&queue->state->resident, i);
 
-	for (uint32_t i = 0; i < resident->n; i++) {
-		Delivery *delivery = resident_at(resident, i);
-		bool is_before = delivery->is_ahead || i < resident_count_before_tail(resident);
-
-		if (delivery->qos == 0 || is_before != before_segments)
+		if (delivery->qos == 0)
 			continue;
 		delivery_write_again_after(queue, delivery, latest[delivery->is_ahead]);
 		latest[delivery->is_ahead] = MAX(latest[delivery->is_ahead], delivery->msg->name);
@@ -466,11 +463,12 @@ write_resident(Queue *queue, bool before_segments, uint64_t latest[2])
 void
 queue_write_all(Queue *queue)
 {
-	uint64_t latest[2] = {0}; /* the highest names so far, without and with `is_ahead` */
+	const Resident *resident = &get_state(queue)->resident;
+	uint64_t        latest[2] = {0}; /* the highest names so far, without and with `is_ahead` */
 
-	write_resident(queue, true, latest);
+	write_range(queue, 0, resident_count_before_tail(resident), latest);
 	queue_write_segments(queue);
-	write_resident(queue, false, latest);
+	write_range(queue, resident_count_before_tail(resident), resident->n, latest);
 }
 
 void

@@ -110,10 +110,7 @@ typedef enum {
 	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
 	QUEUE_RESTORED,
 
-	/*
-	 * Appends behind all other deliveries. One with `is_ahead` also stays before the segments
-	 * that are added later, as after queue_pin_tail().
-	 */
+	/* Appends like QUEUE_BACK, for another node's queue. What was pinned there is pinned here. */
 	QUEUE_MERGED,
 
 	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
@@ -130,7 +127,7 @@ void queue_close_front(Queue *queue);
 /*
  * Keeps all present deliveries before the segments that are added later, so that another queue can
  * be appended. The tail is not sealed, and moves to the ahead part when the present segments are
- * used up. Until then it counts as the tail in places, in the journal and in a move.
+ * used up. Until then it counts as the tail in places. Pins outlast a restart and a move.
  */
 void queue_pin_tail(Queue *queue);
 

@@ -34,6 +34,7 @@ write_segment(const QueueState *state, const Segment *segment)
 	                  .offset = segment->offset,
 	                  .id = segment->n_skipped,
 	                  .count = segment->n,
+	                  .pinned = segment->n_recorded,
 	                  .size = segment->bytes,
 	                  .stamp = (uint64_t) segment->oldest_ms,
 	                  .message = (uint64_t) segment->expires_ms,
@@ -51,6 +52,8 @@ sealed_read_record(const ImageRecord *stored)
 	Segment segment = {.offset = (uint32_t) record.offset,
 	                   .n_skipped = (uint32_t) record.id,
 	                   .n = (uint32_t) record.count,
+	                   .n_recorded = (uint32_t) record.pinned,
+	                   .n_awaited = (uint32_t) record.pinned,
 	                   .own_id = (uint32_t) record.own_id,
 	                   .bytes = record.size,
 	                   .oldest_ms = (int64_t) record.stamp,
@@ -114,21 +117,68 @@ unpin(QueueState *state, uint32_t n)
 	}
 }
 
+/* Pins the rest of the tail behind `segment`. Returns how many of these have QoS 1 or 2. */
+static uint32_t
+pin(Resident *resident, Segment *segment)
+{
+	uint32_t n_recorded = 0;
+
+	for (uint32_t i = resident->n; i-- > resident_count_before_tail(resident);) {
+		Delivery *delivery = resident_at(resident, i);
+
+		if (delivery->is_pinned)
+			break;
+		delivery->is_pinned = true;
+		segment->n_pinned++;
+		n_recorded += delivery->qos > 0;
+	}
+	return n_recorded;
+}
+
+static void
+record_pins(const QueueState *state, Segment *segment, uint32_t n_more)
+{
+	segment->n_recorded += n_more;
+	if (n_more > 0)
+		write_segment(state, segment);
+}
+
 void
 sealed_pin_tail(QueueState *state)
 {
-	Resident *resident = &state->resident;
-	uint32_t  n = 0;
+	resident_dissolve_front(&state->resident);
+	if (state->sealed != NULL) {
+		Segment *last = state->sealed->segments.tail->data;
 
-	resident_dissolve_front(resident);
-	for (uint32_t i = resident->n;
-	     i > resident_count_before_tail(resident) && !resident_at(resident, i - 1)->is_pinned;
-	     i--, n++)
-		resident_at(resident, i - 1)->is_pinned = true;
-	if (state->sealed != NULL)
-		((Segment *) state->sealed->segments.tail->data)->n_pinned += n;
-	else
-		unpin(state, n);
+		record_pins(state, last, pin(&state->resident, last));
+	} else {
+		Segment none = {0};
+
+		pin(&state->resident, &none);
+		unpin(state, none.n_pinned);
+	}
+}
+
+/* New deliveries that have come between two parts of a move are pinned, too. */
+void
+sealed_restore_pin(QueueState *state)
+{
+	if (state->sealed == NULL || state->sealed->n_awaited == 0)
+		return;
+
+	const GList *link = state->sealed->segments.head;
+
+	while (((const Segment *) link->data)->n_awaited == 0)
+		link = link->next;
+
+	Segment *segment = link->data;
+	uint32_t n = pin(&state->resident, segment);
+
+	if (n == 0)
+		return;
+	segment->n_awaited--;
+	state->sealed->n_awaited--;
+	record_pins(state, segment, n - 1);
 }
 
 /* ---- the list ---- */
@@ -201,6 +251,7 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 		sealed->n_merged += (uint64_t) sign * segment->n;
 		sealed->merged_bytes += (uint64_t) sign * segment->bytes;
 	}
+	sealed->n_awaited += (uint32_t) sign * segment->n_awaited;
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
 	sealed->n_small += (uint32_t) sign * (segment->bytes < SMALL_BYTES && !segment->is_shared);
 	if (segment->is_broadcast)
@@ -265,10 +316,12 @@ shrink(QueueState *state, GList *link, const Segment *rest)
 		count(sealed, segment, 1);
 		return;
 	}
-	if (is_first)
+	if (is_first) {
 		unpin(state, segment->n_pinned);
-	else
+	} else {
 		((Segment *) link->prev->data)->n_pinned += segment->n_pinned;
+		record_pins(state, link->prev->data, segment->n_recorded - segment->n_awaited);
+	}
 	sharing_drop(&segment->name);
 	segment_release(&segment->name, segment->is_private);
 	g_hash_table_remove(sealed->names, &segment->name);

@@ -32,6 +32,12 @@ typedef struct {
 	uint32_t n_pinned;
 
 	/*
+	 * The segment's record counts only the pinned deliveries with QoS 1 or 2. After a restart or
+	 * in a move, these are added later than the segment, and `n_awaited` are still to come.
+	 */
+	uint32_t n_recorded, n_awaited;
+
+	/*
 	 * A shared file may contain another queue's Subscription Identifiers. If this is 0, those
 	 * in the file apply. Otherwise each delivery gets the identifier `own_id - 1`, where 0
 	 * means none.
@@ -71,6 +77,7 @@ typedef struct Sealed {
 	uint64_t    n, bytes;
 	uint64_t    n_merged, merged_bytes;
 	uint64_t    broadcast_bytes;
+	uint32_t    n_awaited;   /* This is the sum of Segment.n_awaited. */
 	uint32_t    n_with_qos0; /* This many segments contain messages with QoS 0. */
 	uint32_t    n_small;     /* This many segments are small and not shared. */
 	StuckQueue *stuck;       /* This is NULL unless reading the first segment has failed. */
@@ -93,6 +100,9 @@ void sealed_add(QueueState *state, const Segment *segment, bool is_written);
 
 /* Does the work of queue_pin_tail(). */
 void sealed_pin_tail(QueueState *state);
+
+/* Call it after appending a restored or moved delivery. Pins it again if it was pinned before. */
+void sealed_restore_pin(QueueState *state);
 
 /*
  * Builds a delivery from the two records that block_next() has read from the segment. `group` is

@@ -170,6 +170,37 @@ def a_merged_queue_keeps_its_order_in_the_next_failover(nodes):
     check(members, source)
 
 
+def move_twice(nodes, end):
+    """The first move leaves jobs in memory between two runs of segments, and newer jobs go to disk behind them."""
+    names = found_groups(nodes, 2)
+    sources = [Source(node, 400, LARGE, qos=2) for node in nodes.nodes]
+    for node in nodes.nodes:
+        await_on_disk(node, names)
+    for one in sources:
+        one.send(5)
+    stop(nodes)
+    for one in sources[1:]:
+        one.send(400)
+    nodes[1].start()
+    cluster.await_whole(nodes.nodes)
+    end(nodes[3])
+    check(come_back(nodes[2], names, 1), *sources)
+
+
+@test
+@within(180)
+@config(limits=ON_DISK)
+def jobs_between_segments_keep_their_place_in_the_next_stop(nodes):
+    move_twice(nodes, lambda node: node.stop())
+
+
+@test
+@within(180)
+@config(limits=ON_DISK)
+def jobs_between_segments_keep_their_place_in_the_next_failover(nodes):
+    move_twice(nodes, nodes.crash)
+
+
 @test
 @within(180)
 @config(cluster={"behind_proxy": (2, 3), "ack_timeout": "10s"})
