@@ -155,6 +155,7 @@ say_goodbye(Cluster *cluster)
 		vmq_info("cluster", "nothing is left on this node, so nobody waits for it");
 	if (has_nothing_left(cluster))
 		tell_that_nothing_is_left(cluster);
+	member_note_stop(cluster->member);
 	return true;
 }
 

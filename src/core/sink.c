@@ -7,9 +7,11 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "journal/follow.h"
 #include "route/router.h"
 #include "run/worker.h"
 
+#include <internal/damage.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -372,12 +374,6 @@ add_placeholder(const VmqKeptSink *kept, GPtrArray *messages, GArray *numbers)
 	g_hash_table_replace(placeholders, g_strdup(kept->name), placeholder);
 }
 
-void
-sinks_end_restore(void)
-{
-	g_clear_pointer(&placeholders, g_hash_table_unref);
-}
-
 static void
 write_state(const PluginSink *self, RecordFlags flags)
 {
@@ -662,4 +658,44 @@ sinks_restore(const Image *image)
 		else if (stored->move != NULL || stored->note != NULL)
 			restore_move(stored);
 	}
+}
+
+/* Writes the beginning or the end of a sink that nobody has open. */
+static void
+write_unowned(const char *name, bool exists)
+{
+	static const VmqSinkOps no_messages = {0};
+	VmqAddr                 addr = vmq_sink_open(&no_messages, NULL);
+
+	vmq_sink_keep(addr, name);
+	if (exists)
+		g_clear_pointer(&find(addr)->name, g_free);
+	vmq_sink_close(addr);
+}
+
+/* A cluster deletes a journal that it has retired, so it must learn that this one has new data. */
+static void
+detach_from_cluster(void)
+{
+	bool             is_retired = g_hash_table_contains(placeholders, VMQ_SINK_RETIRED);
+	g_autofree void *keys = g_hash_table_get_keys_as_array(placeholders, NULL);
+	g_auto(GStrv) names = g_strdupv(keys);
+
+	for (char **name = names; *name != NULL; name++) {
+		if (!g_str_has_prefix(*name, VMQ_CLUSTER_SINKS))
+			continue;
+		if (!is_retired) {
+			write_unowned(VMQ_SINK_ALONE, true);
+			return;
+		}
+		write_unowned(*name, false);
+	}
+}
+
+void
+sinks_end_restore(void)
+{
+	if (placeholders != NULL && journal_is_open() && !follow_exists())
+		detach_from_cluster();
+	g_clear_pointer(&placeholders, g_hash_table_unref);
 }

@@ -6,6 +6,7 @@ import shutil
 
 from lib.cluster import await_map, await_whole, start_together
 from lib.control import vibemqctl
+from lib.daemon import Daemon
 from lib.dead_nodes import Nodes, await_no_remains, find_session, leave_session, publish, replica_of, take
 from lib.tap import run, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_output
@@ -138,7 +139,7 @@ def lose_end(nodes, short, late):
     start_with_one_late(nodes, late)
     for node in nodes.nodes:
         await_output(node, "health", "are lost.* while %s was away" % late.name, DEGRADED)
-    wait_until(lambda: any(b"surplus" in path.read_bytes() for path in files(late, "aside-*/*.wal")), 30, late.log)
+    await_aside(late, b"surplus")
     take(find_session(late, "c"), *MESSAGES)
 
 
@@ -171,6 +172,56 @@ def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
     wait_until(lambda: files(writer, "aside-*/*.wal"), 30, writer.log)
     await_healthy(nodes)
     take(find_session(writer, "c"), *MESSAGES)
+
+
+def run_alone_and_return(nodes, node, harm=lambda node: None):
+    others = nodes.without(node)
+    client = find_session(others[0], "c")
+    take(client, *MESSAGES)
+    client.disconnect()
+    await_map(others[0], lambda map: map.is_served_by(others))
+    harm(node)
+    with Daemon({"plugins": node.settings["plugins"][1:]}) as alone:
+        leave_session(alone, "lonely", qos=2)
+        publish(alone, b"written alone")
+    node.start()
+    await_whole(nodes.nodes)
+    publish(others[0], b"new")
+    take(find_session(node, "c"), b"new")
+
+
+def await_aside(node, text):
+    wait_until(lambda: any(text in path.read_bytes() for path in files(node, "aside-*/*.wal")), 30, node.log)
+
+
+def leave_and_run_alone(nodes, *harm):
+    writer, _, third = fill_queue(nodes)
+    writer.stop()
+    run_alone_and_return(nodes, writer, *harm)
+    take(find_session(third, "lonely"), b"written alone", b"new")
+    await_healthy(nodes)
+
+
+@test
+@within(180)
+def a_node_that_has_left_brings_in_what_it_stored_alone(nodes):
+    leave_and_run_alone(nodes)
+
+
+@test
+@within(180)
+def a_node_that_has_left_brings_in_what_it_stored_alone_without_its_state(nodes):
+    leave_and_run_alone(nodes, forget_state)
+
+
+@test
+@within(180)
+def what_a_node_stored_alone_after_its_failover_is_set_aside_and_reported(nodes):
+    writer, _, _ = fill_queue(nodes)
+    nodes.crash(writer)
+    run_alone_and_return(nodes, writer)
+    await_aside(writer, b"written alone")
+    await_output(writer, "health", "node1 ran without the cluster", DEGRADED)
 
 
 run(given=lambda _: Nodes(on_disk=True))

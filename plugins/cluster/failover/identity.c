@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include <internal/damage.h>
 #include <vibemq/log.h>
 
 /* A round is named by a VmqStamp, which has the milliseconds above so many bits. */
@@ -37,6 +38,7 @@ on_sink(const char *name, void *data)
 {
 	Identity *identity = data;
 
+	identity->was_alone |= g_str_equal(name, VMQ_SINK_ALONE);
 	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
 		identity->found = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
 	else if (g_str_has_prefix(name, IDENTITY_CLUSTER_PREFIX))

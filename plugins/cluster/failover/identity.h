@@ -22,6 +22,7 @@ typedef struct {
 	uint64_t found; /* This is the ID of the journal that the broker has found on disk, or 0. */
 	bool     is_marked; /* That journal contains its ID, as it was written with a map. */
 	uint64_t cluster;   /* That journal names this cluster, or 0, as versions up to 0.4.0 do. */
+	bool     was_alone; /* That journal has VMQ_SINK_ALONE. */
 } Identity;
 
 /* Returns a random ID, outside the range reserved for journals that are known by a node's name. */

@@ -567,8 +567,7 @@ begin(Member *member, GError **error)
 	                                    member, &identity, error);
 	if (member->agent == NULL)
 		return false;
-	member->own = own_journal_new(cluster, member->keeper, member->agent, identity.found,
-	                              identity.is_marked);
+	member->own = own_journal_new(cluster, member->keeper, member->agent, &identity);
 	member->stand_ins =
 		stand_ins_new(cluster, member->keeper, member->agent,
 	                      backlogs_get_replicator(member->backlogs), config->ack_timeout_ms);
@@ -710,6 +709,13 @@ member_stop(Member *member, void (*on_stopped)(Cluster *cluster))
 		agent_stop(member->agent, vmq_stop_timeout_ms(), vmq_now_ms());
 	else if (!is_running(member))
 		tell_stopped(member);
+}
+
+void
+member_note_stop(Member *member)
+{
+	if (member != NULL && member->own != NULL)
+		own_journal_note_stop(member->own);
 }
 
 unsigned

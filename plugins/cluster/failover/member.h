@@ -85,6 +85,9 @@ void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);
 
+/* Calls own_journal_note_stop(). `member` may be NULL. */
+void member_note_stop(Member *member);
+
 /* Returns whether replication works, so that what is written now can be acknowledged. */
 bool member_is_flowing(const Member *member);
 

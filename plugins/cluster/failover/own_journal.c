@@ -3,7 +3,6 @@
 #include "failover/own_journal.h"
 
 #include "failover/drain.h"
-#include "failover/identity.h"
 #include "failover/program.h"
 #include "failover/tap.h"
 #include "relay/directory.h"
@@ -12,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <internal/damage.h>
 #include <internal/replicas.h>
 #include <internal/timeline.h>
 #include <vibemq/broker.h>
@@ -38,9 +38,12 @@ struct OwnJournal {
 	VmqAddr  cluster_sink;
 	uint64_t named_cluster;
 
+	VmqAddr end_sink; /* Its name tells the next start how this run has ended. */
+
 	uint64_t        found_at_start;
 	uint64_t        found;     /* 0: the broker's disk has nothing that is needed */
 	bool            is_marked; /* it says itself which journal it is */
+	bool            was_alone; /* it has data that no replica has got */
 	VmqJournalCopy *copy;     /* of `found`, while that becomes a replica (cluster->vacating) */
 	int64_t         again_ms; /* when that is tried again; 0: the keeper is at work */
 	bool            has_stream; /* its present writer sends it, too */
@@ -130,6 +133,16 @@ write_replica(OwnJournal *own)
 	keeper_replace(own->keeper, own->found);
 }
 
+static void
+report_alone(const OwnJournal *own)
+{
+	const char *text = "ran without the cluster while its sessions failed over, so what it "
+			   "stored meanwhile is set aside in a folder aside-*";
+
+	vmq_error("cluster", "this node %s", text);
+	vmq_damage_report(NULL, "%s %s", own->cluster->node_id, text);
+}
+
 void
 own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 {
@@ -140,6 +153,11 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 		return;
 	own->copy = vmq_journal_take_copy(own->cluster->host);
 	own->cluster->vacating = journal;
+	if (own->was_alone) {
+		report_alone(own);
+		write_replica(own);
+		keeper_discard(own->keeper, journal, true);
+	}
 	write_replica(own);
 	keeper_sync(own->keeper, journal, on_vacated, own);
 }
@@ -186,6 +204,10 @@ own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 
 	/* It may have been written without a map, which then knows nothing of its content. */
 	sets_aside |= is_found && !own->is_marked;
+	if (is_found && own->was_alone && own->copy == NULL) {
+		report_alone(own);
+		sets_aside = true;
+	}
 	if (is_found && sets_aside && own->copy == NULL) {
 		own->copy = vmq_journal_take_copy(own->cluster->host);
 		write_replica(own);
@@ -196,6 +218,16 @@ own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 }
 
 /* ---- the agent ---- */
+
+static VmqAddr
+open_mark(OwnJournal *own, const char *name)
+{
+	static const VmqSinkOps no_messages = {0};
+	VmqAddr                 sink = vmq_sink_open(&no_messages, own);
+
+	vmq_sink_keep(sink, name);
+	return sink;
+}
 
 void
 own_journal_open(OwnJournal *own, const MapJournal *entry)
@@ -320,8 +352,7 @@ note_identity(OwnJournal *own)
 static void
 name_cluster(OwnJournal *own)
 {
-	static const VmqSinkOps no_messages = {0};
-	const Map              *map = agent_get_map(own->tap.agent);
+	const Map *map = agent_get_map(own->tap.agent);
 
 	if (own->named_cluster == map->cluster || own->cluster->stage == CLUSTER_RESTORING ||
 	    !keeper_has_disk(own->keeper) || map_find_journal(map, own->tap.journal) == NULL)
@@ -333,8 +364,7 @@ name_cluster(OwnJournal *own)
 	if (own->named_cluster != 0)
 		vmq_sink_close(own->cluster_sink);
 	own->named_cluster = map->cluster;
-	own->cluster_sink = vmq_sink_open(&no_messages, own);
-	vmq_sink_keep(own->cluster_sink, name);
+	own->cluster_sink = open_mark(own, name);
 }
 
 void
@@ -372,6 +402,13 @@ restart(const OwnJournal *own)
 	_exit(EXIT_FAILURE);
 }
 
+void
+own_journal_note_stop(OwnJournal *own)
+{
+	if (own->state == OWN_RETIRED)
+		own->end_sink = open_mark(own, VMQ_SINK_RETIRED);
+}
+
 /* The map may still list this node's copy, and the node that has taken over may fail. */
 void
 own_journal_begin_anew(OwnJournal *own)
@@ -404,15 +441,17 @@ own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end)
 /* ---- life ---- */
 
 OwnJournal *
-own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, uint64_t found, bool is_marked)
+own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *identity)
 {
 	OwnJournal *own = g_new0(OwnJournal, 1);
 
 	own->cluster = cluster;
 	own->keeper = keeper;
 	own->tap.agent = agent;
-	own->found = own->found_at_start = found;
-	own->is_marked = is_marked;
+	own->found = own->found_at_start = identity->found;
+	own->is_marked = identity->is_marked;
+	own->was_alone = identity->was_alone;
+	own->end_sink = VMQ_ADDR_NONE;
 	return own;
 }
 
@@ -423,6 +462,8 @@ own_journal_free(OwnJournal *own)
 		return;
 	if (own->named_cluster != 0)
 		vmq_sink_close(own->cluster_sink);
+	if (!vmq_addr_is_none(own->end_sink))
+		vmq_sink_close(own->end_sink);
 	tap_clear(&own->tap);
 	g_clear_pointer(&own->copy, vmq_journal_copy_free);
 	g_free(own);

@@ -17,7 +17,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "failover/identity.h"
 #include "relay/shared.h"
 #include "replication/keeper.h"
 
@@ -43,9 +43,8 @@ typedef enum {
 	OWN_SAVING,
 } OwnState;
 
-/* `found` is the ID of the found journal, or 0. `is_marked` says that it was written with a map. */
-OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, uint64_t found,
-                            bool is_marked);
+/* `identity` describes the found journal. */
+OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *identity);
 void        own_journal_free(OwnJournal *own); /* accepts NULL */
 
 OwnState own_journal_get_state(const OwnJournal *own);
@@ -99,3 +98,6 @@ void own_journal_tend(OwnJournal *own);
  * any more.
  */
 void own_journal_begin_anew(OwnJournal *own);
+
+/* Writes into the journal how this run ends. Call it once, as the last step of a stop. */
+void own_journal_note_stop(OwnJournal *own);
