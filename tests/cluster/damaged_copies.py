@@ -128,14 +128,22 @@ def start_with_one_late(nodes, late):
     await_whole(nodes.nodes)
 
 
+def back_up(node):
+    node.freeze()
+    shutil.copytree(node.folder, node.folder + ".old")
+    node.thaw()
+
+
+def roll_back(node):
+    shutil.rmtree(node.folder)
+    shutil.move(node.folder + ".old", node.folder)
+
+
 def lose_end(nodes, short, late):
-    short.freeze()
-    shutil.copytree(short.folder, short.folder + ".old")
-    short.thaw()
+    back_up(short)
     publish(nodes[1], b"surplus", b"more")
     nodes.crash(*nodes.nodes)
-    shutil.rmtree(short.folder)
-    shutil.move(short.folder + ".old", short.folder)
+    roll_back(short)
     start_with_one_late(nodes, late)
     for node in nodes.nodes:
         await_output(node, "health", "are lost.* while %s was away" % late.name, DEGRADED)
@@ -222,6 +230,39 @@ def what_a_node_stored_alone_after_its_failover_is_set_aside_and_reported(nodes)
     run_alone_and_return(nodes, writer)
     await_aside(writer, b"written alone")
     await_output(writer, "health", "node1 ran without the cluster", DEGRADED)
+
+
+def give_way_to_shorter_journal(nodes, *surplus):
+    writer, holder, third = fill_queue(nodes)
+    client = writer.client("")
+    wait_until(lambda: any(THIRD in path.read_bytes() for path in files(writer, "*.wal")), 30, writer.log)
+    back_up(writer)
+    for payload in surplus:
+        client.published("a", payload, 1)
+    damage(holder, "replica-*/*.wal", SECOND)
+    nodes.crash(writer)
+    await_output(holder, "health", "wait for a whole copy on node1", DEGRADED)
+    roll_back(writer)
+    writer.start()
+    take(find_session(third, "c"), *MESSAGES)
+    await_aside(holder, surplus[-1])
+    await_output(third, "health", "are lost.*could not read its longer copy", DEGRADED)
+
+
+@test
+@within(180)
+def a_damaged_replica_gives_way_to_a_shorter_journal_and_is_set_aside(nodes):
+    give_way_to_shorter_journal(nodes, b"surplus 1", b"surplus 2", b"surplus 3")
+
+
+@test
+@within(180)
+def with_lazy_syncs_even_the_last_commit_of_a_damaged_replica_is_reported(nodes):
+    nodes.crash(*nodes.nodes)
+    for node in nodes.nodes:
+        node.settings["plugins"][-1]["sync"] = "1s"
+    start_together(*nodes.nodes)
+    give_way_to_shorter_journal(nodes, b"surplus")
 
 
 run(given=lambda _: Nodes(on_disk=True))

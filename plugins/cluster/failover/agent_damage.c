@@ -53,6 +53,7 @@ agent_note_unreadable(Agent *agent, uint64_t journal)
 	if (holding != NULL && holding->writer != NULL) {
 		g_assert(holding->state == MAP_DRAINING);
 		holding->load = LOAD_FAILED;
+		holding->was_unreadable = true;
 	}
 }
 
@@ -64,11 +65,18 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 	               : (ReplicaExtent){0};
 }
 
+/* With `sync: 1s`, what a replica has more than the writer's disk was normally acknowledged. */
+static ReplicaExtent
+get_needed(const Agent *agent, const Holding *holding)
+{
+	return holding->was_unreadable && agent->disk_lags ? agent_get_extent(agent, holding)
+	                                                   : get_acknowledged(agent, holding);
+}
+
 void
 agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding)
 {
-	Comparison   *comparison = &holding->comparison;
-	ReplicaExtent needed = get_acknowledged(agent, holding);
+	Comparison *comparison = &holding->comparison;
 
 	*comparison = (Comparison){0};
 	for (unsigned i = 0; i < entry->in_sync.n; i++) {
@@ -80,13 +88,27 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 		const Contact *contact =
 			roster_find_member(&agent->roster, agent->map, member->disk);
 
-		comparison->awaited = member->disk;
 		if (contact == NULL || contact->process != member->process ||
-		    replica_reaches_further(needed, agent_find_extent(contact, entry->id)))
+		    contact->hello.saved_version != agent->map->version) {
+			comparison->awaited = member->disk;
 			continue;
+		}
+
+		ReplicaExtent extent = agent_find_extent(contact, entry->id);
+
+		if (replica_reaches_further(comparison->extent, extent))
+			continue;
+		comparison->extent = extent;
 		comparison->further = member->disk;
 		comparison->successor = member->process;
 	}
+
+	/* A copy that lacks something is the last choice, and an empty one is none. */
+	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
+	    (comparison->awaited != 0 || comparison->extent.round == 0))
+		comparison->successor = comparison->further = 0;
+	else if (replica_reaches_further(agent_get_extent(agent, holding), comparison->extent))
+		map_copies_add(&comparison->skipped, agent->self.disk);
 }
 
 /* ---- a copy that was skipped ---- */
@@ -114,15 +136,15 @@ report_surplus_on(const Agent *agent, const char *name)
 	agent_report_damage(
 		agent,
 		"acknowledged messages or other changes are lost: a journal went on from "
-		"a copy without its end while %s was away, which has set its longer copy "
-		"aside in a folder aside-*",
+		"a copy without its end while %s was away or could not read its longer copy, "
+		"which is now in aside-*",
 		name);
 }
 
 void
 agent_report_surplus(Agent *agent, const Holding *holding)
 {
-	if (!exceeds_opened(agent, holding->journal, get_acknowledged(agent, holding))) {
+	if (!exceeds_opened(agent, holding->journal, get_needed(agent, holding))) {
 		agent_log(agent, AGENT_LOG_INFO,
 		          "a journal went on without this node, whose copy is longer, and is set "
 		          "aside. That is normal after a crash: the last writes are not known to "

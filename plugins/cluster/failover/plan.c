@@ -418,6 +418,7 @@ plan_unreadable(Plan *plan, const MapJournal *entry, const Comparison *compariso
 			map_copies_add(&others, entry->in_sync.disks[i]);
 	if (comparison->successor != 0) {
 		hand_over(plan, entry, comparison);
+		record_skipped(plan, entry, comparison);
 		edit_journal(plan, entry)->in_sync = others;
 	} else if (comparison->awaited == 0 && others.n > 0) {
 		edit_journal(plan, entry)->in_sync = (MapCopies){1, {plan->self->disk}};

@@ -79,6 +79,8 @@ typedef struct {
 	bool       has_surplus; /* A writer has skipped this copy, and has opened a shorter one. */
 	bool       is_empty;    /* The journal has finished draining. */
 
+	bool was_unreadable; /* `load` has been LOAD_FAILED. */
+
 	/*
 	 * No other node may have taken the sessions of this copy, so AgentOps.discard must keep it
 	 * for the operator. It is the only listed copy of an active journal, and no other is
