@@ -265,4 +265,20 @@ def with_lazy_syncs_even_the_last_commit_of_a_damaged_replica_is_reported(nodes)
     give_way_to_shorter_journal(nodes, b"surplus")
 
 
+@test
+@within(180)
+def a_cluster_of_one_reports_the_loss_of_its_whole_journal(nodes):
+    node = nodes[1]
+    nodes.crash(*nodes.nodes)
+    shutil.rmtree(node.folder)
+    node.options.update(seeds=[], join_timeout="1s")
+    node.start()
+    leave_session(node, "c", qos=2)
+    node.stop()
+    for path in files(node, "*.wal"):
+        path.unlink()
+    node.start()
+    await_output(node, "health", "the journal of node1 is missing", DEGRADED)
+
+
 run(given=lambda _: Nodes(on_disk=True))

@@ -108,6 +108,14 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
+/* A cluster of one is founded anew, so no later map would show this loss. */
+static void
+report_missing(const char *name)
+{
+	vmq_damage_report(NULL, "the journal of %s is missing, and had no replica in sync", name);
+	vmq_damage_flush();
+}
+
 Agent *
 identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
                     void *data, Identity *identity, GError **error)
@@ -137,6 +145,8 @@ identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const Agen
 		if (loss == NULL)
 			return agent;
 		vmq_warn("cluster", "this node joins as a new disk, because %s", loss);
+		if (identity->found == 0 && agent_count_listed(agent, keeper_get_own(keeper)) == 1)
+			report_missing(setup->name);
 		if (identity->is_marked || identity->found == 0 ||
 		    identity->found == keeper_get_own(keeper))
 			remember_old_disk(setup, agent, identity->found);
