@@ -130,9 +130,8 @@ move_aside(Vault *vault, const CatalogEntry *entry)
 	vault_keep_segments(vault->path);
 	if (vault->folders->rename(vault->folders, name, to, &error))
 		vmq_warn("persist",
-		         "a replica was set aside as %s/%s. It may have messages that the cluster "
-		         "has "
-		         "lost: vibemq-journal can read it. Remove it when you do not need it",
+		         "a replica was set aside as %s/%s, which vibemq-journal can read. "
+		         "Remove it when you do not need it",
 		         vault->path, to);
 	else if (!g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
 		vmq_warn("persist", "%s; the replica is set aside later", error->message);

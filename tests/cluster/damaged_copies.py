@@ -179,6 +179,7 @@ def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
     start_with_one_late(nodes, writer)
     wait_until(lambda: files(writer, "aside-*/*.wal"), 30, writer.log)
     await_healthy(nodes)
+    assert not writer.logged("messages.* lost"), writer.log()
     take(find_session(writer, "c"), *MESSAGES)
 
 
@@ -279,6 +280,36 @@ def a_cluster_of_one_reports_the_loss_of_its_whole_journal(nodes):
         path.unlink()
     node.start()
     await_output(node, "health", "the journal of node1 is missing", DEGRADED)
+
+
+def stop_all(nodes, last):
+    vibemqctl(last, "cluster", "freeze")
+    for node in nodes.without(last) + [last]:
+        node.stop()
+
+
+@test
+@within(180)
+def a_node_that_comes_late_after_a_clean_stop_sets_nothing_aside(nodes):
+    writer, _, _ = fill_queue(nodes)
+    stop_all(nodes, last=writer)
+    start_with_one_late(nodes, writer)
+    take(find_session(writer, "c"), *MESSAGES)
+    await_no_remains(nodes.nodes)
+    await_healthy(nodes)
+
+
+@test
+@within(180)
+def a_clean_stop_does_not_hide_that_a_replica_has_lost_its_last_message(nodes):
+    writer, holder, _ = fill_queue(nodes)
+    back_up(holder)
+    writer.client("").published("a", b"surplus", 1)
+    stop_all(nodes, last=writer)
+    roll_back(holder)
+    start_with_one_late(nodes, writer)
+    await_aside(writer, b"surplus")
+    await_output(writer, "health", "are lost", DEGRADED)
 
 
 run(given=lambda _: Nodes(on_disk=True))

@@ -77,6 +77,7 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 	if (agent->latest == NULL && agent->carried.id != 0)
 		agent->former = setup->former;
 	agent->damaged_disk = setup->damaged_disk;
+	agent->stopped_journal = setup->stopped_journal;
 	agent_init_journals(agent, setup);
 	return agent;
 }

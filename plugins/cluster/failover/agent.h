@@ -248,6 +248,8 @@ typedef struct {
 	FormerCluster former;
 
 	uint64_t damaged_disk; /* This was the disk's ID until it was found damaged; or 0. */
+
+	uint64_t stopped_journal; /* The node wrote this journal until a clean stop; or 0. */
 } AgentSetup;
 
 /*

@@ -126,8 +126,12 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	return holding->writer == NULL &&
-	       exceeds_opened(agent, holding->journal, agent_get_extent(agent, holding));
+	/* No replica gets the last writes of a stop, whose watermark says what was acknowledged. */
+	ReplicaExtent extent = holding->journal == agent->stopped_journal
+	                               ? get_needed(agent, holding)
+	                               : agent_get_extent(agent, holding);
+
+	return holding->writer == NULL && exceeds_opened(agent, holding->journal, extent);
 }
 
 static void

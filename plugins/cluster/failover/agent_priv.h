@@ -51,6 +51,7 @@ struct Agent {
 
 	FormerCluster former;              /* `carried` must not enter this cluster. */
 	uint64_t      damaged_disk;        /* This is AgentSetup.damaged_disk. */
+	uint64_t      stopped_journal;     /* This is AgentSetup.stopped_journal. */
 	int64_t       tells_loss_until_ms; /* Hellos have HELLO_FOUND_LOSS until this time. */
 
 	/* agent_adopt() is adding this journal to the map, unless its ID is 0. It is not saved. */

@@ -407,6 +407,8 @@ own_journal_note_stop(OwnJournal *own)
 {
 	if (own->state == OWN_RETIRED)
 		own->end_sink = open_mark(own, VMQ_SINK_RETIRED);
+	else if (own->state == OWN_RUNNING)
+		own->end_sink = open_mark(own, IDENTITY_STOPPED);
 }
 
 /* The map may still list this node's copy, and the node that has taken over may fail. */
