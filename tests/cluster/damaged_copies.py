@@ -146,7 +146,7 @@ def lose_end(nodes, short, late):
     roll_back(short)
     start_with_one_late(nodes, late)
     for node in nodes.nodes:
-        await_output(node, "health", "are lost.* while %s was away" % late.name, DEGRADED)
+        await_output(node, "health", "are lost.* while %s was away.*`sync: 1s`, or a faulty disk" % late.name, DEGRADED)
     await_aside(late, b"surplus")
     take(find_session(late, "c"), *MESSAGES)
 
