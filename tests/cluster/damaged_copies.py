@@ -183,6 +183,12 @@ def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
     take(find_session(writer, "c"), *MESSAGES)
 
 
+def run_alone(node):
+    with Daemon({"plugins": node.settings["plugins"][1:]}) as alone:
+        leave_session(alone, "lonely", qos=2)
+        publish(alone, b"written alone")
+
+
 def run_alone_and_return(nodes, node, harm=lambda node: None):
     others = nodes.without(node)
     client = find_session(others[0], "c")
@@ -190,9 +196,7 @@ def run_alone_and_return(nodes, node, harm=lambda node: None):
     client.disconnect()
     await_map(others[0], lambda map: map.is_served_by(others))
     harm(node)
-    with Daemon({"plugins": node.settings["plugins"][1:]}) as alone:
-        leave_session(alone, "lonely", qos=2)
-        publish(alone, b"written alone")
+    run_alone(node)
     node.start()
     await_whole(nodes.nodes)
     publish(others[0], b"new")
@@ -231,6 +235,16 @@ def what_a_node_stored_alone_after_its_failover_is_set_aside_and_reported(nodes)
     run_alone_and_return(nodes, writer)
     await_aside(writer, b"written alone")
     await_output(writer, "health", "node1 ran without the cluster", DEGRADED)
+
+
+@test
+@within(180)
+def what_a_node_stored_alone_is_set_aside_if_it_returns_during_its_failover(nodes):
+    writer, _, third = fail_over_to_damaged_replica(nodes)
+    run_alone(writer)
+    writer.start()
+    await_aside(writer, b"written alone")
+    take(find_session(third, "c"), *MESSAGES, b"written alone")
 
 
 def give_way_to_shorter_journal(nodes, *surplus):

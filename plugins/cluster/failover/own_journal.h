@@ -44,7 +44,8 @@ typedef enum {
 } OwnState;
 
 /* `identity` describes the found journal. */
-OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *identity);
+OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent,
+                            const Identity *identity);
 void        own_journal_free(OwnJournal *own); /* accepts NULL */
 
 OwnState own_journal_get_state(const OwnJournal *own);
