@@ -126,7 +126,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* No replica gets the last writes of a stop, whose watermark says what was acknowledged. */
+	/* No replica gets the last writes of a stop, which say exactly what was acknowledged. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

@@ -39,7 +39,15 @@ on_sink(const char *name, void *data)
 	Identity *identity = data;
 
 	identity->was_alone |= g_str_equal(name, VMQ_SINK_ALONE);
-	identity->has_ended |= g_str_equal(name, IDENTITY_STOPPED);
+	if (g_str_has_prefix(name, IDENTITY_STOPPED)) {
+		char         *rest;
+		ReplicaExtent extent = {
+			g_ascii_strtoull(name + strlen(IDENTITY_STOPPED), &rest, 10)};
+
+		extent.n_units = g_ascii_strtoull(rest, NULL, 10);
+		if (replica_reaches_further(extent, identity->stopped_at))
+			identity->stopped_at = extent;
+	}
 	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
 		identity->found = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
 	else if (g_str_has_prefix(name, IDENTITY_CLUSTER_PREFIX))
@@ -127,7 +135,7 @@ identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const Agen
 
 	*identity = look_at_journal(host, keeper, setup->name);
 	setup->former = find_former_cluster(host, identity);
-	setup->stopped_journal = identity->has_ended ? identity->found : 0;
+	setup->stopped_journal = identity->stopped_at.round != 0 ? identity->found : 0;
 	setup->state = keeper_get_state(keeper);
 	if (setup->state != NULL) {
 		bool is_superseded = keeper_has_replica(keeper, identity->found);

@@ -18,15 +18,19 @@
 /* A journal of the map has a sink of this name, followed by the ID of its cluster. */
 #define IDENTITY_CLUSTER_PREFIX "cluster/member-of/"
 
-/* A journal has this sink if its node has stopped cleanly, and has remained a member. */
-#define IDENTITY_STOPPED "cluster/stopped"
+/*
+ * A journal has this sink if its node has stopped cleanly, and has remained a member. The name goes
+ * on with the extent that was acknowledged, as "ROUND UNITS".
+ */
+#define IDENTITY_STOPPED "cluster/stopped/"
 
 typedef struct {
 	uint64_t found; /* This is the ID of the journal that the broker has found on disk, or 0. */
 	bool     is_marked; /* That journal contains its ID, as it was written with a map. */
 	uint64_t cluster;   /* That journal names this cluster, or 0, as versions up to 0.4.0 do. */
 	bool     was_alone; /* That journal has VMQ_SINK_ALONE. */
-	bool     has_ended; /* That journal has IDENTITY_STOPPED. */
+
+	ReplicaExtent stopped_at; /* This is from IDENTITY_STOPPED, or all zeros. */
 } Identity;
 
 /* Returns a random ID, outside the range reserved for journals that are known by a node's name. */

@@ -6,6 +6,7 @@
 #include "failover/program.h"
 #include "failover/tap.h"
 #include "relay/directory.h"
+#include "replication/keeper_priv.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -39,6 +40,8 @@ struct OwnJournal {
 	uint64_t named_cluster;
 
 	VmqAddr end_sink; /* Its name tells the next start how this run has ended. */
+
+	ReplicaExtent stopped_at; /* This is Identity.stopped_at. */
 
 	uint64_t        found_at_start;
 	uint64_t        found;     /* 0: the broker's disk has nothing that is needed */
@@ -192,6 +195,8 @@ own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
 	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
 
+	if (extent.round == 0 && journal == own->found_at_start && own->stopped_at.round != 0)
+		return own->stopped_at;
 	if (extent.round == 0 && journal == own->found_at_start)
 		extent = vmq_journal_get_found_acknowledged();
 	return (ReplicaExtent){extent.round, extent.n_units};
@@ -405,10 +410,14 @@ restart(const OwnJournal *own)
 void
 own_journal_note_stop(OwnJournal *own)
 {
+	g_autofree char *stopped =
+		g_strdup_printf(IDENTITY_STOPPED "%" G_GUINT64_FORMAT " %" G_GUINT64_FORMAT,
+	                        own->tap.released_extent.round, own->tap.released_extent.n_units);
+
 	if (own->state == OWN_RETIRED)
 		own->end_sink = open_mark(own, VMQ_SINK_RETIRED);
 	else if (own->state == OWN_RUNNING)
-		own->end_sink = open_mark(own, IDENTITY_STOPPED);
+		own->end_sink = open_mark(own, stopped);
 }
 
 /* The map may still list this node's copy, and the node that has taken over may fail. */
@@ -437,6 +446,8 @@ own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end)
 		restart(own);
 	}
 	g_assert(own->state == OWN_RUNNING);
+	for (VmqBytes rest = units, unit; keeper_take_unit(&rest, &unit);)
+		vmq_journal_extend(&own->tap.extent, unit);
 	tap_append(&own->tap, units, end);
 }
 
@@ -453,6 +464,7 @@ own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *
 	own->found = own->found_at_start = identity->found;
 	own->is_marked = identity->is_marked;
 	own->was_alone = identity->was_alone;
+	own->stopped_at = identity->stopped_at;
 	own->end_sink = VMQ_ADDR_NONE;
 	return own;
 }

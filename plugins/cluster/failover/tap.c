@@ -7,7 +7,8 @@
 #define PART_BYTES ((size_t) 128 * 1024)
 
 typedef struct {
-	uint64_t given, end;
+	uint64_t         given, end;
+	VmqJournalExtent extent;
 } End;
 
 void
@@ -20,7 +21,7 @@ tap_clear(Tap *tap)
 void
 tap_append(Tap *tap, VmqBytes units, uint64_t end)
 {
-	End last = {tap->given + units.size, end};
+	End last = {tap->given + units.size, end, tap->extent};
 
 	tap->end = end;
 	g_queue_push_tail(&tap->ends, g_memdup2(&last, sizeof(last)));
@@ -39,6 +40,7 @@ tap_release(Tap *tap, uint64_t position)
 
 	while ((first = g_queue_peek_head(&tap->ends)) != NULL && first->given <= position) {
 		tap->released = first->end;
+		tap->released_extent = first->extent;
 		g_free(g_queue_pop_head(&tap->ends));
 	}
 }

@@ -16,6 +16,8 @@
 
 #include "failover/agent.h"
 
+#include <vibemq/journal.h>
+
 /* The owner sets `agent` and `journal`, and zeroes the rest. */
 typedef struct {
 	Agent   *agent;
@@ -25,6 +27,9 @@ typedef struct {
 
 	/* The journal is appended, and released, up to these positions of the broker. */
 	uint64_t end, released;
+
+	/* If the caller updates the first before tap_append(), the second is that of `released`. */
+	VmqJournalExtent extent, released_extent;
 } Tap;
 
 /* Forgets the broker's positions. Call it when the broker's process has ended. */
