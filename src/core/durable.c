@@ -377,6 +377,14 @@ durable_get_delivery_haste(const VmqMsg *msg)
 	return is_lazy && may_spare_disk(msg) ? HASTE_SOON : HASTE_NORMAL;
 }
 
+Haste
+durable_get_outcome_haste(const VmqMsg *msg)
+{
+	if (follow_exists() || (msg != NULL && msg->qos == 2))
+		return durable_get_delivery_haste(msg);
+	return HASTE_SOON;
+}
+
 void
 durable_retain(VmqMsg *msg, bool is_kept)
 {
@@ -511,7 +519,7 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 {
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
-	journal_set_haste(durable_get_delivery_haste(msg));
+	journal_set_haste(durable_get_outcome_haste(msg));
 	journal_write_step(&(StepRecord){.type = RECORD_DROPPED,
 	                                 .session = record_addr(session),
 	                                 .message = msg->name,

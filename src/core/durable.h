@@ -72,10 +72,16 @@ bool durable_spare_publisher(const VmqMsg *msg, const Matches *matches, Matches 
 void durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group);
 
 /*
- * For the records that say who gets a message and what has become of it. Nobody waits for those of the
+ * For the records that say who gets a message. Nobody waits for those of the
  * copy that an export gets of a QoS 0 message.
  */
 Haste durable_get_delivery_haste(const VmqMsg *msg); /* `msg` may be NULL */
+
+/*
+ * The same for the records that a message was sent, acknowledged or dropped. A crash that loses them only
+ * repeats QoS 1 messages or a PUBREL, so at a single broker they share the sync of a later message.
+ */
+Haste durable_get_outcome_haste(const VmqMsg *msg);
 
 /*
  * For a round: writes the content of a message unless it has been written since the round began,

@@ -59,6 +59,7 @@ static _Thread_local struct {
 	Haste       haste;       /* journal_set_haste() */
 	Haste       unit_haste;  /* the most of its records; HASTE_NOW if somebody waits for it */
 	uint64_t    n_hurried;   /* so many of the first units are written without a delay */
+	uint64_t    n_grouped;   /* so many are written with the next group commit at the latest */
 	bool        has_stopped; /* nothing more is written */
 	bool        has_refused; /* in this turn */
 	TurnTask    forget_refusal;
@@ -72,9 +73,11 @@ append(TurnTask *task)
 	(void) task;
 	journal_complete_unit();
 	mine.n++;
-	/* To wait is worth it where a commit costs several nodes a sync. */
+	/* To wait long is worth it where a commit costs several nodes a sync. */
 	if (mine.unit_haste == HASTE_NORMAL && !follow_exists())
-		mine.unit_haste = HASTE_NOW;
+		mine.unit_haste = HASTE_GROUP;
+	if (mine.unit_haste == HASTE_GROUP)
+		mine.n_grouped = mine.n;
 	if (mine.unit_haste == HASTE_NOW)
 		mine.n_hurried = mine.n;
 	commit_append_with(&mine.unit, mine.unit_haste);
@@ -204,20 +207,34 @@ journal_bytes(void)
 
 /* ---- waiting ---- */
 
-bool
-journal_is_safe(uint64_t unit)
+/* If the unit is not safe yet, it gets this haste, which is HASTE_GROUP or HASTE_NOW. */
+static inline bool
+is_safe(uint64_t unit, Haste haste)
 {
 	if (journal_is_stalled())
 		return unit <= (stall_here_ == STALL_DRAFT ? 0 : mine.n_safe);
 	if (unit <= mine.n_safe || !journal.answers_wait)
 		return true;
 	if (unit > mine.n) {
-		mine.unit_haste = HASTE_NOW;
-	} else if (unit > mine.n_hurried && !mine.has_stopped) {
+		mine.unit_haste = MAX(mine.unit_haste, haste);
+	} else if (unit > mine.n_hurried && !mine.has_stopped &&
+	           (haste == HASTE_NOW || unit > mine.n_grouped)) {
 		mine.n_hurried = mine.n;
 		commit_hurry();
 	}
 	return false;
+}
+
+bool
+journal_is_safe(uint64_t unit)
+{
+	return is_safe(unit, HASTE_NOW);
+}
+
+bool
+journal_is_safe_in_group(uint64_t unit)
+{
+	return is_safe(unit, HASTE_GROUP);
 }
 
 /*

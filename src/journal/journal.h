@@ -36,8 +36,8 @@ void journal_write(const Record *record);
 void journal_write_step(const StepRecord *step);
 
 /*
- * For the records that this worker writes from now on. Only those of QoS 0 messages have less than
- * HASTE_NORMAL. A unit has the most haste of its records, and all once journal_is_safe() is asked about
+ * For the records that this worker writes from now on. Those with less than HASTE_NORMAL are chosen in
+ * core/durable.h. A unit has the most haste of its records, and all once journal_is_safe() is asked about
  * it.
  */
 void journal_set_haste(Haste haste);
@@ -55,6 +55,9 @@ bool journal_is_copying(void);
 /* The number of the unit that this worker is writing; 0 if there is no journal. */
 uint64_t journal_unit(void);
 bool     journal_is_safe(uint64_t unit);
+
+/* The same for an answer that may wait for a group commit, so the unit gets only HASTE_GROUP. */
+bool journal_is_safe_in_group(uint64_t unit);
 
 /* Whether this worker has written something in this turn. */
 bool journal_is_writing(void);

@@ -15,6 +15,7 @@
 #include "net/conn_priv.h"
 
 #include "core/core.h"
+#include "run/group_commit.h"
 #include "session/rights.h"
 
 #include <vibemq/log.h>
@@ -70,6 +71,13 @@ keep(Conn *conn, const HeldHead *head, VmqBytes packet)
 	journal_wait(&conn->wait);
 }
 
+static void
+note_answer(Conn *conn, Promise promise)
+{
+	journal_note_promise(promise.unit);
+	conn->answered_ms = (uint32_t) vmq_now_ms();
+}
+
 /* If rights have changed meanwhile, it may hold another packet instead. */
 static void
 release(Conn *conn, const HeldHead *head, VmqBytes packet)
@@ -78,7 +86,7 @@ release(Conn *conn, const HeldHead *head, VmqBytes packet)
 	    !rights_may_release(conn->session, head->epoch, head->promise.packet_id,
 	                        head->promise.is_new))
 		return;
-	journal_note_promise(head->promise.unit);
+	note_answer(conn, head->promise);
 	buf_append_bytes(stream_out(conn->stream), packet);
 }
 
@@ -111,7 +119,7 @@ refuse(Conn *conn, const HeldHead *head, VmqBytes packet)
 static void
 decide(Conn *conn, const HeldHead *head, VmqBytes packet)
 {
-	if (!conn_has_to_wait(conn, head->promise))
+	if (!conn_has_to_wait(conn, type_of(packet), head->promise))
 		release(conn, head, packet);
 	else if (is_closing(conn) || can_only_wait(packet))
 		keep(conn, head, packet);
@@ -134,15 +142,26 @@ decide_all(Conn *conn)
 
 /* ---- holding and releasing ---- */
 
+/* Only PUBACK may wait for a group commit: each other packet holds up a login, a delivery or a next step. */
+static bool
+is_safe(const Conn *conn, MqttType type, uint64_t unit)
+{
+	uint32_t pause_ms = (uint32_t) vmq_now_ms() - conn->answered_ms;
+
+	return type == MQTT_PUBACK && group_commit_is_occasional(pause_ms)
+	               ? journal_is_safe_in_group(unit)
+	               : journal_is_safe(unit);
+}
+
 bool
-conn_has_to_wait(const Conn *conn, Promise promise)
+conn_has_to_wait(Conn *conn, MqttType type, Promise promise)
 {
 	bool waits = journal_is_stalled() ? is_closing(conn) || !journal_is_safe(promise.unit)
-	                                  : buf_size(&conn->held) > 0 ||
-	                                            !journal_is_safe(session_unit(conn->session));
+	                                  : !is_safe(conn, type, session_unit(conn->session)) ||
+	                                            buf_size(&conn->held) > 0;
 
 	if (!waits)
-		journal_note_promise(promise.unit);
+		note_answer(conn, promise);
 	return waits;
 }
 
@@ -181,7 +200,7 @@ conn_release_held(Conn *conn)
 	}
 	for (VmqBytes left = buf_bytes(&conn->held), packet; take(&left, &head, &packet);
 	     left = buf_bytes(&conn->held)) {
-		if (!journal_is_safe(head.unit))
+		if (!is_safe(conn, type_of(packet), head.unit))
 			return false;
 		release(conn, &head, packet);
 		buf_consume(&conn->held, sizeof(head) + head.size);

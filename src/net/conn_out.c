@@ -28,7 +28,8 @@ put(Conn *conn, Buf *packet, const Promise *promise)
 	bool fits = buf_size(packet) <= conn->max_packet_size;
 
 	if (fits) {
-		if (promise != NULL && conn_has_to_wait(conn, *promise))
+		if (promise != NULL &&
+		    conn_has_to_wait(conn, buf_bytes(packet).data[0] >> 4, *promise))
 			conn_hold(conn, buf_bytes(packet), *promise);
 		else
 			buf_append_bytes(stream_out(conn->stream), buf_bytes(packet));
@@ -380,7 +381,7 @@ send_any(Conn *conn, const Delivery *delivery, uint16_t packet_id, bool dup)
 
 	if (waits) {
 		promise.unit = session_unit_of_qos2(conn->session, delivery->is_shared);
-		waits = conn_has_to_wait(conn, promise);
+		waits = conn_has_to_wait(conn, MQTT_PUBLISH, promise);
 	}
 
 	if (is_common(conn, delivery))

@@ -142,6 +142,7 @@ struct Conn {
 	const ConnRare *rare;        /* all zero until conn_change_rare() */
 	int64_t         last_seen_ms;
 	int64_t         expires_ms; /* VmqConnect.valid_ms; 0: never */
+	uint32_t        answered_ms; /* when its last acknowledgement left; it wraps around */
 	uint16_t        keep_alive_s;
 	int16_t         asked;  /* the plugin that answered last; it gets the client's next AUTH */
 	PauseSet        paused;
@@ -254,7 +255,7 @@ void conn_send_disconnect(Conn *conn, VmqReason reason, const char *why);
 void conn_send_refusal(Conn *conn, VmqReason reason); /* CONNACK with a failure */
 
 /* If the packet has to wait, conn_hold() takes it; else the caller sends it. */
-bool conn_has_to_wait(const Conn *conn, Promise promise);
+bool conn_has_to_wait(Conn *conn, MqttType type, Promise promise);
 void conn_hold(Conn *conn, VmqBytes packet, Promise promise);
 
 /*

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "run/delay_budget.h"
+#include "run/group_commit.h"
 #include "run/worker.h"
 
 #include <pthread.h>
@@ -61,6 +62,7 @@ static int64_t         spared_ms;          /* until then HASTE_SPARING causes no
 static uint64_t        told[WORKER_MAX]; /* how many of its units each worker knows to be safe */
 static uint64_t        taken_end;        /* of the units that the thread has taken */
 static DelayBudget     delays;
+static GroupCommit     group;
 
 static uint8_t  watermark;     /* commit_set_watermark(); 0: none are written */
 static uint64_t watermark_end; /* the position of the last one */
@@ -84,11 +86,12 @@ get_sparing_room(void)
 	return MAX(ops.get_room(), LAZY_BYTES);
 }
 
-/* Whether more waits to spare the disk than is sure to fit on it. */
+/* Whether more waits to spare the disk than is sure to fit on it, and no commit is near. */
 static bool
 is_crowded(void)
 {
 	return pending.sparing_bytes > 0 && pending.due_ms != 0 &&
+	       pending.n_lazy == pending.units->len &&
 	       pending.bytes - pending.thinned_bytes > get_sparing_room();
 }
 
@@ -114,8 +117,27 @@ commit_get_budget(void)
 static uint64_t
 get_most_waiting(Haste haste)
 {
-	return haste == HASTE_NORMAL ? MIN(delay_budget_get(&delays) / 2, NORMAL_BYTES)
+	return haste >= HASTE_NORMAL ? MIN(delay_budget_get(&delays) / 2, NORMAL_BYTES)
 	                             : LAZY_BYTES;
+}
+
+/* Returns until when a new unit may wait; 0: not at all. With the lock held. */
+static int64_t
+choose_due_ms(Haste haste, int64_t now_ms)
+{
+	switch (haste) {
+	case HASTE_SPARING:
+		return MAX(now_ms + LAZY_MS, spared_ms);
+	case HASTE_SOON:
+		return now_ms + LAZY_MS;
+	case HASTE_NORMAL:
+		return now_ms + NORMAL_MS;
+	case HASTE_GROUP:
+		return group_commit_add(&group, now_ms) ? now_ms + GROUP_COMMIT_MS : 0;
+	case HASTE_NOW:
+		break;
+	}
+	return 0;
 }
 
 void
@@ -123,15 +145,16 @@ commit_append_with(Buf *unit, Haste haste)
 {
 	size_t  size = buf_size(unit);
 	bool    is_lazy = haste < HASTE_NORMAL;
-	int64_t due_ms =
-		haste == HASTE_NOW ? 0 : clock_monotonic_ms() + (is_lazy ? LAZY_MS : NORMAL_MS);
+	int64_t now_ms = haste == HASTE_NOW ? 0 : clock_monotonic_ms();
 
 	atomic_fetch_add_explicit(&n_appended, size, memory_order_relaxed);
 	pthread_mutex_lock(&lock);
+
+	int64_t due_ms = choose_due_ms(haste, now_ms);
+
 	pending.bytes += size;
 	if (haste == HASTE_SPARING) {
 		pending.sparing_bytes += size;
-		due_ms = MAX(due_ms, spared_ms);
 		update_budget();
 	} else if (pending.bytes - pending.sparing_bytes >= get_most_waiting(haste)) {
 		due_ms = 0;
@@ -617,6 +640,7 @@ commit_start(const CommitOps *wanted)
 	                                   "The time to write a part of the journal to the disk");
 	pending = (Pending){.units = g_array_new(FALSE, FALSE, sizeof(Buf))};
 	delays = FIRST_BUDGET;
+	group = (GroupCommit){0};
 	update_budget();
 	if (pthread_create(&thread, NULL, run_thread, NULL) != 0)
 		g_error("pthread_create failed");

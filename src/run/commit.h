@@ -93,7 +93,8 @@ typedef enum {
 	 */
 	HASTE_SPARING,
 	HASTE_SOON,   /* it waits a second at most */
-	HASTE_NORMAL, /* 50 ms; not for a journal that has units with HASTE_SPARING */
+	HASTE_NORMAL, /* 50 ms */
+	HASTE_GROUP,  /* a moment, if others will probably join it: see group_commit.h */
 	HASTE_NOW,    /* as commit_append() */
 } Haste;
 

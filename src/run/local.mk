@@ -3,6 +3,7 @@ noinst_LTLIBRARIES += librun.la
 librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/barrier.c src/run/barrier.h \
 	src/run/brlock.c src/run/brlock.h src/run/lock.h \
 	src/run/commit.c src/run/commit.h src/run/delay_budget.c src/run/delay_budget.h \
+	src/run/group_commit.c src/run/group_commit.h \
 	src/run/loop.c src/run/mailbox.c src/run/mailbox.h src/run/offload.c src/run/offload.h \
 	src/run/slots.c src/run/slots.h src/run/tally.c src/run/tally.h \
 	src/run/timer.c src/run/timer.h src/run/worker.c src/run/worker.h
@@ -23,13 +24,16 @@ tests_unit_test_brlock_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_commit_SOURCES = tests/unit/test-commit.c tests/unit/turn.h
 tests_unit_test_commit_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_commit_CFLAGS = $(UNIT_CFLAGS)
-check_PROGRAMS += tests/unit/test-bucket tests/unit/test-delay_budget
+check_PROGRAMS += tests/unit/test-bucket tests/unit/test-delay_budget tests/unit/test-group_commit
 tests_unit_test_bucket_SOURCES = tests/unit/test-bucket.c
 tests_unit_test_bucket_LDADD = $(UNIT_LIBS)
 tests_unit_test_bucket_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_delay_budget_SOURCES = tests/unit/test-delay_budget.c
 tests_unit_test_delay_budget_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_delay_budget_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_group_commit_SOURCES = tests/unit/test-group_commit.c
+tests_unit_test_group_commit_LDADD = $(RUN_TEST_LIBS)
+tests_unit_test_group_commit_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_loop_SOURCES = tests/unit/test-loop.c tests/unit/turn.h
 tests_unit_test_loop_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_loop_CFLAGS = $(UNIT_CFLAGS)

@@ -200,7 +200,7 @@ write_sent(Session *session, InFlight *flight)
 	uint32_t         group = delivery_grant(&flight->delivery).group;
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
-	journal_set_haste(durable_get_delivery_haste(flight->delivery.msg));
+	journal_set_haste(durable_get_outcome_haste(flight->delivery.msg));
 	put_step(session, &(StepRecord){.type = RECORD_SENT,
 	                                .message = flight->delivery.msg->name,
 	                                .flags = group != 0 ? RECORD_SHARED : 0,
@@ -226,7 +226,7 @@ session_write_sent(Session *session, InFlight *flight)
 void
 session_write_done(Session *session, InFlight *flight)
 {
-	journal_set_haste(durable_get_delivery_haste(flight->delivery.msg));
+	journal_set_haste(durable_get_outcome_haste(flight->delivery.msg));
 	if (session->is_durable)
 		session_write_id(session, RECORD_DONE, flight->packet_id);
 	else

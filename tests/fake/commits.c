@@ -2,13 +2,13 @@
 /* commits.c - the functions of run/commit.h without a thread */
 #include "fake/commits.h"
 
-#include "run/commit.h"
 #include "run/worker.h"
 
 static GMutex    lock;              /* workers append at the same time */
 static GArray   *pending, *writers; /* units, and for each one its worker */
 static CommitOps ops;
 static uint64_t  n_safe[WORKER_MAX];
+static _Atomic Haste most_haste;
 
 void
 commit_start(const CommitOps *wanted)
@@ -34,13 +34,23 @@ commit_append(Buf *unit)
 void
 commit_append_with(Buf *unit, Haste haste)
 {
-	(void) haste;
+	most_haste = MAX(most_haste, haste);
 	commit_append(unit);
 }
 
 void
 commit_hurry(void)
 {
+	most_haste = HASTE_NOW;
+}
+
+Haste
+fake_commits_take_haste(void)
+{
+	Haste haste = most_haste;
+
+	most_haste = HASTE_SPARING;
+	return haste;
 }
 
 const GArray *

@@ -8,8 +8,7 @@
  */
 #pragma once
 
-#include <glib.h>
-#include <stdbool.h>
+#include "run/commit.h"
 
 /* The units that were appended and are not safe yet, as Buf. */
 const GArray *fake_commits_pending(void);
@@ -19,6 +18,9 @@ const GArray *fake_commits_pending(void);
  * not be written: then only fake_commits_lose() may follow.
  */
 bool fake_commits_sync(unsigned n);
+
+/* The most haste that was asked for since the last call. */
+Haste fake_commits_take_haste(void);
 
 /* As the thread does it after each commit: a round may begin. */
 void fake_commits_maintain(void);
