@@ -257,6 +257,30 @@ memory_return_large_blocks(void)
 	return_blocks_from(FAILOVER_BLOCK_BYTES);
 }
 
+/* Each worker's heap keeps so many free blocks, and all together at most this part of the limit. */
+#define KEPT_BLOCKS     32
+#define KEPT_MOST_BYTES (UINT64_C(16) << 20)
+#define KEPT_DIVISOR    32
+
+/*
+ * glibc keeps twice the largest mapped block that was freed, see mallopt(3). Unlike a call of mallopt(),
+ * freeing one neither ends that rule nor overrides return_blocks_from(). The block is never touched.
+ */
+void
+memory_keep_blocks(size_t size)
+{
+	static _Thread_local uint64_t kept;
+	uint64_t                      limit = vmq_memory_get_limit();
+	uint64_t                      wanted = MIN((uint64_t) size * KEPT_BLOCKS, KEPT_MOST_BYTES);
+
+	if (limit != 0)
+		wanted = MIN(wanted, limit / KEPT_DIVISOR / vmq_workers());
+	if (wanted <= kept)
+		return;
+	kept = wanted;
+	g_free(g_try_malloc((gsize) wanted / 2));
+}
+
 static bool may_relieve; /* it was allowed when the present trim began */
 
 static void

@@ -28,6 +28,12 @@
 typedef void (*MemoryRelief)(uint64_t bytes);
 void memory_set_relief(MemoryRelief relieve); /* NULL: none */
 
+/*
+ * A message of this size has come. Lets malloc() keep the memory of some of them when they are freed, so
+ * that the next ones need no fresh pages. Any worker.
+ */
+void memory_keep_blocks(size_t size);
+
 /* For a failover: the kernel gets large blocks back as soon as they are freed. */
 void memory_return_large_blocks(void);
 

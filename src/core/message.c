@@ -121,6 +121,42 @@ chooses_to_time(const VmqDraft *draft)
 	return draft->group == NULL && n++ % TIMED_ONE_IN == 0;
 }
 
+G_STATIC_ASSERT(offsetof(VmqMsg, body) == sizeof(VmqMsg));
+
+/* See msg_offer_block(). */
+static _Thread_local struct {
+	Buf     block;
+	VmqMsg *taker; /* has the block now, and a reference for the offer; NULL: none */
+} offer;
+
+void
+msg_offer_block(Buf block)
+{
+	g_assert(offer.block.data == NULL && offer.taker == NULL);
+	offer.block = block;
+}
+
+void
+msg_end_offer(void)
+{
+	buf_free(&offer.block);
+	vmq_msg_unref(g_steal_pointer(&offer.taker));
+}
+
+/* Sets offer.taker, if the block has this payload with so many bytes before and behind it. */
+static bool
+take_offer(size_t before, VmqBytes payload, size_t behind)
+{
+	Buf block = offer.block;
+
+	if (block.start != before || payload.data != block.data + before ||
+	    payload.size != buf_size(&block) || block.room - block.end < behind)
+		return false;
+	offer.taker = (void *) block.data;
+	offer.block = (Buf){0};
+	return true;
+}
+
 VmqMsg *
 msg_freeze(const VmqDraft *draft, int64_t now_ms)
 {
@@ -133,12 +169,15 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 	bool    has_connection = draft->is_will && connection.stamp != 0;
 	bool    is_timed = !has_connection && chooses_to_time(draft);
 	size_t  last_size = has_connection ? sizeof(connection) : is_timed ? sizeof(int64_t) : 0;
-	VmqMsg *msg = g_malloc(sizeof(VmqMsg) + MSG_TOPIC_AT + draft->topic.size + length_size +
-	                       draft->properties.size + draft->payload.size + source_size +
-	                       origin_size + group_size + last_size);
+	size_t  before = sizeof(VmqMsg) + MSG_TOPIC_AT + draft->topic.size + length_size +
+	                draft->properties.size;
+	size_t behind = source_size + origin_size + group_size + last_size;
+	bool   is_in_place = G_UNLIKELY(draft->payload.size >= MSG_LARGE_BYTES) &&
+	                   take_offer(before, draft->payload, behind);
+	VmqMsg *msg = is_in_place ? offer.taker : g_malloc(before + draft->payload.size + behind);
 
 	*msg = (VmqMsg){
-		.refs = 1,
+		.refs = 1 + is_in_place,
 		.qos = draft->qos & 3,
 		.retain = draft->retain,
 		.length_size = length_size & 7,
@@ -169,7 +208,7 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 	at = writer_put_bytes(at, draft->topic);
 	at = writer_put_varint(at, msg->properties_size);
 	at = writer_put_bytes(at, draft->properties);
-	at = writer_put_bytes(at, draft->payload);
+	at = is_in_place ? at + draft->payload.size : writer_put_bytes(at, draft->payload);
 	if (source_size > 0)
 		put_source(at, draft->client);
 	if (origin_size > 0)

@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include "base/buf.h"
 #include "core/client.h"
 
 #include <vibemq/message.h>
@@ -183,11 +184,22 @@ draft_has_longest_expiry(const VmqDraft *draft)
 /* Makes a message from a draft, and copies everything that the draft points to. */
 VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);
 
+/*
+ * Takes a block, which may be empty, whose content is a large payload. If a message of this thread
+ * has that payload at the same offset, it uses the block instead of a copy, and overwrites the other bytes.
+ * In any case the payload stays valid until msg_end_offer().
+ */
+void msg_offer_block(Buf block);
+void msg_end_offer(void);
+
+/* Room behind the payload in such a block, which is enough for the names of most publishers. */
+#define MSG_TAILROOM 256
+
 /* For intern.c: `forget`, which is the same for all, is called when the last reference has gone. */
 typedef void (*MsgForget)(const VmqMsg *msg);
 
 void msg_set_interned(VmqMsg *msg, MsgForget forget);
 void msg_set_returned(VmqMsg *msg, MsgForget forget); /* the same for returns.c */
 
-/* From this payload on, it pays to share a message among as few as two queues. */
+/* From this payload on, it pays to share a message among as few as two queues, and to avoid a copy. */
 #define MSG_LARGE_BYTES (64 * 1024)

@@ -590,6 +590,8 @@ process_packets(Conn *conn, VmqBytes bytes)
 		switch (mqtt_decode(bytes, conn->client.protocol, max_size, &packet, &used,
 		                    &reason)) {
 		case MQTT_NEED_MORE:
+			if (bytes.size + used >= MSG_LARGE_BYTES)
+				conn_expect_large(conn, bytes, bytes.size + used);
 			if (bytes.size >= GATE_LARGE_BYTES)
 				conn_admit_large(conn, bytes, bytes.size + used);
 			return all - bytes.size;
@@ -606,7 +608,10 @@ process_packets(Conn *conn, VmqBytes bytes)
 				return all - bytes.size;
 			bytes.data += used;
 			bytes.size -= used;
-			dispatch(conn, &packet);
+			if (G_UNLIKELY(used >= MSG_LARGE_BYTES) && packet.type == MQTT_PUBLISH)
+				conn_dispatch_large(conn, &packet, dispatch);
+			else
+				dispatch(conn, &packet);
 			if (publish_steps() - first_step > MAX_CLIENT_STEPS &&
 			    conn->state == CONN_ACTIVE)
 				wait_for_next_turn(conn);
@@ -622,7 +627,7 @@ check_memory(Conn *conn, size_t incomplete)
 {
 	if (incomplete < MEMORY_SHORT_BYTES)
 		return;
-	memory_allocated(incomplete / 2); /* a read at most doubles the buffer */
+	memory_allocated(incomplete / 2); /* about what the last read has added */
 	if (!memory_is_short())
 		return;
 	conn_pause(conn, PAUSE_MEMORY);

@@ -18,6 +18,7 @@
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
  *     conn_gate.c     large messages that wait for room
+ *     conn_large.c    large messages that are read without a copy
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -377,6 +378,15 @@ bool conn_rights_admit(Conn *conn, const MqttPacket *packet);
 
 /* As inquiry_decide(). With VMQ_RULING_UNKNOWN the client is paused, and `subscribing` goes on after that. */
 VmqRuling conn_decide(Conn *conn, VmqAccess *access, bool may_ask);
+
+/* ---- conn_large.c: for packets of at least MSG_LARGE_BYTES ---- */
+
+/* `bytes` are the beginning of a packet of this size, and have its fixed header. */
+void conn_expect_large(Conn *conn, VmqBytes bytes, size_t size);
+
+/* Calls `dispatch` for a PUBLISH. The bytes of the packet may be freed afterwards. */
+void conn_dispatch_large(Conn *conn, MqttPacket *packet,
+                         void (*dispatch)(Conn *, const MqttPacket *));
 
 /* ---- conn_gate.c ---- */
 

@@ -11,6 +11,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/certificates.c src/net/certificates.h src/net/tls_expiry.c \
 	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
 	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
+	src/net/conn_large.c src/net/input.c src/net/input.h src/net/stream_in.c \
 	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
@@ -46,6 +47,17 @@ tests_unit_test_connect_request_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_exactly_once_SOURCES = tests/unit/test-exactly-once.c
 tests_unit_test_exactly_once_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(NET_TEST_LIBS)
 tests_unit_test_exactly_once_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-conn_held tests/unit/test-conn_large tests/unit/test-input
+tests_unit_test_conn_held_SOURCES = tests/unit/test-conn_held.c tests/unit/machine_client.h
+tests_unit_test_conn_held_LDADD = $(tests_unit_test_exactly_once_LDADD)
+tests_unit_test_conn_held_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_conn_large_SOURCES = tests/unit/test-conn_large.c tests/unit/machine_client.h
+tests_unit_test_conn_large_LDADD = $(tests_unit_test_exactly_once_LDADD)
+tests_unit_test_conn_large_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_input_SOURCES = tests/unit/test-input.c
+tests_unit_test_input_LDADD = $(NET_TEST_LIBS)
+tests_unit_test_input_CFLAGS = $(UNIT_CFLAGS)
+dist_check_SCRIPTS += tests/wire/large_packets.py tests/wire/shared_syncs.py
 check_PROGRAMS += tests/unit/test-pause tests/unit/test-progress
 tests_unit_test_progress_SOURCES = tests/unit/test-progress.c
 tests_unit_test_progress_LDADD = $(NET_TEST_LIBS)

@@ -16,9 +16,6 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-/* The smallest read when the stream has already received the beginning of a packet. */
-#define READ_LEAST (16 * 1024)
-
 /*
  * Bytes are sent at the end of the turn. From this size on they are sent at once: that is one more
  * system call, but touches less memory. With one more message of up to 4 KiB the size is still
@@ -279,24 +276,11 @@ on_flush(TurnTask *task)
 
 /* ---- receiving ---- */
 
-/* Gives bytes to the owner, and keeps what it does not consume. */
-static void
-offer_new(VmqStream *stream, const uint8_t *data, size_t size)
+void
+stream_expect_packet(VmqStream *stream, InputPlan plan)
 {
-	size_t used = stream->events->on_bytes(stream->data, (VmqBytes){data, size});
-
-	if (used < size && stream->state != STREAM_DEAD)
-		buf_append(&stream->in, data + used, size - used);
-}
-
-static void
-offer_kept(VmqStream *stream)
-{
-	size_t used = stream->events->on_bytes(stream->data, buf_bytes(&stream->in));
-
-	buf_consume(&stream->in, used);
-	if (buf_size(&stream->in) == 0)
-		buf_free(&stream->in);
+	need_rare(stream)->plan = plan;
+	stream->has_plan = true;
 }
 
 /* The transport has bytes of which the descriptor knows nothing, or answers of its own to send. */
@@ -323,7 +307,7 @@ ask_owner_before_growing(VmqStream *stream)
 	if (!memory_is_short() || stream->state != STREAM_OPEN ||
 	    buf_size(&stream->in) < MEMORY_SHORT_BYTES)
 		return true;
-	offer_kept(stream);
+	stream_offer_kept(stream);
 	return stream->state == STREAM_OPEN && stream->reading;
 }
 
@@ -334,17 +318,8 @@ stream_receive(VmqStream *stream)
 		return;
 
 	bool     is_empty = buf_size(&stream->in) == 0;
-	uint8_t *into = worker_scratch(worker_here());
-	size_t   room = is_empty ? worker_read_bytes(worker_here())
-	                         : MAX(READ_LEAST, buf_size(&stream->in));
-
-	if (stream->is_bulk)
-		room = MAX(room, (size_t) WORKER_SCRATCH_BYTES);
-	/* While memory is short, reads are small: each stream reads once before it can be paused. */
-	room = MIN(room, memory_bound(stream->max_read));
-	if (!is_empty)
-		into = buf_reserve(&stream->in, room);
-
+	size_t   room;
+	uint8_t *into = stream_prepare_read(stream, &room);
 	ssize_t size = stream->transport->ops->read(stream->transport, into, room);
 
 	if (size < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -358,10 +333,10 @@ stream_receive(VmqStream *stream)
 	} else if (stream->state == STREAM_FINISHING) {
 		return; /* the stream has no owner any more */
 	} else if (is_empty) {
-		offer_new(stream, into, (size_t) size);
+		stream_offer_new(stream, (VmqBytes){into, (size_t) size});
 	} else {
 		buf_added(&stream->in, (size_t) size);
-		offer_kept(stream);
+		stream_offer_kept(stream);
 	}
 	look_at_transport(stream);
 }
@@ -546,7 +521,7 @@ static void
 tell_closed(VmqStream *stream)
 {
 	if (stream->reading && buf_size(&stream->in) > 0) {
-		offer_kept(stream);
+		stream_offer_kept(stream);
 		stream->closed_waits = !stream->reading;
 		if (stream->freed || stream->closed_waits)
 			return;
@@ -564,7 +539,7 @@ go_on_after_reset(VmqStream *stream)
 			stream->events->on_drained(stream->data);
 	}
 	if (stream->state == STREAM_RESET && stream->reading && buf_size(&stream->in) > 0)
-		offer_kept(stream);
+		stream_offer_kept(stream);
 	if (stream->state != STREAM_RESET)
 		return;
 	if (stream->reading)
@@ -592,7 +567,7 @@ on_later(TurnTask *task)
 			stream->events->on_drained(stream->data);
 	}
 	if (stream->state == STREAM_OPEN && stream->reading && buf_size(&stream->in) > 0)
-		offer_kept(stream);
+		stream_offer_kept(stream);
 }
 
 static VmqStream *

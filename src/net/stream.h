@@ -20,6 +20,7 @@
 
 #include "base/buf.h"
 #include "net/address.h"
+#include "net/input.h"
 #include "net/transport.h"
 
 #include <vibemq/metrics.h>
@@ -95,6 +96,14 @@ bool stream_was_refused(const VmqStream *stream);
 
 /* The other side has ended the stream, and nothing is left to read. Not to be called in on_bytes(). */
 bool stream_is_at_end(VmqStream *stream);
+
+/*
+ * For on_bytes(): the bytes that it does not consume are the beginning of a large packet. When the owner
+ * is about to consume that packet, it must call stream_take_packet(). That returns the planned block,
+ * which the owner then frees, or an empty buffer if the packet is in other memory.
+ */
+void stream_expect_packet(VmqStream *stream, InputPlan plan);
+Buf  stream_take_packet(VmqStream *stream);
 
 /* How many received bytes the owner has not consumed. */
 size_t   stream_get_incomplete(const VmqStream *stream);

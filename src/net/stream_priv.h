@@ -15,14 +15,15 @@ typedef enum {
 	STREAM_DEAD,
 } StreamState;
 
-/* What a stream needs only for a handshake or for its end. It stays once it was needed. */
+/* What a stream needs only for a handshake, a large packet or its end. It stays once it was needed. */
 typedef struct {
 	VmqStream *stream;
 	Timer      deadline;
 	void (*on_address)(void *data); /* NULL: nobody wants to know */
-	VmqTls *tls_if_offered;         /* used if the other end begins TLS, or NULL */
-	char   *socket_address;         /* for transports above TCP; a proxy's stays here */
-	GList   link;                   /* in `finishing`; data NULL: it is not in there */
+	VmqTls   *tls_if_offered;       /* used if the other end begins TLS, or NULL */
+	char     *socket_address;       /* for transports above TCP; a proxy's stays here */
+	GList     link;                 /* in `finishing`; data NULL: it is not in there */
+	InputPlan plan;                 /* while the stream `has_plan` */
 } StreamRare;
 
 /* The fields that each write uses come first. */
@@ -40,6 +41,8 @@ struct VmqStream {
 	bool     reads_after_reset : 1;
 	bool     is_rationed       : 1;
 	bool     is_bulk           : 1;
+	bool     has_plan          : 1; /* from stream_expect_packet() to stream_take_packet() */
+	bool     was_large         : 1; /* the last packet */
 
 	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
 	const VmqStreamEvents *events;
@@ -55,3 +58,12 @@ struct VmqStream {
 
 /* Reads once, and offers the bytes to the owner. */
 void stream_receive(VmqStream *stream);
+
+/* ---- stream_in.c ---- */
+
+/* Returns where the next read goes: behind `in`, or into the worker's scratch if `in` is empty. */
+uint8_t *stream_prepare_read(VmqStream *stream, size_t *room);
+
+/* These give bytes to the owner, and keep in `in` what it does not consume. */
+void stream_offer_new(VmqStream *stream, VmqBytes bytes);
+void stream_offer_kept(VmqStream *stream);
