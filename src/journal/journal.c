@@ -56,14 +56,10 @@ static _Thread_local struct {
 	Buf        *copy;  /* journal_copy_to(); NULL: records go to the journal */
 	uint64_t    n_copies;
 	uint64_t    dated_unit;  /* the last one that has a CLOCK for its times */
-	Haste       haste;       /* journal_set_haste() */
-	Haste       unit_haste;  /* the most of its records; HASTE_NOW if somebody waits for it */
-	uint64_t    n_hurried;   /* so many of the first units are written without a delay */
-	uint64_t    n_grouped;   /* so many are written with the next group commit at the latest */
 	bool        has_stopped; /* nothing more is written */
 	bool        has_refused; /* in this turn */
 	TurnTask    forget_refusal;
-} mine = {.haste = HASTE_NORMAL};
+} mine;
 
 /* ---- writing ---- */
 
@@ -72,29 +68,7 @@ append(TurnTask *task)
 {
 	(void) task;
 	journal_complete_unit();
-	mine.n++;
-	/* To wait long is worth it where a commit costs several nodes a sync. */
-	if (mine.unit_haste == HASTE_NORMAL && !follow_exists())
-		mine.unit_haste = HASTE_GROUP;
-	if (mine.unit_haste == HASTE_GROUP)
-		mine.n_grouped = mine.n;
-	if (mine.unit_haste == HASTE_NOW)
-		mine.n_hurried = mine.n;
-	commit_append_with(&mine.unit, mine.unit_haste);
-	mine.unit_haste = HASTE_SPARING;
-}
-
-void
-journal_set_haste(Haste haste)
-{
-	/* A replica must have the same units as the disk, so none may be thinned out. */
-	mine.haste = haste == HASTE_SPARING && follow_exists() ? HASTE_SOON : haste;
-}
-
-void
-journal_hurry(void)
-{
-	mine.unit_haste = HASTE_NOW;
+	commit_append_with(&mine.unit, haste_end_unit(++mine.n));
 }
 
 void
@@ -123,7 +97,7 @@ open_unit(void)
 		mine.append.run = append;
 		worker_at_turn_end(worker_here(), TURN_LOG, &mine.append);
 	}
-	mine.unit_haste = MAX(mine.unit_haste, mine.haste);
+	haste_add_record();
 	return &mine.unit;
 }
 
@@ -207,7 +181,6 @@ journal_bytes(void)
 
 /* ---- waiting ---- */
 
-/* If the unit is not safe yet, it gets this haste, which is HASTE_GROUP or HASTE_NOW. */
 static inline bool
 is_safe(uint64_t unit, Haste haste)
 {
@@ -215,13 +188,8 @@ is_safe(uint64_t unit, Haste haste)
 		return unit <= (stall_here_ == STALL_DRAFT ? 0 : mine.n_safe);
 	if (unit <= mine.n_safe || !journal.answers_wait)
 		return true;
-	if (unit > mine.n) {
-		mine.unit_haste = MAX(mine.unit_haste, haste);
-	} else if (unit > mine.n_hurried && !mine.has_stopped &&
-	           (haste == HASTE_NOW || unit > mine.n_grouped)) {
-		mine.n_hurried = mine.n;
-		commit_hurry();
-	}
+	if (!mine.has_stopped)
+		haste_add_answer(unit, haste);
 	return false;
 }
 
@@ -277,7 +245,7 @@ static void
 append_now(void)
 {
 	worker_cancel(worker_here(), &mine.append);
-	mine.unit_haste = HASTE_NOW;
+	journal_hurry();
 	append(&mine.append);
 }
 

@@ -16,6 +16,7 @@
  */
 #pragma once
 
+#include "journal/haste.h"
 #include "journal/image.h"
 #include "journal/stall.h"
 #include "journal/waits.h"
@@ -36,16 +37,6 @@ void journal_write(const Record *record);
 void journal_write_step(const StepRecord *step);
 
 /*
- * For the records that this worker writes from now on. Those with less than HASTE_NORMAL are chosen in
- * core/durable.h. A unit has the most haste of its records, and all once journal_is_safe() is asked about
- * it.
- */
-void journal_set_haste(Haste haste);
-
-/* For the unit of this turn, if a client relies on it without an answer, as after DISCONNECT. */
-void journal_hurry(void);
-
-/*
  * For another node: until the next call, what this worker writes is appended to `unit`, and not to the
  * journal, which need not be open. NULL ends that.
  */
@@ -54,7 +45,7 @@ bool journal_is_copying(void);
 
 /* The number of the unit that this worker is writing; 0 if there is no journal. */
 uint64_t journal_unit(void);
-bool     journal_is_safe(uint64_t unit);
+bool     journal_is_safe(uint64_t unit); /* if not, the unit gets HASTE_NOW */
 
 /* The same for an answer that may wait for a group commit, so the unit gets only HASTE_GROUP. */
 bool journal_is_safe_in_group(uint64_t unit);

@@ -9,6 +9,7 @@ libjournal_la_SOURCES += src/journal/backup.c src/journal/backup.h src/journal/s
 libjournal_la_SOURCES += src/journal/deliveries.c src/journal/pool.c src/journal/pool.h
 libjournal_la_SOURCES += src/journal/thinning.c src/journal/thinning.h
 libjournal_la_SOURCES += src/journal/capacity.c src/journal/capacity.h src/journal/segments.c
+libjournal_la_SOURCES += src/journal/haste.c src/journal/haste.h
 libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
