@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* libcurl.h - what the plugins must do differently for some versions of libcurl */
+/* libcurl.h - the settings that all users of libcurl share */
 #pragma once
 
 #include <curl/curl.h>
 
-/* Makes the handle refuse every URL whose scheme is not http or https. */
+/* A restarted container may have a new address, and libcurl would keep the old one for a minute. */
+#define LIBCURL_ADDRESS_CACHE_S 2L
+
+/* Makes the handle look up names again soon, and refuse every scheme but http and https. */
 static inline void
-libcurl_allow_only_http(CURL *easy)
+libcurl_set_defaults(CURL *easy)
 {
+	curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, LIBCURL_ADDRESS_CACHE_S);
 #if CURL_AT_LEAST_VERSION(7, 85, 0)
 	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
 #else

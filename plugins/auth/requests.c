@@ -299,7 +299,7 @@ requests_post(Requests *requests, const RequestTarget *target, const RequestCont
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, request);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, request->error);
 	curl_easy_setopt(easy, CURLOPT_URL, target->url);
-	libcurl_allow_only_http(easy);
+	libcurl_set_defaults(easy);
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "vibemqd"); /* web firewalls ask for one */

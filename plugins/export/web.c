@@ -101,7 +101,7 @@ request_new(Attempt *attempt)
 	request->max_answer = MAX_ANSWER_BYTES;
 	request->headers = curl_slist_append(NULL, "Expect:");
 	curl_easy_setopt(easy, CURLOPT_URL, settings->target);
-	libcurl_allow_only_http(easy);
+	libcurl_set_defaults(easy);
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not one of the environment */
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);

@@ -344,7 +344,7 @@ make_curl(const RemoteConfig *config)
 	CURL *curl = curl_easy_init();
 
 	g_assert(curl != NULL);
-	libcurl_allow_only_http(curl);
+	libcurl_set_defaults(curl);
 	curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(curl, CURLOPT_USERAGENT, "vibemqd");
