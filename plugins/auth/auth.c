@@ -147,6 +147,19 @@ ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 	return VMQ_DENY;
 }
 
+/* Whether allow_unknown_users has let the client in, and its name would need a password now. */
+static bool
+has_taken_name(const Policy *policy, const VmqClient *client)
+{
+	if (vmq_client_get_checked_by(client) != CHECKED_BY_NOBODY)
+		return false;
+
+	const char *username = vmq_client_get_username(client);
+
+	return username != NULL &&
+	       (policy->service != NULL || policy_has_user(policy, policy->sources->len, username));
+}
+
 static VmqVerdict
 ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 {
@@ -155,6 +168,11 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 	                                 : NULL;
 	AccountRights  rights;
 
+	if (policy->allows_unknown && has_taken_name(policy, access->client)) {
+		access->why =
+			"its user was added after it had connected without a checked password";
+		return VMQ_DENY;
+	}
 	/* Its connection is about to be closed. Until then it must not be rid of its roles. */
 	if (account == NULL && accounts_get_decoys()->n > 0 &&
 	    vmq_client_get_checked_by(access->client) == CHECKED_BY_ACCOUNT) {
@@ -367,6 +385,8 @@ auth_on_review(void *state, const VmqReview *review)
 		return count_knowing(settings, username) > 0 ? VMQ_ALLOW : VMQ_DENY;
 	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)
 		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
+	if (has_taken_name(policy, review->client))
+		return VMQ_DENY;
 	if (settings->disconnects_on_change && policy_has_new_password(policy, review->client))
 		return VMQ_DENY;
 	return policy_may_know(policy, username, review->checked_by) ? VMQ_ALLOW : VMQ_DENY;

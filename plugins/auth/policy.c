@@ -125,6 +125,7 @@ add_unknown_users(Policy *policy)
 	Source source = {.connect = admit_unknown, .free = free_unknown};
 
 	append(policy, g_memdup2(&source, sizeof(source)), CHECKED_BY_NOBODY);
+	policy->allows_unknown = true;
 	policy->has_users = true;
 }
 

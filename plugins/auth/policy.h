@@ -26,6 +26,7 @@ typedef struct {
 	Acl          *acl;
 	bool          has_acl; /* false: a client may do everything, unless a token limits it */
 	bool          allow_anonymous;
+	bool          allows_unknown;            /* allow_unknown_users */
 	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
 
 	Decoys decoys; /* of its password files */
