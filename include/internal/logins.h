@@ -11,6 +11,21 @@
 VMQ_EXPORT void     vmq_client_set_hash_digest(VmqConnect *connect, uint32_t digest);
 VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 
+/* In on_connect: the password of CONNECT, which VmqConnect lacks if TLS has identified the client. */
+VMQ_EXPORT VmqBytes vmq_client_get_password(const VmqConnect *connect);
+
+/* In on_connect, with VMQ_ALLOW: appends a valid mount point to that of the client's listener. */
+VMQ_EXPORT void vmq_client_add_mount(VmqConnect *connect, const char *mount);
+
+/* Announces such calls, so that commands look for a client at several mount points. Control. */
+VMQ_EXPORT void vmq_expect_mounts(void);
+
+/*
+ * In on_check: returns the address of the next listener that takes user names from TLS, or NULL.
+ * *position begins as 0.
+ */
+VMQ_EXPORT const char *vmq_next_identifying_listener(unsigned *position);
+
 /* The bytes of the client's CONNECT, and of what the broker has read behind it. */
 VMQ_EXPORT uint32_t vmq_client_get_connect_size(const VmqClient *client);
 

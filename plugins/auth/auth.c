@@ -52,7 +52,12 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 
 	connect->why = NULL;
 	for (unsigned i = 0; i < policy->sources->len; i++) {
-		Source    *source = policy->sources->pdata[i];
+		Source *source = policy->sources->pdata[i];
+
+		if (source == policy->service && !policy->asks_anonymous &&
+		    vmq_client_get_username(connect->client) == NULL)
+			continue;
+
 		VmqVerdict verdict = source->connect(source, connect, ticket);
 
 		connect->checked_by = source->kind;
@@ -61,8 +66,6 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 		    policy_has_user(policy, i, connect->username))
 			return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
 			                   "an earlier source has the user of the token");
-		if (source == policy->service && connect->client_data != NULL)
-			vmq_client_set_narrowed(connect);
 		if (verdict != VMQ_NEXT)
 			return verdict;
 		if (refusing == NULL && source->refuse != NULL)
@@ -92,6 +95,10 @@ decide(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 	}
 	if (vmq_client_is_certified(connect->client)) {
 		connect->checked_by = CHECKED_BY_TLS;
+		if (policy->service != NULL && http_checks_certified(policy->service) &&
+		    !policy_has_user(policy, policy->sources->len,
+		                     vmq_client_get_username(connect->client)))
+			return policy->service->connect(policy->service, connect, ticket);
 		return VMQ_ALLOW;
 	}
 	return ask_sources(policy, connect, ticket);
@@ -119,10 +126,12 @@ get_names(const VmqClient *client)
 static const LoginRights *
 get_login_rights(const VmqAccess *access)
 {
-	return access->client_data != NULL &&
-	                       vmq_client_get_checked_by(access->client) == CHECKED_BY_SERVICE
-	               ? access->client_data
-	               : NULL;
+	if (access->client_data == NULL)
+		return NULL;
+
+	CheckedBy kind = vmq_client_get_checked_by(access->client);
+
+	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_TLS ? access->client_data : NULL;
 }
 
 /* `acl` is that of the policy, perhaps with the roles of an account. */
@@ -205,7 +214,7 @@ unmount(const Policy *policy, VmqAccess access, FilterNames *names)
 	*names = get_names(access.client);
 	if (*mount == '\0' || !g_str_has_prefix(access.topic, mount))
 		return access;
-	if (policy->service == NULL || !http_hides_mount(policy->service))
+	if (policy->service == NULL || !http_get_traits(policy->service)->hides_mount)
 		names->mounted = access.topic;
 	access.topic += strlen(mount);
 	return access;
@@ -319,8 +328,13 @@ offer_service(Auth *auth)
 	const Settings *settings = get_settings(auth);
 	bool            has_rights_url = false;
 
-	for (unsigned i = 0; i < settings->all->len; i++)
-		has_rights_url |= ((const Policy *) settings->all->pdata[i])->has_rights_url;
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		has_rights_url |= policy->has_rights_url;
+		if (policy->service != NULL && http_gives_mounts(policy->service))
+			vmq_expect_mounts();
+	}
 	vmq_rights_service_set(has_rights_url ? &auth->service : NULL);
 }
 
@@ -347,12 +361,12 @@ check_health(void *state, VmqHealth *health)
 /* ---- reviews and reloads ---- */
 
 static unsigned
-count_knowing(const Settings *settings, const char *username)
+count_knowing(const Settings *settings, const char *username, CheckedBy kind)
 {
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < settings->all->len; i++)
-		n += policy_may_know(settings->all->pdata[i], username, 0);
+		n += policy_may_know(settings->all->pdata[i], username, kind);
 	return n;
 }
 
@@ -377,12 +391,13 @@ auth_on_review(void *state, const VmqReview *review)
 	const Policy   *policy = settings_get_policy(settings, review->client);
 	const char     *username = vmq_client_get_username(review->client);
 
-	if (username == NULL && count_knowing(settings, NULL) == settings->all->len)
+	if (username == NULL &&
+	    count_knowing(settings, NULL, CHECKED_BY_NOBODY) == settings->all->len)
 		return VMQ_NEXT;
 	if (review->is_contested && settings->replaces_idle && username != NULL)
 		return is_listed(settings, username) ? VMQ_ALLOW : VMQ_DENY;
 	if (review->is_absent)
-		return count_knowing(settings, username) > 0 ? VMQ_ALLOW : VMQ_DENY;
+		return count_knowing(settings, username, 0) > 0 ? VMQ_ALLOW : VMQ_DENY;
 	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)
 		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
 	if (has_taken_name(policy, review->client))

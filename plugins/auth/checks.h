@@ -84,7 +84,7 @@ struct Check {
 };
 
 /*
- * Answers on_connect for a client with a user name and a password without NUL bytes. The strings of
+ * Answers on_connect for a client whose password, if any, has no NUL bytes. The strings of
  * `check` are not read.
  */
 VmqVerdict checks_add(Checks *checks, const Check *check, VmqConnect *connect, VmqTicket ticket);

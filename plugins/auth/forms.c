@@ -21,8 +21,10 @@ typedef const char *const Members[N_ASK_KINDS];
 #define VERNEMQ_PUBLISH VERNEMQ "qos topic payload=empty retain" /* it holds for any payload */
 
 static Members own = {"client_id username password address", NULL, OWN_TOPIC, OWN_TOPIC};
-static Members emqx = {EMQX "password peerhost=address", NULL, EMQX_TOPIC, EMQX_TOPIC};
-static Members emqx4 = {EMQX "password", "clientid=client_id username", EMQX4_TOPIC, EMQX4_TOPIC};
+static Members emqx = {EMQX "password=password_text peerhost=address", NULL, EMQX_TOPIC,
+                       EMQX_TOPIC};
+static Members emqx4 = {EMQX "password=password_text", "clientid=client_id username", EMQX4_TOPIC,
+                        EMQX4_TOPIC};
 static Members go_auth = {EMQX "password", "username", EMQX "topic acc", EMQX "topic acc",
                           EMQX "topic acc"};
 static Members vernemq = {VERNEMQ_LOGIN "clean_session=clean_start", NULL, VERNEMQ_PUBLISH,
@@ -32,10 +34,19 @@ static Members vernemq_m5 = {VERNEMQ_LOGIN "clean_start properties", NULL,
 
 static const char *const vernemq_hooks[N_ASK_KINDS] = {"register", NULL, "publish", "subscribe"};
 
+static const FormTraits of_own = {0};
+static const FormTraits of_emqx = {
+	.hides_mount = true, .asks_all_logins = true, .drops_will = true, .timeout_ms = 5000};
+static const FormTraits of_go_auth = {
+	.sends_group = true, .drops_will = true, .asks_deliveries = true, .timeout_ms = 5000};
+static const FormTraits of_vernemq = {
+	.hides_mount = true, .sends_group = true, .asks_all_logins = true, .timeout_ms = 5000};
+
 typedef enum { ENCODING_JSON, ENCODING_FORM, ENCODING_QUERY } Encoding;
 
 typedef struct {
 	const char *const *members;
+	const FormTraits  *traits;
 	VerdictStyle       style;
 	Encoding           encoding;
 	const char        *hook_suffix;           /* NULL: there is no header vernemq-hook */
@@ -50,14 +61,16 @@ const char *const form_names[] = {"vibemq",         "emqx",         "emqx4",
 
 /* In the order of form_names. */
 static const Dialect dialects[G_N_ELEMENTS(form_names) - 1] = {
-	{own, .style = VERDICT_BY_ANY_FORM},
-	{emqx, .style = VERDICT_BY_RESULT_ALLOW, .allows_204 = true},
-	{emqx4, .style = VERDICT_BY_STATUS, .encoding = ENCODING_FORM, .denies_4xx = true},
-	{go_auth, .style = VERDICT_BY_STATUS, .reads_2xx = true, .denies_4xx = true},
-	{go_auth, .style = VERDICT_BY_TEXT_OK, .reads_2xx = true, .denies_4xx = true},
-	{go_auth, .style = VERDICT_BY_MEMBER_OK, .reads_2xx = true, .denies_4xx = true},
-	{vernemq, .style = VERDICT_BY_RESULT_OK, .hook_suffix = ""},
-	{vernemq_m5, .style = VERDICT_BY_RESULT_OK, .hook_suffix = "_m5"},
+	{own, &of_own, .style = VERDICT_BY_ANY_FORM},
+	{emqx, &of_emqx, .style = VERDICT_BY_RESULT_ALLOW, .allows_204 = true},
+	{emqx4, &of_emqx, .style = VERDICT_BY_STATUS, .encoding = ENCODING_FORM,
+         .denies_4xx = true},
+	{go_auth, &of_go_auth, .style = VERDICT_BY_STATUS, .reads_2xx = true, .denies_4xx = true},
+	{go_auth, &of_go_auth, .style = VERDICT_BY_TEXT_OK, .reads_2xx = true, .denies_4xx = true},
+	{go_auth, &of_go_auth, .style = VERDICT_BY_MEMBER_OK, .reads_2xx = true,
+         .denies_4xx = true},
+	{vernemq, &of_vernemq, .style = VERDICT_BY_RESULT_OK, .hook_suffix = ""},
+	{vernemq_m5, &of_vernemq, .style = VERDICT_BY_RESULT_OK, .hook_suffix = "_m5"},
 };
 
 struct Form {
@@ -74,11 +87,10 @@ form_has(const Form *form, AskKind kind)
 	return form->dialect.members[kind] != NULL;
 }
 
-/* mosquitto gives its plugins the whole topic. */
 bool
-form_hides_mount(const Form *form)
+form_gives_mounts(const Form *form)
 {
-	return form->dialect.members != own && form->dialect.members != go_auth;
+	return form->rule.mount_attribute != NULL;
 }
 
 /* ---- questions and answers ---- */
@@ -112,6 +124,7 @@ list_facts(const Question *question, bool has_port)
 		  {"username", question->username},
 		  {"user_text", question->username != NULL ? question->username : ""},
 		  {"password", question->password},
+		  {"password_text", question->password != NULL ? question->password : ""},
 		  {"address", address},
 		  {"topic", about->topic},
 		  {"action", is_publish ? "publish" : "subscribe"},
@@ -186,23 +199,44 @@ form_write(const Form *form, const Question *question, bool has_port)
 	                        .headers = (char **) form->headers[question->kind]->pdata};
 }
 
+/* Services refuse with these, but so does a proxy whose service is away. Only the body can tell. */
+static Verdict
+read_400_or_404(const Form *form, const Question *question, unsigned status, VmqBytes body)
+{
+	static const VerdictRule any_form = {.style = VERDICT_BY_ANY_FORM};
+	Verdict                  said =
+		verdict_read(body, form->rule.member != NULL ? &form->rule : &any_form, NULL, 0);
+
+	login_rights_free(said.rights);
+	if (said.kind == VERDICT_NO)
+		return (Verdict){.kind = VERDICT_NO, .abstains = said.abstains};
+	if (question->about.topic == NULL ||
+	    (form->dialect.denies_4xx && !(status == 404 && question->was_granted)))
+		return (Verdict){.kind = VERDICT_NO, .abstains = true};
+	return (Verdict){.kind = VERDICT_UNCLEAR};
+}
+
 Verdict
 form_read(const Form *form, const Question *question, unsigned status, VmqBytes body)
 {
 	const Dialect *dialect = &form->dialect;
 	bool           is_busy = status == 408 || status == 429;
+	bool           is_empty_yes = status == 204 && dialect->allows_204;
+	VerdictRule    rule = form->rule;
 
+	if ((status == 400 || status == 404) && dialect->members != own)
+		return read_400_or_404(form, question, status, body);
 	if (status == 401 || status == 403 ||
 	    (dialect->denies_4xx && status / 100 == 4 && !is_busy))
 		return (Verdict){.kind = VERDICT_NO};
-	if (status == 204 && dialect->allows_204)
-		return (Verdict){.kind = VERDICT_YES};
-	if (status != 200 && !(dialect->reads_2xx && status / 100 == 2))
+	if (status != 200 && !is_empty_yes && !(dialect->reads_2xx && status / 100 == 2))
 		return (Verdict){.kind = VERDICT_UNCLEAR};
-	if (form->ignores_body)
+	if (is_empty_yes && question->kind == ASK_LOGIN && form_gives_mounts(form))
+		return (Verdict){.kind = VERDICT_UNCLEAR, .doubt = VERDICT_NO_MOUNT};
+	if (is_empty_yes || form->ignores_body)
 		return (Verdict){.kind = VERDICT_YES};
-	return verdict_read(body, &form->rule,
-	                    question->about.topic != NULL ? &question->about : NULL,
+	rule.ignores_attributes |= question->kind != ASK_LOGIN;
+	return verdict_read(body, &rule, question->about.topic != NULL ? &question->about : NULL,
 	                    g_get_real_time() / G_USEC_PER_SEC);
 }
 
@@ -353,6 +387,12 @@ read_options(Form *form, const VmqConf *conf, GError **error)
 	if (form->rule.value != NULL && form->ignores_body)
 		return fail(conf, error, "ignore_body",
 		            "verdict_value would not be looked at: remove one of the two");
+	if (g_strcmp0(form->rule.mount_attribute, "") == 0)
+		return fail(conf, error, "mount_point_attribute",
+		            "write the name of a member of client_attrs, or none");
+	if (form_gives_mounts(form) && form->ignores_body)
+		return fail(conf, error, "ignore_body",
+		            "mount_point_attribute needs the body: remove one of the two");
 	for (unsigned i = 0; members != NULL && i < vmq_conf_length(members); i++)
 		if (!change_member(form, vmq_conf_at(members, i), error))
 			return false;
@@ -362,10 +402,18 @@ read_options(Form *form, const VmqConf *conf, GError **error)
 	return true;
 }
 
+const FormTraits *
+form_get_traits(const VmqConf *conf)
+{
+	return dialects[find_choice(form_names, vmq_conf_get_string(conf, "form"))].traits;
+}
+
 Form *
 form_new(const VmqConf *conf, GError **error)
 {
 	g_autoptr(Form) form = g_new0(Form, 1);
+	const char *attribute = vmq_conf_get_string(conf, "mount_point_attribute");
+	bool        is_none = g_strcmp0(attribute, "none") == 0;
 
 	form->dialect = dialects[find_choice(form_names, vmq_conf_get_string(conf, "form"))];
 	if (vmq_conf_has(conf, "encoding"))
@@ -374,9 +422,10 @@ form_new(const VmqConf *conf, GError **error)
 	if (vmq_conf_has(conf, "allow_204"))
 		form->dialect.allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	form->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
-	form->rule = (VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
-	                           g_strdup(vmq_conf_get_string(conf, "verdict_value")),
-	                           form->dialect.style};
+	form->rule =
+		(VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
+	                      g_strdup(vmq_conf_get_string(conf, "verdict_value")),
+	                      form->dialect.style, is_none ? NULL : g_strdup(attribute), is_none};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
 		begin_question(form, kind);
 	if (!read_options(form, conf, error))
@@ -397,5 +446,6 @@ form_free(Form *form)
 	}
 	g_free(form->rule.member);
 	g_free(form->rule.value);
+	g_free(form->rule.mount_attribute);
 	g_free(form);
 }

@@ -28,9 +28,20 @@ typedef struct {
 	AskKind      kind;
 	char        *client_id, *username, *address, *password;
 	bool         is_clean_start;
-	VerdictTopic about; /* its topic is NULL for a login and a superuser */
-	char        *mount; /* NULL or empty: none */
+	VerdictTopic about;       /* its topic is NULL for a login and a superuser */
+	char        *mount;       /* NULL or empty: none */
+	bool         was_granted; /* so a bare 404 is more likely that of a proxy than a no */
 } Question;
+
+/* What the broker of a form does, so that its services rely on it. */
+typedef struct {
+	bool     hides_mount;     /* topics are sent without the mount point */
+	bool     sends_group;     /* filters are sent with "$share/GROUP/" */
+	bool     asks_all_logins; /* also with a certificate, and without user name or password */
+	bool     drops_will;      /* a client whose will is denied connects without it */
+	bool     asks_deliveries; /* so the service never tells the broker that a right has ended */
+	unsigned timeout_ms;      /* 0: the default of the option */
+} FormTraits;
 
 extern const char *const form_names[], *const form_encodings[];
 
@@ -42,8 +53,9 @@ Form *form_new(const VmqConf *conf, GError **error);
 void  form_free(Form *form); /* accepts NULL */
 bool  form_has(const Form *form, AskKind kind);
 
-/* Whether the service expects topics without the mount point. Any thread. */
-bool form_hides_mount(const Form *form);
+const FormTraits *form_get_traits(const VmqConf *conf); /* of the section `http`; never freed */
+
+bool form_gives_mounts(const Form *form); /* whether mount_point_attribute names one */
 
 /* For requests_post(). Without the port, a client's next login has the same members. */
 RequestContent form_write(const Form *form, const Question *question, bool has_port);

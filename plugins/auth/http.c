@@ -21,6 +21,7 @@
 typedef struct Service {
 	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
 	HttpRightsOptions options;
+	const FormTraits *traits;
 	VmqLogLimit       log_limit;
 
 	/* Worker 0 only. */
@@ -34,6 +35,8 @@ typedef struct {
 	Source   source;
 	Service *service;
 	Checks  *checks;
+	bool     checks_certified;
+	bool     is_check_written; /* the configuration has check_certified */
 } Http;
 
 /* A question about a topic, or the data of a Check. */
@@ -43,6 +46,7 @@ struct HttpAsk {
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
 	bool             is_review;
+	bool             is_certified;
 	RightsAnswerFunc done;
 	void            *data;
 };
@@ -170,7 +174,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	HttpAsk *ask = ask_new(rights, question->client_id, question->username, question->address);
 	bool     is_publish = question->kind == VMQ_ACCESS_PUBLISH;
 	size_t   hidden =
-                form_hides_mount(rights->form) && g_str_has_prefix(question->topic, question->mount)
+                rights->traits->hides_mount && g_str_has_prefix(question->topic, question->mount)
 			  ? strlen(question->mount)
 			  : 0;
 
@@ -209,6 +213,27 @@ let_in(Check *check, bool is_superuser)
 	check_finish(check, VMQ_REASON_SUCCESS, NULL);
 }
 
+/*
+ * A certificate suffices if the service abstains, unless the client would miss its mount point. That
+ * is not cached, since a client without a certificate can cause the same question.
+ */
+static void
+finish_after_no(Check *check, bool abstains)
+{
+	const HttpAsk *ask = check->data;
+	VmqReason      reason = check->username != NULL ? VMQ_REASON_BAD_USER_NAME_OR_PASSWORD
+	                                                : VMQ_REASON_NOT_AUTHORIZED;
+
+	if (!ask->is_certified)
+		check_finish(check, reason, "the HTTP service says no");
+	else if (abstains && !form_gives_mounts(ask->service->form))
+		check_finish(check, VMQ_REASON_SUCCESS, NULL);
+	else
+		check_finish(
+			check, VMQ_REASON_NOT_AUTHORIZED,
+			"TLS has identified it, but the HTTP service says no (check_certified)");
+}
+
 static void
 on_login_answer(void *data, unsigned status, VmqBytes body, const char *error)
 {
@@ -229,8 +254,7 @@ on_login_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	else if (ask->question.kind == ASK_SUPERUSER)
 		let_in(check, verdict.kind == VERDICT_YES);
 	else if (verdict.kind == VERDICT_NO)
-		check_finish(check, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
-		             "the HTTP service says no");
+		finish_after_no(check, verdict.abstains);
 	else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s))
 		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
 	else if (targets[ASK_SUPERUSER].url != NULL)
@@ -318,10 +342,22 @@ http_find_outage(const Source *source)
 	return NULL;
 }
 
-bool
-http_hides_mount(const Source *source)
+const FormTraits *
+http_get_traits(const Source *source)
 {
-	return form_hides_mount(((const Http *) source)->service->form);
+	return ((const Http *) source)->service->traits;
+}
+
+bool
+http_gives_mounts(const Source *source)
+{
+	return form_gives_mounts(((const Http *) source)->service->form);
+}
+
+bool
+http_checks_certified(const Source *source)
+{
+	return ((const Http *) source)->checks_certified;
 }
 
 const HttpRightsOptions *
@@ -331,10 +367,10 @@ http_rights_get_options(const HttpRights *rights)
 }
 
 static const char *
-find_password_fault(const VmqBytes *password)
+find_password_fault(const Service *service, const VmqBytes *password)
 {
 	if (password->data == NULL)
-		return "user name without a password";
+		return service->traits->asks_all_logins ? NULL : "user name without a password";
 	if (!g_utf8_validate_len((const char *) password->data, password->size, NULL))
 		return "a password for the HTTP service must be UTF-8 without NUL";
 	return NULL;
@@ -344,13 +380,17 @@ static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Http *http = (const Http *) source;
-	const char *fault = find_password_fault(&connect->password);
+	VmqBytes    password = vmq_client_get_password(connect);
+	const char *fault = find_password_fault(http->service, &password);
 
-	if (vmq_client_get_username(connect->client) == NULL)
-		return VMQ_NEXT;
-	if (checks_use_permit(connect, ticket) == VMQ_ALLOW)
+	if (checks_use_permit(connect, ticket) == VMQ_ALLOW) {
+		if (connect->client_data != NULL)
+			vmq_client_set_narrowed(connect);
+		if (login_rights_get_mount(connect->client_data) != NULL)
+			vmq_client_add_mount(connect, login_rights_get_mount(connect->client_data));
 		return VMQ_ALLOW;
-	if (fault != NULL)
+	}
+	if (fault != NULL && !vmq_client_is_certified(connect->client))
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
 
 	const VmqClient *client = connect->client;
@@ -358,10 +398,12 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	                               vmq_client_get_username(client), vmq_client_get_address(client));
 	GString         *mount = g_string_new(vmq_client_get_mount(client));
 
-	g_string_replace(mount, "%u", ask->question.username, 0);
+	if (ask->question.username != NULL)
+		g_string_replace(mount, "%u", ask->question.username, 0);
 	ask->question.mount = g_string_free(mount, FALSE);
-	ask->question.password =
-		g_strndup((const char *) connect->password.data, connect->password.size);
+	if (fault == NULL)
+		ask->question.password = g_strndup((const char *) password.data, password.size);
+	ask->is_certified = vmq_client_is_certified(client);
 	ask->question.is_clean_start = vmq_client_is_clean_start(client);
 	return checks_add(http->checks,
 	                  &(Check){.is_approved = is_approved,
@@ -410,6 +452,13 @@ const VmqOption http_options[] = {
          .type = VMQ_OPTION_SECTIONS,
          .section = form_member_options + 1,
          .help = "further headers of the requests"},
+	{.key = "mount_point_attribute",
+         .type = VMQ_OPTION_STRING,
+         .help = "the member of client_attrs with the client's mount point; none: ignore them all"},
+	{.key = "check_certified",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "true",
+         .help = "in the forms of EMQX and VerneMQ, ask also about logins with a certificate"},
 	{.key = "ca",
          .type = VMQ_OPTION_STRING,
          .help = "file with the authorities that the service's certificate needs"},
@@ -473,6 +522,8 @@ read_target(Service *service, const VmqConf *conf, AskKind kind, GError **error)
 	const char *key = is_own ? url_keys[kind] : "rights_url";
 
 	service->targets[kind].timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
+	if (!vmq_conf_has(conf, "timeout") && service->traits->timeout_ms != 0)
+		service->targets[kind].timeout_ms = service->traits->timeout_ms;
 	service->targets[kind].max_answer = MAX_ANSWER;
 	if (!vmq_conf_has(conf, key))
 		return true;
@@ -492,10 +543,14 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	Service *service = g_atomic_rc_box_new0(Service);
 
 	service->form = form_new(conf, error);
+	service->traits = form_get_traits(conf);
 	service->approvals = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));
 	service->superusers = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));
 	http->source = (Source){.connect = on_connect, .free = on_free};
 	http->service = service;
+	http->checks_certified =
+		service->traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified");
+	http->is_check_written = vmq_conf_has(conf, "check_certified");
 	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
 		if (service->form == NULL || !read_target(service, conf, kind, error)) {
@@ -513,8 +568,26 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 }
 
 void
+http_warn_of_certified(const Source *source, const char *listener)
+{
+	const Http *http = (const Http *) source;
+
+	if (http->checks_certified && !http->is_check_written)
+		vmq_warn("auth",
+		         "the HTTP service can refuse clients that a certificate or pre-shared key "
+		         "identifies at listener %s: write check_certified: false to let them in "
+		         "without a question, as 0.4.0 did, or true to keep this",
+		         listener);
+}
+
+void
 http_warn(const VmqConf *conf)
 {
+	if (form_get_traits(conf)->asks_deliveries && vmq_conf_has(conf, "rights_url"))
+		vmq_warn("auth",
+		         "unlike mosquitto, the broker asks the HTTP service about subscriptions, "
+		         "not about each delivery: the service must deny a filter with wildcards "
+		         "unless the client may read all of its topics");
 	for (AskKind kind = 0; kind < ASK_READ; kind++) {
 		RequestTarget target = {0};
 		const char   *key = url_keys[kind];

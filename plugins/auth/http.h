@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* http.h - an HTTP service as a source: it is asked about every client with a user name */
+/* http.h - an HTTP service as a source: it decides on each client that it is asked about */
 #pragma once
 
 #include "checks.h"
+#include "forms.h"
 #include "source.h"
 
 #include <vibemq/conf.h>
@@ -17,10 +18,18 @@ Source *http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 
 Checks *http_get_checks(const Source *source); /* its places, max_connections. Any thread */
 
-bool http_hides_mount(const Source *source); /* see form_hides_mount(). Any thread */
+const FormTraits *http_get_traits(const Source *source); /* any thread */
+
+bool http_gives_mounts(const Source *source); /* see form_gives_mounts() */
+
+/* Whether the source wants to be asked about clients that TLS has identified. Any thread. */
+bool http_checks_certified(const Source *source);
+
+/* Logs that it does so at this listener, unless the operator has chosen that. */
+void http_warn_of_certified(const Source *source, const char *listener);
 
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
 
-/* Logs a warning if others on the network can read the passwords, or change rights. */
+/* Logs a warning if others on the network can read the passwords, or rights may be wider than meant. */
 void http_warn(const VmqConf *conf);

@@ -16,6 +16,7 @@ typedef struct {
 
 struct LoginRights {
 	GArray *rules; /* of Rule; NULL: the answer had none */
+	char   *mount;
 	bool    is_superuser;
 };
 
@@ -281,12 +282,28 @@ login_rights_make_superuser(LoginRights *rights)
 	return rights;
 }
 
+LoginRights *
+login_rights_set_mount(LoginRights *rights, const char *mount)
+{
+	rights = rights != NULL ? rights : g_new0(LoginRights, 1);
+	rights->mount = g_strdup(mount);
+	return rights;
+}
+
+const char *
+login_rights_get_mount(const LoginRights *rights)
+{
+	return rights != NULL ? rights->mount : NULL;
+}
+
 void
 login_rights_free(void *data)
 {
 	LoginRights *rights = data;
 
-	if (rights != NULL && rights->rules != NULL)
-		g_array_unref(rights->rules);
+	if (rights == NULL)
+		return;
+	g_clear_pointer(&rights->rules, g_array_unref);
+	g_free(rights->mount);
 	g_free(rights);
 }

@@ -5,7 +5,7 @@
  * They are EMQX's "acl" and "is_superuser", and VerneMQ's "publish_acl" and "subscribe_acl". The first rule
  * that names a topic decides. As in rights.h, a rule that denies also names each filter that overlaps it.
  *
- * They are the client_data of a client with CHECKED_BY_SERVICE, which is NULL if the answer had none.
+ * They are the client_data of a client whose login the service has answered, and NULL if the answer had none.
  * Like the rights of a token they end with the connection, and stored subscriptions are checked against
  * those of the next one. Unlike those, they only narrow what the acl and the roles allow.
  *
@@ -47,5 +47,9 @@ bool login_rights_read(LoginRights **rights, const char *name, JsonNode *value);
 
 /* Takes `rights`, which may be NULL. */
 LoginRights *login_rights_make_superuser(LoginRights *rights);
+
+/* The mount point from "client_attrs"; NULL: none. `rights` may be NULL, and the setter takes them. */
+LoginRights *login_rights_set_mount(LoginRights *rights, const char *mount);
+const char  *login_rights_get_mount(const LoginRights *rights);
 
 void login_rights_free(void *data); /* a GDestroyNotify; accepts NULL */

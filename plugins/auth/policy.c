@@ -185,6 +185,9 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	                 error) ||
 	    !file_check(of_acl, "acl", "vibemq-auth(7) describes it", error))
 		return NULL;
+	policy->asks_anonymous =
+		policy->service != NULL && http_get_traits(policy->service)->asks_all_logins &&
+		!vmq_conf_has(conf, "allow_anonymous") && !vmq_conf_has(common, "allow_anonymous");
 	if (wants_accounts(conf, common))
 		add_accounts(policy, passwords);
 	if (conf != common && vmq_conf_get_bool(conf, "allow_unknown_users"))
@@ -243,7 +246,8 @@ bool
 policy_may_know(const Policy *policy, const char *username, CheckedBy kind)
 {
 	if (username == NULL)
-		return policy->allow_anonymous;
+		return policy->allow_anonymous ||
+		       (policy->asks_anonymous && (kind == 0 || kind == CHECKED_BY_SERVICE));
 	for (unsigned i = 0; i < policy->sources->len; i++) {
 		const Source *source = policy->sources->pdata[i];
 

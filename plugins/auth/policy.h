@@ -16,7 +16,7 @@
 typedef struct {
 	GPtrArray    *sources;   /* of Source, in the order in which they are asked */
 	const Passwd *scram;     /* the first password file among them; NULL: there is none */
-	const Source *service;   /* the last of them, if that is an HTTP service; else NULL */
+	Source       *service;   /* the last of them, if that is an HTTP service; else NULL */
 	bool          has_rights_url;
 	unsigned      n_users;   /* in password files */
 	bool          has_users; /* false: no source can know any user */
@@ -26,7 +26,8 @@ typedef struct {
 	Acl          *acl;
 	bool          has_acl; /* false: a client may do everything, unless a token limits it */
 	bool          allow_anonymous;
-	bool          allows_unknown;            /* allow_unknown_users */
+	bool          asks_anonymous; /* the service decides on clients without a user name */
+	bool          allows_unknown; /* allow_unknown_users */
 	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
 
 	Decoys decoys; /* of its password files */

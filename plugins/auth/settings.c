@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "settings.h"
 
+#include "http.h"
+
 #include <vibemq/plugin.h>
 
 /* Half of the threads in the broker's pool: the cluster's coordinator must not wait behind passwords. */
@@ -212,11 +214,26 @@ settings_get_policy(const Settings *settings, const VmqClient *client)
 	return policy != NULL ? policy : settings->policy;
 }
 
+static void
+warn_of_certified(const Settings *settings)
+{
+	const char *address;
+
+	for (unsigned at = 0; (address = vmq_next_identifying_listener(&at)) != NULL;) {
+		const Policy *own = g_hash_table_lookup(settings->listeners, address);
+		const Source *service = (own != NULL ? own : settings->policy)->service;
+
+		if (service != NULL)
+			http_warn_of_certified(service, address);
+	}
+}
+
 void
 settings_warn(const Settings *settings, const VmqConf *conf)
 {
 	const VmqConf *list = vmq_conf_get(conf, "listeners");
 
+	warn_of_certified(settings);
 	policy_warn(settings->policy, conf, list != NULL ? " at other listeners" : "");
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
 		const VmqConf   *item = vmq_conf_at(list, i);

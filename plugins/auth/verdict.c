@@ -4,6 +4,8 @@
 #include "json.h"
 #include "wall_clock.h"
 
+#include <internal/mount_point.h>
+
 #include <string.h>
 
 #define UNKNOWN_FORM                                                                             \
@@ -299,6 +301,54 @@ limit_yes(JsonObject *object, const VerdictTopic *about, int64_t now_s, LoginRig
 	return verdict;
 }
 
+/* ---- client_attrs ---- */
+
+/* A URL or the path of a folder may end in a slash, too. */
+static bool
+has_prefix_attribute(JsonObject *attributes)
+{
+	g_autoptr(GList) values = json_object_get_values(attributes);
+
+	for (const GList *value = values; value != NULL; value = value->next) {
+		const char *text = text_of(value->data);
+
+		if (text != NULL && mount_is_valid(text) && *text != '/' &&
+		    strstr(text, "://") == NULL)
+			return true;
+	}
+	return false;
+}
+
+/* Adds the mount point in a yes to *rights. Returns why the client must be refused, or NULL. */
+static const char *
+read_mount(JsonObject *object, const char *name, LoginRights **rights)
+{
+	JsonNode   *node = object != NULL ? json_object_get_member(object, "client_attrs") : NULL;
+	JsonObject *attributes =
+		node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+
+	if (name == NULL && attributes != NULL && has_prefix_attribute(attributes))
+		return "client_attrs in its body has a prefix for topics; set "
+		       "mount_point_attribute "
+		       "to the name of that attribute, or to none to ignore all attributes";
+	if (name == NULL)
+		return NULL;
+
+	const char *mount = attributes != NULL ? json_get_string(attributes, name) : NULL;
+
+	if (mount == NULL)
+		return VERDICT_NO_MOUNT;
+	if (*mount == '\0')
+		return NULL;
+	if (!mount_is_valid(mount) || mount_names_user(mount) ||
+	    mount_has_foreign_placeholder(mount) || g_regex_match_simple("\\p{Cc}", mount, 0, 0))
+		return "the member of client_attrs that mount_point_attribute names must end with "
+		       "a "
+		       "slash, and have no wildcard, placeholder, control character or leading $";
+	*rights = login_rights_set_mount(*rights, mount);
+	return NULL;
+}
+
 /* ---- the whole answer ---- */
 
 /* "result=allow&is_superuser=false"; NULL if it is no form, or repeats a name. */
@@ -334,6 +384,32 @@ unquote(char *text)
 	return text + 1;
 }
 
+/* `object` is NULL if the body is a plain text. */
+static Verdict
+read_yes(JsonObject *object, const VerdictRule *rule, const VerdictTopic *about, int64_t now_s)
+{
+	LoginRights *unused = NULL;
+	Verdict      verdict = object != NULL ? limit_yes(object, about, now_s, &unused)
+	                                      : (Verdict){.kind = VERDICT_YES};
+	const char  *doubt = NULL;
+
+	login_rights_free(unused);
+	/* Other brokers than EMQX 5 do not read it: it may be the member of a user of Django. */
+	verdict.is_superuser &= rule->style <= VERDICT_BY_RESULT_ALLOW;
+	if (verdict.kind == VERDICT_YES && about == NULL && !rule->ignores_attributes)
+		doubt = read_mount(object, rule->mount_attribute, &verdict.rights);
+	if (doubt == NULL)
+		return verdict;
+	login_rights_free(verdict.rights);
+	return unclear(doubt);
+}
+
+static Verdict
+read_no(const char *word)
+{
+	return (Verdict){.kind = VERDICT_NO, .abstains = is(word, "ignore") || is(word, "next")};
+}
+
 Verdict
 verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, int64_t now_s)
 {
@@ -341,7 +417,7 @@ verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, 
 	bool         is_ok = body.size == 2 && memcmp(body.data, "ok", 2) == 0;
 
 	if (style == VERDICT_BY_TEXT_OK)
-		return (Verdict){.kind = is_ok ? VERDICT_YES : VERDICT_NO};
+		return is_ok ? read_yes(NULL, rule, about, now_s) : read_no(NULL);
 	if (body.size > 0 && !g_utf8_validate_len((const char *) body.data, body.size, NULL))
 		return unclear("its body is not UTF-8");
 
@@ -349,9 +425,12 @@ verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, 
 	char            *text = g_str_has_prefix(copy, "\xEF\xBB\xBF") ? copy + 3 : copy;
 
 	g_strstrip(text);
-	if (rule->value != NULL && rule->member == NULL)
-		return (Verdict){.kind = g_str_equal(unquote(text), rule->value) ? VERDICT_YES
-		                                                                 : VERDICT_NO};
+	if (rule->value != NULL && rule->member == NULL) {
+		const char *whole = unquote(text);
+
+		return g_str_equal(whole, rule->value) ? read_yes(NULL, rule, about, now_s)
+		                                       : read_no(whole);
+	}
 
 	g_autoptr(JsonObject) object =
 		*text == '{' ? json_read_object(vmq_bytes(text)) : read_form(text);
@@ -359,21 +438,15 @@ verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, 
 	if (object != NULL && *text == '{' && json_repeats_a_name(text))
 		return unclear("its body has two members with one name");
 
+	const char *word = unquote(text);
 	VerdictKind kind = rule->member != NULL ? read_by_rule(object, rule)
-	                                        : read_by_style(object, unquote(text), style);
+	                                        : read_by_style(object, word, style);
 
 	if (kind == VERDICT_UNCLEAR)
 		return unclear(rule->member != NULL ? "its body lacks what verdict_member names"
 		               : style == VERDICT_BY_ANY_FORM ? UNKNOWN_FORM
 		                                              : OTHER_FORM);
-	if (kind != VERDICT_YES || object == NULL)
-		return (Verdict){.kind = kind};
-
-	LoginRights *unused = NULL;
-	Verdict      verdict = limit_yes(object, about, now_s, &unused);
-
-	login_rights_free(unused);
-	/* Other brokers than EMQX 5 do not read it: it may be the member of a user of Django. */
-	verdict.is_superuser &= rule->style <= VERDICT_BY_RESULT_ALLOW;
-	return verdict;
+	if (kind == VERDICT_YES)
+		return read_yes(object, rule, about, now_s);
+	return read_no(object != NULL ? json_get_string(object, "result") : word);
 }

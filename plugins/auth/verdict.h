@@ -35,6 +35,7 @@ typedef struct {
 	int64_t      expires_s; /* since the Unix epoch: the end of a yes; 0: none */
 	LoginRights *rights;    /* of a yes to a login; the caller frees them; NULL: none */
 	bool         is_superuser;
+	bool         abstains; /* a no that is no explicit refusal, such as "ignore" */
 } Verdict;
 
 /* If the broker is known for which the service was written, only the yes of that one counts. */
@@ -52,6 +53,8 @@ typedef struct {
 	char        *member; /* such as "data.allow"; NULL: the whole body */
 	char        *value;  /* NULL: the operator has none */
 	VerdictStyle style;
+	char *mount_attribute; /* the member of "client_attrs" with the mount point; NULL: none */
+	bool  ignores_attributes;
 } VerdictRule;
 
 /* What was asked. A yes that changes it is not understood. */
@@ -60,6 +63,10 @@ typedef struct {
 	uint8_t     qos;
 	bool        retain;
 } VerdictTopic;
+
+#define VERDICT_NO_MOUNT                                                                          \
+	"client_attrs in its body lacks the text that mount_point_attribute names; an empty one " \
+	"means no mount point"
 
 /* `about` is NULL for a login. */
 Verdict verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about,

@@ -411,7 +411,6 @@ read_protocol_versions(const VmqConf *conf, ListenerOptions *options, GError **e
 	return options->protocol_levels != 0;
 }
 
-/* It must end in a slash, so that "tenant1/" followed by a valid topic or filter is valid, too. */
 static bool
 read_mount_point(const VmqConf *conf, ListenerOptions *options, GError **error)
 {
@@ -419,7 +418,7 @@ read_mount_point(const VmqConf *conf, ListenerOptions *options, GError **error)
 
 	if (text == NULL || *text == '\0')
 		return true;
-	if (!mqtt_topic_is_valid(vmq_bytes(text)) || *text == '$' || !g_str_has_suffix(text, "/")) {
+	if (!mount_is_valid(text)) {
 		vmq_conf_set_error(conf, error, "mount_point",
 		                   "\"%s\" is not valid: write topic levels without wildcards that "
 		                   "end with a slash and do not begin with $, such as tenant1/",

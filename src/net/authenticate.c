@@ -10,10 +10,13 @@
  */
 #include "net/conn_priv.h"
 
+#include "base/container.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
+
+#include <internal/logins.h>
 
 /* The Slot.kind of a connection with an Exchange. */
 static const char exchange_kind;
@@ -136,7 +139,8 @@ make_question(const Conn *conn, VmqBytes auth_data)
 
 	return (VmqConnect){
 		.client = &conn->client,
-		.password = bytes_of(request != NULL ? request->password : NULL),
+		.password = bytes_of(
+			request != NULL && !conn->client.is_certified ? request->password : NULL),
 		.will_topic = request != NULL ? request->will_topic : NULL,
 		.auth_method = conn->rare->auth_method,
 		.auth_data = auth_data,
@@ -145,6 +149,25 @@ make_question(const Conn *conn, VmqBytes auth_data)
 		.free_plugin_data = conn->exchange->free_plugin_data,
 		.due_ms = conn->state == CONN_ACTIVE ? conn->exchange->due_ms : conn->timer.at_ms,
 	};
+}
+
+static ConnectRequest *
+get_request(const VmqConnect *connect)
+{
+	return container_of((VmqClient *) connect->client, Conn, client)->request;
+}
+
+VmqBytes
+vmq_client_get_password(const VmqConnect *connect)
+{
+	return bytes_of(get_request(connect)->password);
+}
+
+void
+vmq_client_add_mount(VmqConnect *connect, const char *mount)
+{
+	g_assert(mount_is_valid(mount));
+	get_request(connect)->added_mount = g_intern_string(mount);
 }
 
 static VmqTicket

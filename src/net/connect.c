@@ -650,15 +650,19 @@ remount_will(ConnectRequest *request, const char *from, const char *to)
 static bool
 mount_user(Conn *conn)
 {
-	if (!conn->request->mounts_user)
+	const ConnectRequest *request = conn->request;
+	const char           *own = conn->mount;
+
+	if (!request->mounts_user && request->added_mount == NULL)
 		return true;
-
-	const char *own = mount_for_user(conn->mount, conn->client.username);
-
-	if (own == NULL) {
+	if (request->mounts_user && (own = mount_for_user(own, conn->client.username)) == NULL) {
 		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED,
 		          "the mount_point of its listener needs a user name that is one topic "
 		          "level, without wildcards, control characters or a leading $");
+		return false;
+	}
+	if (request->added_mount != NULL && (own = mount_join(own, request->added_mount)) == NULL) {
+		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "its mount point is too long");
 		return false;
 	}
 	if (conn->request->will != NULL && !remount_will(conn->request, conn->mount, own)) {

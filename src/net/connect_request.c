@@ -171,7 +171,7 @@ connect_request_new(const MqttConnect *connect, const ListenerOptions *options, 
 		request->username = g_strdup(user);
 	else if (connect->has_username && !is_blank)
 		request->username = copy_text(connect->username);
-	if (connect->has_password && user == NULL && !(is_blank && connect->password.size == 0))
+	if (connect->has_password && !(is_blank && connect->password.size == 0))
 		request->password = g_bytes_new(connect->password.data, connect->password.size);
 
 	*reason = read_client_id(request, connect, options);

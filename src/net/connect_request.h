@@ -34,6 +34,8 @@ typedef struct {
 	bool mounts_user;     /* the mount point of its listener needs the user name */
 	bool wants_problem_info;
 	bool wants_response_info;
+
+	const char *added_mount; /* of vmq_client_add_mount(), interned; NULL: none */
 } ConnectRequest;
 
 /*

@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include <internal/logins.h>
 #include <vibemq/log.h>
 
 typedef enum {
@@ -166,6 +167,12 @@ bind_socket(Listener *listener, const char *const *all, uint16_t mode, GError **
 }
 
 static bool uses_mounts;
+
+void
+vmq_expect_mounts(void)
+{
+	uses_mounts = true;
+}
 
 bool
 listeners_use_mounts(void)

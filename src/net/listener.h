@@ -85,7 +85,7 @@ typedef struct {
 /* The open listener with the number `i`, counted from 0. False: there are no more. */
 bool listeners_get(unsigned i, ListenerInfo *info);
 
-/* Whether a listener has had a mount point since the start. Control thread. */
+/* Whether a listener or a plugin has had mount points since the start. Control thread. */
 bool listeners_use_mounts(void);
 
 /* Stops accepting connections. Other workers do so in their next turn. */

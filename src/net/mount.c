@@ -31,6 +31,14 @@ mount_for_claim(const char *mount, const char *username)
 	return g_string_free(own, FALSE);
 }
 
+const char *
+mount_join(const char *mount, const char *inner)
+{
+	g_autofree char *both = g_strconcat(mount != NULL ? mount : "", inner, NULL);
+
+	return strlen(both) < UINT16_MAX ? g_intern_string(both) : NULL;
+}
+
 bool
 mount_topic(const char *mount, VmqBytes *topic, Buf *scratch)
 {

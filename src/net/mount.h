@@ -12,30 +12,16 @@
 
 #include "base/buf.h"
 
-/* In the mount point of a listener, this stands for the user name. */
-#define MOUNT_USER "%u"
-
-static inline bool
-mount_names_user(const char *mount)
-{
-	return mount != NULL && strstr(mount, MOUNT_USER) != NULL;
-}
-
-/* Whether it has a placeholder of another broker, such as %c, ${x}, {username} or $user. */
-static inline bool
-mount_has_foreign_placeholder(const char *mount)
-{
-	return g_regex_match_simple("%[cCU](?![^\\W_])|[$%][{][^/]+[}]|%[(]\\w+[)]s|"
-	                            "(%(?!u)|(?<![^\\W_])[$]|[{<] *(?=[^/]*[}>]))"
-	                            "(?i:user(name|id)?|client(id)?)(?![^\\W_])",
-	                            mount, 0, 0);
-}
+#include <internal/mount_point.h>
 
 /* The mount point of a user, interned. NULL: there is no name, or it could reach the topics of others. */
 const char *mount_for_user(const char *mount, const char *username);
 
 /* The same for a name that is not checked yet, or NULL. It is not interned: the caller frees it. */
 char *mount_for_claim(const char *mount, const char *username);
+
+/* Returns `mount` followed by `inner`, interned. NULL: that is too long. */
+const char *mount_join(const char *mount, const char *inner);
 
 /* Adds the prefix to *topic, which then points into `scratch`. */
 bool mount_topic(const char *mount, VmqBytes *topic, Buf *scratch);

@@ -9,6 +9,7 @@
 
 #include <gio/gio.h>
 #include <gmodule.h>
+#include <internal/logins.h>
 
 #define MAX_PLUGINS 32
 
@@ -276,6 +277,22 @@ vmq_has_listener(const char *address)
 			return true;
 	}
 	return false;
+}
+
+const char *
+vmq_next_identifying_listener(unsigned *position)
+{
+	const VmqConf *list = whole_conf != NULL ? vmq_conf_get(whole_conf, "listeners") : NULL;
+
+	while (list != NULL && *position < vmq_conf_length(list)) {
+		const VmqConf *item = vmq_conf_at(list, (*position)++);
+		const VmqConf *tls = vmq_conf_get(item, "tls");
+
+		if (vmq_conf_get_bool(item, "proxy_identity") ||
+		    (tls != NULL && !g_str_equal(vmq_conf_get_string(tls, "identity"), "none")))
+			return conf_text(item, "address");
+	}
+	return NULL;
 }
 
 bool

@@ -116,3 +116,25 @@ void
 vmq_client_set_narrowed(G_GNUC_UNUSED VmqConnect *connect)
 {
 }
+
+VmqBytes
+vmq_client_get_password(const VmqConnect *connect)
+{
+	return connect->password;
+}
+
+void
+vmq_client_add_mount(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED const char *mount)
+{
+}
+
+void
+vmq_expect_mounts(void)
+{
+}
+
+const char *
+vmq_next_identifying_listener(G_GNUC_UNUSED unsigned *position)
+{
+	return NULL;
+}
