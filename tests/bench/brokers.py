@@ -39,6 +39,8 @@ def certificate():
 
 class Broker:
     transport = "tcp"
+    settings = {"limits": LIMITS}       # of vibemqd
+    plugins = ()                        # that vibemqd loads beside persist
 
     def over(self, transport):
         """Its listener will use this transport, which is a key of scenarios.TRANSPORTS."""
@@ -57,7 +59,7 @@ class Vibemqd(Broker):
 
     def __enter__(self):
         layers = {"tcp": {}, "tls": {"tls": certificate()}, "ws": {"websocket": {"path": "/mqtt"}}}[self.transport]
-        self.daemon = Daemon({"workers": self.workers, "limits": LIMITS,
+        self.daemon = Daemon({"workers": self.workers, **self.settings,
                               "listeners": [{"address": "127.0.0.1:0", **layers}]})
         self.prepare()
         self.daemon.__enter__()
@@ -92,7 +94,8 @@ class Durable(Vibemqd):
         self.name = "vibemqd, persist"
 
     def prepare(self):
-        self.daemon.settings["plugins"] = [{"name": "persist", "path": os.path.join(self.daemon.dir, "journal")}]
+        self.daemon.settings["plugins"] = [{"name": "persist", "path": os.path.join(self.daemon.dir, "journal")},
+                                           *self.plugins]
 
     def version(self):
         return super().version() + "; persist with sync: always"
@@ -106,7 +109,7 @@ class Nodes(Broker):
         self.name = "%d node%s" % (n, "s" if n > 1 else "")
 
     def __enter__(self):
-        settings = {"workers": self.workers, "limits": LIMITS}
+        settings = {"workers": self.workers, **self.settings}
         self.cluster = Cluster(self.n, settings=settings) if self.n > 1 else Daemon(settings)
         self.cluster.__enter__()
         nodes = self.cluster.nodes if self.n > 1 else [self.cluster]
@@ -129,9 +132,10 @@ class Replicated(Nodes):
         self.name = "3 nodes, replicas"
 
     def __enter__(self):
-        self.cluster = Secured(secured=True, n=self.n, settings={"workers": self.workers, "limits": LIMITS})
+        self.cluster = Secured(secured=True, n=self.n, settings={"workers": self.workers, **self.settings})
         for node in self.cluster.nodes:
             node.settings["plugins"].insert(0, {"name": "persist", "path": os.path.join(node.dir, "journal")})
+            node.settings["plugins"] += self.plugins
         with contextlib.ExitStack() as stack:
             nodes = stack.enter_context(self.cluster).nodes
             wait_until(lambda: not any(line.get("hold_text") for line in ask(nodes[0], "status")), 60, nodes[0].log)

@@ -31,6 +31,8 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --record [NAME ...]           counts them and stores the result for later comparisons
   ./dev bench --instructions [FAN-OUT ...]  measures CPU time and instructions per message
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
+  ./dev bench --everyday [ROW ...]          compares brokers with passwords and persistence under everyday loads;
+                                            --before COMMIT adds the build of that commit
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
   ./dev bench --scale COMMIT [ROW ...]      measures what more nodes and workers cost, beside that commit
   ./dev bench --failover                    measures how long clients wait when a node fails

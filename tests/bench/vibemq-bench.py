@@ -236,6 +236,24 @@ def a_comparison_of_brokers_writes_a_table_and_a_plot():
 
 
 @test
+@within(120)
+def an_everyday_load_counts_syncs_and_bytes_for_the_broker_that_writes():
+    def compare(seconds):
+        done = subprocess.run([sys.executable, os.path.join(HERE, "everyday.py"), "home", "--rounds", "1", "--seconds",
+                               str(seconds), "--brokers", "vibemqd1,mosquitto"], capture_output=True, text=True)
+        if "nothing was measured" in done.stdout:
+            raise TooLate
+        assert done.returncode == 0, done
+        ours, theirs = ([float(cell.replace(",", "")) for cell in line.split("|")[3:-1]]
+                        for line in done.stdout.splitlines() if line.startswith("| home"))
+        if not all(ours + theirs[:4]):
+            raise TooLate       # a process stood still during the whole measurement
+        assert len(ours) == 6 and theirs[4] == 0, done.stdout
+
+    with_enough_time(compare, 1, 4, 15)
+
+
+@test
 def a_backlog_on_the_disk():
     with Durable() as broker:
         report = run_small(broker.daemon, "backlog", "-P", "4", "-S", "4", "-T", "4", messages=100)
