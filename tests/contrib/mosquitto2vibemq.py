@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-from contrib.mosquitto_translation import PROGRAM, TOP, Translation, assert_equal, example_files, write
+from contrib.mosquitto_translation import PROGRAM, TOP, Translation, assert_equal, example_files, translated, write
 from lib.cluster import free_port
 from lib.daemon import Daemon
 from lib.secure import Authority
@@ -16,6 +16,27 @@ UNCHECKED = "      - address: %s\n        allow_unknown_users: true\n"
 
 
 # ---- files
+
+@test
+def with_persistence_a_note_offers_sync_and_names_its_risk(folder):
+    write(folder, "card/a.conf", "autosave_interval 7200\n")
+    for lines, place in (("persistence true\nautosave_interval 7200", "m.conf:2: autosave_interval"),
+                         ("autosave_interval 0\npersistence true", "m.conf:1: autosave_interval"),
+                         ("persistence true\nautosave_on_changes true", "m.conf:2: autosave_on_changes"),
+                         ("persistence true\ninclude_dir card", "a.conf:1: autosave_interval"),
+                         ("persistence true", "m.conf"), ("plugin mosquitto_persist_sqlite.so", "m.conf")):
+        result = translated(folder, lines)
+        note, = (message for message in result.messages if "sync: 1s" in message)
+        assert place + ": note: " in note and "can then lose" in note, note
+        assert result.status == 0 and "name: persist" in result.yaml and "sync:" not in result.yaml, result.yaml
+
+
+@test
+def without_persistence_no_note_offers_sync(folder):
+    messages = translated(folder, "persistence true\nautosave_interval 60\npersistence false").messages
+    assert "m.conf:2: autosave_interval: note: it is not used, because persistence is off" in messages, messages
+    assert not any("sync" in message for message in messages), messages
+
 
 @test
 def a_small_file_is_translated_completely(folder):
@@ -59,7 +80,7 @@ limits:
 plugins:
   - name: persist
 """)
-    assert result.messages == [
+    assert "sync: 1s" in result.messages[-1] and result.messages[:-1] == [
         "debian.conf:6: pid_file: note: vibemqd runs in the foreground, so the service manager knows its process",
         "debian.conf:8: persistence: note: mosquittodb2vibemq translates the sessions and messages of mosquitto",
         "debian.conf:9: persistence_location: note: the plugin persist keeps its journal in /var/lib/vibemq; if that "

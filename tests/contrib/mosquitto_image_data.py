@@ -16,6 +16,7 @@ from lib.tap import run, test, within
 from lib.wait import wait_until
 
 OWN_DATA = "mosquitto/data/vibemq"
+SYNC = "VIBEMQ__PLUGINS__PERSIST__SYNC"
 
 
 def moved_in(box):
@@ -47,6 +48,26 @@ def the_options_say_where_the_file_is(box):
 def without_persistence_nothing_is_imported_or_kept(box):
     moved_in(box).configure(*PERSISTENCE, "persistence false").start().client("reader", clean=False, session_present=0)
     assert os.listdir(box.path("mosquitto/data")) == ["mosquitto.db"]
+
+
+@test
+def with_the_variable_that_the_log_names_no_acknowledgement_waits_for_the_disk(box):
+    box.configure(*PERSISTENCE, "autosave_interval 7200").start(
+        **{SYNC: "1s"}, LD_PRELOAD=BUILD + "/tests/fake/.libs/hanging_disk.so", VMQ_HANG_WHILE=box.path("hang"),
+        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+    assert SYNC + "=1s" in box.log() and os.listdir(box.path(OWN_DATA))
+    client, hang = box.client(), box.write("hang", "")
+    try:
+        client.published("door", b"open", 1, retain=True)
+    finally:
+        os.remove(hang)
+
+
+@test
+def a_wrong_value_of_sync_stops_the_start_before_the_import(box):
+    last_lines = "".join(moved_in(box).refusal(**{SYNC: "2h"}).splitlines()[-2:])
+    assert all(word in last_lines for word in (SYNC, "2h", "always", "1s")), box.log()
+    assert "importing" not in box.log()
 
 
 @test

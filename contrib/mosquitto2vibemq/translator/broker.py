@@ -11,7 +11,9 @@ from .values import KIB, LARGEST_PACKET, MIB, Malformed, Untranslatable
 
 NO_LOG = "vibemqd logs to standard error, from where the service manager writes to its journal"
 LOG_TIMES = "vibemqd chooses the form of the times in its log"
-NO_AUTOSAVE = "the plugin persist writes changes as they happen; see vibemq-persist(7)"
+SYNC = ("by default the plugin persist writes each change to the disk before it is acknowledged, which can wear out an "
+        "SD card; with its option `sync: 1s` (in a container, VIBEMQ__PLUGINS__PERSIST__SYNC=1s) it writes once a "
+        "second, but a crash or power cut can then lose the acknowledged messages of the last second")
 OBSOLETE = "mosquitto ignores it, too"
 WEBSOCKET_REQUEST_BYTES = 8 * KIB
 LONGEST_EXPIRY_S = 4294967294
@@ -45,8 +47,6 @@ DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_topic_levels": 200}
 
 # Options that no client notices, and the note about them.
 HARMLESS = {
-    "autosave_interval": NO_AUTOSAVE,
-    "autosave_on_changes": NO_AUTOSAVE,
     "ffdc_output": OBSOLETE,
     "log_facility": NO_LOG,
     "log_timestamp": LOG_TIMES,
@@ -87,6 +87,7 @@ class Broker:
         self.log: Section = {}
         self.connections: dict[str, int] = {}       # by option; the least one counts
         self.is_persistent = False
+        self.autosave_lines: list[Line] = []
 
     @staticmethod
     def options() -> set[str]:
@@ -161,6 +162,18 @@ class Broker:
             self.report.note(line, "mosquittodb2vibemq translates the sessions and messages of mosquitto")
 
     on_retained_persistence = on_persistence
+
+    def on_autosave_interval(self, line: Line) -> None:
+        self.autosave_lines.append(line)
+
+    on_autosave_on_changes = on_autosave_interval
+
+    def note_autosave(self, has_persist: bool) -> None:
+        """A file without these options gets the note, too, because mosquitto saves every 30 minutes by default."""
+        for line in self.autosave_lines:
+            self.report.note(line, SYNC if has_persist else "it is not used, because persistence is off")
+        if has_persist and not self.autosave_lines:
+            self.report.note(None, SYNC)
 
     def on_connection_messages(self, line: Line) -> None:
         self.log["connections"] = values.boolean(line)

@@ -234,8 +234,12 @@ class Conversion:
     def needs_auth(self) -> bool:
         return any(not listener.is_anonymous or listener.files for listener in self.kept())
 
+    def needs_persist(self) -> bool:
+        return self.broker.is_persistent or any(OWN_PLUGINS.get(one.kind() or "") == "persist" for one in self.plugins)
+
     def finish(self) -> None:
         self.broker.finish()
+        self.broker.note_autosave(self.needs_persist())
         self.place_default()
         for listener in self.listeners:
             listener.finish(self.common)
@@ -315,7 +319,7 @@ class Conversion:
     def write_plugins(self) -> list[str]:
         names = {OWN_PLUGINS.get(plugin.kind() or "") for plugin in self.plugins}
         lines = self.write_auth()
-        lines += ["- name: persist"] if self.broker.is_persistent or "persist" in names else []
+        lines += ["- name: persist"] if self.needs_persist() else []
         lines += ["- name: sparkplug"] if "sparkplug" in names else []
         remotes = [line for bridge in self.bridges for line in bridge.write()]
         if any(bridge.left_out is None for bridge in self.bridges):
