@@ -4,13 +4,15 @@
  *
  * It only narrows what on_authorize allows, and its answers take time. The broker asks it about a
  * subscription, a will or a PUBLISH of a connected client, but never about a delivery. Nobody asks it if
- * a plugin before its own has answered VMQ_ALLOW.
+ * a plugin before its own has answered VMQ_ALLOW. Unlike on_authorize, it gets filters with "$share/GROUP/".
  *
  * Threads: the functions of the table run on the client's worker.
  */
 #pragma once
 
 #include <vibemq/hooks.h>
+
+#include <string.h>
 
 typedef enum {
 	VMQ_RULING_ALLOW,
@@ -19,11 +21,29 @@ typedef enum {
 	VMQ_RULING_UNKNOWN, /* it has not answered yet */
 } VmqRuling;
 
-/* `why` is NULL with VMQ_RULING_ALLOW, and else a static string that names the service. */
+/*
+ * `why` is NULL with VMQ_RULING_ALLOW, and else a static string that names the service.
+ * VMQ_RULING_UNKNOWN: a question for a packet has failed, and it is time to ask it again.
+ */
 typedef void (*VmqRulingFunc)(void *data, VmqRuling ruling, const char *why);
 
-/* What the plugin keeps for one connection, until that ends, moves to another worker, or a reload comes. */
+/* What the plugin keeps for one connection, until that ends or moves to another worker. */
 typedef struct VmqAsker VmqAsker;
+
+typedef enum {
+	VMQ_ASK_FOR_PACKET,    /* the client is not read meanwhile */
+	VMQ_ASK_FOR_REVIEW,    /* its messages are queued meanwhile */
+	VMQ_ASK_STILL_GRANTED, /* a recheck of a subscription, for which nothing waits */
+	VMQ_ASK_STILL_REFUSED, /* the same for a withdrawn one */
+} VmqAskPurpose;
+
+/* How the broker treats the rulings on one client. */
+typedef struct {
+	bool     drops_will;       /* a client whose will is denied connects without it */
+	bool     rechecks_granted; /* withdrawn subscriptions are always rechecked */
+	unsigned cache_ms;         /* how long a ruling holds */
+	unsigned rate;             /* questions a second; 0: no limit */
+} VmqRightsTerms;
 
 typedef struct {
 	void *state; /* that of the plugin's hooks */
@@ -35,13 +55,37 @@ typedef struct {
 	 * Makes *asker if that is NULL, and calls done() in a later turn. An asker has one question at a
 	 * time. done() may ask the next one, or free the asker.
 	 */
-	void (*ask)(void *state, VmqAsker **asker, const VmqAccess *access, VmqRulingFunc done,
-	            void *data);
+	void (*ask)(void *state, VmqAsker **asker, const VmqAccess *access, VmqAskPurpose purpose,
+	            VmqRulingFunc done, void *data);
 
 	void (*free)(VmqAsker *asker); /* and cancels its question */
 
+	/* After a reload: cancels the asker's question, and ends all of its answers. */
+	void (*reset)(VmqAsker *asker);
+
+	VmqRightsTerms (*get_terms)(void *state, const VmqClient *client);
+
 	void (*note_denial)(const VmqAccess *access); /* logs and counts it */
 } VmqRightsService;
+
+/* Returns the size of "$share/GROUP/" at the start of a subscription's filter, or 0. */
+static inline size_t
+rights_measure_group(VmqAccessKind kind, const char *topic)
+{
+	if (kind != VMQ_ACCESS_SUBSCRIBE || !g_str_has_prefix(topic, "$share/"))
+		return 0;
+
+	const char *end = strchr(topic + strlen("$share/"), '/');
+
+	return end != NULL ? (size_t) (end + 1 - topic) : 0;
+}
+
+static inline VmqAccess
+rights_strip_group(VmqAccess access)
+{
+	access.topic += rights_measure_group(access.kind, access.topic);
+	return access;
+}
 
 /* In init() or on_reload. The table must stay valid until exit(). NULL: there is no service. */
 VMQ_EXPORT void vmq_rights_service_set(const VmqRightsService *service);

@@ -12,6 +12,9 @@
 /* A cache with longer topics has fewer answers, so that a few clients cannot take all common memory. */
 #define MEAN_BYTES 256u
 
+/* How often a cache with ended answers in the common memory looks whether others need that. */
+#define YIELD_MS 10000
+
 typedef struct {
 	const char *topic;
 	unsigned    mode; /* kind, QoS and retain flag */
@@ -92,9 +95,15 @@ answers_new(unsigned lifetime_ms, unsigned max_answers)
 	Answers *answers = g_new0(Answers, 1);
 
 	answers->set = g_hash_table_new_full(key_hash, key_equal, g_free, NULL);
+	answers_set_limits(answers, lifetime_ms, max_answers);
+	return answers;
+}
+
+void
+answers_set_limits(Answers *answers, unsigned lifetime_ms, unsigned max_answers)
+{
 	answers->lifetime_ms = lifetime_ms;
 	answers->max_answers = max_answers;
-	return answers;
 }
 
 void
@@ -121,11 +130,10 @@ answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64
 {
 	Key     key = key_of(access);
 	size_t  size = measure(key.topic);
-	Answer *answer = g_hash_table_lookup(answers->set, &key);
+	Answer *answer;
 
-	if (answer != NULL)
-		forget(answers, answer);
-	if (answers->lifetime_ms == 0 || !may_have(answers, size))
+	answers_remove(answers, access);
+	if (!may_have(answers, size))
 		return;
 	while (answers->oldest.length > 0 && (answers->oldest.length >= answers->max_answers ||
 	                                      !may_have(answers, answers->bytes + size)))
@@ -155,12 +163,46 @@ answers_find(Answers *answers, const VmqAccess *access, const char **denial, int
 	return true;
 }
 
+bool
+answers_find_last_yes(const Answers *answers, const VmqAccess *access, int64_t *ends_ms)
+{
+	Key           key = key_of(access);
+	const Answer *answer = g_hash_table_lookup(answers->set, &key);
+
+	if (answer == NULL || answer->denial != NULL)
+		return false;
+	*ends_ms = answer->ends_ms;
+	return true;
+}
+
+void
+answers_remove(Answers *answers, const VmqAccess *access)
+{
+	Key     key = key_of(access);
+	Answer *answer = g_hash_table_lookup(answers->set, &key);
+
+	if (answer != NULL)
+		forget(answers, answer);
+}
+
+void
+answers_end_all(Answers *answers)
+{
+	for (GList *link = answers->oldest.head; link != NULL; link = link->next)
+		((Answer *) link->data)->ends_ms = INT64_MIN;
+}
+
 int64_t
 answers_expire(Answers *answers, int64_t now_ms)
 {
-	Answer *first;
+	while (answers->bytes > ANSWERS_OWN_BYTES) {
+		Answer *first = g_queue_peek_head(&answers->oldest);
 
-	while ((first = g_queue_peek_head(&answers->oldest)) != NULL && first->ends_ms <= now_ms)
+		if (first->ends_ms > now_ms)
+			return first->ends_ms;
+		if (atomic_load(&common_bytes) <= ANSWERS_COMMON_BYTES / 2)
+			return now_ms + YIELD_MS;
 		forget(answers, first);
-	return first != NULL ? first->ends_ms : 0;
+	}
+	return 0;
 }

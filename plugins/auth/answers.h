@@ -3,6 +3,7 @@
  * answers.h - what the HTTP service has lately said about the topics of one connection
  *
  * A cache that is full replaces its own oldest answers, so no client can displace those of another.
+ * An answer that has ended stays while there is room, since the last yes matters when the service fails.
  *
  * Threads: one for each cache.
  * Memory:  each may have ANSWERS_OWN_BYTES. What they have beyond that comes from ANSWERS_COMMON_BYTES.
@@ -24,5 +25,15 @@ void     answers_free(Answers *answers);
 void answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64_t now_ms);
 bool answers_find(Answers *answers, const VmqAccess *access, const char **denial, int64_t now_ms);
 
-/* Frees those that have ended. Returns when the next one ends; 0: there is none. */
+/* Whether the last answer was a yes, and when it ends or has ended: INT64_MIN after answers_end_all(). */
+bool answers_find_last_yes(const Answers *answers, const VmqAccess *access, int64_t *ends_ms);
+
+void answers_remove(Answers *answers, const VmqAccess *access);
+void answers_end_all(Answers *answers);
+void answers_set_limits(Answers *answers, unsigned lifetime_ms, unsigned max_answers);
+
+/*
+ * Frees ended answers in the common memory while more than half of that is used. Returns when to call
+ * it again; 0: after the next answers_add().
+ */
 int64_t answers_expire(Answers *answers, int64_t now_ms);

@@ -18,6 +18,13 @@
 /* Answers that have ended are freed at most this often. */
 #define EXPIRE_MS 1000
 
+/* A connection repeats its failed questions for so long. */
+#define RETRY_MS 30000
+
+/* The pause between two attempts grows from the first to the second, less a random part. */
+#define PAUSE_LEAST_MS 1000
+#define PAUSE_MOST_MS  4000
+
 /* Reference-counted: by its asker, by each call to another worker, and by worker 0 while it has `rights`. */
 typedef struct {
 	Guest          guest; /* the first member */
@@ -34,11 +41,21 @@ typedef struct {
 	const char  *why;
 } Query;
 
+typedef enum {
+	TIMER_EXPIRES, /* it frees old answers */
+	TIMER_SENDS,   /* `query` waits for rights_rate */
+	TIMER_RETRIES, /* a question has failed, and the broker is not told yet */
+} TimerJob;
+
 struct VmqAsker {
 	Answers    *answers;
-	VmqTimer   *timer;  /* sends `query` if it `is_delayed`; else frees old answers */
+	VmqTimer   *timer;
+	TimerJob    timer_job;
 	TokenBucket bucket; /* for rights_rate, in microseconds */
-	bool        is_delayed;
+
+	int64_t  first_failed_ms, last_failed_ms; /* since the last useful answer; 0: never */
+	int64_t  down_until_ms; /* rights_grace applies without a question until then */
+	unsigned grace_ms;
 
 	Query        *query; /* NULL: none */
 	VmqRulingFunc done;
@@ -46,7 +63,7 @@ struct VmqAsker {
 };
 
 static struct {
-	VmqCounter asked, delayed, late;
+	VmqCounter asked, delayed, late, repeated, graced;
 } counters;
 
 void
@@ -61,6 +78,12 @@ askers_start(void)
 	counters.late = vmq_counter_register("vibemq_auth_rights_late_total",
 	                                     "Questions about topics that failed because they "
 	                                     "waited too long for max_connections");
+	counters.repeated =
+		vmq_counter_register("vibemq_auth_rights_repeated_total",
+	                             "Failed questions about topics that were asked again");
+	counters.graced =
+		vmq_counter_register("vibemq_auth_rights_graced_total",
+	                             "Failed questions about topics that rights_grace allowed");
 }
 
 static void
@@ -107,7 +130,7 @@ start_query(Guest *guest)
 {
 	Query *query = (Query *) guest;
 
-	if (vmq_now_ms() - query->added_ms < MAX_WAIT_MS) {
+	if (guest->is_background || vmq_now_ms() - query->added_ms < MAX_WAIT_MS) {
 		vmq_counter_add(counters.asked, 1);
 		query->ask = http_rights_ask(query->rights, &query->text, on_answer, query);
 		return true;
@@ -156,31 +179,98 @@ expire_answers(VmqAsker *asker)
 {
 	int64_t next_ms = answers_expire(asker->answers, vmq_now_ms());
 
+	asker->timer_job = TIMER_EXPIRES;
 	if (next_ms != 0)
 		vmq_timer_set(asker->timer, (unsigned) MAX(next_ms - vmq_now_ms(), EXPIRE_MS));
+}
+
+/* Not for subscriptions: a recheck has its own asker, so this one may not know the last answer. */
+static bool
+is_in_grace(const VmqAsker *asker, const VmqAccess *access)
+{
+	int64_t ends_ms;
+
+	return access->kind == VMQ_ACCESS_PUBLISH &&
+	       answers_find_last_yes(asker->answers, access, &ends_ms) &&
+	       vmq_now_ms() < ends_ms + asker->grace_ms;
+}
+
+/* Clients whose questions have failed together must not return together. */
+static int64_t
+choose_pause_ms(int64_t failing_ms)
+{
+	gint32 most_ms = (gint32) MIN(PAUSE_LEAST_MS + failing_ms, PAUSE_MOST_MS);
+
+	return g_random_int_range(most_ms / 2, most_ms);
+}
+
+/* The question for a packet has failed after a yes. VMQ_RULING_UNKNOWN: the timer has it repeated. */
+static VmqRuling
+handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
+{
+	int64_t now_ms = vmq_now_ms();
+
+	if (query->answer == RIGHTS_UNUSABLE && is_in_grace(asker, access)) {
+		asker->down_until_ms = now_ms + choose_pause_ms(PAUSE_MOST_MS);
+		vmq_counter_add(counters.graced, 1);
+		vmq_warn_limited(10000, "auth",
+		                 "the HTTP service is down, so client=%s publishes by its last "
+		                 "answer until rights_grace ends",
+		                 query->text.client_id);
+		return VMQ_RULING_ALLOW;
+	}
+	if (asker->last_failed_ms == 0 || query->added_ms - asker->last_failed_ms > RETRY_MS)
+		asker->first_failed_ms = query->added_ms;
+	asker->last_failed_ms = now_ms;
+
+	int64_t failing_ms = MAX(now_ms - asker->first_failed_ms, 0);
+	int64_t pause_ms = choose_pause_ms(failing_ms);
+
+	if (failing_ms >= RETRY_MS) {
+		answers_remove(asker->answers, access);
+		vmq_warn_limited(
+			10000, "auth",
+			"packets of client=%s are refused, because the HTTP service has "
+			"failed for %d s: repair it, or see rights_grace in vibemq-auth(7)",
+			query->text.client_id, RETRY_MS / 1000);
+		return VMQ_RULING_FAILED;
+	}
+	vmq_counter_add(counters.repeated, 1);
+	asker->timer_job = TIMER_RETRIES;
+	vmq_timer_set(asker->timer, (unsigned) MIN(pause_ms, RETRY_MS - failing_ms));
+	return VMQ_RULING_UNKNOWN;
+}
+
+static void
+take_answer(VmqAsker *asker, const Query *query)
+{
+	const RightsQuestion *text = &query->text;
+	const VmqAccess       access = {
+		      .kind = text->kind, .topic = text->topic, .qos = text->qos, .retain = text->retain};
+	VmqRuling ruling = VMQ_RULING_FAILED;
+
+	if (query->answer == RIGHTS_ALLOW || query->answer == RIGHTS_DENY) {
+		ruling = query->answer == RIGHTS_ALLOW ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
+		answers_add(asker->answers, &access, query->why, vmq_now_ms());
+		asker->last_failed_ms = asker->down_until_ms = 0;
+	} else if (text->was_granted && !text->is_review) {
+		ruling = handle_failure(asker, query, &access);
+	}
+	if (ruling == VMQ_RULING_UNKNOWN)
+		return;
+	expire_answers(asker);
+	asker->done(asker->data, ruling, ruling != VMQ_RULING_ALLOW ? query->why : NULL);
 }
 
 static void
 on_ended(void *data)
 {
-	static const VmqRuling rulings[] = {[RIGHTS_ALLOW] = VMQ_RULING_ALLOW,
-	                                    [RIGHTS_DENY] = VMQ_RULING_DENY,
-	                                    [RIGHTS_UNUSABLE] = VMQ_RULING_FAILED};
-	Query                 *query = data;
-	VmqAsker              *asker = query->asker;
-	const RightsQuestion  *text = &query->text;
+	Query    *query = data;
+	VmqAsker *asker = query->asker;
 
 	if (asker != NULL) {
-		if (query->answer != RIGHTS_UNUSABLE)
-			answers_add(asker->answers,
-			            &(VmqAccess){.kind = text->kind,
-			                         .topic = text->topic,
-			                         .qos = text->qos,
-			                         .retain = text->retain},
-			            query->why, vmq_now_ms());
-		expire_answers(asker);
 		query_unref(g_steal_pointer(&asker->query));
-		asker->done(asker->data, rulings[query->answer], query->why);
+		take_answer(asker, query);
 	}
 	query_unref(query);
 }
@@ -189,11 +279,13 @@ static void
 on_timer(void *data)
 {
 	VmqAsker *asker = data;
+	TimerJob  job = asker->timer_job;
 
-	if (asker->is_delayed)
-		vmq_invoke(0, on_new, asker->query, NULL);
-	asker->is_delayed = false;
 	expire_answers(asker);
+	if (job == TIMER_SENDS)
+		vmq_invoke(0, on_new, asker->query, NULL);
+	else if (job == TIMER_RETRIES)
+		asker->done(asker->data, VMQ_RULING_UNKNOWN, "the HTTP service is asked again");
 }
 
 /* What clients have used of their rate, for their next connection. A place keeps the client that has used more. */
@@ -230,11 +322,14 @@ charge_question(VmqAsker *asker, const VmqClient *client, unsigned per_s)
 }
 
 static Query *
-query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
+query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAskPurpose purpose)
 {
-	Query *query = g_atomic_rc_box_new0(Query);
+	Query  *query = g_atomic_rc_box_new0(Query);
+	int64_t ends_ms;
 
 	query->guest.start = start_query;
+	query->guest.is_background =
+		purpose == VMQ_ASK_STILL_GRANTED || purpose == VMQ_ASK_STILL_REFUSED;
 	query->text =
 		(RightsQuestion){.client_id = g_strdup(vmq_client_get_id(access->client)),
 	                         .username = g_strdup(vmq_client_get_username(access->client)),
@@ -244,7 +339,10 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
 	                         .kind = access->kind,
 	                         .qos = access->qos,
 	                         .retain = access->retain,
-	                         .is_review = access->is_review};
+	                         .is_review = purpose != VMQ_ASK_FOR_PACKET};
+	query->text.was_granted = purpose == VMQ_ASK_FOR_PACKET
+	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
+	                                  : purpose == VMQ_ASK_STILL_GRANTED;
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	if (source != NULL) {
@@ -255,8 +353,8 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
 }
 
 void
-asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRulingFunc done,
-          void *data)
+asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskPurpose purpose,
+          VmqRulingFunc done, void *data)
 {
 	HttpRightsOptions options = source != NULL
 	                                    ? *http_rights_get_options(http_get_rights(source))
@@ -269,17 +367,23 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRuli
 	}
 
 	VmqAsker *asker = *own;
-	int64_t   wait_ms = charge_question(asker, access->client, options.rate);
 
-	g_assert(asker->query == NULL);
-	asker->query = query_new(asker, source, access);
+	g_assert(asker->query == NULL && asker->timer_job == TIMER_EXPIRES);
+	answers_set_limits(asker->answers, options.cache_ms, options.cache_size);
+	asker->grace_ms = options.grace_ms;
+	asker->query = query_new(asker, source, access, purpose);
 	asker->done = done;
 	asker->data = data;
-	asker->is_delayed = wait_ms > 0;
-	if (!asker->is_delayed) {
+
+	/* The broker paces its rechecks itself, and they must not slow the client down. */
+	int64_t wait_ms = charge_question(asker, access->client,
+	                                  asker->query->guest.is_background ? 0 : options.rate);
+
+	if (wait_ms <= 0) {
 		vmq_invoke(0, on_new, asker->query, NULL);
 		return;
 	}
+	asker->timer_job = TIMER_SENDS;
 	vmq_timer_set(asker->timer, (unsigned) wait_ms);
 	vmq_counter_add(counters.delayed, 1);
 	vmq_warn_limited(
@@ -295,21 +399,40 @@ asker_look_up(VmqAsker *asker, VmqAccess *access)
 {
 	const char *denial;
 
-	if (asker == NULL || !answers_find(asker->answers, access, &denial, vmq_now_ms()))
+	if (asker == NULL)
 		return VMQ_RULING_UNKNOWN;
+	if (!answers_find(asker->answers, access, &denial, vmq_now_ms()))
+		return vmq_now_ms() < asker->down_until_ms && is_in_grace(asker, access)
+		               ? VMQ_RULING_ALLOW
+		               : VMQ_RULING_UNKNOWN;
 	if (denial == NULL)
 		return VMQ_RULING_ALLOW;
 	access->why = denial;
 	return VMQ_RULING_DENY;
 }
 
+static void
+abandon_query(VmqAsker *asker)
+{
+	if (asker->query == NULL)
+		return;
+	asker->query->asker = NULL;
+	vmq_invoke(0, on_abandoned, g_steal_pointer(&asker->query), query_unref);
+}
+
+void
+asker_reset(VmqAsker *asker)
+{
+	abandon_query(asker);
+	answers_end_all(asker->answers);
+	expire_answers(asker);
+	asker->bucket = (TokenBucket){0}; /* the rate may be another one now */
+}
+
 void
 asker_free(VmqAsker *asker)
 {
-	if (asker->query != NULL) {
-		asker->query->asker = NULL;
-		vmq_invoke(0, on_abandoned, asker->query, query_unref);
-	}
+	abandon_query(asker);
 	vmq_timer_free(asker->timer);
 	answers_free(asker->answers);
 	g_free(asker);

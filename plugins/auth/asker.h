@@ -5,6 +5,9 @@
  * A question waits for the client's rights_rate on its own worker. Then it waits on worker 0 for one of
  * the places that it shares with logins (checks.h), where the user names take turns.
  *
+ * If the question for a packet fails and the last answer was a yes, that yes holds during rights_grace.
+ * Otherwise the asker pauses, and then has the broker ask again.
+ *
  * Threads: the client's worker.
  */
 #pragma once
@@ -20,6 +23,7 @@ void askers_start(void);
 VmqRuling asker_look_up(VmqAsker *asker, VmqAccess *access);
 
 /* As in VmqRightsService. `source` has a rights_url; if it is NULL, the question fails. */
-void asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRulingFunc done,
-               void *data);
+void asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskPurpose purpose,
+               VmqRulingFunc done, void *data);
+void asker_reset(VmqAsker *asker);
 void asker_free(VmqAsker *asker);

@@ -10,6 +10,7 @@
 #include "denials.h"
 #include "exchange.h"
 #include "http.h"
+#include "http_rights.h"
 #include "key_url.h"
 #include "login_rights.h"
 #include "manage.h"
@@ -233,7 +234,9 @@ ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *acc
 		return verdict;
 	access->why = decision == LOGIN_DENIES ? "the HTTP service has denied it at the login"
 	                                       : "the HTTP service has not granted it at the login";
-	access->is_tolerated = false;
+	access->is_tolerated = (verdict != VMQ_DENY || access->is_tolerated) &&
+	                       access->kind == VMQ_ACCESS_PUBLISH && policy->service != NULL &&
+	                       http_get_traits(policy->service)->drops_will;
 	access->is_partial =
 		(verdict != VMQ_DENY || access->is_partial) &&
 		access->kind == VMQ_ACCESS_SUBSCRIBE &&
@@ -306,20 +309,38 @@ look_up_ruling(void *state, VmqAsker *asker, VmqAccess *access)
 		return VMQ_RULING_ALLOW;
 
 	FilterNames     names;
-	const VmqAccess own = unmount(policy, *access, &names);
+	const VmqAccess own = unmount(policy, rights_strip_group(*access), &names);
 
 	return login_rights_decide(rights, &own, &names) == LOGIN_ALLOWS ? VMQ_RULING_ALLOW
 	                                                                 : VMQ_RULING_UNKNOWN;
 }
 
 static void
-ask_for_ruling(void *state, VmqAsker **asker, const VmqAccess *access, VmqRulingFunc done,
-               void *data)
+ask_for_ruling(void *state, VmqAsker **asker, const VmqAccess *access, VmqAskPurpose purpose,
+               VmqRulingFunc done, void *data)
 {
 	const Policy *policy = settings_get_policy(get_settings(state), access->client);
 
 	asker_ask(asker, policy != NULL && policy->has_rights_url ? policy->service : NULL, access,
-	          done, data);
+	          purpose, done, data);
+}
+
+static VmqRightsTerms
+get_terms(void *state, const VmqClient *client)
+{
+	const Policy *policy = settings_get_policy(get_settings(state), client);
+
+	if (policy == NULL || !policy->has_rights_url)
+		return (VmqRightsTerms){0};
+
+	const FormTraits        *traits = http_get_traits(policy->service);
+	const HttpRightsOptions *options =
+		http_rights_get_options(http_get_rights(policy->service));
+
+	return (VmqRightsTerms){.drops_will = traits->drops_will,
+	                        .rechecks_granted = traits->asks_deliveries,
+	                        .cache_ms = options->cache_ms,
+	                        .rate = options->rate};
 }
 
 static void
@@ -508,8 +529,13 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	verified_start();
 	http_start();
 	askers_start();
-	auth->service = (VmqRightsService){auth, look_up_ruling, ask_for_ruling, asker_free,
-	                                   denials_log_access};
+	auth->service = (VmqRightsService){.state = auth,
+	                                   .look_up = look_up_ruling,
+	                                   .ask = ask_for_ruling,
+	                                   .free = asker_free,
+	                                   .reset = asker_reset,
+	                                   .get_terms = get_terms,
+	                                   .note_denial = denials_log_access};
 	offer_service(auth);
 	vmq_health_add_check(host, check_health, auth);
 	key_url_start_all();

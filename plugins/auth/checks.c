@@ -41,6 +41,7 @@ struct Checks {
 	uint64_t   work_bytes; /* the most that a check has asked for since the queue was idle */
 	Pace       pace;
 	FairQueue *guests;     /* of Guest */
+	FairQueue *background; /* the same, with is_background */
 	unsigned   n_guests;   /* among n_running */
 	bool       was_guests; /* the last place that was given */
 };
@@ -92,6 +93,7 @@ checks_new(unsigned max_running, const CheckLimits *limits)
 	checks->max_running = checks->n_places = max_running;
 	checks->waiting = fair_queue_new();
 	checks->guests = fair_queue_new();
+	checks->background = fair_queue_new();
 	return checks;
 }
 
@@ -102,6 +104,7 @@ clear_checks(void *data)
 
 	fair_queue_free(checks->waiting);
 	fair_queue_free(checks->guests);
+	fair_queue_free(checks->background);
 }
 
 Checks *
@@ -347,6 +350,10 @@ start_checks(Checks *checks)
 		bool  is_guest = is_guests_turn(checks);
 		void *next = fair_queue_pop(is_guest ? checks->guests : checks->waiting);
 
+		if (next == NULL && 2 * checks->n_running < checks->n_places) {
+			next = fair_queue_pop(checks->background);
+			is_guest = true;
+		}
 		if (next == NULL)
 			return;
 		checks->was_guests = is_guest;
@@ -360,11 +367,17 @@ start_checks(Checks *checks)
 	}
 }
 
+static FairQueue *
+get_queue(const Checks *checks, const Guest *guest)
+{
+	return guest->is_background ? checks->background : checks->guests;
+}
+
 void
 checks_add_guest(Checks *checks, const char *key, Guest *guest)
 {
 	note_work_bytes(checks, guest->work_bytes);
-	fair_queue_push(checks_ref(checks)->guests, key, UINT_MAX, &guest->item, guest);
+	fair_queue_push(get_queue(checks_ref(checks), guest), key, UINT_MAX, &guest->item, guest);
 	start_checks(checks);
 	checks_free(checks);
 }
@@ -372,7 +385,7 @@ checks_add_guest(Checks *checks, const char *key, Guest *guest)
 void
 checks_remove_guest(Checks *checks, Guest *guest)
 {
-	fair_queue_remove(checks->guests, &guest->item);
+	fair_queue_remove(get_queue(checks, guest), &guest->item);
 }
 
 void

@@ -44,6 +44,7 @@ struct Guest {
 	FairItem item;
 	bool (*start)(Guest *guest); /* true: it has a place until checks_end_guest() */
 	uint64_t work_bytes;         /* as in Check */
+	bool is_background; /* it starts when nothing else waits, and half of the places are free */
 };
 
 void checks_add_guest(Checks *checks, const char *key, Guest *guest); /* the keys take turns */

@@ -151,10 +151,16 @@ static void
 on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 {
 	HttpAsk    *ask = data;
-	VerdictKind kind = read_answer(ask, status, body, error).kind;
+	Verdict     verdict = read_answer(ask, status, body, error);
+	VerdictKind kind = verdict.kind;
 
 	if (kind == VERDICT_YES && ask->question.kind == ASK_SUBSCRIBE &&
 	    form_has(ask->service->form, ASK_READ)) {
+		g_autofree char *filter = (char *) ask->question.about.topic;
+
+		/* This question stands for those about the messages, whose topics have no group. */
+		ask->question.about.topic =
+			g_strdup(filter + rights_measure_group(VMQ_ACCESS_SUBSCRIBE, filter));
 		send_question(ask, ASK_READ, on_topic_answer, ask);
 		return;
 	}
@@ -163,7 +169,8 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	else if (kind == VERDICT_NO)
 		ask->done(ask->data, RIGHTS_DENY, "the HTTP service denies it");
 	else
-		ask->done(ask->data, RIGHTS_UNUSABLE, NO_ANSWER);
+		ask->done(ask->data, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE,
+		          NO_ANSWER);
 	ask_free(ask);
 }
 
@@ -173,13 +180,16 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 {
 	HttpAsk *ask = ask_new(rights, question->client_id, question->username, question->address);
 	bool     is_publish = question->kind == VMQ_ACCESS_PUBLISH;
-	size_t   hidden =
-                rights->traits->hides_mount && g_str_has_prefix(question->topic, question->mount)
-			  ? strlen(question->mount)
-			  : 0;
+	size_t   group = rights_measure_group(question->kind, question->topic);
+	GString *topic = g_string_new(question->topic);
 
+	if (rights->traits->hides_mount && g_str_has_prefix(topic->str + group, question->mount))
+		g_string_erase(topic, (gssize) group, (gssize) strlen(question->mount));
+	if (!rights->traits->sends_group)
+		g_string_erase(topic, 0, (gssize) group);
+	ask->question.was_granted = question->was_granted;
 	ask->question.mount = g_strdup(question->mount);
-	ask->question.about = (VerdictTopic){g_strdup(question->topic + hidden), question->qos,
+	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
 	ask->is_review = question->is_review;
 	ask->done = done;
@@ -478,6 +488,11 @@ const VmqOption http_options[] = {
          .fallback = "1m",
          .max = 86400000,
          .help = "how long an answer about a topic holds"},
+	{.key = "rights_grace",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "0s",
+         .max = 86400000,
+         .help = "how much longer a yes to publish holds while the service is down"},
 	{.key = "rights_cache_size",
          .type = VMQ_OPTION_INT,
          .fallback = "4096",
@@ -561,6 +576,7 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	service->options = (HttpRightsOptions){
 		.host = service->targets[ASK_PUBLISH].host,
 		.cache_ms = (unsigned) vmq_conf_get_int(conf, "rights_cache"),
+		.grace_ms = (unsigned) vmq_conf_get_int(conf, "rights_grace"),
 		.rate = (unsigned) vmq_conf_get_int(conf, "rights_rate"),
 		.cache_size = (unsigned) vmq_conf_get_int(conf, "rights_cache_size"),
 	};

@@ -16,7 +16,8 @@ typedef struct HttpAsk HttpAsk;
 
 typedef struct {
 	const char *host;       /* of rights_url, for messages */
-	unsigned    cache_ms;   /* rights_cache; 0: answers are not remembered */
+	unsigned    cache_ms;   /* rights_cache */
+	unsigned    grace_ms;   /* rights_grace */
 	unsigned    rate;       /* rights_rate; 0: no limit */
 	unsigned    cache_size; /* rights_cache_size: answers for each client */
 } HttpRightsOptions;
@@ -26,17 +27,19 @@ typedef struct {
 	const char   *username; /* NULL: none */
 	const char   *address;  /* as vmq_client_get_address() has it */
 	const char   *mount;    /* as vmq_client_get_mount() has it */
-	const char   *topic;    /* as in VmqAccess */
+	const char   *topic;    /* with group and mount point */
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;
-	bool          is_review; /* the service has granted it before */
+	bool          is_review;   /* it is about a subscription or will that the session has */
+	bool          was_granted; /* as in Question */
 } RightsQuestion;
 
 typedef enum {
 	RIGHTS_ALLOW,
 	RIGHTS_DENY,
-	RIGHTS_UNUSABLE, /* down, slow or not understood; this was counted and logged */
+	RIGHTS_UNUSABLE, /* down or slow; this was counted and logged */
+	RIGHTS_UNCLEAR,  /* the same for a body that is not understood */
 } RightsAnswer;
 
 /* `why` is NULL with RIGHTS_ALLOW, and else a static string that names the service. */

@@ -245,6 +245,14 @@ vmq_rights_service_set(const VmqRightsService *service)
 	atomic_store(&hooks_service, service);
 }
 
+VmqRightsTerms
+hooks_get_terms(const VmqClient *client)
+{
+	const VmqRightsService *service = hooks_get_service();
+
+	return service != NULL ? service->get_terms(service->state, client) : (VmqRightsTerms){0};
+}
+
 /* VMQ_ALLOW means that no later plugin is asked, so neither is the service of one. */
 static bool
 is_allowed_before(const void *state, VmqAccess access)
@@ -280,7 +288,7 @@ hooks_look_up(VmqAsker *asker, VmqAccess *access)
 	VmqRuling ruling = service->look_up(service->state, asker, access);
 
 	return ruling == VMQ_RULING_ALLOW || client_is_inside(client) ||
-	                       is_allowed_before(service->state, *access)
+	                       is_allowed_before(service->state, rights_strip_group(*access))
 	               ? VMQ_RULING_ALLOW
 	               : ruling;
 }

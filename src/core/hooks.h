@@ -40,6 +40,8 @@ hooks_get_service(void) /* NULL: there is none */
 /* VmqRightsService.look_up; VMQ_RULING_ALLOW where no service has a say. */
 VmqRuling hooks_look_up(VmqAsker *asker, VmqAccess *access);
 
+VmqRightsTerms hooks_get_terms(const VmqClient *client); /* all 0 without a service */
+
 /* Asks the plugins after number *asked, which has answered its ticket with VMQ_NEXT. */
 VmqVerdict hooks_connect_after(VmqConnect *connect, VmqTicket ticket, int *asked);
 

@@ -168,19 +168,18 @@ conn_check_subscribe(const Conn *conn, const MqttSubscribe *subscribe)
 /* The most filters of a SUBSCRIBE that one turn processes, which takes about a millisecond. */
 #define FILTERS_PER_TURN 400
 
-/* The service hears of the filter as on_authorize does: with the mount point, and without a group. */
+/* The service hears of the filter as the session stores it: with its group and mount point. */
 static VmqRuling
 decide_filter(Conn *conn, const MqttSubscription *asked, bool may_ask)
 {
 	g_autofree char *queue = find_queue(conn, asked->filter);
 	g_autofree char *filter =
 		mount_filter(conn->mount, queue != NULL ? vmq_bytes(queue) : asked->filter);
-	size_t    group_size;
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .qos = MIN(asked->qos, conn->max_qos)};
 
 	if (filter == NULL || !mqtt_filter_is_valid(vmq_bytes(filter)))
 		return VMQ_RULING_DENY;
-	access.topic = vmq_filter_strip_share(filter, &group_size);
+	access.topic = filter;
 	return conn_decide(conn, &access, may_ask);
 }
 
@@ -246,6 +245,8 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 		subacks_await(conn, g_steal_pointer(&granted));
 	if (rest->size > 0)
 		return false;
+	if (conn->rare->inquiry != NULL)
+		inquiry_plan_recheck(conn->rare->inquiry, conn->session);
 	buf_free(&work->rulings);
 	subacks_add(conn, work);
 	return true;

@@ -697,6 +697,13 @@ go_to_session(Conn *conn)
 }
 
 static void
+drop_will(Conn *conn)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	g_clear_pointer(&conn->request->will, will_free);
+}
+
+static void
 ask_service_about_will(void *data)
 {
 	Conn     *conn = data;
@@ -708,7 +715,9 @@ ask_service_about_will(void *data)
 		return;
 	}
 	conn_end_inquiry(conn);
-	if (ruling == VMQ_RULING_ALLOW) {
+	if (ruling == VMQ_RULING_DENY && hooks_get_terms(&conn->client).drops_will)
+		drop_will(conn);
+	if (ruling == VMQ_RULING_ALLOW || conn->request->will == NULL) {
 		go_to_session(conn);
 		return;
 	}
@@ -737,8 +746,7 @@ conn_allow(Conn *conn, GBytes *reply)
 			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
 			return;
 		}
-		vmq_counter_add(core.counters.publishes_refused, 1);
-		g_clear_pointer(&conn->request->will, will_free);
+		drop_will(conn);
 	}
 	if (conn->request->will != NULL && hooks_get_service() != NULL)
 		ask_service_about_will(conn);

@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "core/hooks.h"
+#include "net/recheck.h"
 #include "run/worker.h"
 #include "session/rights.h"
 
@@ -31,7 +32,7 @@ struct Inquiry {
 	InquiryWake      wake; /* NULL: the connection does not wait */
 
 	const VmqRightsService *service; /* of `asker` */
-	VmqAsker               *asker;   /* NULL: nothing was asked since the last reload */
+	VmqAsker               *asker;   /* NULL: nothing was asked yet */
 	uint16_t                epoch;   /* no reload has voided anything until this one */
 
 	Question  of_packet, of_review;
@@ -42,6 +43,8 @@ struct Inquiry {
 	TurnTask review;
 	Timer    pause;
 	unsigned pause_ms; /* 0: the review has not failed */
+
+	Recheck *recheck; /* NULL: none was needed since the last review */
 };
 
 static void
@@ -55,7 +58,7 @@ static void
 forget_all(Inquiry *inquiry)
 {
 	if (inquiry->asker != NULL)
-		inquiry->service->free(g_steal_pointer(&inquiry->asker));
+		inquiry->service->reset(inquiry->asker);
 	g_clear_pointer(&inquiry->of_packet.topic, g_free);
 	g_clear_pointer(&inquiry->of_review.topic, g_free);
 	inquiry->on_its_way = NULL;
@@ -96,11 +99,14 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 {
 	Inquiry *inquiry = data;
 
-	g_assert(ruling != VMQ_RULING_UNKNOWN && inquiry->on_its_way != NULL);
+	g_assert(inquiry->on_its_way != NULL);
+	if (ruling == VMQ_RULING_UNKNOWN) /* the connection asks again when it wakes */
+		g_clear_pointer(&inquiry->on_its_way->topic, g_free);
 	inquiry->on_its_way->ruling = ruling;
 	inquiry->on_its_way->why = why;
 	inquiry->on_its_way = NULL;
-	inquiry->failed_ms = ruling == VMQ_RULING_FAILED ? vmq_now_ms() : 0;
+	inquiry->failed_ms =
+		ruling == VMQ_RULING_FAILED || ruling == VMQ_RULING_UNKNOWN ? vmq_now_ms() : 0;
 	continue_review(inquiry);
 	wake_connection(inquiry);
 }
@@ -138,8 +144,9 @@ ask(Inquiry *inquiry, Question *question, VmqAccess *access)
 	                       access->retain,          VMQ_RULING_UNKNOWN, NULL};
 	inquiry->on_its_way = question;
 	inquiry->service = service;
-	access->is_review = question == &inquiry->of_review;
-	service->ask(service->state, &inquiry->asker, access, on_ruling, inquiry);
+	service->ask(service->state, &inquiry->asker, access,
+	             question == &inquiry->of_review ? VMQ_ASK_FOR_REVIEW : VMQ_ASK_FOR_PACKET,
+	             on_ruling, inquiry);
 }
 
 static void
@@ -167,7 +174,7 @@ inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake)
 
 	if (G_LIKELY(ruling == VMQ_RULING_ALLOW))
 		return ruling;
-	if (is_refused_anyway(*access)) {
+	if (is_refused_anyway(rights_strip_group(*access))) {
 		access->why = NULL;
 		return VMQ_RULING_DENY;
 	}
@@ -219,7 +226,7 @@ review_next(Inquiry *inquiry)
 	g_autofree char *topic = rights_next_doubt(inquiry->reviewed, &access);
 
 	if (topic == NULL) {
-		inquiry->reviewed = NULL;
+		inquiry_plan_recheck(inquiry, g_steal_pointer(&inquiry->reviewed));
 		return false;
 	}
 
@@ -271,10 +278,18 @@ on_pause_over(Timer *timer)
 void
 inquiry_review(Inquiry *inquiry, Session *session)
 {
+	g_clear_pointer(&inquiry->recheck, recheck_free);
 	inquiry->reviewed = session;
 	inquiry->pause_ms = 0;
 	worker_stop_timer(worker_here(), &inquiry->pause);
 	schedule_review(inquiry);
+}
+
+void
+inquiry_plan_recheck(Inquiry *inquiry, Session *session)
+{
+	if (inquiry->recheck == NULL && inquiry->reviewed == NULL)
+		inquiry->recheck = recheck_new(inquiry->client, session);
 }
 
 bool
@@ -301,6 +316,9 @@ inquiry_new(const VmqClient *client, void *conn)
 void
 inquiry_free(Inquiry *inquiry)
 {
+	if (inquiry->asker != NULL)
+		inquiry->service->free(g_steal_pointer(&inquiry->asker));
+	g_clear_pointer(&inquiry->recheck, recheck_free);
 	forget_all(inquiry);
 	worker_cancel(worker_here(), &inquiry->review);
 	worker_stop_timer(worker_here(), &inquiry->pause);

@@ -39,3 +39,6 @@ void inquiry_review(Inquiry *inquiry, Session *session);
 
 /* Whether such a review is going on, and has not failed. Then wake() follows. */
 bool inquiry_await_review(Inquiry *inquiry, InquiryWake wake);
+
+/* After a SUBSCRIBE: sees to it that the subscriptions are asked about again (recheck.h). */
+void inquiry_plan_recheck(Inquiry *inquiry, Session *session);

@@ -15,7 +15,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
-libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h
+libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h src/net/recheck.c src/net/recheck.h
 libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/packets.h
 libnet_la_SOURCES += src/net/progress.c src/net/progress.h src/net/stream_progress.c
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)

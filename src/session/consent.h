@@ -4,7 +4,7 @@
  *
  * A subscription is granted when it is made. A *round* asks about all of them again, in the order of their
  * filters: those that it has not reached are *doubted*, and those that the service denies are *withdrawn*
- * until a later round or SUBSCRIBE grants them. rights.h says what follows from that.
+ * until a later round, recheck or SUBSCRIBE grants them. rights.h says what follows from that.
  *
  * Owner:   the session, while its client is connected. With all fields 0, everything is granted.
  */

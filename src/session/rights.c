@@ -193,7 +193,7 @@ rights_next_doubt(Session *session, VmqAccess *access)
 		end_round(session); /* a reload may begin the next one in there */
 	if (consent->is_in_round) {
 		*access = access_of(&subscription);
-		topic = g_strdup(access->topic);
+		topic = g_strdup(subscription.filter);
 	} else if (consent->doubts_will && session->will != NULL) {
 		const VmqDraft *will = will_draft(session->will);
 
@@ -221,6 +221,46 @@ rights_settle_doubt(Session *session, bool is_granted)
 		if (consent_set_withdrawn(consent, subscription.filter, !is_granted))
 			rights_doubt(session);
 	}
+}
+
+bool
+rights_has_withdrawn(const Session *session, const char *filter)
+{
+	return filter != NULL ? consent_is_withdrawn(session->rare->consent, filter)
+	                      : consent_is_narrow(session->rare->consent);
+}
+
+void
+rights_list_filters(const Session *session, bool with_granted, GQueue *filters)
+{
+	if (session->filters == NULL || !(with_granted || rights_has_withdrawn(session, NULL)))
+		return;
+	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
+	     node = g_tree_node_next(node))
+		if (with_granted || rights_has_withdrawn(session, g_tree_node_key(node)))
+			g_queue_push_tail(filters, g_strdup(g_tree_node_key(node)));
+}
+
+bool
+rights_describe_filter(const Session *session, const char *filter, VmqAccess *access)
+{
+	if (!session_has_filter(session, filter))
+		return false;
+	*access = (VmqAccess){
+		.kind = VMQ_ACCESS_SUBSCRIBE, .client = session->client, .topic = filter};
+	access->qos = session_read_filter(g_tree_lookup_node(session->filters, filter)).qos;
+	return true;
+}
+
+bool
+rights_settle_recheck(Session *session, const char *filter, bool is_granted)
+{
+	if (session->rights.state == RIGHTS_REVOKED || !session_has_filter(session, filter) ||
+	    !consent_set_withdrawn(need_consent(session), filter, !is_granted))
+		return false;
+	queue_recheck_all(&session->queue);
+	await_review(session, RIGHTS_UNREVIEWED);
+	return true;
 }
 
 void

@@ -20,6 +20,7 @@
  * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. During a round
  * all messages are queued. Afterwards a withdrawn subscription makes the session PARTIAL. With a service, a
  * message that is checked needs a granted subscription that matches it, so one that was left leaves nothing behind.
+ * Between rounds, a recheck (net/recheck.h) can withdraw or grant a single subscription.
  *
  * Nothing of this is in the journal, because the start begins an epoch, and each connection a round.
  *
@@ -61,6 +62,18 @@ void rights_doubt_consent(Session *session);
  */
 char *rights_next_doubt(Session *session, VmqAccess *access);
 void  rights_settle_doubt(Session *session, bool is_granted); /* directly after that */
+
+/* Whether the service has withdrawn this subscription; if `filter` is NULL, any. */
+bool rights_has_withdrawn(const Session *session, const char *filter);
+
+/* Appends copies of the filters of withdrawn subscriptions, and perhaps of the others. */
+void rights_list_filters(const Session *session, bool with_granted, GQueue *filters);
+
+/* Makes the question about a subscription, which points to `filter`. False: the client has left it. */
+bool rights_describe_filter(const Session *session, const char *filter, VmqAccess *access);
+
+/* Applies an answer outside a round, and returns whether that is a change. It never calls the outlet. */
+bool rights_settle_recheck(Session *session, const char *filter, bool is_granted);
 
 /* For operators. */
 bool rights_awaits_service(const Session *session);

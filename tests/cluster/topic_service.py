@@ -4,6 +4,7 @@
 import contextlib
 
 from lib import cluster
+from lib.control import vibemqctl
 from lib.dead_nodes import SESSION, Nodes
 from lib.deciding import Deciding
 from lib.pair import await_filters
@@ -52,6 +53,29 @@ def return_while_the_service_is_down(nodes):
     for topic in "a/2", "b/2":
         bob.published(topic, topic.encode(), 1)
     take(ann, "b/2")
+
+
+@test
+def a_session_at_a_mount_point_of_its_login_moves_and_regains_a_refused_subscription(nodes):
+    def why():
+        return vibemqctl(nodes[2], "why", "a/2", "--to", "ann")
+
+    for node in nodes.nodes:
+        node.settings["plugins"][-1]["sources"] = [nodes.service.source(mount_point_attribute="team")]
+        node.reload()
+    nodes.service.logins = {user: {"client_attrs": {"team": team}}
+                            for user, team in (("ann", "north/"), ("bob", "north/"), ("eve", "south/"))}
+    leave_messages(nodes)
+    nodes.service.denied.add(("ann", "north/a/#"))
+    ann = connect(nodes[2], 1)
+    take(ann, "b/1")
+    assert "denied the subscription" in why(), why()
+    nodes.service.denied.clear()
+    wait_until(lambda: "denied the subscription" not in why(), 30)
+    eve, bob = login(nodes[3], "eve", "ann"), login(nodes[3], "bob")
+    eve.published("a/other", b"", 1)
+    bob.published("a/2", b"a/2", 1)
+    take(ann, "a/2")
 
 
 @test

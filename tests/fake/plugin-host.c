@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#define MAX_COUNTERS 16u
+#define MAX_COUNTERS 32u
 #define MAX_JOBS 64u
 
 typedef struct {

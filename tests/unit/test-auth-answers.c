@@ -41,10 +41,39 @@ START_TEST(an_answer_holds_for_the_same_access_until_its_time_is_over)
 	}
 	ck_assert(!has(answers, "t", 1000));
 	add(answers, "t", 1000);
-	ck_assert_int_eq(answers_expire(answers, 1999), 2000);
+	ck_assert_int_eq(answers_expire(answers, 1999), 0);
 	ck_assert(has(answers, "t", 1999));
 	ck_assert_int_eq(answers_expire(answers, 2000), 0);
 	answers_free(answers);
+}
+END_TEST
+
+START_TEST(an_ended_yes_is_remembered_until_the_common_memory_is_needed)
+{
+	Answers         *small = answers_new(1000, 10), *large = answers_new(1000, 1000000);
+	const VmqAccess  access = {.topic = "t"};
+	g_autofree char *topic = g_strnfill(60000, 'x');
+	int64_t          ends_ms;
+
+	add(small, "t", 0);
+	add(large, "t", 0);
+	add(large, topic, 0);
+	ck_assert_int_eq(answers_expire(large, 999), 1000);
+	ck_assert_int_gt(answers_expire(large, 1000), 1000);
+	ck_assert(answers_find_last_yes(large, &access, &ends_ms) && ends_ms == 1000);
+	for (unsigned i = 0; i < 400; i++) {
+		topic[i] = 'y';
+		add(large, topic, 1000);
+	}
+	ck_assert_int_eq(answers_expire(large, 1000), 2000);
+	ck_assert(!answers_find_last_yes(large, &access, &ends_ms));
+	answers_end_all(small);
+	answers_expire(small, 1000);
+	ck_assert(!has(small, "t", 0) && answers_find_last_yes(small, &access, &ends_ms));
+	answers_add(small, &access, "no", 1000);
+	ck_assert(!answers_find_last_yes(small, &access, &ends_ms));
+	answers_free(small);
+	answers_free(large);
 }
 END_TEST
 
@@ -86,5 +115,6 @@ START_TEST(a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)
 END_TEST
 
 UNIT_MAIN("auth-answers", an_answer_holds_for_the_same_access_until_its_time_is_over,
+          an_ended_yes_is_remembered_until_the_common_memory_is_needed,
           a_full_cache_replaces_its_oldest_answer_but_none_for_a_huge_topic,
           a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)

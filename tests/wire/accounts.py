@@ -223,6 +223,12 @@ def only_a_listener_that_says_so_accepts_unknown_users_and_known_ones_need_their
         assert stranger.expect(p.CONNACK).reason == LET_IN
         broker.reload()
         stranger.pinged()
+        for user, add_user in (("kim", lambda: add(broker, "kim")),
+                               ("lee", lambda: (write_users(broker, "ann", "lee"), broker.reload()))):
+            early = broker.open(5, 1).connected(user, username=user, password="any")
+            add_user()
+            early.expect_closed(NOT_AUTHORIZED)
+        stranger.pinged()
         own["allow_unknown_users"] = False
         broker.reload()
         stranger.expect_closed(NOT_AUTHORIZED)

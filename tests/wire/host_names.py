@@ -8,11 +8,12 @@ import contextlib
 import socket
 import subprocess
 
-from lib import dns
+from lib import dns, packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.machine import NO_NAMESPACES
 from lib.mqtt import Conversation
+from lib.service import Service
 from lib.tap import run, skip, test
 from lib.wait import wait_until
 
@@ -136,6 +137,22 @@ def the_console_is_at_both_loopback_addresses_unless_one_is_written():
     for options, expected in ({}, BOTH), ({"address": "127.0.0.1:9883"}, ["127.0.0.1"]):
         with Daemon({"plugins": [dict(options, name="http")]}):
             assert listening(9883) == expected
+
+
+@test
+def an_http_service_is_found_at_its_new_address():
+    def is_let_in():
+        client = broker.open()
+        client.connect("", username="200", password="x")
+        return client.expect(p.CONNACK).reason == 0
+
+    with contextlib.closing(Service()) as service:
+        http = {"url": service.url.replace("127.0.0.1", "auth.test")}
+        with Daemon({"plugins": [{"name": "auth", "sources": [{"http": http}]}]}) as broker:
+            for address, is_there in ("127.0.0.2", False), ("127.0.0.1", True):
+                with open("/etc/hosts", "w", encoding="utf-8") as hosts:
+                    hosts.write(address + " auth.test\n")
+                wait_until(lambda: is_let_in() == is_there, 30)
 
 
 dns.in_namespace()
