@@ -5,6 +5,7 @@ vibemqd must accept each configuration. In the files for Docker Compose and Kube
 and labels that refer to each other must agree.
 """
 import os
+import re
 import subprocess
 import tempfile
 
@@ -65,6 +66,15 @@ def the_configurations_of_the_nodes_are_accepted():
     for path in ("cluster/node1.yaml", "cluster/node2.yaml", "cluster/node3.yaml", "docker/vibemqd.yaml"):
         with open(os.path.join(TOP, "contrib", path), encoding="utf-8") as file:
             assert_accepted(file.read())
+
+
+@test
+def the_image_accepts_the_variables_for_a_raspberry_pi():
+    with open(os.path.join(TOP, "docs/one-node.md"), encoding="utf-8") as file:
+        variables = dict(re.findall(r"`(VIBEMQ__\w+)=(\w+)`", file.read()))
+    assert variables
+    with open(os.path.join(TOP, "contrib/docker/vibemqd.yaml"), encoding="utf-8") as file:
+        assert_accepted(file.read(), **variables)
 
 
 @test
