@@ -378,9 +378,9 @@ durable_get_delivery_haste(const VmqMsg *msg)
 }
 
 Haste
-durable_get_outcome_haste(const VmqMsg *msg)
+durable_get_outcome_haste(const VmqMsg *msg, uint8_t qos)
 {
-	if (follow_exists() || (msg != NULL && msg->qos == 2))
+	if (follow_exists() || (msg != NULL && qos == 2))
 		return durable_get_delivery_haste(msg);
 	return HASTE_SOON;
 }
@@ -519,7 +519,7 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 {
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
-	journal_set_haste(durable_get_outcome_haste(msg));
+	journal_set_haste(durable_get_outcome_haste(msg, msg->qos));
 	journal_write_step(&(StepRecord){.type = RECORD_DROPPED,
 	                                 .session = record_addr(session),
 	                                 .message = msg->name,

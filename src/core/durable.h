@@ -81,7 +81,7 @@ Haste durable_get_delivery_haste(const VmqMsg *msg); /* `msg` may be NULL */
  * The same for the records that a message was sent, acknowledged or dropped. A crash that loses them only
  * repeats QoS 1 messages or a PUBREL, so at a single broker they share the sync of a later message.
  */
-Haste durable_get_outcome_haste(const VmqMsg *msg);
+Haste durable_get_outcome_haste(const VmqMsg *msg, uint8_t qos);
 
 /*
  * For a round: writes the content of a message unless it has been written since the round began,

@@ -64,6 +64,7 @@ on_sent(Image *image, ImageSession *session, const Record *record)
 		return;
 	image_remove_delivery(image, find_sent(image, session, record));
 	image_unlink_delivery(image, delivery);
+	session->last_id = (uint16_t) record->packet_id;
 	delivery->key = record->packet_id;
 	delivery->is_sent = true;
 	image_link_delivery(image, delivery);

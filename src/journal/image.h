@@ -48,6 +48,7 @@ typedef struct {
 	GQueue       in_flight; /* the same in the order in which they were sent */
 	GQueue       segments;  /* of ImageRecord, RECORD_SEGMENT, in their order */
 	GHashTable  *segment_links; /* by name; NULL: none */
+	uint16_t     last_id;       /* the packet identifier of the last RECORD_SENT; 0: none */
 } ImageSession;
 
 typedef struct ImageDelivery ImageDelivery;

@@ -3,6 +3,7 @@
 #include "session/load.h"
 
 #include "base/clock.h"
+#include "journal/follow.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "session/dedup.h"
@@ -153,7 +154,7 @@ load_in_flight(Session *session, const ImageDelivery *stored, Origin origin)
 	delivery.is_written = !is_foreign && delivery.msg != NULL;
 	window_restore(&session->window, delivery, packet_id);
 	if (is_foreign && delivery.msg != NULL)
-		session_write_sent(session, window_find(&session->window, packet_id));
+		session_write_sent(session, window_find(&session->window, packet_id), false);
 	else if (is_foreign)
 		session_write_id(session, RECORD_ACCEPTED, packet_id);
 }
@@ -261,6 +262,19 @@ load_segments(Session *session, const ImageSession *stored, Origin origin)
 		                                                      : SEGMENTS_MOVED);
 }
 
+/*
+ * A crash can lose the last SENT records of a single broker. These messages still get the same packet
+ * identifiers and the DUP flag [MQTT-4.4.0-1].
+ */
+static void
+resume_sending(Session *session, const ImageSession *stored)
+{
+	if (stored->last_id != 0)
+		session->window.last_id = stored->last_id;
+	if (stored->waiting.length > 0 && image_read(stored->settings).time_ms == 0)
+		session_change_rare(session)->n_maybe_sent = stored->waiting.length;
+}
+
 void
 load_messages(Session *session, const ImageSession *stored, Origin origin)
 {
@@ -274,6 +288,8 @@ load_messages(Session *session, const ImageSession *stored, Origin origin)
 		tail = tail->next;
 	room_set_unlimited(origin == FROM_MOVE);
 	load_list(session, stored->in_flight.head, NULL, origin, &dedup);
+	if (session != NULL && origin == FROM_JOURNAL && !follow_exists())
+		resume_sending(session, stored);
 	load_list(session, stored->waiting.head, tail, origin, &dedup);
 	if (session != NULL && stored->segments.length > 0)
 		load_segments(session, stored, origin);

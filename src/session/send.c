@@ -106,6 +106,8 @@ session_complete(Session *session, InFlight *flight)
 		session_write_done(session, flight);
 	if (G_UNLIKELY(session->is_member))
 		failure_note_done(session, &flight->delivery);
+	if (G_UNLIKELY(session->rare->n_maybe_sent > 0)) /* the rest found no room in the window */
+		session_change_rare(session)->n_maybe_sent = 0;
 	window_complete(&session->window, flight);
 }
 
@@ -141,18 +143,23 @@ begin_wait(InFlight *flight)
 
 /* Sends a QoS 1 or 2 message for the first time. Takes the delivery. */
 static void
-send_new(Session *session, Delivery delivery)
+send_new(Session *session, Delivery delivery, bool is_live)
 {
 	InFlight *flight = window_add(&session->window, delivery);
+	bool      dup = false;
 
+	if (!is_live && G_UNLIKELY(session->rare->n_maybe_sent > 0)) {
+		session_change_rare(session)->n_maybe_sent--;
+		dup = delivery.qos == 1;
+	}
 	flight->since_s = delivery.n_ids <= 1 ? delivery.queued_s : 0;
 	begin_wait(flight);
 	note_qos(session, delivery.qos);
 	if (delivery.is_shared)
 		shares_count(session, delivery.group);
 	if (session_is_written(session, flight))
-		session_write_sent(session, flight);
-	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, false) ==
+		session_write_sent(session, flight, is_live);
+	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, dup) ==
 	    OUTLET_TOO_LARGE)
 		drop_too_large(session, flight);
 	else
@@ -314,7 +321,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
 		failure_prepare(session, &delivery);
 	if (session->outlet != NULL && !has_to_wait(session, qos) && has_room_for_new(session))
-		send_new(session, delivery);
+		send_new(session, delivery, true);
 	else
 		enqueue_routed(session, delivery);
 }
@@ -336,7 +343,7 @@ session_receive(Session *session, Delivery delivery)
 	} else if (delivery.qos == 0 && session->outlet == NULL && !core_limits()->queue_qos0) {
 		delivery_clear(&delivery);
 	} else if (may_send && has_room_for_new(session)) {
-		send_new(session, delivery);
+		send_new(session, delivery, false);
 	} else {
 		enqueue(session, delivery);
 		if (session->outlet == NULL)
@@ -438,7 +445,7 @@ send_waiting(Session *session, Delivery delivery)
 	if (msg_is_expired(delivery.msg, vmq_now_ms())) {
 		queue_refuse(&session->queue, delivery, DROP_EXPIRED);
 	} else if (delivery.qos > 0) {
-		send_new(session, delivery);
+		send_new(session, delivery, false);
 	} else {
 		send_qos0(session, &delivery);
 		delivery_clear(&delivery);

@@ -110,6 +110,9 @@ typedef struct {
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
 	int64_t wait_begins_ms; /* see consumer_sample_wait(); 0: the client was never held up */
+
+	/* After a crash, so many of the first queued messages may have been sent without a record. */
+	uint32_t n_maybe_sent;
 } SessionRare;
 
 /* The fields that each delivery reads come first, so that they share cache lines. */
@@ -152,6 +155,7 @@ struct Session {
 	bool was_in_stall : 1; /* connected during the present stall, so messages may have passed */
 	bool has_receive_maximum : 1; /* of SessionTerms */
 	bool has_queued_retained : 1; /* beyond half of its limits: see enqueue_retained() */
+	bool lacks_last_id       : 1; /* since a round, the journal does not know Window.last_id */
 	bool is_member           : 1; /* it has had a shared subscription */
 
 	uint8_t  hold;         /* SessionHold */
@@ -406,7 +410,8 @@ void session_write_unsubscribe(Session *session, const char *filter);
 /* How far the retained messages for a subscription have been sent, if that is not over. */
 void session_write_progress(Session *session, const char *filter);
 
-void session_write_sent(Session *session, InFlight *flight);
+/* `is_live`: the message has just been published, and has not waited in the queue. */
+void session_write_sent(Session *session, InFlight *flight, bool is_live);
 void session_write_done(Session *session, InFlight *flight);
 
 /* Whether these two may have something to write. It costs less than to call them. */

@@ -192,15 +192,25 @@ session_write_unsubscribe(Session *session, const char *filter)
 
 /* ---- messages for the client ---- */
 
+static Haste
+get_outcome_haste(const InFlight *flight)
+{
+	return durable_get_outcome_haste(flight->delivery.msg, flight->delivery.qos);
+}
+
+/* The record is lazy only if a start can make up for its loss: see resume_sending() in load.c. */
 static void
-write_sent(Session *session, InFlight *flight)
+write_sent(Session *session, InFlight *flight, bool is_live)
 {
 	delivery_write(&session->queue, &flight->delivery);
 
 	uint32_t         group = delivery_grant(&flight->delivery).group;
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
-	journal_set_haste(durable_get_outcome_haste(flight->delivery.msg));
+	journal_set_haste(is_live && !session->lacks_last_id
+	                          ? get_outcome_haste(flight)
+	                          : durable_get_delivery_haste(flight->delivery.msg));
+	session->lacks_last_id = false;
 	put_step(session, &(StepRecord){.type = RECORD_SENT,
 	                                .message = flight->delivery.msg->name,
 	                                .flags = group != 0 ? RECORD_SHARED : 0,
@@ -215,10 +225,10 @@ write_sent(Session *session, InFlight *flight)
  * message that it was sent [MQTT-4.8.2-5].
  */
 void
-session_write_sent(Session *session, InFlight *flight)
+session_write_sent(Session *session, InFlight *flight, bool is_live)
 {
 	if (session->is_durable)
-		write_sent(session, flight);
+		write_sent(session, flight, is_live);
 	else if (flight->delivery.qos == 2)
 		delivery_write_drop(&session->queue, &flight->delivery);
 }
@@ -226,7 +236,7 @@ session_write_sent(Session *session, InFlight *flight)
 void
 session_write_done(Session *session, InFlight *flight)
 {
-	journal_set_haste(durable_get_outcome_haste(flight->delivery.msg));
+	journal_set_haste(get_outcome_haste(flight));
 	if (session->is_durable)
 		session_write_id(session, RECORD_DONE, flight->packet_id);
 	else
@@ -312,8 +322,9 @@ copy_everything(Session *session)
 		}
 		delivery_write_again(&session->queue, &flight->delivery);
 		flight->delivery.is_written = true;
-		session_write_sent(session, flight);
+		session_write_sent(session, flight, false);
 	}
+	session->lacks_last_id = true;
 	queue_write_all(&session->queue);
 	if (session->move != NULL && session->move->ops->each_kept != NULL)
 		session->move->ops->each_kept(session->move->data, copy_kept, session);

@@ -84,6 +84,21 @@ def an_acknowledgement_is_written_although_nothing_follows(broker):
 
 
 @test
+@within(120)
+def after_a_crash_a_message_has_its_packet_identifier_and_the_dup_flag(broker):
+    reader = deliver_one(broker, 1)
+    for i in range(8):
+        broker.client("sensor%d" % i).published("t", b"open", 1)
+        sent = reader.expect_publish("t", b"open", dup=0)
+        broker.kill()
+        broker.start().client("sensor").published("t", b"new", 1)
+        reader = recorder(broker, session_present=1)
+        reader.taken("t", b"open", id=sent.id, dup=1)
+        reader.taken("t", b"new", dup=0)
+        reader.pinged()
+
+
+@test
 def a_crash_repeats_at_most_the_pubrel_of_qos_2(broker):
     with deliver_one(broker, 2).socket:
         broker.kill()
