@@ -21,9 +21,12 @@
 /* A connection repeats its failed questions for so long. */
 #define RETRY_MS 30000
 
-/* The pause between two attempts grows from the first to the second, less a random part. */
+/*
+ * The pause between two attempts grows from the first to the second, less a random part. It must end
+ * within the 3 s for which a client's new connection waits for the packets of its former one.
+ */
 #define PAUSE_LEAST_MS 1000
-#define PAUSE_MOST_MS  4000
+#define PAUSE_MOST_MS  2500
 
 /* Reference-counted: by its asker, by each call to another worker, and by worker 0 while it has `rights`. */
 typedef struct {

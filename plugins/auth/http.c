@@ -83,7 +83,7 @@ note_failure(const HttpAsk *ask)
 	const Question *question = &ask->question;
 	guint           sender = vmq_str_hash(question->username != NULL ? question->username : "");
 
-	if (question->kind == ASK_LOGIN)
+	if (question->kind == ASK_LOGIN || question->was_granted)
 		sender = sender * 31 + vmq_str_hash(question->client_id);
 	outage_note(&ask->service->outages[question->kind], sender,
 	            ask->is_review || !request_was_sent(ask->request), vmq_now_ms());
@@ -109,12 +109,15 @@ read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *erro
 		g_strdup_printf("it answered with status %u%s", status,
 	                        status == 204 ? "; set allow_204 if that means yes" : "");
 	const char *why = status != 0 ? answer : error;
+	const char *effect =
+		kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet";
 
+	if (ask->is_review && ask->question.was_granted)
+		effect = "its subscription keeps delivering";
 	vmq_counter_add(failures, 1);
 	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
 	                "the HTTP service at %s does not say whether a client %s, so %s: %s",
-	                service->targets[kind].host, subjects[kind],
-	                kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet",
+	                service->targets[kind].host, subjects[kind], effect,
 	                verdict.doubt != NULL ? verdict.doubt : why);
 	return verdict;
 }

@@ -329,8 +329,8 @@ read_mount(JsonObject *object, const char *name, LoginRights **rights)
 
 	if (name == NULL && attributes != NULL && has_prefix_attribute(attributes))
 		return "client_attrs in its body has a prefix for topics; set "
-		       "mount_point_attribute "
-		       "to the name of that attribute, or to none to ignore all attributes";
+		       "mount_point_attribute to the name of that attribute, or to none to "
+		       "ignore all attributes";
 	if (name == NULL)
 		return NULL;
 
@@ -343,8 +343,7 @@ read_mount(JsonObject *object, const char *name, LoginRights **rights)
 	if (!mount_is_valid(mount) || mount_names_user(mount) ||
 	    mount_has_foreign_placeholder(mount) || g_regex_match_simple("\\p{Cc}", mount, 0, 0))
 		return "the member of client_attrs that mount_point_attribute names must end with "
-		       "a "
-		       "slash, and have no wildcard, placeholder, control character or leading $";
+		       "a slash, and have no wildcard, placeholder, control character or leading $";
 	*rights = login_rights_set_mount(*rights, mount);
 	return NULL;
 }

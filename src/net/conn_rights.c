@@ -9,6 +9,8 @@
 
 #include "base/container.h"
 #include "core/message.h"
+#include "net/pings.h"
+#include "session/inspect.h"
 
 static void
 on_wake(void *data)
@@ -20,6 +22,14 @@ on_wake(void *data)
 		worker_at_turn_end(worker_here(), TURN_WORK, &conn_change_rare(conn)->next_turn);
 }
 
+/* For a client that has gone. Bytes that are still in its socket may end with DISCONNECT. */
+static bool
+is_will_due(const Conn *conn)
+{
+	return session_inspect(conn->session).has_will && stream_ends_within(conn->stream, 0) &&
+	       pings_count_packets(conn->stream, MQTT_DISCONNECT) == 0;
+}
+
 VmqRuling
 conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
 {
@@ -27,7 +37,8 @@ conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
 
 	/* Each packet that a client has left behind would wait for a timeout, and its will for all. */
 	if (G_UNLIKELY(inquiry_has_just_failed(inquiry)) &&
-	    stream_ends_within(conn->stream, SIZE_MAX))
+	    stream_ends_within(conn->stream, SIZE_MAX) &&
+	    (!inquiry_is_retry(inquiry) || is_will_due(conn)))
 		may_ask = false;
 
 	VmqRuling ruling = inquiry_decide(inquiry, access, may_ask ? on_wake : NULL);

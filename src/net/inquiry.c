@@ -38,6 +38,7 @@ struct Inquiry {
 	Question  of_packet, of_review;
 	Question *on_its_way; /* NULL: none is */
 	int64_t   failed_ms;  /* 0: the last answer was a useful one */
+	bool      is_retry;   /* the last question for a packet is to be asked again */
 
 	Session *reviewed; /* NULL: its session doubts nothing */
 	TurnTask review;
@@ -100,6 +101,8 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 	Inquiry *inquiry = data;
 
 	g_assert(inquiry->on_its_way != NULL);
+	if (inquiry->on_its_way == &inquiry->of_packet)
+		inquiry->is_retry = ruling == VMQ_RULING_UNKNOWN;
 	if (ruling == VMQ_RULING_UNKNOWN) /* the connection asks again when it wakes */
 		g_clear_pointer(&inquiry->on_its_way->topic, g_free);
 	inquiry->on_its_way->ruling = ruling;
@@ -201,6 +204,12 @@ bool
 inquiry_has_just_failed(const Inquiry *inquiry)
 {
 	return inquiry->failed_ms != 0 && vmq_now_ms() - inquiry->failed_ms < JUST_MS;
+}
+
+bool
+inquiry_is_retry(const Inquiry *inquiry)
+{
+	return inquiry->is_retry;
 }
 
 /* ---- what the session doubts ---- */

@@ -33,6 +33,7 @@ VmqRuling inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake);
 VmqRuling inquiry_peek(const Inquiry *inquiry, VmqAccess *access);
 
 bool inquiry_has_just_failed(const Inquiry *inquiry);
+bool inquiry_is_retry(const Inquiry *inquiry); /* whether the failed question is to be repeated */
 
 /* Asks about all that the session doubts, and tries again and again while the service fails. */
 void inquiry_review(Inquiry *inquiry, Session *session);

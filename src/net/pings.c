@@ -14,10 +14,10 @@
 /* Some clients wait only three seconds for PINGRESP, whatever their keep alive is. */
 #define LOOK_MS 1000
 
-static unsigned
-count_pings(VmqBytes packets)
+unsigned
+pings_count_packets(const VmqStream *stream, MqttType type)
 {
-	Reader   in = reader_of(packets);
+	Reader   in = reader_of(stream_get_kept(stream));
 	unsigned n = 0;
 	uint8_t  first_byte;
 	uint32_t size;
@@ -25,7 +25,7 @@ count_pings(VmqBytes packets)
 
 	while (reader_u8(&in, &first_byte) && reader_varint(&in, &size) &&
 	       reader_take(&in, size, &rest))
-		n += first_byte == MQTT_PINGREQ << 4 && size == 0;
+		n += first_byte == type << 4 && (size == 0 || type != MQTT_PINGREQ);
 	return n;
 }
 
@@ -50,7 +50,7 @@ pings_look(Pings *pings, VmqStream *stream, uint16_t keep_alive_s, int64_t slowe
 	plan_look(pings, keep_alive_s);
 
 	bool     has_all = stream_read_ahead(stream, memory_is_pressed() ? 0 : AHEAD_BYTES);
-	unsigned n_new = count_pings(stream_get_kept(stream));
+	unsigned n_new = pings_count_packets(stream, MQTT_PINGREQ);
 
 	n_new -= MIN(n_new, pings->n_answered);
 	pings->n_answered += n_new;

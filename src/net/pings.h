@@ -12,6 +12,7 @@
  */
 #pragma once
 
+#include "mqtt/packet.h"
 #include "net/stream.h"
 
 typedef struct {
@@ -19,6 +20,9 @@ typedef struct {
 	int64_t  unasked_ms; /* from then on the client may get PINGRESP unasked */
 	unsigned n_answered; /* unread PINGREQs that have got their answer; the owner counts down */
 } Pings;
+
+/* Counts the packets of a type without flags that were read, but are not processed yet. */
+unsigned pings_count_packets(const VmqStream *stream, MqttType type);
 
 /* The client is slowed from now on. */
 void pings_begin(Pings *pings, uint16_t keep_alive_s);

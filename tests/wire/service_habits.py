@@ -230,6 +230,7 @@ def with_go_auth_only_a_refusal_withdraws_a_subscription():
             broker.decide = answer_topic("a/#", answer)
             await_questions(broker, "a/#", 2)
             assert hears(sender, ann, "a")
+        assert broker.logged("so its subscription keeps delivering")
         broker.decide = answer_topic("a/#", NO)
         wait_until(lambda: not hears(sender, ann, "a"), 30)
         broker.decide = lambda _: None
@@ -292,6 +293,7 @@ def a_fleet_outlasts_an_outage_and_a_reload_and_then_asks_once_for_each_device()
             broker.decide = lambda members: {"t": failure, "new": DOWN}.get(topic_of(members))
             ids = [device.publish("t", b"t", 1) for device in fleet]
             await_questions(broker, "t", len(fleet))
+            wait_until(lambda: ask(broker, "health")[0]["health"] == "degraded", 20)
             assert publish(other, "new") == UNSPECIFIED
             broker.reload()
             await_questions(broker, "t", len(fleet))
@@ -301,6 +303,29 @@ def a_fleet_outlasts_an_outage_and_a_reload_and_then_asks_once_for_each_device()
                 reader.expect_publish("t", b"t")
             reader.expect_quiet()
             assert answered.count("t") == len(fleet)
+
+
+@test
+def the_message_of_a_client_that_has_gone_outlasts_an_outage_unless_its_will_is_due():
+    with started("vibemq", rights_cache="0s") as broker:
+        reader = login(broker, "reader")
+        fleet = {name: login(broker, name, will=p.Will("will", name.encode())) for name in ("quick", "late", "dead")}
+        fleet["plain"] = login(broker, "plain")
+        for name, device in fleet.items():
+            device.published(name, b"", 0)
+        reader.subscribed("#")
+        broker.decide, goodbye = lambda _: DOWN, p.disconnect(5, None, None)
+        for name, device in fleet.items():
+            device.send(p.publish(5, name, b"", 0, None) + (goodbye if name == "quick" else b""))
+        await_questions(broker, "late", 1)
+        fleet["late"].send(goodbye)
+        for device in fleet.values():
+            device.socket.close()
+        reader.expect_publish("will", b"dead")
+        await_questions(broker, "late", 2)
+        broker.decide = lambda _: None
+        assert {reader.expect(p.PUBLISH).topic for _ in range(3)} == {"quick", "late", "plain"}
+        reader.expect_quiet()
 
 
 @test
@@ -314,7 +339,7 @@ def a_question_is_repeated_a_few_times_and_not_for_ever():
         wait_until(lambda: broker.logged("packets of client=ann are refused") or time.sleep(0.5), 60)
         ann.expect(p.PUBACK, id=id, reason=UNSPECIFIED)
         assert publish(ann, "b") == UNSPECIFIED
-        assert 2 < topics(broker).count("a") <= 21 and topics(broker).count("b") == 2
+        assert 2 < topics(broker).count("a") <= 28 and topics(broker).count("b") == 2
 
 
 @test
