@@ -36,7 +36,7 @@ input_reserve(Buf *in, InputPlan plan, size_t unread)
 {
 	size_t arrived = MIN(buf_size(in) + MAX(unread, 1), plan.size);
 
-	g_assert(buf_size(in) < plan.size);
+	g_assert(in->data != NULL && buf_size(in) < plan.size);
 	if (get_capacity(in, plan) < arrived)
 		resize(in, plan, MIN(MAX(2 * arrived, INPUT_LEAST_BYTES), plan.size));
 	return get_capacity(in, plan) - buf_size(in);

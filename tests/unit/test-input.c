@@ -32,7 +32,7 @@ receive_at_random(GRand *random, const uint8_t *packet)
 		buf_append(&in, packet + buf_size(&in), pick(random, 1, MIN(space, unread)));
 	}
 	ck_assert_uint_eq(in.room, plan.headroom + plan.size + plan.tailroom);
-	ck_assert(memcmp(in.data + plan.headroom, packet, plan.size) == 0);
+	ck_assert(in.data != NULL && memcmp(in.data + plan.headroom, packet, plan.size) == 0);
 	buf_free(&in);
 }
 
