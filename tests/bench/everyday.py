@@ -3,6 +3,7 @@
 
 Each run starts a new broker, and the brokers take turns. Only vibemqd writes to disk before it acknowledges.
 The rate and the costs are for published messages, on all nodes together; the latency is that of their delivery.
+The data is in TMPDIR, which should be on a disk: on tmpfs a sync costs nothing.
 """
 import argparse
 import concurrent.futures
@@ -71,9 +72,10 @@ def measure(broker, row, seconds):
     steady, rate = [one for one in samples if LEAVING_S <= ended - one[0] <= seconds], report["published_per_s"]
     if len(steady) < 2 or not rate or "latency_us" not in report:
         return "nothing was measured; raise --seconds"
-    elapsed, syncs, *written = (last - first for first, last in zip(steady[0], steady[-1]))
+    elapsed, syncs, wchar, write_bytes = (last - first for first, last in zip(steady[0], steady[-1]))
+    written = wchar if syncs and not write_bytes else min(wchar, write_bytes)       # tmpfs counts no write_bytes
     return (rate, 1e6 * report["broker"]["cpu_s"] / report["seconds"] / rate, report["latency_us"]["p50"],
-            report["latency_us"]["p99"], syncs / elapsed / rate, min(written) / elapsed / rate)
+            report["latency_us"]["p99"], syncs / elapsed / rate, written / elapsed / rate)
 
 
 def measure_ours(build, workers, files, row, seconds):
