@@ -425,7 +425,7 @@ form_new(const VmqConf *conf, GError **error)
 	form->rule =
 		(VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
 	                      g_strdup(vmq_conf_get_string(conf, "verdict_value")),
-	                      form->dialect.style, is_none ? NULL : g_strdup(attribute), is_none};
+	                      is_none ? NULL : g_strdup(attribute), form->dialect.style, is_none};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
 		begin_question(form, kind);
 	if (!read_options(form, conf, error))

@@ -50,11 +50,11 @@ typedef enum {
 
 /* The operator's own yes replaces the style. */
 typedef struct {
-	char        *member; /* such as "data.allow"; NULL: the whole body */
-	char        *value;  /* NULL: the operator has none */
-	VerdictStyle style;
+	char *member;          /* such as "data.allow"; NULL: the whole body */
+	char *value;           /* NULL: the operator has none */
 	char *mount_attribute; /* the member of "client_attrs" with the mount point; NULL: none */
-	bool  ignores_attributes;
+	VerdictStyle style;
+	bool         ignores_attributes;
 } VerdictRule;
 
 /* What was asked. A yes that changes it is not understood. */

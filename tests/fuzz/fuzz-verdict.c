@@ -40,7 +40,7 @@ read_body(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	char               member[] = "data.allow", value[] = "true";
+	char               member[] = "data.allow", value[] = "true", attribute[] = "team";
 	const VerdictTopic about = {.topic = "a/u", .qos = 1};
 	const VerdictRule  rules[] = {{.style = VERDICT_BY_ANY_FORM},
 	                              {.style = VERDICT_BY_RESULT_ALLOW},
@@ -49,6 +49,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	                              {.style = VERDICT_BY_TEXT_OK},
 	                              {.style = VERDICT_BY_STATUS},
 	                              {.value = value},
+	                              {.mount_attribute = attribute},
 	                              {.member = member, .value = value}};
 
 	for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
