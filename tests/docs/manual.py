@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """manual.py - the manual pages have every option, with the facts of its table, and every public function
 
-An option is described like this. The second line is made from the table, and --fix writes it:
+An option's entry has one sentence on its purpose, its facts, and then what an operator must know.
+The line with the facts is made from the table, and --fix writes it:
 
     .It Cm drain_timeout : Ar duration
-    .Bq default 10s, 100ms to 10m, reload
     The longest time that the broker takes to stop.
+    .Bq default 10s, 100ms to 10m, reload
 
 After ./dev test tests/docs has built what it needs:
 
@@ -29,9 +30,10 @@ PLUGINS = sorted(path.parent.name for path in TOP.glob("plugins/*/local.mk"))
 UNITS = {"duration": (("d", 86400000), ("h", 3600000), ("m", 60000), ("s", 1000), ("ms", 1)),
          "size": (("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), (" bytes", 1)),
          "text": ((" bytes", 1),), "number": (("", 1),)}
-ENTRY = re.compile(r"^(\.It Cm (\w+) : .*\n)(\.Bq .*\n)?", re.M)
+TEXT = r"(?!\.(?:It|El|Bl|Bd|Bq|Pp)\b).*"
+ENTRY = re.compile(r"^(\.It Cm (\w+) : .*\n)((?:%s\n)*?%s\.\n)?(\.Bq .*\n)?" % (TEXT, TEXT), re.M)
 
-# `words` must be in the first line of the entry; `facts` is the second line.
+# `words` must be in the first line of the entry; `facts` is the line after its first sentence.
 Option = collections.namedtuple("Option", "key words facts")
 
 
@@ -72,8 +74,8 @@ def options_of_pages():
 
 
 def wanted(options):
-    return " or ".join(sorted({"\n    .It Cm %s : %s\n    %s" % (o.key, " | ".join(o.words) or "…", o.facts)
-                               for o in options}))
+    return " or ".join(sorted({"\n    .It Cm %s : %s\n    Its purpose.\n    %s"
+                               % (o.key, " | ".join(o.words) or "…", o.facts) for o in options}))
 
 
 def differences(page, text, options):
@@ -81,14 +83,14 @@ def differences(page, text, options):
     left = list(options)
     described = set()
     for entry in ENTRY.finditer(text):
-        head, key, facts = entry.groups("")
+        head, key, purpose, facts = entry.groups("")
         place = "%s:%d" % (page, text.count("\n", 0, entry.start()) + 1)
         named = [o for o in options if o.key == key]
         fitting = [o for o in named if o.facts == facts and set(o.words) <= set(head.split())]
         unused = [o for o in fitting if o in left]
         if not named:
             yield "%s: there is no option %s" % (place, key)
-        elif not fitting:
+        elif not fitting or facts and not purpose:
             yield "%s: the entry must begin with%s" % (place, wanted(named))
         elif not unused:
             yield "%s: %s is described twice" % (place, key)
@@ -103,7 +105,7 @@ def with_facts(text, options):
     """Leaves an entry alone if sections have different options of its name."""
     def replace(entry):
         facts = {o.facts for o in options if o.key == entry[2]}
-        return entry[1] + facts.pop() if len(facts) == 1 else entry[0]
+        return entry[1] + (entry[3] or "") + facts.pop() if len(facts) == 1 else entry[0]
     return ENTRY.sub(replace, text)
 
 
@@ -117,11 +119,12 @@ def every_option_is_in_its_manual_page_with_type_default_range_and_reload():
 @test
 def a_wrong_missing_unknown_or_repeated_entry_is_found():
     options = [describe("wait", "duration", "1s", "100", "60000", "0", "1", "")]
-    right = ".It Cm wait : Ar duration\n.Bq default 1s, 100ms to 1m, reload\n"
+    right = ".It Cm wait : Ar duration\nHow long\nto wait.\n.Bq default 1s, 100ms to 1m, reload\nMore.\n"
     assert not list(differences("page", right, options))
     assert with_facts(right.replace("1m", "2m"), options) == right
     for text, complaint in ((right.replace("reload", "restart"), "must begin"), ("", "is missing"),
                             (right.replace("duration", "size"), "must begin"), (right * 2, "twice"),
+                            (right.replace("How long\nto wait.\n", ""), "must begin"),
                             (right + ".It Cm other : Ar size\n", "no option other")):
         (found,) = differences("page", text, options)
         assert complaint in found, found
