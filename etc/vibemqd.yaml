@@ -239,7 +239,8 @@
 #  - name: auth
 #    users: /etc/vibemq/passwd
     # Or a list, if users do not only come from one password file: the first source that knows the user
-    # decides. jwt are signed tokens, which clients send as passwords, and http is a service that is asked.
+    # decides. jwt are signed tokens, which clients send as passwords, and http is your own web service:
+    # vibemq-auth-http(7).
     #sources:
     #  - users: /etc/vibemq/passwd
     #  - jwt: { keys: /etc/vibemq/jwks.json, acl_claim: acl }

@@ -234,7 +234,7 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 		vmq_warn_limited(
 			10000, "auth",
 			"packets of client=%s are refused, because the HTTP service has "
-			"failed for %d s: repair it, or see rights_grace in vibemq-auth(7)",
+			"failed for %d s: repair it, or see rights_grace in vibemq-auth-http(7)",
 			query->text.client_id, RETRY_MS / 1000);
 		return VMQ_RULING_FAILED;
 	}

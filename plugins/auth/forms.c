@@ -322,7 +322,7 @@ change_member(Form *form, const VmqConf *item, GError **error)
 	}
 	return constant != NULL &&
 	       (is_known ||
-	        fail(item, error, "name", "the form has no such member; see vibemq-auth(7)"));
+	        fail(item, error, "name", "the form has no such member; see vibemq-auth-http(7)"));
 }
 
 static bool

@@ -14,7 +14,7 @@
 #define OTHER_FORM "its body is no answer of the broker that the option form names"
 #define RESTRICTED                                                                              \
 	"its body restricts the client in a way that the broker cannot apply, such as a mount " \
-	"point, another topic or QoS, or a rule that vibemq-auth(7) does not describe"
+	"point, another topic or QoS, or a rule that vibemq-auth-http(7) does not describe"
 
 static Verdict
 unclear(const char *doubt)
