@@ -69,8 +69,8 @@ def anchors_of(text):
 
 def links():
     """The page, the file that it links to, and the anchor, which may be empty."""
-    pages = [page for pattern in ("*.md", "docs/**/*.md", "contrib/**/*.md", "plugins/**/*.md", "tests/**/*.md")
-             for page in TOP.glob(pattern)]
+    patterns = ("*.md", ".github/*.md", "docs/**/*.md", "contrib/**/*.md", "plugins/**/*.md", "tests/**/*.md")
+    pages = [page for pattern in patterns for page in TOP.glob(pattern)]
     return [(str(page.relative_to(TOP)), page.parent / (path or page.name), anchor) for page in pages
             for path, anchor in re.findall(r"\]\(([^):#]*)(?:#([^)]*))?\)", prose_of(read(page)))]
 
