@@ -4,6 +4,7 @@
 The commands run as they are written, in network and mount namespaces in which changes of /etc, /var/lib and /run go to
 memory. Only apt and systemctl are stand-ins. They take the programs from the build tree and the configuration from the
 packages' lists, and run the broker as the user vibemq, but without the sandbox of its service.
+The same machine then serves for the sections of other guides that need root.
 """
 import contextlib
 import glob
@@ -12,6 +13,8 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -20,14 +23,17 @@ import unittest.mock
 from lib.daemon import BUILD
 from lib.dns import in_namespace, is_in_namespace
 from lib.exports import Server
-from lib.guide import PACKAGE, PASSWORD, TOP, Reader
+from lib.guide import PACKAGE, PASSWORD, TOP, Reader, commands_of
 from lib.machine import NO_NAMESPACES
+from lib.secure import Authority
 from lib.tap import diagnose, run, skip, test, within
 
 LAN = "192.0.2.1"       # an address of the namespace that does not count as loopback
 DEBIAN = TOP / "contrib/debian"
 CONFIG = pathlib.Path("/etc/vibemq/vibemqd.yaml")
 EMPTY = ("/run", "/etc/vibemq", "/etc/mosquitto", "/etc/postgresql", "/var/lib/vibemq", "/var/lib/postgresql")
+CONNECT, CONNACK = b"\x10\x0d\0\4MQTT\4\2\0\0\0\1c", b"\x20\2\0\0"
+PINGREQ, PINGRESP = b"\xc0\0", b"\xd0\0"
 
 
 def call(*words):
@@ -171,6 +177,20 @@ def fresh(kind):
         yield kind(root, stack)
 
 
+def section(page, heading):
+    return re.search(r"(?ms)^#+ %s\n(.*?)^##" % heading, (TOP / "docs" / page).read_text(encoding="utf-8"))[1]
+
+
+def save_listing(text):
+    """Saves the file that a section asks for, and returns its path."""
+    name, content = re.search(r"(?s)[Ss]ave [\w ]+ as `(/etc/[^`]+)`.*?\n```\w+\n(.*?)```", text).groups()
+    path = pathlib.Path(name)
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(content, encoding="utf-8")
+    path.chmod(0o644)
+    return path
+
+
 def is_admitted_from_the_network(machine, user):
     return machine.shell("mosquitto_pub -h %s -u %s -P %s -t x -m x" % (LAN, user, PASSWORD)).returncode == 0
 
@@ -197,6 +217,65 @@ def it_also_leads_there_from_mosquitto_whose_users_stay_but_get_no_console():
         machine.check_promises()
         assert is_admitted_from_the_network(machine, "old")
         machine.check_user_of_file("old")
+
+
+@test
+@within(120)
+def the_hook_for_certbot_installs_and_renews_a_certificate_while_a_client_stays():
+    text = section("users-and-tls.md", "Let's Encrypt")
+    with fresh(Machine) as machine, Authority() as root, Authority(root) as issuer:
+        def deploy():
+            """Like those of certbot, the files are links in a folder that only root can enter."""
+            issued = pathlib.Path(issuer.certificate("new")["cert"]).read_text()
+            machine.output("cd %s && cat new.pem ca.pem >both && ln -sf both fullchain.pem && "
+                           "ln -sf new.key privkey.pem" % issuer.dir)
+            machine.output("RENEWED_LINEAGE=%s %s" % (issuer.dir, re.search(r"--deploy-hook (\S+)", text)[1]))
+            return ssl.PEM_cert_to_DER_cert(issued)
+
+        def connect():
+            return root.context().wrap_socket(socket.create_connection(("127.0.0.1", 8883)),
+                                              server_hostname="localhost")
+
+        machine.type("apt install ./vibemqd_*.deb")
+        save_listing(text)
+        machine.type(re.search(r"# (chmod .*)", text)[1])
+        first = deploy()
+        save_listing(section("users-and-tls.md", "TLS"))
+        machine.restart_broker()
+        with connect() as client:
+            client.sendall(CONNECT)
+            assert client.recv(4) == CONNACK and client.getpeercert(True) == first
+            second = deploy()
+            with connect() as newcomer:
+                assert newcomer.getpeercert(True) == second
+            client.sendall(PINGREQ)
+            assert client.recv(2) == PINGRESP
+        assert machine.output("stat -c '%a %U %G' /etc/vibemq/key.pem") == "640 root vibemq\n"
+
+
+@test
+@within(120)
+def the_page_on_exports_adds_a_second_table_whose_daily_job_deletes_only_old_rows():
+    setup, deletion = section("exports.md", "PostgreSQL"), section("exports.md", "Delete old rows")
+    with fresh(Machine) as machine:
+        machine.follow(PACKAGE)
+        save_listing(setup)
+        os.environ["PGPASSWORD"] = PASSWORD
+        for command, lines in commands_of(setup + deletion):
+            if lines:
+                machine.await_output(command, lines)
+            else:
+                machine.type("yes %s | %s" % (PASSWORD, command) if "--pwprompt" in command else command)
+        machine.await_value("SELECT count(*) FROM readings WHERE topic = 'sensors/berlin/air'", "1")
+
+        psql = 'psql -At -h localhost -U mqtt building -c "%s"'
+        for age in ("89", "91"):
+            machine.type("vibemqctl publish sensors/%s --qos 1 --payload x" % age)
+            machine.await_output(psql % f"UPDATE climate SET time = time - interval '{age} days' WHERE site = '{age}'",
+                                 ["UPDATE 1"])
+        user, job = save_listing(deletion).read_text().split(None, 6)[5:]
+        assert call("su", "-", user, "-c", job) == "", "cron would send mail each day"
+        assert machine.output(psql % "SELECT site FROM climate ORDER BY time").split() == ["89", "berlin"]
 
 
 if os.geteuid() == 0 and "--list" not in sys.argv:
