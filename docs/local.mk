@@ -21,14 +21,17 @@ dist_manual_DATA += docs/upgrading-to-0.1.md
 dist_manual_DATA += docs/users-and-tls.md
 
 # For those who change the code; not installed.
+EXTRA_DIST += .github/CONTRIBUTING.md
+EXTRA_DIST += docs/internals/access.md
 EXTRA_DIST += docs/internals/back-pressure.md
 EXTRA_DIST += docs/internals/backlogs.md
 EXTRA_DIST += docs/internals/bridge.md
-EXTRA_DIST += docs/internals/cluster-bounds.md
-EXTRA_DIST += docs/internals/cluster.md
+EXTRA_DIST += docs/internals/connections.md
 EXTRA_DIST += docs/internals/exports.md
 EXTRA_DIST += docs/internals/failover.md
+EXTRA_DIST += docs/internals/health.md
 EXTRA_DIST += docs/internals/journal.md
+EXTRA_DIST += docs/internals/mosquitto-image.md
 EXTRA_DIST += docs/internals/moves.md
 EXTRA_DIST += docs/internals/queues.md
-EXTRA_DIST += docs/internals/rules.md
+EXTRA_DIST += docs/internals/relay.md
