@@ -23,6 +23,7 @@ typedef struct {
 	Commands *commands;
 	char     *node; /* the peer */
 	uint64_t  number;
+	bool      has_lost_link; /* so a frame may be lost, even if there is a new link */
 
 	/* A command that was given here. */
 	VmqLinesFunc on_lines; /* NULL: it is a served one */
@@ -126,8 +127,10 @@ add(Commands *commands, const char *node, uint64_t number)
 	running->node = g_strdup(node);
 	running->number = number;
 	running->asked_ms = vmq_now_ms();
+	running->has_lost_link = get_link(commands, node) == NULL;
 	g_ptr_array_add(commands->running, running);
-	vmq_timer_set(commands->timer, CHECK_MS);
+	if (commands->running->len == 1) /* or frequent commands would postpone the check */
+		vmq_timer_set(commands->timer, CHECK_MS);
 	return running;
 }
 
@@ -265,6 +268,18 @@ on_command(Peer *peer, Link *link, const Frame *frame, void *data)
 
 /* ---- links that are lost ---- */
 
+static void
+on_link_ended(Peer *peer, void *data)
+{
+	const Commands *commands = data;
+
+	for (unsigned i = 0; i < commands->running->len; i++) {
+		Running *running = commands->running->pdata[i];
+
+		running->has_lost_link |= g_str_equal(running->node, get_label(peer));
+	}
+}
+
 /* Returns whether something has changed, so that others may have gone, too. */
 static bool
 check(Commands *commands, unsigned i)
@@ -274,14 +289,16 @@ check(Commands *commands, unsigned i)
 	if (running->is_done)
 		return false;
 
-	bool is_lost = get_link(commands, running->node) == NULL;
+	bool has_link = get_link(commands, running->node) != NULL;
+	bool is_lost = !has_link || running->has_lost_link;
 	bool is_late = !running->is_answered && vmq_now_ms() - running->asked_ms > SILENCE_MS;
 
 	if (running->on_lines == NULL && is_lost)
 		g_ptr_array_remove_index_fast(commands->running, i);
 	else if (running->on_lines != NULL && (is_lost || is_late))
 		give_up(running,
-		        !is_lost ? "this node does not answer"
+		        !is_lost   ? "this node does not answer"
+		        : has_link ? "the link to this node was interrupted"
 		        : is_connected(commands, running->node)
 		                ? "commands need an encrypted link to this node (secret_file)"
 		                : "this node is not connected");
@@ -418,6 +435,8 @@ commands_new(Cluster *cluster)
 	vmq_set_other_nodes(cluster->host, &other_nodes, commands);
 	observers_handle_frames(cluster->observers, FRAME_COMMAND, PEER_ENCRYPTED_LINK, on_command,
 	                        commands);
+	observers_add(cluster->observers, PEER_EVENT_DIAL_ENDED, on_link_ended, commands);
+	observers_add(cluster->observers, PEER_EVENT_HUNG_UP, on_link_ended, commands);
 	return commands;
 }
 
