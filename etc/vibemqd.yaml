@@ -193,6 +193,8 @@
 #  max_unsent_bytes: 4MiB
   # Memory for the live values of topics, while somebody watches them. 0: no limit.
 #  max_traffic_bytes: 64MiB
+  # Operators who watch the message stream at a time, in the console or with vibemqctl. 0: no limit.
+#  max_viewers: 16
   # Sessions that may move to or from one worker during a backup. With more, it fails. 0: no limit.
 #  max_backup_moves: 500000
   # The verdict is degraded if a message for a group, an export, a bridge, or a client that is important or

@@ -305,9 +305,8 @@ access_get_refusal(const VmqHttpRequest *request)
 
 /* The time that it takes must not tell how much of a token is right. */
 const Holder *
-access_find(const Access *access, const VmqHttpRequest *request)
+access_find(const Access *access, VmqBytes value)
 {
-	VmqBytes      value = access_get_token(request);
 	const Holder *found = NULL;
 
 	for (unsigned i = 0; i < access->holders->len; i++) {

@@ -67,8 +67,8 @@ VmqBytes access_get_token(const VmqHttpRequest *request);
 /* The status for a request that lacks a valid token or password: 401, or 403 for the console. */
 const char *access_get_refusal(const VmqHttpRequest *request);
 
-/* The holder of the token of the request; NULL: it has none of theirs. */
-const Holder *access_find(const Access *access, const VmqHttpRequest *request);
+/* The holder of this token; NULL: it is none of theirs. */
+const Holder *access_find(const Access *access, VmqBytes value);
 
 /* Whether the request shows that a proxy has passed it on. Not every proxy does. */
 bool access_is_forwarded(const VmqHttpRequest *request);

@@ -4,6 +4,7 @@
 
 #include "form.h"
 
+#include <internal/control.h>
 #include <internal/json_tree.h>
 
 #define TYPE "Content-Type: application/x-ndjson\r\n"
@@ -110,5 +111,7 @@ api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name
 
 	call->exchange = exchange;
 	call->ask = vmq_ask_new_by(host, who, vmq_bytes(request), flags, on_lines, call);
+	if (vmq_ask_streams_payloads(call->ask))
+		exchange_require_rights(exchange, ACCESS_PAYLOADS);
 	exchange_set_work(exchange, call, go_on, free_call);
 }

@@ -35,7 +35,7 @@ typedef struct {
 	int64_t  login_lifetime_ms;
 } Http;
 
-/* For on_check(), which gets no state. NULL: the plugin has not started. */
+/* For on_check() and token_has_rights(), which get no state. NULL: the plugin has not started. */
 static const Http *running;
 
 static bool
@@ -369,7 +369,7 @@ answer_locally(const Asked *asked, const Route *route)
 static const Holder *
 find_holder(const Http *http, const VmqHttpRequest *request, Holder *login)
 {
-	const Holder *holder = access_find(http->access, request);
+	const Holder *holder = access_find(http->access, access_get_token(request));
 
 	if (holder != NULL)
 		return holder;
@@ -379,6 +379,20 @@ find_holder(const Http *http, const VmqHttpRequest *request, Holder *login)
 	if (state == LOGIN_VALID)
 		return login;
 	return state == LOGIN_NONE && !has_tokens(http) ? &http->everybody : NULL;
+}
+
+/*
+ * The guard for the token of a file; NULL stands for everybody on this machine. An answer that
+ * requires no rights outlasts its token, so that tokens can be replaced under running programs.
+ */
+static bool
+token_has_rights(const char *token, unsigned rights)
+{
+	const Holder *holder = token != NULL ? access_find(running->access, vmq_bytes(token))
+	                       : has_tokens(running) ? NULL
+	                                             : &running->everybody;
+
+	return ((holder != NULL ? holder->rights : 0) & rights) == rights;
 }
 
 static void
@@ -392,6 +406,8 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 	/* A change of the password ends its own token, and must still be answered. */
 	if (asked.holder == &login && route != NULL && route->answer != answer_password)
 		exchange_set_guard(exchange, login_is_valid, login.token);
+	else if (asked.holder != NULL && route != NULL && route->is_api)
+		exchange_set_guard(exchange, token_has_rights, asked.holder->token);
 	if (!has_tokens(http) && !is_for_this_machine(request))
 		exchange_refuse(exchange, "403 Forbidden", "",
 		                "without the option token_file or require_login, only localhost "

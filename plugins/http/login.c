@@ -140,11 +140,11 @@ login_find(const VmqHttpRequest *request, Holder *holder)
 }
 
 bool
-login_is_valid(const char *token)
+login_is_valid(const char *token, unsigned rights)
 {
 	g_auto(Holder) holder = {0};
 
-	return verify(token, &holder);
+	return verify(token, &holder) && (holder.rights & rights) == rights;
 }
 
 /* ---- attempts: a password waits for its turn, and is checked ---- */
@@ -523,7 +523,7 @@ on_old_password_checked(Attempt *attempt, bool is_right)
 {
 	if (!is_right)
 		note_failure(attempt, "the check of an old password");
-	if (!login_is_valid(attempt->token))
+	if (!login_is_valid(attempt->token, 0))
 		login_refuse(attempt->exchange, attempt->refusal, LOGIN_HAS_ENDED);
 	else if (!is_right)
 		exchange_refuse(attempt->exchange, "403 Forbidden", "",

@@ -30,7 +30,9 @@ typedef enum {
 
 /* Fills in `holder` if the login is valid. */
 LoginState login_find(const VmqHttpRequest *request, Holder *holder);
-bool       login_is_valid(const char *token);
+
+/* Returns whether the login is valid, and its user has all of these AccessRights. */
+bool login_is_valid(const char *token, unsigned rights);
 
 /* Answers `status`, or 503 while the node may lack the user: its browser then keeps the login. */
 void login_refuse(Exchange *exchange, const char *status, const char *why);

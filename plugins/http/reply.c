@@ -2,7 +2,10 @@
 /* reply.c - runs a command for /api/v1, and makes a status and one JSON object of its lines */
 #include "reply.h"
 
+#include "access.h"
 #include "strict.h"
+
+#include <internal/control.h>
 
 /* A list that is longer is sent in parts. */
 #define HELD_BYTES (256 * 1024)
@@ -235,5 +238,7 @@ reply_begin(VmqHost *host, Exchange *exchange, const Order *order)
 	                 .errors = g_string_new(NULL)};
 	reply->ask =
 		vmq_ask_new_by(host, who, vmq_bytes(order->request), order->flags, on_lines, reply);
+	if (vmq_ask_streams_payloads(reply->ask))
+		exchange_require_rights(exchange, ACCESS_PAYLOADS);
 	exchange_set_work(exchange, reply, go_on, free_reply);
 }

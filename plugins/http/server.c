@@ -93,7 +93,8 @@ struct Exchange {
 
 	VmqTimer *guard; /* NULL: this answer has none */
 	char     *token;
-	bool (*is_valid)(const char *token);
+	unsigned      rights;
+	ExchangeGuard is_valid;
 };
 
 static void
@@ -161,20 +162,28 @@ on_guard(void *data)
 {
 	Exchange *exchange = data;
 
-	if (exchange->is_valid(exchange->token))
+	if (exchange->is_valid(exchange->token, exchange->rights))
 		vmq_timer_set(exchange->guard, GUARD_MS);
 	else
 		close_exchange(exchange);
 }
 
 void
-exchange_set_guard(Exchange *exchange, bool (*is_valid)(const char *token), const char *token)
+exchange_set_guard(Exchange *exchange, ExchangeGuard is_valid, const char *token)
 {
 	g_assert(exchange->state == EXCHANGE_ANSWERS && exchange->guard == NULL);
 	exchange->is_valid = is_valid;
+	exchange->rights = 0;
 	exchange->token = g_strdup(token);
 	exchange->guard = vmq_timer_new(on_guard, exchange);
 	vmq_timer_set(exchange->guard, GUARD_MS);
+}
+
+void
+exchange_require_rights(Exchange *exchange, unsigned rights)
+{
+	g_assert(exchange->guard != NULL);
+	exchange->rights = rights;
 }
 
 /* ---- answers ---- */

@@ -71,4 +71,9 @@ void exchange_set_work(Exchange *exchange, void *work, void (*go_on)(void *work)
                        GDestroyNotify free);
 
 /* Until the answer ends, is_valid() is asked each second. If it says no, the connection is closed. */
-void exchange_set_guard(Exchange *exchange, bool (*is_valid)(const char *token), const char *token);
+typedef bool (*ExchangeGuard)(const char *token, unsigned rights);
+
+void exchange_set_guard(Exchange *exchange, ExchangeGuard is_valid, const char *token);
+
+/* Sets the AccessRights that the guard asks for. By default there are none. */
+void exchange_require_rights(Exchange *exchange, unsigned rights);

@@ -13,6 +13,7 @@
 #include "core/hooks.h"
 #include "journal/journal.h"
 
+#include <internal/control.h>
 #include <internal/operators.h>
 #include <vibemq/loop.h>
 
@@ -22,6 +23,9 @@
 /* The same for one that changes something, and waits for a disk: scripts give many of these. */
 #define CHANGE_LATER_MS 3
 
+/* How often a message stream asks the nodes that have joined, or whose answer has ended. */
+#define REJOIN_MS 1000
+
 /* The answer of a durable command is one part if it is smaller than this. */
 #define HELD_BYTES (32 * 1024)
 
@@ -30,6 +34,9 @@ typedef struct {
 	void   *asked;   /* of VmqOtherNodes; NULL: this node */
 	bool    waits;   /* for vmq_ask_next() */
 	bool    is_done; /* its last part has come */
+
+	/* It is asked for a stream that is running already, and has not answered yet. */
+	bool is_joining;
 } Source;
 
 /* What the command does on this node; see confirm.h. */
@@ -49,6 +56,12 @@ struct VmqAsk {
 	 * all nodes may refuse it, and so are the lines of a durable one. NULL: that part has left.
 	 */
 	GByteArray *held;
+
+	/* Only a message stream has these. It outlasts the restarts of other nodes. */
+	GHashTable *source_of_node;
+	VmqTimer   *rejoin;
+	char       *json;
+	unsigned    flags;
 
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
@@ -182,6 +195,8 @@ destroy(VmqAsk *ask)
 	request_clear(&ask->request);
 	g_ptr_array_unref(ask->sources);
 	g_clear_pointer(&ask->held, g_byte_array_unref);
+	g_clear_pointer(&ask->source_of_node, g_hash_table_unref);
+	g_free(ask->json);
 	g_free(ask);
 }
 
@@ -292,8 +307,13 @@ run_part(void *data)
 static void
 on_other_lines(VmqAsk *unused, VmqBytes lines, bool is_last, void *data)
 {
+	Source *source = data;
+
 	(void) unused;
-	deliver(data, lines, is_last);
+	if (source->is_joining && is_last) /* or the same error would come each second */
+		lines = (VmqBytes){0};
+	source->is_joining = false;
+	deliver(source, lines, is_last);
 }
 
 static Source *
@@ -322,8 +342,22 @@ ask_other(const char *node, void *data)
 	if (what->only != NULL && !g_str_equal(what->only, node))
 		return;
 
-	Source *source = add_source(what->ask);
+	VmqAsk *ask = what->ask;
+	Source *source =
+		ask->source_of_node != NULL ? g_hash_table_lookup(ask->source_of_node, node) : NULL;
 
+	if (source == NULL) {
+		source = add_source(ask);
+		if (ask->source_of_node != NULL)
+			g_hash_table_insert(ask->source_of_node, g_strdup(node), source);
+	} else if (source->is_done) {
+		others.ops->free(source->asked);
+		*source = (Source){.ask = ask};
+		ask->n_left++;
+	} else {
+		return;
+	}
+	source->is_joining = ask->held == NULL;
 	source->asked = others.ops->ask(others.state, node, what->request, what->flags,
 	                                on_other_lines, source);
 }
@@ -383,6 +417,38 @@ ask_others(VmqAsk *ask, VmqBytes json, unsigned flags)
 	others.ops->names(others.state, ask_other, &what);
 }
 
+bool
+vmq_ask_streams_payloads(const VmqAsk *ask)
+{
+	const Command *command = ask->request.command;
+
+	return command != NULL && command->command->flags & VMQ_COMMAND_STREAMS_VALUES &&
+	       vmq_request_get(&ask->request, VMQ_ARGUMENT_VALUES) != NULL;
+}
+
+static void
+on_rejoin(void *data)
+{
+	VmqAsk *ask = data;
+
+	if (ask->n_left == 0)
+		return;
+	ask_others(ask, vmq_bytes(ask->json), ask->flags);
+	vmq_timer_set(ask->rejoin, REJOIN_MS);
+}
+
+static void
+plan_rejoin(VmqAsk *ask, VmqBytes json, unsigned flags)
+{
+	if (!vmq_ask_streams_payloads(ask))
+		return;
+	ask->source_of_node = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	ask->json = g_strndup((const char *) json.data, json.size);
+	ask->flags = flags;
+	ask->rejoin = vmq_timer_new(on_rejoin, ask);
+	vmq_timer_set(ask->rejoin, REJOIN_MS);
+}
+
 static void
 free_source(void *data)
 {
@@ -424,6 +490,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	if (is_valid && runs_here(&ask->request, flags)) {
 		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
 		add_source(ask);
+		plan_rejoin(ask, request, flags);
 		ask_others(ask, request, flags);
 		start_part(ask);
 		return ask;
@@ -469,6 +536,7 @@ vmq_ask_free(VmqAsk *ask)
 		return;
 	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
+	g_clear_pointer(&ask->rejoin, vmq_timer_free);
 	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
 	ask->is_freed = true;

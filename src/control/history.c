@@ -62,6 +62,12 @@ get_sample(unsigned i)
 }
 
 bool
+history_has_begun(void)
+{
+	return history.began_ms != 0;
+}
+
+bool
 history_follow_clock(void)
 {
 	if (history.began_ms == 0)

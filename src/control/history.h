@@ -16,6 +16,7 @@ void history_stop(void);
 
 /* The plugins have started. A stand-in never calls this, as it is no node. */
 void history_begin_run(void);
+bool history_has_begun(void);
 
 /* Notices whether the clock was set; call it before the next two. False: no run has begun. */
 bool history_follow_clock(void);

@@ -22,6 +22,7 @@ libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/contr
 	src/control/health_events.c src/control/health_events.h src/control/damage.c src/control/damage.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
+libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 
@@ -31,6 +32,7 @@ libsurvey_la_SOURCES = src/control/survey.c src/base/quote.c
 libsurvey_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
+dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stream.py
 dist_check_SCRIPTS += tests/cluster/small_stack.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py

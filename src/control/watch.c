@@ -2,7 +2,16 @@
 /* watch.c - the command trace, which goes on until the operator has seen enough */
 #include "control/watch.h"
 
+#include "control/viewer.h"
 #include "core/trace.h"
+
+#include <internal/control.h>
+
+/* A trace has one of these two. */
+typedef struct {
+	Watcher *watcher;
+	Viewer  *viewer;
+} Trace;
 
 static void
 put_event(const TraceEvent *event, void *data)
@@ -42,8 +51,21 @@ run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 		return VMQ_ANSWER_DONE;
 	}
 	if (*position == 0)
-		*position = (uintptr_t) watcher_new(pattern, filter);
-	n_left_out = watcher_take((Watcher *) (uintptr_t) *position, put_event, answer);
+		*position = (uintptr_t) g_new0(Trace, 1);
+
+	Trace *running = (Trace *) (uintptr_t) *position;
+
+	if (vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL) {
+		if (running->viewer == NULL)
+			running->viewer = viewer_new(pattern, filter, answer);
+		if (running->viewer == NULL)
+			return VMQ_ANSWER_DONE;
+		viewer_put_news(running->viewer, request, answer);
+		return VMQ_ANSWER_LATER;
+	}
+	if (running->watcher == NULL)
+		running->watcher = watcher_new(pattern, filter, NULL);
+	n_left_out = watcher_take(running->watcher, put_event, answer);
 	if (n_left_out > 0) {
 		vmq_answer_line(answer, "trace");
 		vmq_answer_text(answer, "what", "too much happens: events were left out");
@@ -55,22 +77,28 @@ run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 static void
 end_trace(void *unused, uint64_t position)
 {
+	g_autofree Trace *running = (Trace *) (uintptr_t) position;
+
 	(void) unused;
-	if (position != 0)
-		watcher_free((Watcher *) (uintptr_t) position);
+	if (running == NULL)
+		return;
+	g_clear_pointer(&running->watcher, watcher_free);
+	g_clear_pointer(&running->viewer, viewer_free);
 }
 
 static const VmqArgument arguments[] = {
 	{.name = "client", .value = "PATTERN", .help = "what these clients send and get"},
 	{.name = "topic", .value = "FILTER", .help = "what happens to messages of these topics"},
+	{.name = VMQ_ARGUMENT_VALUES,
+         .help = "instead, each published message once, with its payload"},
 	{.name = NULL},
 };
 
 const VmqCommand watch_commands[] = {
 	{.name = "trace",
-         .help = "shows packets and decisions as they happen, without payloads",
+         .help = "shows packets and decisions as they happen, or messages with payloads",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_LIVE,
+         .flags = VMQ_COMMAND_LIVE | VMQ_COMMAND_STREAMS_VALUES,
          .run = run_trace,
          .end = end_trace},
 	{.name = NULL},

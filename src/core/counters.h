@@ -137,6 +137,10 @@
 	        "Times that memory_limit was reached") \
 	COUNTER(traffic_left_out, "vibemq_traffic_left_out_total", \
 	        "Messages whose topics are missing in the live view of topics") \
+	COUNTER(viewers_left_out, "vibemq_viewers_left_out_total", \
+	        "Messages that a viewer of the message stream did not see") \
+	COUNTER(viewers_refused, "vibemq_viewers_refused_total", \
+	        "Requests for the message stream refused because of max_viewers") \
 	COUNTER(backup_moves_exceeded, "vibemq_backup_moves_exceeded_total", \
 	        "Times that more sessions moved during a backup than max_backup_moves") \
 	COUNTER(entries_refused, "vibemq_registry_refused_total", \

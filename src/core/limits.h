@@ -109,6 +109,8 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "bytes kept for a connection whose client does not read them") \
 	NUMBER(uint64_t, max_traffic_bytes, SIZE, "64MiB", 0, 1024 * GIB, \
 	       "memory for the live values of topics while an operator watches; 0: no limit") \
+	NUMBER(uint32_t, max_viewers, INT, "16", 0, 1000, \
+	       "operators who watch the message stream at a time; 0: no limit") \
 	NUMBER(uint32_t, max_backup_moves, INT, "500000", 0, 1000000000, \
 	       "sessions that may move to or from a worker during a backup; 0: no limit") \
 	TIME(uint32_t, health_max_wait, ms, "5m", 0, INT64_C(2592000000), \

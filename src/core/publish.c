@@ -12,6 +12,7 @@
 #include "core/reserve.h"
 #include "core/retained.h"
 #include "core/tap.h"
+#include "core/trace.h"
 #include "core/traffic.h"
 #include "mqtt/topic.h"
 #include "route/cache.h"
@@ -360,6 +361,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	}
 	if (G_UNLIKELY(traffic_here != NULL) && !(flags & ROUTE_LOCAL_ONLY))
 		traffic_record(msg, worker_now_ms(worker_here()));
+	if (trace_has_viewers() && draft.origin == NULL)
+		trace_message(msg, draft.client);
 	/* on_retained_changed may have published, and so have ended what on_rewrite gave the draft. */
 	reason = route(msg, msg_topic(msg), flags);
 	if (G_UNLIKELY(taps_exist()) &&

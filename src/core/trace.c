@@ -8,6 +8,7 @@
 #include "core/trace.h"
 
 #include "base/clock.h"
+#include "mqtt/utf8.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/loop.h>
@@ -22,6 +23,7 @@ struct Watcher {
 	char            *pattern, *filter; /* NULL: all */
 	GPtrArray       *events;           /* of Event; control only */
 	_Atomic unsigned n_waiting, n_left_out;
+	Capture         *capture; /* not NULL: it gets messages, and no events */
 };
 
 /* What a worker sends to control. */
@@ -31,7 +33,7 @@ typedef struct {
 	char       text[]; /* the client, the detail and the topic */
 } Event;
 
-_Atomic unsigned trace_n_watchers;
+_Atomic unsigned trace_n_watchers, trace_n_viewers;
 
 static _Atomic(GPtrArray *) watchers; /* NULL: nobody watches */
 
@@ -66,24 +68,13 @@ on_event(void *data)
 		g_free(event);
 }
 
-/* Not within a character. */
-static size_t
-cut_size(VmqBytes text)
-{
-	size_t size = MIN(text.size, MAX_TEXT);
-
-	while (size > 0 && size < text.size && (text.data[size] & 0xC0) == 0x80)
-		size--;
-	return size;
-}
-
 /* `text` may be NULL. */
 static VmqBytes
 cut(const char *text)
 {
 	VmqBytes bytes = text != NULL ? vmq_bytes(text) : (VmqBytes){0};
 
-	return (VmqBytes){bytes.data, cut_size(bytes)};
+	return mqtt_utf8_cut(bytes, MAX_TEXT);
 }
 
 /* Returns where the next text begins. */
@@ -103,7 +94,7 @@ send_event(Watcher *watcher, const TraceEvent *event)
 	Event   *sent;
 	char    *at;
 
-	topic.size = cut_size(topic);
+	topic = mqtt_utf8_cut(topic, MAX_TEXT);
 	sent = g_malloc(sizeof(Event) + client.size + 1 + detail.size + 1 + topic.size);
 	sent->watcher = watcher;
 	sent->event = *event;
@@ -128,7 +119,7 @@ trace(const TraceEvent *event)
 	for (unsigned i = 0; all != NULL && i < all->len; i++) {
 		Watcher *watcher = all->pdata[i];
 
-		if (!wants(watcher, event))
+		if (watcher->capture != NULL || !wants(watcher, event))
 			continue;
 		if (atomic_fetch_add(&watcher->n_waiting, 1) < MAX_WAITING) {
 			send_event(watcher, event);
@@ -136,6 +127,21 @@ trace(const TraceEvent *event)
 		}
 		atomic_fetch_sub(&watcher->n_waiting, 1);
 		atomic_fetch_add(&watcher->n_left_out, 1);
+	}
+}
+
+void
+trace_message(const VmqMsg *msg, const VmqClient *publisher)
+{
+	const GPtrArray *all = atomic_load(&watchers);
+	TraceEvent       event = {.client = publisher != NULL ? publisher->id : NULL,
+	                          .topic = msg_topic(msg)};
+
+	for (unsigned i = 0; all != NULL && i < all->len; i++) {
+		const Watcher *watcher = all->pdata[i];
+
+		if (watcher->capture != NULL && wants(watcher, &event))
+			capture_add(watcher->capture, msg, publisher);
 	}
 }
 
@@ -147,7 +153,7 @@ replace(GPtrArray *next)
 {
 	GPtrArray *old = atomic_exchange(&watchers, next->len > 0 ? next : NULL);
 
-	atomic_store(&trace_n_watchers, next->len);
+	atomic_store(&trace_n_watchers, next->len - trace_n_viewers);
 	if (next->len == 0)
 		g_ptr_array_unref(next);
 	if (old != NULL)
@@ -167,7 +173,7 @@ copy_list(const Watcher *without)
 }
 
 Watcher *
-watcher_new(const char *pattern, const char *filter)
+watcher_new(const char *pattern, const char *filter, Capture *capture)
 {
 	Watcher   *watcher = g_new0(Watcher, 1);
 	GPtrArray *next = copy_list(NULL);
@@ -175,6 +181,8 @@ watcher_new(const char *pattern, const char *filter)
 	watcher->pattern = g_strdup(pattern);
 	watcher->filter = g_strdup(filter);
 	watcher->events = g_ptr_array_new_with_free_func(g_free);
+	watcher->capture = capture;
+	trace_n_viewers += capture != NULL;
 	g_ptr_array_add(next, watcher);
 	replace(next);
 	return watcher;
@@ -186,6 +194,7 @@ destroy(void *data)
 	Watcher *watcher = data;
 
 	g_ptr_array_unref(watcher->events);
+	g_clear_pointer(&watcher->capture, capture_free);
 	g_free(watcher->pattern);
 	g_free(watcher->filter);
 	g_free(watcher);
@@ -194,6 +203,7 @@ destroy(void *data)
 void
 watcher_free(Watcher *watcher)
 {
+	trace_n_viewers -= watcher->capture != NULL;
 	replace(copy_list(watcher));
 	vmq_retire(watcher, destroy);
 }

@@ -4,15 +4,16 @@
  *
  * While nobody watches, this costs one comparison for each packet.
  *
- * Threads: trace_is_on() and trace() on any worker, all else on control.
+ * Threads: the functions trace*() on any worker, all else on control.
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include "core/capture.h"
 
 #include <stdatomic.h>
 
-extern _Atomic unsigned trace_n_watchers;
+/* The watchers of events, and the *viewers*, which are watchers of messages. */
+extern _Atomic unsigned trace_n_watchers, trace_n_viewers;
 
 static inline bool
 trace_is_on(void)
@@ -37,12 +38,24 @@ typedef struct {
 /* To be called only if trace_is_on(). */
 void trace(const TraceEvent *event);
 
+static inline bool
+trace_has_viewers(void)
+{
+	return G_UNLIKELY(atomic_load_explicit(&trace_n_viewers, memory_order_relaxed) > 0);
+}
+
+/* Shows a message that was published at this node to its viewers. `publisher` may be NULL. */
+void trace_message(const VmqMsg *msg, const VmqClient *publisher);
+
 /* ---- watching ---- */
 
 typedef struct Watcher Watcher;
 
-/* Watches the clients whose identifier matches `pattern`, or topics that match `filter`, or both. */
-Watcher *watcher_new(const char *pattern, const char *filter);
+/*
+ * Watches the clients whose identifier matches `pattern`, or topics that match `filter`, or both.
+ * With a `capture`, which it takes over, the watcher is a viewer.
+ */
+Watcher *watcher_new(const char *pattern, const char *filter, Capture *capture);
 void     watcher_free(Watcher *watcher);
 
 /* Passes all events to `each` that have come since the last call. Returns how many were left out. */

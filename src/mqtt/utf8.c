@@ -130,3 +130,13 @@ mqtt_utf8_has_control(VmqBytes string)
 	}
 	return false;
 }
+
+VmqBytes
+mqtt_utf8_cut(VmqBytes text, size_t most)
+{
+	size_t size = MIN(text.size, most);
+
+	while (size > 0 && size < text.size && (text.data[size] & 0xC0) == 0x80)
+		size--;
+	return (VmqBytes){text.data, size};
+}

@@ -17,3 +17,6 @@ bool mqtt_utf8_is_text(VmqBytes payload);
  * character, U+0001 to U+001F or U+007F to U+009F, or a noncharacter of Unicode, such as U+FFFF.
  */
 bool mqtt_utf8_has_control(VmqBytes string);
+
+/* Returns up to `most` bytes from the beginning of `text`, and does not split a character. */
+VmqBytes mqtt_utf8_cut(VmqBytes text, size_t most);

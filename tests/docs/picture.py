@@ -9,16 +9,16 @@ import time
 
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 ROOMS = "bedroom", "cellar", "garage", "kitchen", "living-room", "office"
-SECONDS = 30
+ROUNDS = 3
 
 
-def publish_second(client, second):
-    for i, room in enumerate(ROOMS):
-        climate = {"temperature": round(21 + math.sin(second / 5 + i), 1), "humidity": 43 + i}
-        if room == "kitchen" or second % 3 == 0:
-            client.published("home/%s/climate" % room, json.dumps(climate).encode(), 1)
-    for machine in range(12):
-        client.published("factory/press-%d/cycles" % machine, b"%d" % second, 1)
+def publish_round(clients, n):
+    for i, (room, client) in enumerate(zip(ROOMS, clients)):
+        climate = {"temperature": round(21 + math.sin(n / 2 + i), 1), "humidity": 43 + i}
+        client.published("home/%s/climate" % room, json.dumps(climate).encode(), 1)
+        if i % 3 == 1:
+            client.published("home/%s/light" % room, b"OFF" if n % 2 else b"ON", 0, retain=True)
+        time.sleep(0.37)
 
 
 def main():
@@ -34,20 +34,19 @@ def main():
     broker.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
     with broker:
         add_operator(broker, "anna", "change,payloads")
-        client, browser = broker.client("sensors"), Browser()
-        for room in ROOMS:
-            client.published("home/%s/light" % room, b"ON", 1, retain=True)
-        client.published("home/status", b"online", 1, retain=True)
+        clients, browser = [broker.client("esp32-" + room) for room in ROOMS], Browser()
         try:
             browser.attach("")
             browser.resize((1280, 666), "dark")
             browser.open("http://%s:%d/#token=%s" % (*broker.address(), log_in(broker, "anna")))
             browser.sees("nav")
-            browser.evaluate("location.hash = '#/topics?topic=home/kitchen/climate'")
-            for second in range(SECONDS):
-                publish_second(client, second)
-                time.sleep(1)
-            browser.sees(".series", "from")
+            browser.evaluate("location.hash = '#/topics?filter=home/#'")
+            browser.sees(".status", "live")
+            for n in range(ROUNDS):
+                publish_round(clients, n)
+            browser.sees(".status", "%d messages" % (8 * ROUNDS))
+            browser.click(".entry", "kitchen")
+            browser.sees(".changes", "temperature")
             browser.screenshot(os.path.join(TOP, "contrib", "dashboard.png"))
         finally:
             browser.close()

@@ -84,7 +84,8 @@ function point_at(name, signal) {
 function show_page() {
 	const [, wanted, rest] = location.hash.match(/^#\/(\w*)\??(.*)$/) || [];
 	const name = PAGES.has(wanted) ? wanted : 'overview';
-	const values = Object.fromEntries(new URLSearchParams(rest));
+	/* In a filter that was typed into the address, + is a wildcard, and no space. */
+	const values = Object.fromEntries(new URLSearchParams(rest?.replace(/\bfilter=[^&]*/, (pair) => pair.replaceAll('+', '%2B'))));
 	page.abort();
 	page = new AbortController();
 	$('dialog')?.close();

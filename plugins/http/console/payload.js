@@ -4,6 +4,7 @@ import {h} from './dom.js';
 import {bytes} from './format.js';
 
 const HEX_BYTES = 512;
+const PREVIEW_CHARACTERS = 200;
 const MAX_INDENT = 20;
 const MAX_SERIES = 12;
 const TOKENS = /"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]+/g;
@@ -16,9 +17,12 @@ function parse(line) {
 	}
 }
 
+export const is_json = (line) => parse(line) !== undefined;
+export const tokenize = (json) => json.match(TOKENS);
+
 /* From the text, and not from its values: those would round long numbers, and lose keys that come twice. */
-function indent(json) {
-	const tokens = json.match(TOKENS);
+export function indent(json) {
+	const tokens = tokenize(json);
 	let depth = 0;
 	const new_line = (step) => '\n' + '  '.repeat(Math.min(depth += step, MAX_INDENT));
 	return tokens.map((token, i) => {
@@ -32,7 +36,13 @@ function indent(json) {
 	});
 }
 
-const hex = (base64, most) => [...atob(base64).slice(0, most)].map((c) => c.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
+const decode = (base64) => Uint8Array.from(atob(base64), (c) => c.charCodeAt(0));
+const hex_of_bytes = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(' ');
+
+export const hex = (base64, most = Infinity) => hex_of_bytes(decode(base64.slice(0, 4 * most)).slice(0, most));
+export const as_bytes = (line) => 'value' in line ? new TextEncoder().encode(line.value) : decode(line.value_base64);
+export const as_hex = (line) => hex_of_bytes(as_bytes(line));
+export const as_text = (line) => line.value ?? new TextDecoder().decode(as_bytes(line));
 
 /* Whether the line has the payload, which needs a right. */
 export const has_value = (line) => 'value' in line || 'value_base64' in line;
@@ -41,7 +51,7 @@ export const has_value = (line) => 'value' in line || 'value_base64' in line;
 export function preview(line) {
 	if (!line.payload_bytes || !has_value(line))
 		return h('i', line.payload_bytes ? bytes(line.payload_bytes) : 'empty');
-	return line.value ?? hex(line.value_base64, 24);
+	return line.value?.slice(0, PREVIEW_CHARACTERS) ?? hex(line.value_base64, 24);
 }
 
 export function payload(line) {

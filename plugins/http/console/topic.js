@@ -70,6 +70,7 @@ function draw(view, {topic, redraw, on_cleared}) {
 		retained?.expires_after_s != null && h('small.soft', 'The retained message expires in ', duration(retained.expires_after_s), '.'),
 		draw_recent(view.recent), view.subscribers && draw_subscribers(view.subscribers),
 		h('footer',
+			may('payloads') && h('a.button.small', {href: link('topics', {filter: last ? topic : topic + '/#'})}, 'Watch messages'),
 			may('change') && h('a.button.small', {href: link('publish', {topic})}, 'Publish'),
 			h('a.button.small', {href: link('trace', {topic: last ? topic : topic + '/#'})}, 'Trace'),
 			h('a.button.small', {href: link('why', {topic})}, 'Why'),

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* topics.js - the page with the tree of topics. Only the branches that are open are asked for. */
+/* topics.js - the page with the tree of topics, or with the messages of a filter. Only the branches that are open are asked for. */
 import {link} from './api.js';
 import {Branch} from './branch.js';
 import {h, patch} from './dom.js';
 import {number, rate} from './format.js';
 import {icon} from './icons.js';
-import {empty, errors, heading, note, search} from './parts.js';
+import {button, empty, errors, heading, note, search} from './parts.js';
 import {preview} from './payload.js';
 import {poll} from './poll.js';
 import {explain} from './remedy.js';
+import {show_stream} from './stream.js';
 import {show_topic} from './topic.js';
 
 function draw_row(view, branch, row) {
@@ -50,7 +51,8 @@ function draw(view) {
 		empty(root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
 }
 
-export function show({topic}, signal) {
+/* Returns the elements of the tree, and a function that searches it. */
+function show_tree(topic, signal) {
 	const side = h('div.side'), split = h('div.split');
 	let detail = new AbortController();
 	const view = {
@@ -89,5 +91,31 @@ export function show({topic}, signal) {
 	view.root.reveal(topic || '');
 	view.choose(topic, Boolean(topic));
 	split.append(view.tree, side);
-	return [heading('Topics', 'Retained messages, and what is published while you watch.', search('Find a topic', null, on_search)), view.notes, split];
+	return {elements: [view.notes, split], on_search};
+}
+
+export function show({topic, filter}, signal) {
+	const body = h('div');
+	let shown = new AbortController(), tree = null;
+	/* Shows the messages of a filter, or without one the tree. */
+	function open(filter) {
+		shown.abort();
+		shown = new AbortController();
+		tree = filter ? null : show_tree(topic, shown.signal);
+		body.replaceChildren(...tree?.elements ?? [show_stream(filter, shown.signal)]);
+		toggle.textContent = filter ? 'Show the tree' : 'Watch all';
+		if (filter)
+			history.replaceState(null, '', link('topics', {filter}));
+	}
+	/* No topic has a wildcard, so a text with one is a filter. */
+	function on_search(text) {
+		const is_filter = /[+#]/.test(text ?? '');
+		if (!signal.aborted && (is_filter || !tree))
+			open(is_filter && text);
+		tree?.on_search(text);
+	}
+	const input = search('Find a topic, or watch sensors/#', filter, on_search), toggle = button('', () => on_search(input.value = tree ? '#' : ''));
+	signal.addEventListener('abort', () => shown.abort());
+	open(filter);
+	return [heading('Topics', 'Retained messages, and what is published while you watch.', input, toggle), body];
 }

@@ -241,6 +241,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	const char *text, *first_type = NULL;
 	g_autoptr(Warnings) warnings = warnings_new();
 	bool is_status = g_str_equal(command->name, "status");
+	bool is_stream = g_str_equal(command->name, "trace") && get_switch(request, "values");
 	g_autoptr(GPtrArray) gathered =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
@@ -263,7 +264,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			if (command->is_live)
 				fflush(stdout);
 		} else if (command->is_live) {
-			table_print_live(line);
+			(is_stream ? table_print_message : table_print_live)(line);
 			n++;
 		} else if (g_str_equal(command->name, "timeline")) {
 			history_add_row(table, line);

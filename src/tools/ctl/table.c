@@ -366,6 +366,34 @@ table_print_live(JsonObject *line)
 	fflush(stdout);
 }
 
+void
+table_print_message(JsonObject *line)
+{
+	static const char *const unnamed[] = {"node",          "at_ms", "topic",
+	                                      "payload_bytes", "value", NULL};
+	g_autoptr(GList) members = json_object_get_members(line);
+	const char *gap = "";
+
+	if (json_object_get_int_member_with_default(line, "left_out", -1) == 0) /* a heartbeat */
+		return;
+	for (const GList *link = members; link != NULL; link = link->next) {
+		const char      *key = link->data;
+		JsonNode        *node = json_object_get_member(line, key);
+		bool             is_switch = json_node_get_value_type(node) == G_TYPE_BOOLEAN;
+		g_autofree char *head = format_key(key), *text = format_value(line, key);
+
+		if (g_str_equal(key, "type") || (is_switch && !json_node_get_boolean(node)))
+			continue;
+		if (is_switch || g_strv_contains(unnamed, key))
+			printf("%s%s", gap, is_switch ? head : text);
+		else
+			printf("%s%s %s", gap, head, text);
+		gap = GAP;
+	}
+	puts("");
+	fflush(stdout);
+}
+
 unsigned
 table_end(Table *table, GError **error)
 {

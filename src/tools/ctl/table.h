@@ -26,3 +26,6 @@ void table_print_live(JsonObject *line);
 
 /* Prints what is left. Returns how many lines were printed in all. `error` is set if no table had the column `sort`. */
 unsigned table_end(Table *table, GError **error);
+
+/* Prints a line of "trace --values" at once. */
+void table_print_message(JsonObject *line);

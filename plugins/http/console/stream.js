@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stream.js - the live list of messages on the page Topics */
+import {h, patch} from './dom.js';
+import {clock, count, number} from './format.js';
+import {show_message} from './message.js';
+import {MessageLog, is_cut} from './message_log.js';
+import {button, empty, note, pill, search} from './parts.js';
+import {preview} from './payload.js';
+
+const PAGE_ROWS = 100;
+const DRAW_MS = 250;
+const STATES = {connecting: 'idle', live: 'good', paused: 'warn', reconnecting: 'bad', refused: 'bad'};
+
+const draw_row = (message, is_chosen, onclick) => h('li', h('button.entry', {onclick, 'aria-current': is_chosen && 'true'},
+	h('time.soft', clock(message.at_ms)),
+	h('span.name.code', {title: message.topic}, message.topic),
+	h('span.flags', is_cut(message) && h('span.below', 'cut'), message.will && h('span.below', 'will'),
+		message.retain && h('span.kept', {title: 'Published with the retain flag'}, 'R'), h('small.soft', 'QoS ' + message.qos)),
+	h('span.sender', {title: message.client}, message.client ?? h('i.soft', 'the broker')),
+	h('span.value', preview(message))));
+
+const summarize = (log) => [
+	count(log.n_received, 'message'),
+	log.n_received > log.messages.length && `the last ${number(log.messages.length)} are kept`,
+	log.n_left_out > 0 && `${number(log.n_left_out)} more left out, as they came too fast`,
+	log.n_cut > 0 && `${number(log.n_cut)} cut`,
+	log.n_interruptions > 0 && count(log.n_interruptions, 'interruption') + ', in which messages may be missing'].filter(Boolean).join(' · ');
+
+function download(messages) {
+	const href = URL.createObjectURL(new Blob(messages.map((message) => JSON.stringify(message) + '\n').reverse()));
+	h('a', {href, download: 'messages.jsonl'}).click();
+	setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
+
+export function show_stream(filter, signal) {
+	const log = new MessageLog(), notes = h('div'), status = h('p.status'), list = h('div'), side = h('div.side');
+	/* While the list is paused, `frozen` has its messages, and the log goes on. */
+	let frozen = null, pattern = null, chosen = null, first = 0, timer = null;
+	const get_all = () => frozen ?? log.messages;
+	const get_found = () => get_all().filter(({topic, client, value}) => !pattern || [topic, client, value].some((text) => pattern.test(text ?? '')));
+
+	function draw() {
+		if (log.state === 'forbidden')
+			return root.replaceChildren(note('idle', 'Watching messages needs the right “payloads”.'));
+		const found = get_found(), state = frozen && log.state === 'live' ? 'paused' : log.state;
+		pause.textContent = frozen ? 'Resume' : 'Pause';
+		split.hidden = log.state === 'refused' && !log.n_received;
+		patch(notes, [...log.errors.values()].map((text) => note('bad', text)));
+		patch(status, pill(STATES[state], state), ' ', h('small.soft', pattern && `${number(found.length)} found · `, summarize(log)));
+		patch(list, h('ul.entries', found.slice(first, first + PAGE_ROWS).map((one) => draw_row(one, one === chosen, () => choose(one)))),
+			!found.length && empty(pattern ? 'No message in the list has this text.' : 'Waiting for messages. Those that were retained earlier are in the tree.'),
+			found.length > PAGE_ROWS && h('div.pager', h('span.soft', `From ${number(first + 1)} of ${number(found.length)}`),
+				first > 0 && button('Newer', () => turn_page(-1), 'small'), first + PAGE_ROWS < found.length && button('Older', () => turn_page(1), 'small')));
+	}
+	/* A row must not move away between the press and the release of a click. */
+	function draw_soon() {
+		timer = timer ?? setTimeout(() => {
+			timer = null;
+			(list.matches(':active') ? draw_soon : draw)();
+		}, DRAW_MS);
+	}
+	function turn_page(step) {
+		frozen = [...get_all()];
+		first += step * PAGE_ROWS;
+		draw();
+		scrollTo(0, 0);
+	}
+	function choose(message) {
+		const all = get_all(), at = all.indexOf(message);
+		const previous = at < 0 ? null : all.find((other, i) => i > at && other.topic === message.topic);
+		chosen = message;
+		split.classList.toggle('in-front', Boolean(message));
+		side.replaceChildren(message ? show_message(message, previous, log.n_left_out + log.n_interruptions > 0, () => choose(null)) :
+			h('div.card.hint', empty('Choose a message to see all of it.')));
+		draw();
+	}
+	/* Returns a handler that makes a change, and shows the first page. */
+	const from_top = (change) => (value) => {
+		change(value);
+		first = 0;
+		draw();
+	};
+	const pause = button('Pause', from_top(() => frozen = frozen ? null : [...log.messages]));
+	const split = h('div.split', h('div.card.tree.stream', h('div.tools',
+		search('Search the list', null, from_top((text) => pattern = text && new RegExp(text.replace(/[^\w\s]/g, '\\$&'), 'i'))),
+		pause, button('Clear', from_top(() => (log.clear(), frozen = frozen && []))), button('Download', () => download(get_found()))), status, list), side);
+	const root = h('div', notes, split);
+	log.run(filter, signal, draw_soon);
+	choose(null);
+	return root;
+}
