@@ -140,6 +140,17 @@ groups:
           summary: "{{ $labels.instance }} drops messages"
           description: "Clients read too slowly, or are away for too long. \"vibemqctl --sort dropped clients\" names them."
 
+      # It fires for many denials, or for a few that keep coming, but not for a single one.
+      - alert: VibemqDenials
+        expr: >
+          increase(vibemq_publishes_denied_total[5m]) + increase(vibemq_subscribes_denied_total[5m]) > 10
+          or changes(vibemq_publishes_denied_total[1h]) + changes(vibemq_subscribes_denied_total[1h]) >= 3
+          and increase(vibemq_publishes_denied_total[20m]) + increase(vibemq_subscribes_denied_total[20m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps denying messages or subscriptions"
+          description: "Clients of MQTT 3 are not told that their messages are discarded. \"vibemqctl denials\" names them; check their roles."
+
       - alert: VibemqQueueFillsUp
         expr: predict_linear(vibemq_queue_full_percent[10m], 3600) > 100 and vibemq_queue_full_percent > 20
         for: 2m

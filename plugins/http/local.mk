@@ -26,7 +26,7 @@ dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/docs/picture.py tests/lib/browser.py tests/lib/console.py tests/lib/viewer.py tests/lib/web.py
-dist_check_SCRIPTS += tests/plugins/console_remedies.py tests/plugins/console_stream.py
+dist_check_SCRIPTS += tests/plugins/console_remedies.py tests/plugins/console_stream.py tests/plugins/console_denials.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
 tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c

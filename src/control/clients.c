@@ -344,6 +344,7 @@ put_details(VmqAnswer *answer, const Session *session)
 	vmq_answer_switch(answer, "has_will", info.has_will);
 	if (info.client != NULL) {
 		vmq_answer_number(answer, "in_flight_max", session_get_max_in_flight(session));
+		vmq_answer_number(answer, "keep_alive_s", conn_inspect(info.client).keep_alive_s);
 		vmq_answer_switch(answer, "reads", info.is_reading);
 		if (rights_awaits_service(session))
 			vmq_answer_text(answer, "held",

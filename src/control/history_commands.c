@@ -602,7 +602,7 @@ static const VmqArgument of_timeline[] = {
 	{.name = "until", .value = "DURATION", .help = "only events that are older"},
 	{.name = "kind",
          .value = "KIND",
-         .help = "run, node, failover, health, loss, reload, change or login; "
+         .help = "run, node, failover, health, loss, reload, change, login or denial; "
                  "problem: all warnings and "
                  "errors"},
 	{.name = "text", .value = "TEXT", .help = "only events that mention this"},

@@ -22,7 +22,7 @@ libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/contr
 	src/control/health_events.c src/control/health_events.h src/control/damage.c src/control/damage.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
-libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h
+libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h src/control/denials.c src/control/denials.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 
@@ -32,7 +32,7 @@ libsurvey_la_SOURCES = src/control/survey.c src/base/quote.c
 libsurvey_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
-dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stream.py
+dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stream.py tests/plugins/denials.py
 dist_check_SCRIPTS += tests/cluster/small_stack.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
@@ -65,4 +65,10 @@ check_PROGRAMS += tests/unit/test-past_file
 tests_unit_test_past_file_SOURCES = tests/unit/test-past_file.c
 tests_unit_test_past_file_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_past_file_LDADD = libcontrol.la $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/test-denial_stats
+tests_unit_test_denial_stats_SOURCES = tests/unit/test-denial_stats.c src/core/denial_stats.c src/base/quote.c \
+	src/mqtt/utf8.c
+tests_unit_test_denial_stats_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_denial_stats_LDADD = $(GLIB_LIBS) $(UNIT_LIBS)
 endif

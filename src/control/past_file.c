@@ -19,7 +19,7 @@
 static const unsigned early_writes[VMQ_N_EVENT_KINDS] = {
 	[VMQ_EVENT_CHANGE] = 6,    [VMQ_EVENT_RELOAD] = 6, [VMQ_EVENT_HEALTH] = 9,
 	[VMQ_EVENT_LOSS] = 12,     [VMQ_EVENT_RUN] = 12,   [VMQ_EVENT_NODE] = 16,
-	[VMQ_EVENT_FAILOVER] = 18,
+	[VMQ_EVENT_FAILOVER] = 18, [VMQ_EVENT_DENIAL] = 3,
 };
 
 static struct {

@@ -11,6 +11,7 @@
 
 #include <internal/survey.h>
 #include <vibemq/hash.h>
+#include <vibemq/loop.h>
 
 /* ---- the command ---- */
 
@@ -84,6 +85,24 @@ put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 	vmq_answer_text(answer, "hold_text", hold_explain());
 }
 
+/* For a client that has gone, such as mosquitto_pub. */
+static void
+put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
+{
+	const char *id = vmq_request_get(request, "client"),
+		   *topic = vmq_request_get(request, "topic");
+	const char *refusal = publisher_refuse_absent(id, *user != '\0' ? user : NULL, topic);
+
+	vmq_answer_line(answer, "publisher");
+	vmq_answer_text(answer, "client", id);
+	vmq_answer_text(answer, "user", user);
+	vmq_answer_text(answer, "topic", topic);
+	vmq_answer_switch(answer, "allowed", refusal == NULL);
+	vmq_answer_text(answer, "why", refusal);
+	if (refusal == NULL && hooks_get_service() != NULL)
+		vmq_answer_switch(answer, "service_decides", true);
+}
+
 /* The most groups that are looked at for one part. */
 #define GROUPS_AT_ONCE 1000
 
@@ -119,6 +138,11 @@ run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer
 
 	if (!vmq_topic_is_valid(vmq_bytes(given))) {
 		vmq_answer_error(answer, "\"%s\" is not a topic name", given);
+		return VMQ_ANSWER_DONE;
+	}
+	if (vmq_request_get(request, "user") != NULL) {
+		if (vmq_worker_here() == 0)
+			put_absent(request, answer, vmq_request_get(request, "user"));
 		return VMQ_ANSWER_DONE;
 	}
 	if (*position == 0)
@@ -164,6 +188,9 @@ static const VmqArgument arguments[] = {
          .is_required = true,
          .help = "the topic of a message"},
 	{.name = "client", .value = "ID", .is_required = true, .help = "the client identifier"},
+	{.name = "user",
+         .value = "NAME",
+         .help = "check it as this user, without its session; \"\" for none"},
 	{.name = NULL},
 };
 

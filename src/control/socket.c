@@ -5,6 +5,7 @@
 #include "control/clients.h"
 #include "control/commands.h"
 #include "control/control.h"
+#include "control/denials.h"
 #include "control/find.h"
 #include "control/groups.h"
 #include "control/history.h"
@@ -162,6 +163,7 @@ control_start(void)
 	live_start();
 	vmq_commands_add(NULL, publisher_commands, NULL);
 	vmq_commands_add(NULL, why_commands, NULL);
+	vmq_commands_add(NULL, denials_commands, NULL);
 	vmq_commands_add(NULL, watch_commands, NULL);
 	vmq_commands_add(NULL, backup_commands, NULL);
 	vmq_commands_add(NULL, restore_commands, NULL);

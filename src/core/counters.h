@@ -79,6 +79,10 @@
 	        "PUBLISH packets refused, for example because they were not authorized") \
 	COUNTER(subscribes_refused, "vibemq_subscribes_refused_total", \
 	        "Subscriptions refused because of a limit") \
+	COUNTER(publishes_denied, "vibemq_publishes_denied_total", \
+	        "PUBLISH packets discarded because the client may not publish there") \
+	COUNTER(subscribes_denied, "vibemq_subscribes_denied_total", \
+	        "Subscriptions refused or muted because the client may not read them") \
 	COUNTER(retained_refused, "vibemq_retained_refused_total", \
 	        "Retained messages refused because of max_retained_messages or memory_limit") \
 	COUNTER(journal_refused, "vibemq_journal_refused_total", \

@@ -17,6 +17,7 @@ libcore_la_SOURCES += src/core/access.c src/core/access.h
 libcore_la_SOURCES += src/core/gate_queue.c src/core/gate_queue.h src/core/gate.c src/core/gate.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h src/core/capture.c src/core/capture.h
+libcore_la_SOURCES += src/core/denial_stats.c src/core/denial_stats.h
 libcore_la_SOURCES += src/core/intern.c src/core/intern.h
 libcore_la_SOURCES += src/core/replica_filter.c
 libcore_la_SOURCES += src/core/limits.c

@@ -3,6 +3,7 @@
 #include "base/metrics.h"
 #include "core/backlog.h"
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "core/durable.h"
 #include "core/presence.h"
 #include "core/registry.h"
@@ -38,6 +39,7 @@ core_stop(void)
 	backlog_reset();
 	durable_reset();
 	taps_reset();
+	denial_stats_clear();
 	timeline_clear();
 	core.node_id = NULL;
 	core.copy_prefix = NULL;

@@ -18,7 +18,7 @@
 #define ID_EXTRA_BITS 14
 
 const char *const timeline_kinds[] = {"run",    "node",   "failover", "health", "loss",
-                                      "reload", "change", "login",    NULL};
+                                      "reload", "change", "login",    "denial", NULL};
 const char *const timeline_levels[] = {"error", "warn", "info", NULL};
 
 G_STATIC_ASSERT(G_N_ELEMENTS(timeline_kinds) == VMQ_N_EVENT_KINDS + 1);

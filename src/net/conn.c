@@ -317,7 +317,8 @@ conn_inspect(const VmqClient *client)
 
 	return (ConnInfo){.is_slowed = pause_is_slowed(conn->rare->watch),
 	                  .paused_by = pause_get_cause(conn->paused, conn->rare->watch),
-	                  .refusals = conn->rare->refusals};
+	                  .refusals = conn->rare->refusals,
+	                  .keep_alive_s = conn->keep_alive_s};
 }
 
 /* ---- the timer ---- */

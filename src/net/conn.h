@@ -29,6 +29,7 @@ typedef struct {
 	bool is_slowed; /* by a rate or a slow receiver, now or within the last second */
 	const char         *paused_by; /* see pause_get_cause(); NULL: nothing */
 	const ConnRefusals *refusals; /* NULL: none; valid until the end of the turn */
+	uint16_t            keep_alive_s;
 } ConnInfo;
 
 /* For the client of a session that is connected, on its worker. */

@@ -3,6 +3,7 @@
 #include "net/conn_priv.h"
 
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/tap.h"
@@ -229,6 +230,8 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 	     i++) {
 		VmqReason reason = subscribe_one(conn, &asked, *rest, work, granted);
 
+		if (reason == VMQ_REASON_NOT_AUTHORIZED)
+			denial_stats_add(DENIED_SUBSCRIBE, &conn->client, asked.filter);
 		if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
 		/* SUBACK of MQTT 3.1 has no code for a failure, and expects the QoS (3.8 there). */

@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "core/access.h"
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "core/memory.h"
 #include "core/publish.h"
 #include "core/tap.h"
@@ -175,6 +176,9 @@ note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
 	                           .reason = reason,
 	                           .why = conn->rare->ruling_why};
 	memcpy(refusals->topic, text, (size_t) (end - text));
+	mount_strip(conn->mount, &topic);
+	if (reason == VMQ_REASON_NOT_AUTHORIZED)
+		denial_stats_add(DENIED_PUBLISH, &conn->client, topic);
 }
 
 static VmqReason

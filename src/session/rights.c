@@ -6,6 +6,7 @@
 #include "session/session_priv.h"
 
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "core/hooks.h"
 #include "run/worker.h"
 
@@ -121,6 +122,21 @@ drop_will(Session *session)
 	session_write_will(session);
 }
 
+/* Counts a subscription that the client keeps, but that delivers nothing. */
+static void
+count_muted(const Session *session, const char *filter)
+{
+	const VmqClient *client = session->client;
+	size_t           group_size;
+
+	if (client == NULL)
+		return;
+	filter = vmq_filter_strip_share(filter, &group_size);
+	if (client->mount != NULL && g_str_has_prefix(filter, client->mount))
+		filter += strlen(client->mount);
+	denial_stats_add(DENIED_SUBSCRIBE, client, vmq_bytes(filter));
+}
+
 static void
 revoke_user(Session *session)
 {
@@ -218,6 +234,8 @@ rights_settle_doubt(Session *session, bool is_granted)
 	} else if (session_next_filter(session, consent->reached, &subscription)) {
 		g_free(consent->reached);
 		consent->reached = g_strdup(subscription.filter);
+		if (!is_granted)
+			count_muted(session, subscription.filter);
 		if (consent_set_withdrawn(consent, subscription.filter, !is_granted))
 			rights_doubt(session);
 	}
@@ -258,6 +276,8 @@ rights_settle_recheck(Session *session, const char *filter, bool is_granted)
 	if (session->rights.state == RIGHTS_REVOKED || !session_has_filter(session, filter) ||
 	    !consent_set_withdrawn(need_consent(session), filter, !is_granted))
 		return false;
+	if (!is_granted)
+		count_muted(session, filter);
 	queue_recheck_all(&session->queue);
 	await_review(session, RIGHTS_UNREVIEWED);
 	return true;
@@ -543,6 +563,8 @@ review_next_filter(Session *session)
 	reviews.filter = g_strdup(subscription.filter);
 	if (ask(session, &access))
 		return;
+	if (!access.is_partial)
+		count_muted(session, subscription.filter);
 	if (!access.is_tolerated)
 		vmq_info_limited(
 			1000, "session",

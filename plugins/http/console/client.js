@@ -12,6 +12,13 @@ import {explain} from './remedy.js';
 /* A client may have any number of subscriptions. */
 const MAX_LINES = 500;
 
+/* Why the broker does not read from a client. */
+const PAUSES = {journal: 'the disk or a replica is slow', worker: 'another thread is behind', queue_memory: 'queues wait for the disk',
+	peer: 'another node is slow or away', link: 'the link to another node is slow', plugin: 'a plugin is behind', rate: 'it exceeds its rate limit',
+	gate: 'a large message waits for room', rights: 'the HTTP service has not decided yet', unread: 'it does not read its answers',
+	memory: 'a large packet waits for memory', connack: 'CONNACK waits for the journal', held: 'its answers wait for the journal',
+	suback: 'other nodes do not know its subscription yet', turn: 'other clients are served first'};
+
 function ask_to_kick({client, mount_point}, then) {
 	ask_first({title: `Disconnect ${client}?`, text: 'It may connect again. A ban keeps it out.', action: 'Disconnect', is_harmful: true, then,
 		fields: field('End its session, too: its subscriptions and queued messages are lost', 'end_session', {type: 'checkbox', value: 'true'}),
@@ -31,6 +38,7 @@ const kick_button = (one, mount_point, then) => may('change') && button(
 const describe = (one) => h('div.card', facts({
 	State: one.connected ? pill('good', 'connected for ' + duration(one.connected_for_s)) : pill('idle', 'away for ' + duration(one.away_s)),
 	User: one.user, Node: one.node, Address: one.address, Listener: one.listener, 'Mount point': one.mount_point, MQTT: one.protocol,
+	'Keep Alive': one.keep_alive_s === 0 ? 'off' : one.keep_alive_s && one.keep_alive_s + ' s',
 	'Messages in': one.connected && number(one.received), 'Messages out': one.connected && number(one.sent),
 	Queued: number(one.queued) + (one.queued_max ? ' of ' + number(one.queued_max) : '') + (one.queue_bytes ? ', ' + bytes(one.queue_bytes) : ''),
 	'In flight': number(one.in_flight) + (one.in_flight_max ? ' of ' + number(one.in_flight_max) : ''),
@@ -39,6 +47,7 @@ const describe = (one) => h('div.card', facts({
 	Session: one.expires_after_s === 0 ? 'ends with the connection' : one.expires_after_s ? 'kept for ' + duration(one.expires_after_s) : 'kept for ever',
 	'Survives a restart': one.survives_restart ? 'yes' : 'no', Will: one.has_will ? 'yes' : 'no',
 	Trouble: one.reads === false ? pill('warn', 'does not read') : one.throttled && pill('warn', 'throttled'),
+	'Paused by': one.paused_by && [h('code', one.paused_by), ' ', h('span.soft', PAUSES[one.paused_by])],
 }));
 
 const list = (title, lines, columns) => lines.length > 0 && section(title, null, h('div.card.list', table(columns, lines)));

@@ -10,7 +10,7 @@ import {explain_event} from './remedy.js';
 
 const SPANS = {'1h': 'Last hour', '24h': 'Last day', '7d': 'Last week'};
 const KINDS = {all: 'All events', problem: 'Only problems', node: 'Node', failover: 'Failover', loss: 'Loss', health: 'Verdict',
-	run: 'Start or stop', reload: 'Reload', change: 'Command', login: 'Failed login'};
+	run: 'Start or stop', reload: 'Reload', change: 'Command', login: 'Failed login', denial: 'Denial'};
 const COLOURS = {info: 'idle', warn: 'warn', error: 'bad'};
 
 /* Events that are close to each other share one of so many marks. */

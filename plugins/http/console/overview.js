@@ -3,10 +3,10 @@
 import {ask, link} from './api.js';
 import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
-import {count, duration, number, sum} from './format.js';
+import {ago, count, duration, number, sum} from './format.js';
 import {bad_verdict, examine, headline} from './health.js';
 import {first_expiry} from './letters.js';
-import {NODE, section, table} from './parts.js';
+import {NODE, client_link, section, table} from './parts.js';
 import {poll} from './poll.js';
 import {queue_link} from './queues.js';
 import {explain} from './remedy.js';
@@ -22,8 +22,32 @@ function waiting_letters(all) {
 		owners.map((of) => row(all.filter((line) => line.of === of), of, of));
 }
 
-function verdict({health, nodes, problems}, letters) {
-	const n = problems.length + letters.length;
+/* So many clients are listed for publishing, and as many for subscribing. */
+const MAX_DENIED = 5;
+
+/* Why takes a topic, so a filter becomes one that it matches. */
+const why_denied = ({action, client, user, topic}) => link('why', action === 'publish' ? {topic, from: client, user} :
+	{topic: topic.replace(/^\$share\/[^/]*\//, '').replace(/[+#]/g, 'any'), to: client});
+
+function recent_denials(answer) {
+	const [messages, subscriptions] = ['messages', 'subscriptions'].map((key) => sum(answer.of('denials'), key));
+	const lines = answer.of('denied').sort((a, b) => b.denials - a.denials);
+	return messages + subscriptions === 0 ? [] : [h('div.card.list.denials',
+		h('p.note.warn', h('b', [messages && count(messages, 'message'), subscriptions && count(subscriptions, 'subscription')].filter(Boolean).join(' and '),
+			' denied'), ' in the last five minutes.', messages > 0 && ' A denied message is discarded, and a client of MQTT 3 is not told.'),
+		table([
+			{title: 'Client', kind: 'main', get: (line) => client_link(line.client)},
+			{title: 'User', kind: 'text', get: (line) => line.user},
+			{title: 'Mount point', kind: 'soft', get: (line) => line.mount_point}, NODE,
+			{title: 'Denied', kind: 'bare', get: (line) => count(line.denials, line.action === 'publish' ? 'message' : 'subscription')},
+			{title: 'Last topic', kind: 'text.code.bare', get: (line) => line.topic},
+			{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
+			{title: '', kind: 'bare.number', get: (line) => h('a.link', {href: why_denied(line)}, 'Why')},
+		], ['publish', 'subscribe'].flatMap((action) => lines.filter((line) => line.action === action).slice(0, MAX_DENIED))))];
+}
+
+function verdict({health, nodes, problems}, notes) {
+	const n = problems.length + notes.length;
 	const summary = [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
 		count(sum(nodes, 'subscriptions'), 'subscription'),
 		'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ');
@@ -31,7 +55,7 @@ function verdict({health, nodes, problems}, letters) {
 		health.health !== 'healthy' ? bad_verdict(health, summary) : n === 0 ? headline('good', 'All is well', summary) :
 			headline('warn', `Healthy, but ${n === 1 ? 'one thing needs' : n + ' things need'} attention`, summary),
 		h('div.problems', problems.map(({level, node, text, page}) =>
-			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)), letters)];
+			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)), notes)];
 }
 
 function figures({nodes, history, dropped}) {
@@ -69,8 +93,8 @@ async function drops() {
 export function show(_, signal) {
 	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops');
 	poll(signal, 5000, async () => {
-		const [state, letters] = await Promise.all([examine(), ask('dead-letters')]);
-		patch(top, verdict(state, waiting_letters(letters.of('dead_letters'))), figures(state));
+		const [state, letters, denials] = await Promise.all([examine(), ask('dead-letters'), ask('denials')]);
+		patch(top, verdict(state, [...waiting_letters(letters.of('dead_letters')), ...recent_denials(denials)]), figures(state));
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.js - the page that asks whether a client would get a message, and why not */
-import {ask, link} from './api.js';
+import {ask, has, link} from './api.js';
 import {h, patch} from './dom.js';
 import {sentence} from './format.js';
 import {sign} from './icons.js';
 import {errors, field, form, heading, note} from './parts.js';
-import {explain} from './remedy.js';
+import {explain, page_link} from './remedy.js';
 
 const LEVELS = {good: 'good', maybe: 'warn', bad: 'bad'};
 const TITLES = {good: 'The client would get it', maybe: 'It depends', bad: 'The client would not get it'};
@@ -34,24 +34,44 @@ function draw(answer, to) {
 	return [errors(answer), cards, !answer.lines.length && note('bad', `${to} is not connected, and has no session. So it gets nothing.`)];
 }
 
+function draw_publisher(line) {
+	const [level, title] = !line.allowed ? ['bad', 'The client may not publish there'] :
+		line.service_decides ? ['warn', 'The HTTP service decides'] : ['good', 'The client may publish there'];
+	return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
+		h('p.soft.name', line.node && `At ${line.node}: `, line.topic, line.why && ': ' + line.why),
+		line.user != null && h('p.soft.name', `It is not connected, so it was checked as ${line.user ? 'the user ' + line.user : 'an anonymous client'}, ` +
+			'without a token or a listener’s own rules and mount point.'),
+		!line.allowed && has('role-list') && h('p.soft', 'Compare the pages ', page_link('users'), ' and ', page_link('roles'), ', or the ACL file.'))));
+}
+
+/* Without a receiver, only the right to publish is checked. Nodes that answer alike are shown once. */
+async function check_publisher({topic, from, user}) {
+	if (!from)
+		throw new Error('Name the client that should get the message, the one that sends it, or both.');
+	let answer = await ask('may-publish', {topic, client: from});
+	if (!answer.of('publisher').length)
+		answer = await ask('may-publish', {topic, client: from, user: user ?? ''});
+	return [errors(answer), [...new Map(answer.of('publisher').map((line) => [line.topic + line.why, line])).values()].map(draw_publisher)];
+}
+
 export function show(values, signal) {
 	const result = h('div.stack');
 	async function submit(values) {
-		const answer = await ask('why', values);
+		const cards = values.to ? draw(await ask('why', values), values.to) : await check_publisher(values);
 		if (!signal.aborted)
 			history.replaceState(null, '', link('why', values));
-		patch(result, draw(answer, values.to));
+		patch(result, cards);
 	}
 	const question = form('card.stack', submit,
 		h('div.inline',
 			field('Topic', 'topic', {value: values.topic, required: true, class: 'code', placeholder: 'home/kitchen/light'}),
-			field('To the client', 'to', {value: values.to, required: true})),
+			field('To the client', 'to', {value: values.to})),
 		h('div.inline',
 			field('From the client', 'from', {value: values.from, placeholder: 'any'}),
 			field('Its user, if it has gone', 'user', {value: values.user}),
 			field('Published with', 'qos', {value: values.qos ?? '', choices: {0: 'QoS 0', 1: 'QoS 1', 2: 'QoS 2', '': 'any QoS'}}),
 			h('button.primary', 'Check')));
-	if (values.topic && values.to)
+	if (values.topic && (values.to || values.from))
 		queueMicrotask(() => question.requestSubmit());
 	return [heading('Why', 'Follows a message through the broker, without sending one.'), question, result];
 }

@@ -230,6 +230,19 @@ warn_of_artifacts(const Command *command, JsonObject *request, Warnings *warning
 	}
 }
 
+/* These lines of all nodes make one table, although other lines have come between them. */
+static void
+add_gathered(Table *table, const Command *command, GPtrArray *lines)
+{
+	if (g_str_equal(command->name, "status"))
+		status_add_tables(table, lines);
+	else if (g_str_equal(command->name, "groups"))
+		groups_add_tables(table, lines);
+	else
+		for (unsigned i = 0; i < lines->len; i++)
+			table_add(table, lines->pdata[i], false);
+}
+
 /* Returns the exit status. */
 static int
 print_answer(Connection *connection, const Command *command, JsonObject *request, GError **error)
@@ -268,7 +281,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			n++;
 		} else if (g_str_equal(command->name, "timeline")) {
 			history_add_row(table, line);
-		} else if (is_status || g_str_equal(command->name, "groups")) {
+		} else if (is_status || g_str_equal(command->name, "groups") ||
+		           g_str_equal(type, "denied")) {
 			g_ptr_array_add(gathered, json_object_ref(line));
 		} else {
 			/* Of a client without a session, only a table of connections is left. */
@@ -279,10 +293,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			                                 g_str_equal(type, "problem")));
 		}
 	}
-	if (is_status)
-		status_add_tables(table, gathered);
-	else
-		groups_add_tables(table, gathered);
+	add_gathered(table, command, gathered);
 	n += table_end(table, problem == NULL ? &problem : NULL);
 	warnings_print(warnings);
 	if (problem != NULL) {

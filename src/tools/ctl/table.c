@@ -60,6 +60,8 @@ format_number(const char *key, gint64 number)
 		return format_time(number);
 	if (g_str_equal(key, "changed_s") || g_str_equal(key, "since_s"))
 		return format_date(number);
+	if (g_str_equal(key, "keep_alive_s")) /* 90 s are not "1 min" */
+		return g_strdup_printf("%" G_GINT64_FORMAT " s", number);
 	if (g_str_has_suffix(key, "_s") && !g_str_has_suffix(key, "_per_s"))
 		return format_duration(number);
 	if (g_str_has_suffix(key, "_bytes"))

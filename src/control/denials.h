@@ -1,0 +1,7 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* denials.h - the command denials */
+#pragma once
+
+#include <vibemq/control.h>
+
+extern const VmqCommand denials_commands[];

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* denial_stats.c - counts the messages and subscriptions that were denied in the last five minutes */
+#include "core/denial_stats.h"
+
+#include "base/quote.h"
+#include "core/client.h"
+#include "core/core.h"
+#include "mqtt/utf8.h"
+#include "run/lock.h"
+
+#include <internal/bucket.h>
+#include <internal/timeline.h>
+#include <vibemq/hash.h>
+#include <vibemq/loop.h>
+
+/* A sliding window of five minutes. */
+#define STEP_MS 10000
+#define N_STEPS 30
+
+/* The hash of a client's identifier chooses one set of entries. */
+#define N_SETS   128
+#define SET_SIZE 8
+
+/* The denials of a client begin anew after this time without one. */
+#define QUIET_MS INT64_C(3600000)
+
+/* The events of one action are at least EVENT_GAP_MS apart, and after a burst EVENT_MS. */
+#define EVENT_GAP_MS 300000
+#define EVENT_MS     INT64_C(3600000)
+#define EVENT_BURST  3
+
+typedef struct {
+	int64_t  step; /* The latest one. */
+	uint64_t sum;
+	uint32_t counts[N_STEPS];
+} SlidingCount;
+
+typedef struct {
+	SlidingCount count;
+	DeniedClient client;
+} Entry;
+
+typedef struct {
+	SlidingCount total;
+	TokenBucket  events;
+	int64_t      next_event_ms;
+} ActionStats;
+
+static Lock        lock = LOCK_INIT;
+static Entry      *entries[N_SETS * SET_SIZE]; /* Each is allocated at its first use. */
+static ActionStats actions[N_DENIED_ACTIONS];
+
+/* Moves the window to the present, adds `n`, and returns the sum. */
+static uint64_t
+slide(SlidingCount *count, uint32_t n)
+{
+	int64_t step = vmq_now_ms() / STEP_MS;
+
+	for (count->step = MAX(count->step, step - N_STEPS); count->step < step;) {
+		uint32_t *expired = &count->counts[++count->step % N_STEPS];
+
+		count->sum -= *expired;
+		*expired = 0;
+	}
+	count->counts[count->step % N_STEPS] += n;
+	return count->sum += n;
+}
+
+/* Returns the client's entry, or else an emptied one. */
+static Entry *
+find_entry(const DeniedClient *client)
+{
+	Entry **set = &entries[(size_t) (vmq_str_hash(client->id) % N_SETS) * SET_SIZE];
+	Entry  *least = set[0];
+
+	for (unsigned i = 0; i < SET_SIZE; i++) {
+		Entry *entry = set[i];
+
+		if (entry == NULL)
+			return set[i] = g_new0(Entry, 1);
+		if (entry->client.action == client->action &&
+		    entry->client.mount == client->mount &&
+		    g_str_equal(entry->client.id, client->id))
+			return entry;
+
+		uint64_t n = slide(&entry->count, 0);
+
+		if (n < least->count.sum ||
+		    (n == least->count.sum && entry->client.last_ms < least->client.last_ms))
+			least = entry;
+	}
+	*least = (Entry){0};
+	return least;
+}
+
+static void
+add_event(const DeniedClient *client)
+{
+	bool        is_publish = client->action == DENIED_PUBLISH;
+	const char *fields[][2] = {{"client", client->id},
+	                           {"user", client->user},
+	                           {is_publish ? "topic" : "filter", client->topic}};
+	g_autoptr(GString) text = g_string_new(NULL);
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++) {
+		if (*fields[i][1] == '\0')
+			continue;
+		g_string_append_printf(text, " %s=", fields[i][0]);
+		quote_value(text, fields[i][1], strlen(fields[i][1]));
+	}
+	vmq_timeline_add(VMQ_EVENT_DENIAL, VMQ_LOG_WARN, client->id, 0,
+	                 "%s are being denied, beginning with%s",
+	                 is_publish ? "messages" : "subscriptions", text->str);
+}
+
+/* `zeroed` is one of the texts of a new DeniedClient. */
+static void
+copy_text(char *zeroed, VmqBytes text)
+{
+	memcpy(zeroed, text.data, mqtt_utf8_cut(text, DENIED_TEXT_BYTES).size);
+}
+
+void
+denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes topic)
+{
+	int64_t      now_ms = vmq_now_ms();
+	DeniedClient denied = {.action = action, .last_ms = now_ms, .mount = client->mount};
+	ActionStats *stats = &actions[action];
+
+	copy_text(denied.id, vmq_bytes(client->id));
+	copy_text(denied.user, vmq_bytes(client->username != NULL ? client->username : ""));
+	copy_text(denied.topic, topic);
+	vmq_counter_add(action == DENIED_PUBLISH ? core.counters.publishes_denied
+	                                         : core.counters.subscribes_denied,
+	                1);
+	lock_take(&lock);
+
+	Entry *entry = find_entry(&denied);
+	bool   is_first = entry->client.last_ms == 0 || now_ms - entry->client.last_ms > QUIET_MS;
+	bool   is_event = is_first && now_ms >= stats->next_event_ms &&
+	                bucket_take(&stats->events, now_ms, EVENT_MS, EVENT_BURST * EVENT_MS);
+
+	if (is_event)
+		stats->next_event_ms = now_ms + EVENT_GAP_MS;
+	entry->client = denied;
+	slide(&entry->count, 1);
+	slide(&stats->total, 1);
+	lock_release(&lock);
+	if (is_event)
+		add_event(&denied);
+}
+
+GArray *
+denial_stats_list(uint64_t totals[N_DENIED_ACTIONS])
+{
+	GArray *clients = g_array_new(FALSE, FALSE, sizeof(DeniedClient));
+
+	lock_take(&lock);
+	for (DeniedAction action = 0; action < N_DENIED_ACTIONS; action++)
+		totals[action] = slide(&actions[action].total, 0);
+	for (unsigned i = 0; i < G_N_ELEMENTS(entries); i++) {
+		if (entries[i] == NULL || slide(&entries[i]->count, 0) == 0)
+			continue;
+		entries[i]->client.n = entries[i]->count.sum;
+		g_array_append_val(clients, entries[i]->client);
+	}
+	lock_release(&lock);
+	return clients;
+}
+
+void
+denial_stats_clear(void)
+{
+	for (unsigned i = 0; i < G_N_ELEMENTS(entries); i++)
+		g_clear_pointer(&entries[i], g_free);
+	memset(actions, 0, sizeof(actions));
+}

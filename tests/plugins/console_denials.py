@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""console_denials.py - the console shows whom the broker denies or pauses, in Chromium"""
+from lib import packet as p
+from lib.accounts import add, change
+from lib.console import given, look, open_page
+from lib.tap import config, run, test, within
+from lib.users import login
+
+HTML = "<img src=x onerror=alert(1)>\"'&amp;"
+
+
+@test
+@within(240)
+def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
+    broker.stop()
+    broker.settings["plugins"].append({"name": "auth"})
+    broker.start()
+    change(broker, "role-set", role="sensors", publish="sensros/#", subscribe="commands/#")
+    add(broker, "sensor", roles="sensors")
+    busy, gone = login(broker, "sensor", HTML, 4), login(broker, "sensor", "gone", 4)
+    for _ in range(30):
+        busy.published("sensors/" + HTML, b"", 1)
+    busy.subscribe("$share/g/config/+/#")
+    busy.expect(p.SUBACK)
+    gone.published("sensors/2", b"", 1)
+    gone.disconnect()
+    browser = open_page(broker, "Overview")
+    browser.sees(".denials", "31 messages and 1 subscription denied")
+    browser.sees(".verdict h1", "Healthy, but one thing needs attention")
+    browser.lists(".denials td.main", [HTML, "gone", HTML])
+    look(browser, "overview-denials")
+    for row, texts in enumerate([("may not publish", HTML), ("may not publish", "checked as the user sensor"),
+                                 ("would not get it", "not allowed to subscribe")], 1):
+        browser.click(".denials tr:nth-child(%d) a" % row, "Why")
+        assert texts[1] in browser.sees(".result", texts[0])
+        look(browser, "why-denied-%d" % row)
+        browser.click("nav a", "Overview")
+    change(broker, "role-set", role="sensors", publish="sensors/#")
+    browser.click(".denials tr:nth-child(2) a", "Why")
+    browser.sees(".result", "may publish there")
+    browser.click("nav a", "History")
+    assert "Denial" in browser.sees(".events tr", "messages are being denied")
+    look(browser, "history-denials")
+
+
+@test
+@within(240)
+@config(limits={"max_publish_rate": 1})
+def the_page_of_a_client_has_its_keep_alive_and_why_it_is_paused(broker):
+    browser, client = open_page(broker, "Overview"), broker.client("c", keep_alive=900)
+    client.send(p.publish(5, "t", b"") * 1000)
+    browser.evaluate("location.hash = '#/client?id=c'")
+    assert "900 s" in browser.sees(".facts div", "Keep Alive")
+    assert "rate it exceeds its rate limit" in browser.sees(".facts div", "Paused by")
+    look(browser, "client-paused")
+
+
+run(given)
