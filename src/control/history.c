@@ -11,6 +11,7 @@
 #include "core/sys.h"
 #include "queue/totals.h"
 
+#include <internal/survey.h>
 #include <vibemq/control.h>
 #include <vibemq/loop.h>
 
@@ -42,10 +43,15 @@ typedef struct {
 	int64_t at_ms, values[G_N_ELEMENTS(values)];
 	uint64_t
 		n_lost; /* all that the timeline calls dropped; $SYS counts only what limits drop */
+
+	/* The sums of the nodes that have answered, as the command "history" shows values. */
+	int64_t n_nodes, of_cluster[G_N_ELEMENTS(values)];
+	int64_t span_ms;
 } Sample;
 
 static struct {
 	VmqTimer *timer;
+	Survey   *survey;              /* for the latest sample */
 	Sample    samples[N_KEPT + 1]; /* a ring; a rate needs two */
 	unsigned  n;                   /* that were ever taken */
 	GArray   *minutes;
@@ -128,7 +134,7 @@ get_present_minute(void)
 }
 
 static void
-add_to_minute(const Sample *before, const Sample *sample)
+add_to_minute(const Sample *before, Sample *sample)
 {
 	/* The time in which the process stood still is a gap. */
 	int64_t span_ms = MIN(sample->at_ms - before->at_ms, 2 * SPAN_MS);
@@ -139,6 +145,7 @@ add_to_minute(const Sample *before, const Sample *sample)
 		figures[values[i].figure] = values[i].kind == VALUE_NOW
 		                                    ? sample->values[i] * span_ms
 		                                    : sample->values[i] - before->values[i];
+	sample->span_ms = span_ms;
 	figures[FIGURE_DROPPED] = (int64_t) (sample->n_lost - before->n_lost);
 	figures_add(get_present_minute()->figures, figures);
 }
@@ -160,7 +167,8 @@ take_sample(void)
 {
 	Sample *sample = get_sample(history.n++);
 
-	sample->at_ms = vmq_now_ms();
+	g_clear_pointer(&history.survey, survey_free);
+	*sample = (Sample){.at_ms = vmq_now_ms()};
 	sample->n_lost = losses_count_dropped();
 	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++)
 		sample->values[i] = sys_get_value(values[i].topic);
@@ -169,9 +177,32 @@ take_sample(void)
 }
 
 static void
+on_sample_of_node(JsonObject *line, void *data)
+{
+	Sample *sample = data;
+
+	if (!g_str_equal(survey_get_text(line, "type"), "sample"))
+		return;
+	sample->n_nodes++;
+	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++) {
+		int64_t value = CLAMP(survey_get_number(line, values[i].member), 0, INT32_MAX);
+
+		sample->of_cluster[i] += value;
+		if (values[i].figure == FIGURE_CLIENT_MS)
+			g_array_index(history.minutes, Minute, history.minutes->len - 1)
+				.figures[FIGURE_CLUSTER_CLIENT_MS] += value * sample->span_ms;
+	}
+}
+
+static void
 on_tick(G_GNUC_UNUSED void *unused)
 {
 	take_sample();
+	if (core.node_id != NULL && history_has_begun()) {
+		history.survey = survey_new(VMQ_ASK_INTERNAL, "own-sample", NULL);
+		survey_set_callbacks(history.survey, on_sample_of_node, NULL,
+		                     get_sample(history.n - 1));
+	}
 	if (past_file_is_due(timeline_take_news(), vmq_now_ms()))
 		save(true);
 	vmq_timer_set(history.timer, SPAN_MS);
@@ -189,6 +220,18 @@ get_value(unsigned i, const Sample *before, const Sample *sample)
 	return added * 1000 / MAX(1, sample->at_ms - before->at_ms);
 }
 
+static void
+put_cluster(VmqAnswer *answer, const Sample *sample)
+{
+	vmq_answer_number(answer, "cluster_nodes", sample->n_nodes);
+	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++) {
+		g_autofree char *member = g_strconcat("cluster_", values[i].member, NULL);
+
+		if (values[i].kind != VALUE_ADDED)
+			vmq_answer_number(answer, member, sample->of_cluster[i]);
+	}
+}
+
 static VmqAnswerState
 run_history(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -202,7 +245,26 @@ run_history(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 		vmq_answer_number(answer, "ago_s", (vmq_now_ms() - sample->at_ms) / 1000);
 		for (unsigned k = 0; k < G_N_ELEMENTS(values); k++)
 			vmq_answer_number(answer, values[k].member, get_value(k, before, sample));
+		if (sample->n_nodes > 1)
+			put_cluster(answer, sample);
 	}
+	return VMQ_ANSWER_DONE;
+}
+
+/* Clients are counted now, or one that has moved since the sample would count at two nodes. */
+static VmqAnswerState
+run_own_sample(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
+               VmqAnswer *answer, G_GNUC_UNUSED uint64_t *position)
+{
+	const Sample *before = get_sample(MAX(history.n, 2) - 2), *last = get_sample(history.n - 1);
+
+	if (!history_has_begun())
+		return VMQ_ANSWER_DONE;
+	vmq_answer_line(answer, "sample");
+	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++)
+		vmq_answer_number(answer, values[i].member,
+		                  values[i].kind == VALUE_NOW ? sys_get_value(values[i].topic)
+		                                              : get_value(i, before, last));
 	return VMQ_ANSWER_DONE;
 }
 
@@ -210,6 +272,10 @@ static const VmqCommand commands[] = {
 	{.name = "history",
          .help = "lists how many clients and messages there were in the last five minutes",
          .run = run_history},
+	{.name = "own-sample",
+         .help = "a node's present load",
+         .flags = VMQ_COMMAND_INTERNAL,
+         .run = run_own_sample},
 	{.name = NULL},
 };
 
@@ -284,6 +350,7 @@ history_stop(void)
 	vmq_history_close();
 	damage_stop();
 	history.began_ms = 0;
+	g_clear_pointer(&history.survey, survey_free);
 	g_clear_pointer(&history.minutes, g_array_unref);
 	g_clear_pointer(&history.timer, vmq_timer_free);
 }

@@ -5,6 +5,9 @@
  * The last five minutes are kept in steps of five seconds, for the command "history", and the last
  * week in minutes. If the wall clock is set, all times of this run move with it.
  *
+ * With each sample, a node also asks the others for theirs, and keeps the sum. Without it, the past
+ * would lack the share of a dead node, and the load would seem to rise when its clients reconnect.
+ *
  * Owner:   socket.c.        Threads: control.
  */
 #pragma once

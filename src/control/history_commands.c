@@ -24,8 +24,8 @@
 
 static const char too_old[] = "its version keeps no history";
 
-static const char *const figure_names[N_FIGURES] = {"measured_ms", "client_ms", "received",
-                                                    "sent",        "dropped",   "waiting"};
+static const char *const figure_names[N_FIGURES] = {
+	"measured_ms", "client_ms", "received", "sent", "dropped", "waiting", "cluster_client_ms"};
 
 typedef struct {
 	int64_t     since_ms, until_ms; /* before now */
@@ -121,7 +121,9 @@ take_step(int64_t *figures, JsonObject *line)
 	for (Figure i = 0; i < N_FIGURES; i++) {
 		int64_t value = get_number(line, figure_names[i]);
 
-		figures[i] = i == FIGURE_MEASURED_MS ? MAX(figures[i], value) : figures[i] + value;
+		figures[i] = i == FIGURE_MEASURED_MS || i == FIGURE_CLUSTER_CLIENT_MS
+		                     ? MAX(figures[i], value)
+		                     : figures[i] + value;
 	}
 }
 
@@ -209,8 +211,9 @@ put_missing_events(void *node, void *why, void *answer)
 static void
 put_missing_steps(void *node, void *why, void *answer)
 {
-	warn(answer, g_strdup_printf("the share of %s in the charts is missing: %s", (char *) node,
-	                             (char *) why));
+	warn(answer, g_strdup_printf("the share of %s in the charts is missing, except for the "
+	                             "clients that other nodes have counted: %s",
+	                             (char *) node, (char *) why));
 }
 
 /* ---- timeline ---- */
@@ -551,17 +554,19 @@ run_own_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer 
 }
 
 static void
-put_step(VmqAnswer *answer, int64_t at_ms, const int64_t *figures)
+put_step(VmqAnswer *answer, int64_t at_ms, const int64_t *figures, bool is_local)
 {
 	int64_t ms = figures[FIGURE_MEASURED_MS];
+	int64_t client_ms =
+		MAX(figures[FIGURE_CLIENT_MS], is_local ? 0 : figures[FIGURE_CLUSTER_CLIENT_MS]);
 
 	if (ms == 0)
 		return;
 	vmq_answer_line(answer, "step");
 	vmq_answer_number(answer, "since_s", at_ms / 1000);
 	vmq_answer_number(answer, "measured_s", MAX(1, (ms + 500) / 1000));
-	vmq_answer_number(answer, "clients", (figures[FIGURE_CLIENT_MS] + ms / 2) / ms);
-	for (Figure i = FIGURE_RECEIVED; i < N_FIGURES; i++)
+	vmq_answer_number(answer, "clients", (client_ms + ms / 2) / ms);
+	for (Figure i = FIGURE_RECEIVED; i <= FIGURE_WAITING; i++)
 		vmq_answer_number(answer, figure_names[i], figures[i]);
 }
 
@@ -592,7 +597,7 @@ run_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	vmq_answer_number(answer, "steps", n);
 	vmq_answer_number(answer, "at_ms", asked_ms);
 	for (unsigned i = 0; i < n; i++)
-		put_step(answer, from_ms + i * step_ms, query->steps[i]);
+		put_step(answer, from_ms + i * step_ms, query->steps[i], query->is_local);
 	g_hash_table_foreach(query->missing, put_missing_steps, answer);
 	return VMQ_ANSWER_DONE;
 }

@@ -46,7 +46,7 @@ past_print(const Past *past)
 		const Minute *minute = &g_array_index(past->minutes, Minute, i);
 
 		g_string_printf(line, "minute\t%" PRId64, minute->number);
-		for (Figure k = 0; k < N_FIGURES; k++)
+		for (Figure k = 0; k < N_SAVED_FIGURES; k++)
 			g_string_append_printf(line, "\t%" PRId64, minute->figures[k]);
 		put_line(out, line);
 	}
@@ -97,11 +97,11 @@ read_event(Past *past, char **fields, const char *origin)
 static bool
 read_minute(Past *past, char **fields)
 {
-	Minute minute;
+	Minute minute = {0};
 
 	if (!read_number(fields[0], &minute.number) || past->minutes->len == PAST_MINUTES)
 		return false;
-	for (Figure i = 0; i < N_FIGURES; i++)
+	for (Figure i = 0; i < N_SAVED_FIGURES; i++)
 		if (!read_number(fields[1 + i], &minute.figures[i]))
 			return false;
 	g_array_append_val(past->minutes, minute);
@@ -123,7 +123,7 @@ read_line(Past *past, const char *line)
 	if (g_str_equal(fields[0], "copy"))
 		return n >= 9 && *fields[8] != '\0' && read_event(past, fields + 1, fields[8]);
 	if (g_str_equal(fields[0], "minute"))
-		return n >= 2 + N_FIGURES && read_minute(past, fields + 1);
+		return n >= 2 + N_SAVED_FIGURES && read_minute(past, fields + 1);
 	if (!g_str_equal(fields[0], "saved"))
 		return true;
 	if (n < 3 || !read_number(fields[1], &past->saved_ms))

@@ -272,6 +272,23 @@ def the_cluster_page_shows_each_node_and_one_that_has_died(cluster):
 
 @test
 @within(240)
+@config(is_cluster=True)
+def the_chart_of_clients_keeps_the_past_share_of_a_dead_node(cluster):
+    for i in range(60):
+        cluster[3].client("c%d" % i)
+    wait_until(lambda: sum(line.get("clients") == 60 for line in ask(cluster[3], "history")) >= 3, 60, "samples")
+    cluster[3].kill()
+    await_map(cluster[1], lambda map: map.is_served_by(cluster.nodes[:2]))
+    browser = open_page(cluster[1], "Overview")
+    browser.sees(".figure strong")
+    assert browser.texts(".figure:last-child :is(strong, .y-axis span)") == ["0", "60", "30", "0"]
+    assert 0 < max(line.get("clients", 0) for line in ask(cluster[1], "charts", since="1h")) <= 60
+    assert not any(line.get("clients") for line in ask(cluster[1], "charts", since="1h", node="node1"))
+    look(browser, "overview-after-death")
+
+
+@test
+@within(240)
 def clients_are_searched_sorted_paged_and_disconnected(broker):
     names = ["sensor%d" % i for i in range(60)]
     for name in names:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* chart.js - a line through numbers, with its axes */
 import {h} from './dom.js';
-import {duration} from './format.js';
+import {duration, sum} from './format.js';
 
 /* The time between two lines of the command history. */
 const HISTORY_STEP_S = 5;
@@ -39,18 +39,21 @@ export function chart(points, colour, range = []) {
 		h('div.x-axis', h('span', span_s > 0 && duration(span_s < 60 ? Math.ceil(span_s) : span_s + 30) + ' ago'), h('span', 'now')));
 }
 
-/* The sum of all nodes at each time, with the oldest first. Each node has its lines of `history` in this order. */
-export function add_up(history, ...keys) {
-	const totals = [], n = new Map();
+/*
+ * The sum of all nodes at each time, with the oldest first. Each node has its lines of `history` in this order.
+ * Where lines are missing because a node has died or restarted since, the sum that another node has recorded is used.
+ */
+export function add_up(history, key) {
+	const steps = [], n = new Map();
 	for (const line of [...history].reverse()) {
 		const i = n.get(line.node) || 0;
 		n.set(line.node, i + 1);
-		totals[i] = keys.reduce((total, key) => total + line[key], totals[i] || 0);
+		steps[i] = [...steps[i] ?? [], line];
 	}
-	return totals.reverse();
+	return steps.reverse().map((lines) => lines.find((line) => line.cluster_nodes > lines.length)?.['cluster_' + key] ?? sum(lines, key));
 }
 
-/* Totals of add_up(), with zero at the bottom. */
+/* One value for each step of the command history, with zero at the bottom. */
 export function history_chart(totals, colour) {
 	return chart(totals.map((n, i) => [(totals.length - 1 - i) * HISTORY_STEP_S, n]), colour, [0, 2]);
 }

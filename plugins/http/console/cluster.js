@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster.js - the page of the nodes: how each one is, where the copies are, and whether a loss would be survived */
 import {ask} from './api.js';
-import {add_up, history_chart} from './chart.js';
+import {history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {by, bytes, duration, number, sentence} from './format.js';
 import {bad_verdict, examine, headline, is_held} from './health.js';
@@ -34,7 +34,7 @@ function node_card(name, {nodes, peers, history}, member) {
 		return h('article.card.node', head);
 	const own = history.filter((line) => line.node === node.node), last = own.at(-1) || node, limit = node.memory_limit_bytes;
 	const links = peers.filter((peer) => peer.node === node.node);
-	return h('article.card.node', head, history_chart(add_up(own, 'received_per_s', 'sent_per_s'), 'accent'),
+	return h('article.card.node', head, history_chart(own.map((line) => line.received_per_s + line.sent_per_s), 'accent'),
 		facts({Clients: number(node.clients), Received: number(last.received_per_s) + '/s', Sent: number(last.sent_per_s) + '/s'}),
 		h('div.spread.soft', h('small', 'Memory ', bytes(node.memory_bytes), limit && ' of ' + bytes(limit)), h('small', 'up for ', duration(node.uptime_s))),
 		limit && h('meter', {max: limit, high: .9 * limit, value: node.memory_bytes, 'aria-label': 'Memory'}),
