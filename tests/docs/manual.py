@@ -33,6 +33,11 @@ UNITS = {"duration": (("d", 86400000), ("h", 3600000), ("m", 60000), ("s", 1000)
 TEXT = r"(?!\.(?:It|El|Bl|Bd|Bq|Pp)\b).*"
 ENTRY = re.compile(r"^(\.It Cm (\w+) : .*\n)((?:%s\n)*?%s\.\n)?(\.Bq .*\n)?" % (TEXT, TEXT), re.M)
 
+# For these options, the default in the table is not always the effective one. If it changes, this entry stops matching.
+EFFECTIVE = {("max_queued_messages", "1000"): "in the table above", ("max_queued_bytes", "16MiB"): "in the table above",
+             ("topic_alias_maximum", "65535"): "as in limits", ("topic_alias_maximum_out", "65535"): "as in limits",
+             ("claim_timeout", "2s"): "30s with failover and 2s without"}
+
 # `words` must be in the first line of the entry; `facts` is the line after its first sentence.
 Option = collections.namedtuple("Option", "key words facts")
 
@@ -43,7 +48,7 @@ def with_unit(kind, value):
 
 
 def describe(key, kind, default, least, most, required, reload, choices):
-    facts = ["required"] * int(required) + ["default " + default] * bool(default)
+    facts = ["required"] * int(required) + ["default " + EFFECTIVE.get((key, default), default)] * bool(default)
     if int(most):
         facts.append("%s to %s" % (with_unit(kind, int(least)) if int(least) else "up", with_unit(kind, int(most))))
     elif int(least):
