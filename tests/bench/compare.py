@@ -40,6 +40,7 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --export [MESSAGES]           measures an export into PostgreSQL, beside COPY and a script
   ./dev bench --logins                      measures how many clients get in when all log in at once
   ./dev bench --rights [ROW ...]            measures what it costs that an HTTP service decides on topics
+  ./dev bench --viewers                     measures what it costs to watch all messages
 """
 
 
