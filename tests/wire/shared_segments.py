@@ -183,8 +183,9 @@ def broadcasts_that_use_up_the_room_pay_although_a_backend_has_the_longest_queue
         fleet.publish("group%d" % (i % 6), 40000)
         if i % 10 == 0:
             fleet.publish("data", 20000)
-    fleet.await_sealing()
-    assert fleet.broker.logged("queue full: client=device.*max_segment_bytes")
+    # What was waiting for the disk when the room ran out may stay in memory, so sealing need not end.
+    wait_until(lambda: fleet.broker.logged("queue full: client=device.*max_segment_bytes"), 60, "a device that pays")
+    fleet.broker.await_idle()
     fleet.wake([server])
 
 
