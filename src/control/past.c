@@ -7,6 +7,8 @@
 #define SUM_BYTES  9 /* with its tab */
 #define MAX_FIELDS 32
 
+#define N_REQUIRED_FIGURES FIGURE_CLUSTER_CLIENT_MS
+
 void
 figures_add(int64_t *figures, const int64_t *added)
 {
@@ -46,7 +48,7 @@ past_print(const Past *past)
 		const Minute *minute = &g_array_index(past->minutes, Minute, i);
 
 		g_string_printf(line, "minute\t%" PRId64, minute->number);
-		for (Figure k = 0; k < N_SAVED_FIGURES; k++)
+		for (Figure k = 0; k < N_FIGURES; k++)
 			g_string_append_printf(line, "\t%" PRId64, minute->figures[k]);
 		put_line(out, line);
 	}
@@ -101,9 +103,12 @@ read_minute(Past *past, char **fields)
 
 	if (!read_number(fields[0], &minute.number) || past->minutes->len == PAST_MINUTES)
 		return false;
-	for (Figure i = 0; i < N_SAVED_FIGURES; i++)
+	for (Figure i = 0; i < N_REQUIRED_FIGURES; i++)
 		if (!read_number(fields[1 + i], &minute.figures[i]))
 			return false;
+	if (fields[1 + FIGURE_CLUSTER_CLIENT_MS] != NULL)
+		read_number(fields[1 + FIGURE_CLUSTER_CLIENT_MS],
+		            &minute.figures[FIGURE_CLUSTER_CLIENT_MS]);
 	g_array_append_val(past->minutes, minute);
 	return true;
 }
@@ -123,7 +128,7 @@ read_line(Past *past, const char *line)
 	if (g_str_equal(fields[0], "copy"))
 		return n >= 9 && *fields[8] != '\0' && read_event(past, fields + 1, fields[8]);
 	if (g_str_equal(fields[0], "minute"))
-		return n >= 2 + N_SAVED_FIGURES && read_minute(past, fields + 1);
+		return n >= 2 + N_REQUIRED_FIGURES && read_minute(past, fields + 1);
 	if (!g_str_equal(fields[0], "saved"))
 		return true;
 	if (n < 3 || !read_number(fields[1], &past->saved_ms))

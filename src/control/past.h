@@ -36,13 +36,11 @@ typedef enum {
 	/* The peak number of queued and in-flight messages. All other figures are sums. */
 	FIGURE_WAITING,
 
-	/* FIGURE_CLIENT_MS of all nodes, as this node has counted it. It is not saved. */
+	/* FIGURE_CLIENT_MS of all nodes, as this node has counted it. Versions before 0.5.0 lack it. */
 	FIGURE_CLUSTER_CLIENT_MS,
 
 	N_FIGURES,
 } Figure;
-
-#define N_SAVED_FIGURES FIGURE_CLUSTER_CLIENT_MS
 
 typedef struct {
 	int64_t number, figures[N_FIGURES];

@@ -38,6 +38,17 @@ def steps(broker, **arguments):
 
 
 @test
+def the_clients_of_the_whole_cluster_are_read_and_saved_beside_minutes_without_them(broker):
+    broker.stop()
+    now = int(time.time()) // 60
+    own = [60000, 7 * 60000, 0, 0, 0, 0]
+    write_history(broker, [["minute", now - 20, *own], ["minute", now - 10, *own, 21 * 60000]])
+    for _ in range(2):
+        assert [step["clients"] for step in steps(broker.start(), since="1h")][:2] == [7, 21]
+        broker.stop()
+
+
+@test
 def events_survive_a_stop_and_a_kill_and_have_no_secrets(broker):
     add(broker, "anna")
     ask(broker, "publish", topic="a", payload="secret payload")
