@@ -29,6 +29,9 @@
 #define EVENT_MS     INT64_C(3600000)
 #define EVENT_BURST  3
 
+/* This total is an event, too, and so is each tenfold of it. */
+#define FIRST_MILESTONE 100
+
 typedef struct {
 	int64_t  step; /* The latest one. */
 	uint64_t sum;
@@ -44,6 +47,8 @@ typedef struct {
 	SlidingCount total;
 	TokenBucket  events;
 	int64_t      next_event_ms;
+	uint64_t     milestone; /* The last one that the total has reached, or 0. */
+	int64_t      milestone_ms;
 } ActionStats;
 
 static Lock        lock = LOCK_INIT;
@@ -93,24 +98,44 @@ find_entry(const DeniedClient *client)
 	return least;
 }
 
+/* Milestones count anew when the total has fallen much, but at most once in EVENT_MS. */
+static bool
+reach_milestone(ActionStats *stats, uint64_t total, int64_t now_ms)
+{
+	if (total < stats->milestone / 10 && now_ms - stats->milestone_ms > EVENT_MS)
+		stats->milestone = 0;
+	if (total < MAX(10 * stats->milestone, FIRST_MILESTONE))
+		return false;
+	stats->milestone = total;
+	stats->milestone_ms = now_ms;
+	return true;
+}
+
+/* `milestone` is 0 for the first denial of a client. */
 static void
-add_event(const DeniedClient *client)
+add_event(const DeniedClient *client, uint64_t milestone)
 {
 	bool        is_publish = client->action == DENIED_PUBLISH;
 	const char *fields[][2] = {{"client", client->id},
 	                           {"user", client->user},
 	                           {is_publish ? "topic" : "filter", client->topic}};
 	g_autoptr(GString) text = g_string_new(NULL);
+	const char *what = is_publish ? "messages" : "subscriptions";
 
+	if (milestone > 0)
+		g_string_printf(text,
+		                "%" G_GUINT64_FORMAT
+		                " %s were denied within five minutes, the last with",
+		                milestone, what);
+	else
+		g_string_printf(text, "%s are being denied, beginning with", what);
 	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++) {
 		if (*fields[i][1] == '\0')
 			continue;
 		g_string_append_printf(text, " %s=", fields[i][0]);
 		quote_value(text, fields[i][1], strlen(fields[i][1]));
 	}
-	vmq_timeline_add(VMQ_EVENT_DENIAL, VMQ_LOG_WARN, client->id, 0,
-	                 "%s are being denied, beginning with%s",
-	                 is_publish ? "messages" : "subscriptions", text->str);
+	vmq_timeline_add(VMQ_EVENT_DENIAL, VMQ_LOG_WARN, client->id, 0, "%s", text->str);
 }
 
 /* `zeroed` is one of the texts of a new DeniedClient. */
@@ -144,10 +169,13 @@ denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes topic)
 		stats->next_event_ms = now_ms + EVENT_GAP_MS;
 	entry->client = denied;
 	slide(&entry->count, 1);
-	slide(&stats->total, 1);
+
+	uint64_t total = slide(&stats->total, 1);
+	bool     is_milestone = reach_milestone(stats, total, now_ms);
+
 	lock_release(&lock);
-	if (is_event)
-		add_event(&denied);
+	if (is_event || is_milestone)
+		add_event(&denied, is_milestone ? total : 0);
 }
 
 GArray *

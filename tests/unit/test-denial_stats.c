@@ -95,7 +95,7 @@ START_TEST(an_old_mistake_hides_no_new_one_and_new_names_cause_no_flood)
 	for (unsigned s = 0; s < DAY_S; s += 600, now_ms += 600000)
 		deny(0);
 	ck_assert_uint_eq(n_events, 1);
-	for (unsigned i = 1; i < 100; i++)
+	for (unsigned i = 1; i < 50; i++)
 		deny(i);
 	ck_assert_uint_eq(n_events, 2);
 	for (unsigned s = 0; s < DAY_S; s += 10, now_ms += 10000)
@@ -105,6 +105,19 @@ START_TEST(an_old_mistake_hides_no_new_one_and_new_names_cause_no_flood)
 }
 END_TEST
 
-UNIT_MAIN("denial_stats", a_denial_counts_for_five_minutes,
-          a_busy_client_enters_a_full_table_and_stays,
+START_TEST(a_flood_after_a_stray_denial_is_noted_with_its_size_each_day)
+{
+	for (unsigned day = 0; day < 2; day++, now_ms += INT64_C(1000) * DAY_S) {
+		n_events = 0;
+		deny(0);
+		for (unsigned i = 0; i < 100000; i++, now_ms += 100)
+			deny(1);
+		ck_assert_uint_eq(n_events, 3); /* the stray one, 100 and 1,000 */
+	}
+	denial_stats_clear();
+}
+END_TEST
+
+UNIT_MAIN("denial_stats", a_flood_after_a_stray_denial_is_noted_with_its_size_each_day,
+          a_denial_counts_for_five_minutes, a_busy_client_enters_a_full_table_and_stays,
           an_old_mistake_hides_no_new_one_and_new_names_cause_no_flood)
