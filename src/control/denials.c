@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* denials.c - the command denials: the clients that were denied most in the last five minutes */
+/* denials.c - the commands denials and may-subscribe: who was denied lately, and why */
 #include "control/denials.h"
 
+#include "control/publisher.h"
+#include "core/access.h"
 #include "core/denial_stats.h"
+#include "core/hooks.h"
+#include "net/conn.h"
+#include "session/inspect.h"
 
 #include <vibemq/loop.h>
 
@@ -49,9 +54,84 @@ run_denials(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 	return VMQ_ANSWER_DONE;
 }
 
+static void
+put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bool is_absent)
+{
+	size_t           group_size;
+	const char      *prefix = publisher_get_prefix(client->mount);
+	g_autofree char *filter = g_strconcat(prefix != NULL ? prefix : "",
+	                                      vmq_filter_strip_share(given, &group_size), NULL);
+	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .topic = filter};
+	VmqRuling ruling =
+		access_ask(client, is_absent, &access) ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
+
+	if (ruling == VMQ_RULING_ALLOW && hooks_get_service() != NULL)
+		ruling = is_absent ? VMQ_RULING_UNKNOWN : conn_peek_ruling(client, &access);
+	vmq_answer_line(answer, "subscriber");
+	vmq_answer_text(answer, "client", client->id);
+	vmq_answer_text(answer, "filter", filter);
+	vmq_answer_switch(answer, "allowed", ruling != VMQ_RULING_DENY);
+	vmq_answer_text(answer, "why", ruling == VMQ_RULING_DENY ? access.why : NULL);
+	if (ruling == VMQ_RULING_UNKNOWN)
+		vmq_answer_switch(answer, "service_decides", true);
+}
+
+static VmqAnswerState
+run_may_subscribe(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+                  uint64_t *position)
+{
+	const char *filter = vmq_request_get(request, "filter");
+	const char *id = vmq_request_get(request, "client"),
+		   *user = vmq_request_get(request, "user");
+
+	if (!vmq_filter_is_valid(filter)) {
+		vmq_answer_error(answer, "\"%s\" is not a topic filter", filter);
+		return VMQ_ANSWER_DONE;
+	}
+	if (user != NULL && vmq_worker_here() == 0)
+		put_subscriber(answer,
+		               &(VmqClient){.id = id,
+		                            .username = *user != '\0' ? user : NULL,
+		                            .address = "-"},
+		               filter, true);
+
+	const Session *session = user == NULL ? sessions_next_of(id, position) : NULL;
+
+	if (session == NULL)
+		return VMQ_ANSWER_DONE;
+
+	SessionInfo info = session_inspect(session);
+	VmqClient   absent = {.id = id,
+	                      .username = info.owner.username,
+	                      .address = "-",
+	                      .mount = info.owner.mount};
+
+	put_subscriber(answer, info.client != NULL ? info.client : &absent, filter,
+	               info.client == NULL);
+	return VMQ_ANSWER_MORE;
+}
+
+static const VmqArgument arguments[] = {
+	{.name = "filter",
+         .value = "FILTER",
+         .is_first = true,
+         .is_required = true,
+         .help = "the topic filter"},
+	{.name = "client", .value = "ID", .is_required = true, .help = "the client identifier"},
+	{.name = "user",
+         .value = "NAME",
+         .help = "check it as this user, without its session; \"\" for none"},
+	{.name = NULL},
+};
+
 const VmqCommand denials_commands[] = {
 	{.name = "denials",
          .help = "lists the clients whose messages or subscriptions were denied lately",
          .run = run_denials},
+	{.name = "may-subscribe",
+         .help = "tells whether a client may read all topics of a filter",
+         .arguments = arguments,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_may_subscribe},
 	{.name = NULL},
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* denials.h - the command denials */
+/* denials.h - the commands denials and may-subscribe */
 #pragma once
 
 #include <vibemq/control.h>

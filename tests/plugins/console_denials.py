@@ -16,22 +16,24 @@ def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
     broker.stop()
     broker.settings["plugins"].append({"name": "auth"})
     broker.start()
-    change(broker, "role-set", role="sensors", publish="sensros/#", subscribe="commands/#")
+    change(broker, "role-set", role="sensors", publish="sensros/#", subscribe="config/+/+")
     add(broker, "sensor", roles="sensors")
     busy, gone = login(broker, "sensor", HTML, 4), login(broker, "sensor", "gone", 4)
     for _ in range(30):
         busy.published("sensors/" + HTML, b"", 1)
-    busy.subscribe("$share/g/config/+/#")
+    busy.subscribe("config/+/+", "$share/g/config/+/#", "$share/h/config/+/#")
     busy.expect(p.SUBACK)
     gone.published("sensors/2", b"", 1)
+    gone.subscribe("exact")
+    gone.expect(p.SUBACK)
     gone.disconnect()
     browser = open_page(broker, "Overview")
-    browser.sees(".denials", "31 messages and 1 subscription denied")
+    browser.sees(".denials", "31 messages and 3 subscriptions denied")
     browser.sees(".verdict h1", "Healthy, but one thing needs attention")
-    browser.lists(".denials td.main", [HTML, "gone", HTML])
+    browser.lists(".denials td.main", [HTML, "gone", HTML, "gone"])
     look(browser, "overview-denials")
-    for row, texts in enumerate([("may not publish", HTML), ("may not publish", "checked as the user sensor"),
-                                 ("would not get it", "not allowed to subscribe")], 1):
+    for row, texts in enumerate([("may not publish", "sensros/#"), ("may not publish", "as the user sensor"),
+                                 ("may not subscribe", "config/+/+"), ("may not subscribe", "as the user sensor")], 1):
         browser.click(".denials tr:nth-child(%d) a" % row, "Why")
         assert texts[1] in browser.sees(".result", texts[0])
         look(browser, "why-denied-%d" % row)

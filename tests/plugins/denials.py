@@ -53,7 +53,10 @@ def acknowledged_denials_are_listed_and_noted_once_but_leave_the_verdict(broker)
 def a_subscription_that_a_reload_mutes_counts_and_topics_lack_the_mount_point(broker):
     ann = login(broker, "ann", version=4)
     ann.subscribed("a/#")
+    assert ask(broker, "may-subscribe", filter="$share/g/a/#", client="ann") == [
+        {"type": "subscriber", "client": "ann", "filter": "own/a/#", "allowed": True}]
     broker.change_acl(roles(ann=["onw/#"]))
+    assert not ask(broker, "may-subscribe", filter="a/#", client="ann")[0]["allowed"]
     ann.published("b", b"", 1)
     await_denied(broker, ("ann", "subscribe", 1, "a/#"), ("ann", "publish", 1, "b"))
     assert ask(broker, "denials")[1]["mount_point"] == "own/"
@@ -75,6 +78,8 @@ def the_denials_of_an_http_service_count(broker):
         ann.published("no/t", b"", 1)
         ann.subscribe("no/#")
         ann.expect(p.SUBACK)
+        assert not ask(broker, "may-subscribe", filter="no/#", client="ann")[0]["allowed"]
+        assert ask(broker, "may-subscribe", filter="new", client="ann")[0]["service_decides"]
         bob.subscribed("later")
         service.denied.add(("bob", "later"))
         broker.reload()

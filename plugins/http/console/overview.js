@@ -25,9 +25,7 @@ function waiting_letters(all) {
 /* So many clients are listed for publishing, and as many for subscribing. */
 const MAX_DENIED = 5;
 
-/* Why takes a topic, so a filter becomes one that it matches. */
-const why_denied = ({action, client, user, topic}) => link('why', action === 'publish' ? {topic, from: client, user} :
-	{topic: topic.replace(/^\$share\/[^/]*\//, '').replace(/[+#]/g, 'any'), to: client});
+const why_denied = ({action, client, user, topic}) => link('why', {topic, [action === 'publish' ? 'from' : 'to']: client, user});
 
 function recent_denials(answer) {
 	const [messages, subscriptions] = ['messages', 'subscriptions'].map((key) => sum(answer.of('denials'), key));

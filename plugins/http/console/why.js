@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.js - the page that asks whether a client would get a message, and why not */
-import {ask, has, link} from './api.js';
+import {ask, link} from './api.js';
 import {h, patch} from './dom.js';
 import {sentence} from './format.js';
 import {sign} from './icons.js';
@@ -34,30 +34,48 @@ function draw(answer, to) {
 	return [errors(answer), cards, !answer.lines.length && note('bad', `${to} is not connected, and has no session. So it gets nothing.`)];
 }
 
-function draw_publisher(line) {
-	const [level, title] = !line.allowed ? ['bad', 'The client may not publish there'] :
-		line.service_decides ? ['warn', 'The HTTP service decides'] : ['good', 'The client may publish there'];
-	return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
-		h('p.soft.name', line.node && `At ${line.node}: `, line.topic, line.why && ': ' + line.why),
-		line.user != null && h('p.soft.name', `It is not connected, so it was checked as ${line.user ? 'the user ' + line.user : 'an anonymous client'}, ` +
-			'without a token or a listener’s own rules and mount point.'),
-		!line.allowed && has('role-list') && h('p.soft', 'Compare the pages ', page_link('users'), ' and ', page_link('roles'), ', or the ACL file.'))));
+/* The filters of a user's roles, in which a typing error can be seen. Those of an ACL file are not known here. */
+async function draw_roles(user, action) {
+	const find = async (type, name) => (await ask(type + '-list', {[type]: name, limit: 50})).of(type).filter((line) => line[type] === name);
+	const [found] = user ? await find('user', user) : [];
+	const roles = await Promise.all((found?.roles || null)?.split(',').map((name) => find('role', name)) ?? []);
+	const filters = (list) => list?.split(',').map((filter) => [h('code', filter), ' ']) ?? 'nothing ';
+	return roles.flat().map((role) => h('p', 'The role ', page_link('roles', null, role.role), ` may ${action} to `, filters(role[action] || null),
+		role.deny ? ['but never ', filters(role.deny)] : null));
 }
 
-/* Without a receiver, only the right to publish is checked. Nodes that answer alike are shown once. */
-async function check_publisher({topic, from, user}) {
-	if (!from)
+/* Checks only the right to 'publish' or 'subscribe'. Nodes that answer alike are shown once. */
+async function check_right(action, client, {topic, user}) {
+	const [type, key] = action === 'publish' ? ['publisher', 'topic'] : ['subscriber', 'filter'];
+	let answer = await ask('may-' + action, {[key]: topic, client});
+	const is_gone = !answer.of(type).length;
+	if (is_gone)
+		answer = await ask('may-' + action, {[key]: topic, client, user: user ?? ''});
+	const lines = [...new Map(answer.of(type).map((line) => [line[key] + line.why, line])).values()];
+	return [errors(answer), await Promise.all(lines.map(async (line) => {
+		const [level, title] = !line.allowed ? ['bad', `The client may not ${action} there`] :
+			line.service_decides ? ['warn', 'The HTTP service decides'] : ['good', `The client may ${action} there`];
+		return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
+			h('p.soft.name', line.node && `At ${line.node}: `, line[key], line.why && ': ' + line.why),
+			is_gone && h('p.soft.name', `It has no session, so it was checked as ${user ? 'the user ' + user : 'an anonymous client'}, ` +
+				'without a token or a listener’s own rules and mount point.'))), !line.allowed && await draw_roles(user, action));
+	}))];
+}
+
+/* A question without a receiver is about the right to publish. One about a filter, or about the receiver's user, is about the right to subscribe. */
+async function check(values) {
+	const {topic, from, to, user} = values;
+	if (!from && !to)
 		throw new Error('Name the client that should get the message, the one that sends it, or both.');
-	let answer = await ask('may-publish', {topic, client: from});
-	if (!answer.of('publisher').length)
-		answer = await ask('may-publish', {topic, client: from, user: user ?? ''});
-	return [errors(answer), [...new Map(answer.of('publisher').map((line) => [line.topic + line.why, line])).values()].map(draw_publisher)];
+	if (!to)
+		return check_right('publish', from, values);
+	return !from && (user || /[+#]|^\$share\//.test(topic)) ? check_right('subscribe', to, values) : draw(await ask('why', values), to);
 }
 
 export function show(values, signal) {
 	const result = h('div.stack');
 	async function submit(values) {
-		const cards = values.to ? draw(await ask('why', values), values.to) : await check_publisher(values);
+		const cards = await check(values);
 		if (!signal.aborted)
 			history.replaceState(null, '', link('why', values));
 		patch(result, cards);
