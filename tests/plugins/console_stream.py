@@ -59,6 +59,33 @@ def a_row_names_its_client_and_opens_to_payload_properties_and_changes(broker):
     look(browser, "stream-text")
     browser.click(".topic a", HTML)
     browser.sees(".client h1", HTML)
+    browser.evaluate("history.back()")
+    browser.sees(".status:has(.good)", "4 messages · 1 interruption")
+
+
+@test
+@within(240)
+def rows_stand_still_under_the_pointer_and_a_frozen_broker_is_not_live(broker):
+    browser, publisher = watch(broker, "#"), broker.client("plant-north-machine-073")
+    publisher.published("sensors/plant-north/line-2/machine-073/air", b"meant", 1)
+    browser.sees(".entry", "meant")
+    look(browser, "stream-long-names")
+    browser.evaluate("performance.now = () => 1, 0")        # so the hold lasts, however slow this machine is
+    x, y = browser.evaluate("(({x, y}) => [x + 20, y + 20])(document.querySelector('.entry').getBoundingClientRect())")
+    browser.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+    publisher.published("other", b"later", 1)
+    browser.sees(".status", "2 messages")
+    for kind in "mousePressed", "mouseReleased":
+        browser.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+    browser.lists(".payload", ["meant"])
+    browser.evaluate("performance.now = () => 10000, 0")
+    browser.lists(".entry .value", ["later", "meant"])
+    broker.freeze()
+    try:
+        browser.sees(".status .pill", "reconnecting")
+    finally:
+        broker.thaw()
+    browser.sees(".status .pill", "live")
 
 
 @test
@@ -109,6 +136,7 @@ def a_message_is_published_again_byte_for_byte(broker):
         browser.click("nav a", "Topics")
         browser.click(".heading button", "Watch all")
         browser.sees(".status .pill", "live")
+        browser.click(".stream button", "Clear")
         publisher.published("t", payload, 1, properties=properties)
         reader.taken("t", payload)
         browser.click(".entry")

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* message_log.js - the latest messages of a topic filter, as the broker streams them, in bounded memory */
-import {describe, follow, introduce, may} from './api.js';
+import {follow, introduce, may} from './api.js';
 
 const MAX_MESSAGES = 5000;
 const MAX_CHARACTERS = 8e6;
 const RECONNECT_MS = 2000;
+
+/* The broker sends a line at least every 15 seconds. */
+const SILENCE_MS = 20000;
 
 /* Times that differ by more come from a wrong clock, so such messages are listed as they arrive. */
 const MAX_SKEW_MS = 1000;
@@ -14,7 +17,8 @@ const size_of = (message) => Object.values(message).reduce((total, value) => tot
 export const is_cut = (message) => Boolean(message.value_is_cut || message.header_is_cut);
 
 export class MessageLog {
-	constructor() {
+	constructor(filter) {
+		this.filter = filter;
 		/** @type {'connecting' | 'live' | 'reconnecting' | 'refused' | 'forbidden'} */
 		this.state = 'connecting';
 		this.errors = new Map();        /* by node, until that node streams again */
@@ -35,7 +39,7 @@ export class MessageLog {
 				this.n_left_out += line.left_out;
 				this.n_interruptions += Number(this.errors.delete(line.node));
 			} else if (line.type === 'error') {
-				this.errors.set(line.node, describe(line));
+				this.errors.set(line.node, line);
 			} else if (line.type === 'end' && this.state !== 'live') {
 				this.state = 'refused';
 			}
@@ -54,19 +58,40 @@ export class MessageLog {
 			this.n_characters -= size_of(this.messages.pop());
 	}
 
-	/* Calls on_change() after each change, until `signal` ends the stream or the broker refuses it. */
-	async run(filter, signal, on_change) {
-		while (!signal.aborted && may('payloads')) {
-			await follow('trace', {topic: filter, values: true}, signal, (lines) => (this.take(lines), on_change())).catch(() => null);
+	/* Reads one answer, until it ends, fails or falls silent. */
+	async read(signal, on_change) {
+		const request = new AbortController(), abort = () => request.abort();
+		let timer = setTimeout(abort, SILENCE_MS);
+		signal.addEventListener('abort', abort, {signal: request.signal});
+		this.errors.clear();
+		await follow('trace', {topic: this.filter, values: true}, request.signal, (lines) => {
+			clearTimeout(timer);
+			timer = setTimeout(abort, SILENCE_MS);
+			this.take(lines);
+			on_change();
+		}).catch(() => null);
+		abort();
+	}
+
+	interrupt(state) {
+		this.n_interruptions += Number(this.state === 'live');
+		this.state = state;
+	}
+
+	/* Calls on_change() after each change, until `signal` ends the stream or the broker refuses it. It can then be run again. */
+	async run(signal, on_change) {
+		this.interrupt('connecting');
+		while (may('payloads')) {
+			await this.read(signal, on_change);
 			if (signal.aborted || this.state === 'refused')
 				return;
-			this.n_interruptions += Number(this.state === 'live');
-			this.state = 'reconnecting';
-			this.errors.clear();
+			this.interrupt('reconnecting');
 			on_change();
 			await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
 			/* The broker also closes the stream when the right or the login ends. */
 			await introduce().catch(() => null);
+			if (signal.aborted)
+				return;
 		}
 		this.state = 'forbidden';
 		this.clear();

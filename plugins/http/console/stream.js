@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stream.js - the live list of messages on the page Topics */
+import {describe} from './api.js';
 import {h, patch} from './dom.js';
 import {clock, count, number} from './format.js';
 import {show_message} from './message.js';
@@ -9,6 +10,10 @@ import {preview} from './payload.js';
 
 const PAGE_ROWS = 100;
 const DRAW_MS = 250;
+
+/* The rows stand still for this time after the pointer has moved over them, so that a click opens the one that was meant. */
+const HOLD_MS = 3000;
+
 const STATES = {connecting: 'idle', live: 'good', paused: 'warn', reconnecting: 'bad', refused: 'bad'};
 
 const draw_row = (message, is_chosen, onclick) => h('li', h('button.entry', {onclick, 'aria-current': is_chosen && 'true'},
@@ -32,42 +37,49 @@ function download(messages) {
 	setTimeout(() => URL.revokeObjectURL(href), 60000);
 }
 
+/* The last list is still there after a visit to another page. */
+let last_log = null;
+
 export function show_stream(filter, signal) {
-	const log = new MessageLog(), notes = h('div'), status = h('p.status'), list = h('div'), side = h('div.side');
-	/* While the list is paused, `frozen` has its messages, and the log goes on. */
-	let frozen = null, pattern = null, chosen = null, first = 0, timer = null;
-	const get_all = () => frozen ?? log.messages;
-	const get_found = () => get_all().filter(({topic, client, value}) => !pattern || [topic, client, value].some((text) => pattern.test(text ?? '')));
+	const log = last_log = last_log?.filter === filter ? last_log : new MessageLog(filter);
+	const notes = h('div'), status = h('p.status'), list = h('div'), side = h('div.side');
+	/* While the list is paused or held, it keeps `shown`, and the log goes on. */
+	let shown = [], is_paused = false, held_until = 0, pattern = null, chosen = null, first = 0, timer = null;
+	const get_found = () => shown.filter(({topic, client, value}) => !pattern || [topic, client, value].some((text) => pattern.test(text ?? '')));
 
 	function draw() {
 		if (log.state === 'forbidden')
 			return root.replaceChildren(note('idle', 'Watching messages needs the right “payloads”.'));
-		const found = get_found(), state = frozen && log.state === 'live' ? 'paused' : log.state;
-		pause.textContent = frozen ? 'Resume' : 'Pause';
+		const is_held = !is_paused && performance.now() < held_until;
+		if (is_held)
+			draw_soon();
+		else if (!is_paused)
+			shown = [...log.messages];
+		const found = get_found(), state = (is_paused || is_held) && log.state === 'live' ? 'paused' : log.state;
+		pause.textContent = is_paused ? 'Resume' : 'Pause';
 		split.hidden = log.state === 'refused' && !log.n_received;
-		patch(notes, [...log.errors.values()].map((text) => note('bad', text)));
+		patch(notes, [...new Set([...log.errors.values()].map((line) => line.code || state !== 'refused' ? describe(line) : line.error))].map((text) => note('bad', text)));
 		patch(status, pill(STATES[state], state), ' ', h('small.soft', pattern && `${number(found.length)} found · `, summarize(log)));
 		patch(list, h('ul.entries', found.slice(first, first + PAGE_ROWS).map((one) => draw_row(one, one === chosen, () => choose(one)))),
-			!found.length && empty(pattern ? 'No message in the list has this text.' : 'Waiting for messages. Those that were retained earlier are in the tree.'),
+			!found.length && empty(pattern ? 'No message in the list has this text.' :
+				'Waiting for messages. Those that were retained earlier are in the tree, and denied ones on the Overview.'),
 			found.length > PAGE_ROWS && h('div.pager', h('span.soft', `From ${number(first + 1)} of ${number(found.length)}`),
 				first > 0 && button('Newer', () => turn_page(-1), 'small'), first + PAGE_ROWS < found.length && button('Older', () => turn_page(1), 'small')));
 	}
-	/* A row must not move away between the press and the release of a click. */
 	function draw_soon() {
 		timer = timer ?? setTimeout(() => {
 			timer = null;
-			(list.matches(':active') ? draw_soon : draw)();
+			draw();
 		}, DRAW_MS);
 	}
 	function turn_page(step) {
-		frozen = [...get_all()];
+		is_paused = true;
 		first += step * PAGE_ROWS;
 		draw();
 		scrollTo(0, 0);
 	}
 	function choose(message) {
-		const all = get_all(), at = all.indexOf(message);
-		const previous = at < 0 ? null : all.find((other, i) => i > at && other.topic === message.topic);
+		const previous = message && shown.slice(shown.indexOf(message) + 1).find((other) => other.topic === message.topic);
 		chosen = message;
 		split.classList.toggle('in-front', Boolean(message));
 		side.replaceChildren(message ? show_message(message, previous, log.n_left_out + log.n_interruptions > 0, () => choose(null)) :
@@ -77,15 +89,17 @@ export function show_stream(filter, signal) {
 	/* Returns a handler that makes a change, and shows the first page. */
 	const from_top = (change) => (value) => {
 		change(value);
-		first = 0;
+		first = held_until = 0;
 		draw();
 	};
-	const pause = button('Pause', from_top(() => frozen = frozen ? null : [...log.messages]));
+	const pause = button('Pause', from_top(() => is_paused = !is_paused));
 	const split = h('div.split', h('div.card.tree.stream', h('div.tools',
 		search('Search the list', null, from_top((text) => pattern = text && new RegExp(text.replace(/[^\w\s]/g, '\\$&'), 'i'))),
-		pause, button('Clear', from_top(() => (log.clear(), frozen = frozen && []))), button('Download', () => download(get_found()))), status, list), side);
+		pause, button('Clear', from_top(() => (log.clear(), shown = []))), button('Download', () => download(get_found()))), status, list), side);
 	const root = h('div', notes, split);
-	log.run(filter, signal, draw_soon);
+	list.onpointermove = list.onpointerdown = () => void (held_until = shown.length && performance.now() + HOLD_MS);
+	list.onmouseleave = () => held_until = 0;
+	log.run(signal, draw_soon);
 	choose(null);
 	return root;
 }
