@@ -15,6 +15,7 @@
 
 #include <internal/control.h>
 #include <internal/operators.h>
+#include <vibemq/log.h>
 #include <vibemq/loop.h>
 
 /* How long a command that has nothing new waits until it is called again. */
@@ -487,6 +488,9 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);
 	if (is_valid)
 		audit_begin(ask->audit);
+	if (is_valid && who != NULL && vmq_ask_streams_payloads(ask))
+		vmq_info_limited(1000, "audit", "%s: asks to watch messages and their payloads",
+		                 who);
 	if (is_valid && runs_here(&ask->request, flags)) {
 		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
 		add_source(ask);

@@ -25,7 +25,9 @@ struct Capture {
 	TokenBucket  bucket;
 	_Atomic bool is_full; /* It is changed under the lock, and read without. */
 
-	/* Each worker counts in a cache line of its own. */
+	uint64_t n_reported; /* The sum of `left_out` at the last capture_take_left_out(). */
+
+	/* Each worker counts in a cache line of its own, which no other thread writes. */
 	struct {
 		char             padding[64];
 		_Atomic uint64_t n;
@@ -106,7 +108,9 @@ void
 capture_add(Capture *capture, const VmqMsg *msg, const VmqClient *publisher)
 {
 	if (capture->is_full || memory_is_short()) {
-		capture->left_out[vmq_worker_here()].n++;
+		_Atomic uint64_t *n = &capture->left_out[vmq_worker_here()].n;
+
+		atomic_store_explicit(n, *n + 1, memory_order_relaxed);
 		vmq_counter_add(core.counters.viewers_left_out, 1);
 		return;
 	}
@@ -142,6 +146,8 @@ capture_take_left_out(Capture *capture)
 	uint64_t n = 0;
 
 	for (unsigned i = 0; i < vmq_workers(); i++)
-		n += atomic_exchange(&capture->left_out[i].n, 0);
+		n += capture->left_out[i].n;
+	n -= capture->n_reported;
+	capture->n_reported += n;
 	return n;
 }

@@ -159,6 +159,7 @@ def without_the_right_there_is_no_stream(broker):
 def the_stream_ends_with_the_right_of_its_token_and_with_the_token(broker):
     item = broker.options["tokens"][0]
     with ends_afterwards(broker, broker.token):
+        assert broker.logged("audit: anna at .*: asks to watch messages")
         item["rights"] = ["read"]
         broker.reload()
     item["rights"] = ["read", "payloads"]
