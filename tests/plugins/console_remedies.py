@@ -38,7 +38,7 @@ def a_remedy_links_to_its_subject_whose_name_forges_nothing(broker):
     browser.sees(".events a")
     assert all(link.removeprefix("#/client?id=") in names for _, link in get_links(browser, ".events"))
     look(browser, "history-remedies")
-    browser.evaluate("location.hash = '#/why?topic=`vibemqctl bans`/%2B&to=x'")
+    browser.evaluate("location.hash = '#/why?topic=`vibemqctl bans`/%2B&to=x&from=y'")
     browser.sees(".note", '"`vibemqctl bans`/+" is not a topic name')
 
 
