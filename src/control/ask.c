@@ -290,6 +290,10 @@ run_part(void *data)
 {
 	VmqAsk *ask = data;
 
+	if (commands_are_stopped) {
+		vmq_invoke(0, on_dropped, ask, on_dropped);
+		return;
+	}
 	if (ask->step == STEP_AWAITS_SERVICE &&
 	    confirm_await_service(&ask->wait, &ask->answer) == VMQ_ANSWER_DONE)
 		ask->step = STEP_RUNS;

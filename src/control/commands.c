@@ -12,6 +12,8 @@
 
 static GArray *commands; /* of Command */
 
+_Atomic bool commands_are_stopped;
+
 void
 vmq_commands_add(VmqHost *host, const VmqCommand *added, void *state)
 {

@@ -48,3 +48,9 @@ void request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer);
 
 /* Looking for a pattern can take as long as the product of its length and that of a text. */
 #define MAX_PATTERN 256
+
+/*
+ * Plugins still ask for a few turns after control_stop() has freed the state of commands. While the
+ * commands are stopped, none runs, and a request stays unanswered until its plugin exits.
+ */
+extern _Atomic bool commands_are_stopped;

@@ -154,6 +154,7 @@ on_stream(VmqStream *stream, void *unused)
 void
 control_start(void)
 {
+	commands_are_stopped = false;
 	vmq_commands_add(NULL, clients_commands, NULL);
 	vmq_commands_add(NULL, find_commands, NULL);
 	banning_start();
@@ -199,6 +200,7 @@ control_listen(const char *path, mode_t mode, GError **error)
 void
 control_stop(void)
 {
+	commands_are_stopped = true;
 	history_copies_stop();
 	history_stop();
 	restore_stop();

@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import select
+import signal
 import socket
 import subprocess
 
@@ -309,6 +310,22 @@ def without_tokens_only_this_machine_reads_and_nobody_changes(broker):
     for method in (b"GET", b"OPTIONS"):
         answer = broker.talk(method + b" /api/v1/status HTTP/1.0\r\nOrigin: http://site.example\r\n\r\n")
         assert b"X-Accel-Redirect" in answer and b"Access-Control" not in answer
+
+
+@test
+def requests_that_arrive_while_the_broker_ends_do_no_harm(broker):
+    """A command would find the state of the verdict freed, which the log reports as a fault."""
+    for _ in range(5):
+        talks = [socket.create_connection(broker.address()) for _ in range(20)]
+        for talk in talks:
+            talk.sendall(b"GET /health/ready HTTP/1.1\r\nHost: localhost\r\n\r\n" * 100)
+        assert talks[0].recv(12) == b"HTTP/1.1 200"
+        broker.signal(signal.SIGTERM)
+        assert broker.wait_exit() == 0
+        for talk in talks:
+            talk.close()
+        assert not broker.logged("CRITICAL")
+        broker.start()
 
 
 run(given=given)
