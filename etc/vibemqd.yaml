@@ -125,6 +125,9 @@
 #  topic_alias_maximum: 16
   # Levels of a topic or topic filter, which are the parts between its slashes: 1 to 65535.
 #  max_topic_levels: 128
+  # Whether clients wait or are only disconnected while the broker restarts, its disk is full, or the
+  # HTTP service is down. Otherwise they get a reason code, which many libraries take as final.
+#  hide_outages: false
   # Whether topics and properties may contain control characters, for which some subscribers disconnect.
 #  allow_control_characters: false
   # Subscriptions of a client. 0: no limit.
