@@ -2,7 +2,7 @@
 /* options.c - the table of options, and checks of what it cannot describe */
 #include "options.h"
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "gossip/node_id.h"
 #include "gossip/own_address.h"
 #include "gossip/seeds.h"

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 /* Four times as many are the most that a map can have. */
 #define FEW_MEMBERS (MAP_MAX_MEMBERS / 4)

@@ -4,7 +4,7 @@
  *
  * The input gets a checksum, so that the fuzzer reaches what is behind that check.
  */
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "store/map_codec.h"
 
 #define OTHER_PROCESS 2

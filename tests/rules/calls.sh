@@ -63,7 +63,7 @@ symbols()
 cluster_parts()
 {
 	sed -En 's,^cluster/,,p' |
-		sed -E 's,^(gossip/gossip|ownership/claims|migration/moves?|replication/keeper|failover/agent)_[^ ]*,\1,'
+		sed -E 's,^(gossip/gossip|ownership/claims|migration/moves?|replication/keeper|agent/agent)_[^ ]*,\1,'
 }
 
 # Makes "USER PROVIDER SYMBOL" of that.

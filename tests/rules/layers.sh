@@ -61,7 +61,7 @@ includes()
 # ---- layers ----
 
 # Each of them uses only those before it. calls.sh reads this line, too.
-cluster_folders='gossip link store relay ownership migration replication segments failover'
+cluster_folders='gossip link store relay ownership migration replication agent segments failover'
 
 # cluster_folders_up_to FILE: its own folder in plugins/cluster, and those before it.
 cluster_folders_up_to()

@@ -6,7 +6,7 @@
  * (--wrap). The other rules are broken by the simulated host: see SimBreak in sim_nodes.c and
  * sim_journals.c.
  */
-#include "failover/placement.h"
+#include "agent/placement.h"
 #include "sim_priv.h"
 
 #define WRAPPED(result, name, ...)                                \

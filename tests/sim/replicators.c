@@ -441,7 +441,7 @@ writes(uint64_t disk)
 	return false;
 }
 
-/* As failover/plan.h: one change, by a node that has the latest map. */
+/* As agent/plan.h: one change, by a node that has the latest map. */
 static void
 plan(Node *node)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim.h - a cluster of real agents (failover/agent.h) in simulated time
+ * sim.h - a cluster of real agents (agent/agent.h) in simulated time
  *
  * The simulator is their host: it has the network, the disks, an ideal external store, and journals
  * whose units are numbers. Clients write to every node that has an active journal, whatever its hold.
@@ -24,7 +24,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 
 #define SIM_NODES 9
 #define NODE(i)   (1u << (i))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-agent.c - what one agent does with bad input; tests/sim has many of them together */
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "store/map_codec.h"
 #include "unit.h"
 

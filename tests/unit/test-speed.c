@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-speed.c - which of some disks are found slow; tests/sim/slow_disks.py has whole brokers */
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "unit.h"
 
 #define MAX_NODES 5

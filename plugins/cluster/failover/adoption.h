@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "failover/introductions.h"
 #include "failover/own_journal.h"
 #include "relay/shared.h"

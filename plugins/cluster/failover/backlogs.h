@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "failover/contacts.h"
 #include "failover/disk_watch.h"
 #include "segments/replicator.h"

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 
 #include <vibemq/plugin.h>
 

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "replication/keeper.h"
 
 /* A journal of the map has a sink of this name, followed by the ID of its cluster. */

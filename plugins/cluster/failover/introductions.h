@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "failover/contacts.h"
 
 typedef struct Introductions Introductions;

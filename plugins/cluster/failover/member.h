@@ -21,7 +21,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "failover/introductions.h"
 #include "segments/replicator.h"
 

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "failover/contacts.h"
 #include "replication/keeper.h"
 

@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 #include "relay/shared.h"
 #include "replication/keeper.h"
 #include "segments/replicator.h"

@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "failover/agent.h"
+#include "agent/agent.h"
 
 #include <vibemq/journal.h>
 

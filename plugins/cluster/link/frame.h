@@ -46,7 +46,7 @@ typedef enum {
 	FRAME_PAUSED,     /* the sender has more messages, and waits for a PORTION (portions.h) */
 	FRAME_PORTION,    /* how many of them it may send */
 	FRAME_REGISTRY,   /* users, roles and bans (entries.h) */
-	FRAME_AGENT,      /* a message of failover/agent.h, in `payload` */
+	FRAME_AGENT,      /* a message of agent/agent.h, in `payload` */
 	FRAME_VERSION,    /* what follows may need the version `number` of the cluster map */
 	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
 	FRAME_ROOM,       /* what the sender's members of a shared group can take (credit.h) */

@@ -52,7 +52,7 @@ typedef struct {
 	/* Returns whether `n_bytes` more would leave the local segments well below their limit. */
 	bool (*has_spare_room)(void *data, uint64_t n_bytes);
 
-	/* Returns whether a member, possibly this node, reports a slow disk (failover/speed.h). */
+	/* Returns whether a member, possibly this node, reports a slow disk (agent/speed.h). */
 	bool (*is_disk_slow)(void *data, const MapMember *member);
 
 	/*

@@ -18,7 +18,7 @@
  * A proposer is IDLE, PREPARING or PROPOSING. It has no timer: each swap begins a new round. read()
  * is never answered, as the owner has the base already.
  *
- * Pure.        Owner: the agent (failover/agent.h).        Threads: one.
+ * Pure.        Owner: the agent (agent/agent.h).        Threads: one.
  */
 #pragma once
 

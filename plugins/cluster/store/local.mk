@@ -1,6 +1,6 @@
 # plugins/cluster/store: the cluster map, and the engines that decide by it
 #
-# libagent is pure, like libengines. failover/agent.h is its interface.
+# libagent is pure, like libengines. agent/agent.h is its interface.
 noinst_LTLIBRARIES += libagent.la
 libagent_la_SOURCES = \
 	plugins/cluster/store/builtin.c plugins/cluster/store/builtin.h \
@@ -13,21 +13,21 @@ libagent_la_SOURCES = \
 	plugins/cluster/replication/replica.c plugins/cluster/replication/replica.h \
 	plugins/cluster/replication/stream.c plugins/cluster/replication/stream.h \
 	plugins/cluster/replication/writer.c plugins/cluster/replication/writer.h \
-	plugins/cluster/failover/agent.c plugins/cluster/failover/agent.h \
-	plugins/cluster/failover/agent_damage.c plugins/cluster/failover/agent_extents.c \
-	plugins/cluster/failover/agent_report.c \
-	plugins/cluster/failover/agent_compare.c plugins/cluster/failover/agent_log.c \
-	plugins/cluster/failover/standing.c plugins/cluster/failover/standing.h \
-	plugins/cluster/failover/agent_journals.c plugins/cluster/failover/agent_priv.h \
-	plugins/cluster/failover/speed.c plugins/cluster/failover/speed.h \
-	plugins/cluster/failover/agent_state.c \
-	plugins/cluster/failover/agent_status.c \
-	plugins/cluster/failover/agent_store.c \
-	plugins/cluster/failover/placement.c plugins/cluster/failover/placement.h \
-	plugins/cluster/failover/lost.c plugins/cluster/failover/lost.h \
-	plugins/cluster/failover/plan.c plugins/cluster/failover/plan.h \
+	plugins/cluster/agent/agent.c plugins/cluster/agent/agent.h \
+	plugins/cluster/agent/agent_damage.c plugins/cluster/agent/agent_extents.c \
+	plugins/cluster/agent/agent_report.c \
+	plugins/cluster/agent/agent_compare.c plugins/cluster/agent/agent_log.c \
+	plugins/cluster/agent/standing.c plugins/cluster/agent/standing.h \
+	plugins/cluster/agent/agent_journals.c plugins/cluster/agent/agent_priv.h \
+	plugins/cluster/agent/speed.c plugins/cluster/agent/speed.h \
+	plugins/cluster/agent/agent_state.c \
+	plugins/cluster/agent/agent_status.c \
+	plugins/cluster/agent/agent_store.c \
+	plugins/cluster/agent/placement.c plugins/cluster/agent/placement.h \
+	plugins/cluster/agent/lost.c plugins/cluster/agent/lost.h \
+	plugins/cluster/agent/plan.c plugins/cluster/agent/plan.h \
 	plugins/cluster/failover/recall.c plugins/cluster/failover/recall.h \
-	plugins/cluster/failover/roster.c plugins/cluster/failover/roster.h
+	plugins/cluster/agent/roster.c plugins/cluster/agent/roster.h
 libagent_la_CFLAGS = $(CLUSTER_CFLAGS)
 libagent_la_LIBADD = $(GLIB_LIBS)
 

@@ -10,7 +10,7 @@
 #include "gossip/reader.h"
 
 typedef enum {
-	WIRE_HELLO = 1, /* failover/roster.h */
+	WIRE_HELLO = 1, /* agent/roster.h */
 	WIRE_MAP,       /* a map that a store has chosen */
 	WIRE_VOTE,      /* store/builtin.h */
 	WIRE_PART,      /* replication/stream.h */

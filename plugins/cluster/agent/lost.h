@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "failover/placement.h"
+#include "agent/placement.h"
 
 /* Returns whether `removed`, the disks that an operator removes, includes that of a lost node. */
 bool lost_has_removal(const Map *map, const GArray *removed);

@@ -17,7 +17,7 @@
  */
 #pragma once
 
-#include "failover/roster.h"
+#include "agent/roster.h"
 
 typedef enum {
 	SPEED_NORMAL,

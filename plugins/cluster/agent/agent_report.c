@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_report.c - passes the agent's log lines and reports of damage to its host */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 void
 agent_log(const Agent *agent, AgentLevel level, const char *format, ...)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_log.c - tells the operator what has changed in the map */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 typedef struct {
 	uint64_t journal;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 /* A node that is heard, but does not take a copy, gets no other one for so many ack_timeout. */
 #define SHUNNED_FOR 5

@@ -38,7 +38,7 @@
  */
 #pragma once
 
-#include "failover/placement.h"
+#include "agent/placement.h"
 #include "replication/replica.h"
 
 /*

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* standing.c - tells a node that is cut off from the last survivor */
-#include "failover/standing.h"
+#include "agent/standing.h"
 
 /* A call stays open for so many ack_timeout, and reads of the store. The others read it as often. */
 #define OPEN_FOR       7

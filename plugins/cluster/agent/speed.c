@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* speed.c - finds out whether this node's disk is much slower than those of the other members */
-#include "failover/speed.h"
+#include "agent/speed.h"
 
 /* A probe that takes less is quick, whatever the others take. */
 #define QUICK_MS 100

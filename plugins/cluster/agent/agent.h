@@ -2,7 +2,7 @@
 /*
  * agent.h - makes this node's decisions about membership, replication and failover
  *
- * These terms are used throughout this folder:
+ * These terms are used throughout this folder and failover:
  *
  *   journal    a broker's write-ahead log of sessions and messages. One process, its *writer*,
  *              appends to it, and streams it to *replicas* on other nodes.
@@ -20,7 +20,7 @@
  *   disk       the random ID of a node's stored state, which survives restarts
  *   heard      said of a node whose heartbeats arrive
  *   segment    a file with a part of a long queue, which is replicated separately
- *   host       the code that does the agent's I/O: member.c, or the simulator in tests/sim
+ *   host       the code that does the agent's I/O: failover/member.c, or tests/sim
  *
  * A wrong guess about who is dead costs time, never data. Timeouts (roster.h) decide only when a
  * node proposes a change (plan.h); the map decides whether it may act. These rules ensure that:
@@ -52,7 +52,7 @@
  */
 #pragma once
 
-#include "failover/speed.h"
+#include "agent/speed.h"
 #include "replication/replica.h"
 #include "store/store.h"
 

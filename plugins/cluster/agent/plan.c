@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plan.c - who proposes what */
-#include "failover/plan.h"
+#include "agent/plan.h"
 
-#include "failover/lost.h"
+#include "agent/lost.h"
 #include "store/voters.h"
 
 typedef struct {

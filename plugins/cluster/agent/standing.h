@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "failover/placement.h"
+#include "agent/placement.h"
 
 typedef enum {
 	/* The node reaches most members. Exactly half is enough once it has joined. */

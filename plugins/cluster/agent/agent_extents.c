@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_extents.c - nodes tell each other in their hellos how far their copies reach */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 ReplicaExtent
 agent_get_extent(const Agent *agent, const Holding *holding)

@@ -7,7 +7,7 @@
  * - A copy that a writer had to skip (agent_compare.c) is compared when its node returns. If it has
  *   a *surplus*, which is more than the writer has opened, it is set aside instead of deleted.
  */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 /* A node tells the others of a loss for this long, so that one lost hello does not matter. */
 #define TELL_LOSS_MS 30000

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lost.c - the map remembers dead members on which nothing depends any more, for operators */
-#include "failover/lost.h"
+#include "agent/lost.h"
 
 static bool
 is_removed(const GArray *removed, uint64_t disk)

@@ -13,7 +13,7 @@
  * disk that lags is expected to lack something, so it gives even a dead one takeover_after to return.
  * The map records such a *skipped* disk before the journal is opened (agent_damage.c).
  */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 /* By a later map than this node's it may be the writer already, and then tells no extent. */
 static bool

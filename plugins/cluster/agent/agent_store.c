@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_store.c - the agent learns maps from the store and from other nodes, and proposes the next */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 #include "store/map_codec.h"
 
 /* The pause after a swap. It is doubled so many times while no new map comes, and is partly random. */

@@ -5,7 +5,7 @@
  *	"VMQN", the format (one byte: 1), the disk, adding_in, the carried journal and its epoch,
  *	the name, the latest map, the vote in the built-in store, a checksum (store/wire.h)
  */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 #include "store/map_codec.h"
 
 #define MAGIC       "VMQN"

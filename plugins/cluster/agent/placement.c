@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* placement.c - which disks should have a journal, and which of them the map should list */
-#include "failover/placement.h"
+#include "agent/placement.h"
 
 #include "store/voters.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent.c - the life of the agent, and the events that come from its host */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 /* So many hellos are sent in ack_timeout. */
 #define GREETINGS 4

@@ -12,9 +12,9 @@
  */
 #pragma once
 
-#include "failover/agent.h"
-#include "failover/plan.h"
-#include "failover/standing.h"
+#include "agent/agent.h"
+#include "agent/plan.h"
+#include "agent/standing.h"
 #include "store/builtin.h"
 
 struct Agent {

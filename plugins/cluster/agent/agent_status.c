@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* agent_status.c - the phase of a node, the one reason why it holds acknowledgements, and slow disks */
-#include "failover/agent_priv.h"
+#include "agent/agent_priv.h"
 
 #define BIT(n) (1u << (n))
 

@@ -30,7 +30,7 @@
  */
 #pragma once
 
-#include "failover/roster.h"
+#include "agent/roster.h"
 #include "replication/writer.h"
 
 /* What a node knows about itself and the others. */

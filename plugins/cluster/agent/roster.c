@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* roster.c - the other processes, and guesses about which of them are dead */
-#include "failover/roster.h"
+#include "agent/roster.h"
 
 /* A hello names at most so many processes that are heard, and as many that have ended. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
