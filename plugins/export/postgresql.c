@@ -115,7 +115,10 @@ begin_sql(const Settings *settings)
 	return sql;
 }
 
-/* If so, it also ends the frozen exporters that may be the cause. */
+/*
+ * Returns whether the statement has timed out. If so, ends the database sessions of frozen nodes,
+ * which may hold the lock.
+ */
 static bool
 has_waited_in_vain(Database *db, const Attempt *attempt, const PGresult *result)
 {

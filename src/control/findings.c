@@ -89,7 +89,7 @@ typedef struct {
 static Finding  findings[N_FINDING_KINDS][FINDINGS_KEPT];
 static uint64_t n_sweeps;
 
-/* Its own place, a free one, or one that is not confirmed; NULL: the verdict has reasons enough. */
+/* Returns this reason's slot, or else reuses an unconfirmed one. NULL if all are confirmed. */
 static Finding *
 find_place(FindingKind kind, const char *reason)
 {
