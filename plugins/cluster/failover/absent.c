@@ -12,13 +12,13 @@
 
 #define READ_BYTES ((size_t) 256 * 1024)
 
-/* One journal is read at a time. A job of vmq_offload() has a reference. */
+/* One journal is read at a time. This is reference-counted, as collect() may outlive the owner. */
 struct Absent {
-	Cluster    *cluster; /* NULL: the owner has freed it */
+	Cluster    *cluster; /* NULL after absent_free() */
 	Keeper     *keeper;
 	Agent      *agent;
 	uint64_t    journal; /* 0: none is being read */
-	bool        is_void; /* its writer has been back meanwhile */
+	bool        is_void; /* The journal's writer has returned, so the result is outdated. */
 	int         fd;
 	GHashTable *ids; /* the result; NULL: none */
 };
@@ -29,7 +29,7 @@ on_session(const char *client_id, const char *mount, void *ids)
 	g_hash_table_add(ids, g_strconcat(client_id, "\n", mount, NULL));
 }
 
-/* On another thread. */
+/* Collects the client IDs of the replica's sessions. This runs on a background thread. */
 static void
 collect(void *data)
 {

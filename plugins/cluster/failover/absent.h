@@ -2,11 +2,10 @@
 /*
  * absent.h - admits new clients while the sessions of a dead node cannot fail over
  *
- * With two nodes, or without the option `takeover`, a dead node's *journal* (its write-ahead log of
- * sessions) waits for that node's return. If this node has a complete replica of it, it reads from
- * that which clients have a session there. Only those must wait, and all others may connect. If the
- * other node is merely unreachable, a new client can get a session on both sides; these are merged
- * later.
+ * With two nodes, or without the option `takeover`, a dead node's journal (store/map.h) waits for
+ * that node's return. If this node has a complete replica of it, it reads from that which clients
+ * have a session there. Only those must wait, and all others may connect. If the other node is
+ * merely unreachable, a new client can get a session on both sides; these are merged later.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  * Memory: the identifiers of those clients, and the whole journal while it is searched.

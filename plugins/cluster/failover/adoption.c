@@ -11,13 +11,13 @@
 
 #define PART_BYTES ((size_t) 128 * 1024)
 
-/* A journal that was recalled is not adopted until its node has had no link for so long. */
+/* A recalled journal is adopted after all when its node has had no link for this long. */
 #define LENT_MS 60000
 
 typedef enum {
 	RECALL_NONE,
 	RECALL_ASKING,
-	RECALL_SAVING, /* the broker has started with the copy */
+	RECALL_SAVING, /* The broker has started from the received copy. */
 	RECALL_ENDING,
 } RecallState;
 
@@ -26,9 +26,9 @@ typedef struct {
 	const Introductions *introductions;
 	uint64_t             own_version;
 	GArray              *answered, *lenders; /* processes */
-	int64_t              due_ms;             /* 0: the broker does not wait yet */
+	int64_t              due_ms;             /* when the wait for answers ends; 0: not set */
 
-	/* The latest journal that was offered. */
+	/* These describe the newest state of the journal that another node has offered. */
 	VmqJournalCopy *copy; /* NULL: none */
 	uint64_t        source, version, received, size;
 } Recall;
@@ -42,7 +42,7 @@ typedef struct {
 	uint64_t    journal; /* from ORPHAN_WRITING on */
 	uint64_t    version;
 	uint64_t    borrower; /* the process that has recalled it; 0: none */
-	int64_t     lent_ms;  /* when that last had a link */
+	int64_t     lent_ms;  /* when the borrower last had a link to this node */
 } Orphan;
 
 struct Adoption {
@@ -89,8 +89,9 @@ on_written(void *data, uint64_t journal, bool has_failed)
 }
 
 /*
- * The peers have kept messages under the node's name. If that node is back with its older journal, that
- * has the name, and the sessions of both are merged.
+ * Stores the journal as a replica. Its ID is derived from its node's name, under which the peers
+ * have queued messages. If that node is back, or the ID is taken or was tried, it gets a random
+ * one.
  */
 static void
 write_replica(Adoption *adoption, Orphan *orphan)
@@ -108,7 +109,7 @@ write_replica(Adoption *adoption, Orphan *orphan)
 	keeper_sync(adoption->keeper, orphan->journal, on_written, adoption);
 }
 
-/* Whether its node has recalled it, or is starting and may still do so. */
+/* Returns whether the journal's own node has recalled it, or is starting and may still do so. */
 static bool
 is_wanted(const Adoption *adoption, Orphan *orphan)
 {
@@ -162,7 +163,7 @@ send_message(const Adoption *adoption, uint64_t process, RecallMessage message)
 	return contacts_send(adoption->contacts, process, wire_view_array(out), is_bulk);
 }
 
-/* NULL also if it is being adopted. */
+/* Returns the journal left for the node `name`, or NULL if there is none or its adoption runs. */
 static Orphan *
 find_orphan(const Adoption *adoption, VmqBytes name)
 {
@@ -327,7 +328,7 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 	return true;
 }
 
-/* Only a replica shows that the journal has been written whole. Until then the lenders keep theirs. */
+/* The lenders keep their copies until a listed replica proves that the journal is fully written. */
 static void
 tend_recall(Adoption *adoption)
 {
@@ -374,7 +375,7 @@ adoption_tend(Adoption *adoption, bool may_adopt)
 		adopt_first(adoption);
 }
 
-/* ---- life ---- */
+/* ---- start and end ---- */
 
 static void
 on_found(const char *node, VmqJournalCopy *copy, void *orphans)

@@ -2,13 +2,10 @@
 /*
  * adoption.h - takes over the journals of dead nodes when a cluster gets its first map
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. A *stand-in* is a child process that
- * loads a dead node's journal and hands its sessions to the live nodes.
- *
- * Stand-ins that ran while the cluster had no map may have left journals in folders beside this
- * node's own. Once all nodes have a map, this node *adopts* each of them. It stores the journal as
- * a replica, adds it to the map so that its sessions are handed out, and removes the folder.
+ * Stand-ins (stand_ins.h) that ran while the cluster had no map (store/map.h) may have left
+ * journals in folders beside this node's own. Once all nodes have a map, this node *adopts* each of
+ * them. It stores the journal as a replica, adds it to the map so that its sessions are handed out,
+ * and removes the folder.
  *
  * The dead node may return with an older state of the same journal, and clients would then get
  * messages from both. So a node whose journal was written without a map first *recalls* it: it asks
@@ -27,7 +24,7 @@
 
 typedef struct Adoption Adoption;
 
-/* Reads the journals in those folders. It blocks until that is done. */
+/* Reads the journals that stand-ins have left on this node's disk, and blocks meanwhile. */
 Adoption *adoption_new(Cluster *cluster, Keeper *keeper, Agent *agent, Contacts *contacts);
 
 /* Accepts NULL. Free the Keeper first, as a pending write of a replica would call back. */

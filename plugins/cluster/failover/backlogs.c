@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backlogs.c - gives the replicator the shelf, the queues of the broker, and the agent's links */
+/* backlogs.c - connects the segment replicator to the local disk, the queues and the links */
 #include "failover/backlogs.h"
 
 #include "migration/peer_moves.h"
@@ -15,9 +15,9 @@ struct Backlogs {
 	const Agent     *agent;
 	Replicator      *repl;
 	VmqTimer        *timer;
-	GHashTable      *calls; /* a set of those that the broker has not answered */
+	GHashTable      *calls; /* the set of Calls that the broker has not answered yet */
 	bool             is_starting;
-	const char      *old_node; /* because of which nothing is sealed; interned */
+	const char      *old_node; /* No segments are written because of this node; interned. */
 	VmqCounter       n_short, n_away, n_repaired, n_late;
 };
 
@@ -76,7 +76,7 @@ on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
 	vmq_shelf_remove(name);
 }
 
-/* Until the replicas are renewed, they may have names that the restored journal lacks. */
+/* Answers OK only if all used segments are known. After a start, old replicas may name more. */
 static void
 on_synced(void *data)
 {
@@ -109,7 +109,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 	const Agent *agent = ((const Backlogs *) data)->agent;
 	uint64_t     process = agent_find_heard(agent, member, is_stopping);
 
-	/* With a frozen map no disk is about to go, so each segment still needs all its copies. */
+	/* In a stop of the whole cluster no member leaves, so stopping ones count as usual. */
 	*is_stopping &= !agent_is_stop_prepared(agent);
 	return process;
 }
@@ -174,7 +174,7 @@ static const ReplicatorOps replicator_ops = {
 	on_send,    on_find,     on_load,  on_store,       on_remove,    on_sync, on_wake,
 	on_damaged, on_repaired, get_size, has_spare_room, is_disk_slow, on_late};
 
-/* ---- what the queues ask for. Without a replicator they have only the shelf. ---- */
+/* ---- what the queues ask for; without a replicator, only the local disk is used ---- */
 
 static void
 on_put(void *repl, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
@@ -212,7 +212,7 @@ on_unused(void *repl, const VmqSegmentName *name, bool is_private)
 
 static const VmqSegmentOps segment_ops = {on_put, on_read, on_used, on_unused};
 
-/* Sessions that never move have their segments as on a single broker. */
+/* If sessions never move, the broker handles its segments as it does without a cluster. */
 void
 backlogs_do_without_member(const Cluster *cluster)
 {
@@ -224,7 +224,7 @@ backlogs_do_without_member(const Cluster *cluster)
 
 /* ---- the member ---- */
 
-/* By the map, so it does not matter who is running. */
+/* Lets queues write new segments only if all members, even those that are down, can read them. */
 static void
 choose_mode(Backlogs *backlogs, const Map *map, const char *old_node)
 {

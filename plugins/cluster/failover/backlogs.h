@@ -4,9 +4,7 @@
  *
  * A *segment* is an immutable file that holds a part of a long message queue. This module passes
  * the queues' requests to the replicator, and gives that the local disk and the links to other
- * nodes. The *agent* (agent.h) makes this node's failover decisions. The *cluster map*
- * (store/map.h) is the agreed list of the member nodes, and of the writer and the replicas of each
- * *journal*, a broker's write-ahead log.
+ * nodes. store/map.h and agent.h define the other terms.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */

@@ -11,17 +11,17 @@
 
 #define BUFFER_BYTES ((size_t) 512 * 1024)
 
-/* Both ends are on one machine. */
+/* This precedes each message. It is in native byte order, as both ends are on one machine. */
 typedef struct {
 	uint64_t type, number, size;
 } Head;
 
-/* Counts references, as callbacks may free it. */
+/* This is reference-counted, as a callback may call channel_free(). */
 struct Channel {
-	VmqStream           *stream; /* NULL: it is freed */
+	VmqStream           *stream; /* NULL after channel_free() */
 	const ChannelEvents *events;
 	void                *data;
-	GQueue               unsent; /* of GBytes; the stream's buffer would not shrink */
+	GQueue               unsent; /* GBytes wait here, as the stream's buffer never shrinks. */
 };
 
 static size_t

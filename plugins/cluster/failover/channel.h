@@ -2,10 +2,7 @@
 /*
  * channel.h - the messages between a node and one of its stand-ins, over a socket pair
  *
- * The *journal* is the broker's write-ahead log of sessions and messages. A *stand-in* is a child
- * process that loads a dead node's journal and hands its sessions to the live nodes.
- *
- * Each message on the channel has a type, a `number` and `bytes`.
+ * Each message has a type, a `number` and `bytes`. stand_ins.h says what a stand-in is.
  *
  * The stand-in gets its socket as standard input, and the replica of the journal as the descriptor
  * CHANNEL_COPY_FD. Its environment has the dead node's name in STAND_IN_FOR, and the hexadecimal

@@ -8,16 +8,16 @@
 
 #define CHECK_MS 10
 
-/* A peer asks for the retained messages that it lacks. If none has done so by then, one gets all. */
+/* If no peer has fetched the retained messages within this time, one is sent all of them. */
 #define PUSH_ALL_MS 3000
 
 #define FIRST_LOG_MS    10000
 #define LOG_INTERVAL_MS 60000
 
 typedef enum {
-	DRAIN_DELIVERING, /* what the dead node had kept for its peers */
+	DRAIN_DELIVERING, /* A stand-in sends what the dead node had queued for its peers. */
 	DRAIN_GIVING,
-	DRAIN_CONFIRMING, /* it seems empty, but workers may still have something for the peers */
+	DRAIN_CONFIRMING, /* The journal seems empty, but workers may have more for the peers. */
 	DRAIN_EMPTY,
 } DrainState;
 
@@ -87,7 +87,7 @@ are_retained_kept(Drain *drain)
 	return false;
 }
 
-/* What is still missing, to be freed; NULL: nothing. */
+/* Returns a phrase for what the drain waits for, or NULL if it is done. The caller frees it. */
 static char *
 find_obstacle(Drain *drain)
 {
@@ -159,7 +159,7 @@ on_timer(void *data)
 	if (cluster->stage == CLUSTER_STARTED && drain->state != DRAIN_DELIVERING &&
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
-	/* A node leaves the sessions that are on their way in its spools, for its stand-in. */
+	/* A node forwards only after its moves: a stand-in would need them in the spools. */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))
 		peers_forward(cluster);

@@ -2,10 +2,9 @@
 /*
  * drain.h - moves everything in this process's journal to other nodes
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. A journal must be empty before it leaves
- * the map. A stopping node drains its own journal, and a *stand-in* (a child process) drains that
- * of a dead node. A journal is empty, and takes no more messages, when:
+ * A journal must be empty before it leaves the map (store/map.h). A stopping node drains its own
+ * journal, and a stand-in (stand_ins.h) drains that of a dead node. A journal is empty, and takes
+ * no more messages, when:
  *
  * - all sessions and the messages of shared subscriptions have moved, and no session can arrive;
  * - the messages to and from other nodes are acknowledged (peer_is_settled());

@@ -6,12 +6,12 @@
 #include "relay/peer.h"
 
 /*
- * A node that has no other seeds founds no cluster before this time. If it has lost its disk, the
- * members that it has left are dialling it.
+ * A node without other seeds waits this long before it founds a cluster. It may be a member that
+ * has lost its disk, and then the other members are dialling it.
  */
 #define LISTEN_MS 700
 
-/* A node without a map that is silent for so long is not waited for. */
+/* A node without a map no longer prevents failovers when it has been silent for this long. */
 #define OLD_SILENT_MS 60000
 
 typedef enum {
@@ -21,7 +21,7 @@ typedef enum {
 } SeedKind;
 
 typedef struct {
-	NodeAddress address, sender; /* the second one is in the identity of its node */
+	NodeAddress address, sender; /* the seed's address, and the one that its node advertises */
 	SeedKind    kind;
 } Seed;
 
@@ -42,8 +42,8 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 }
 
 /*
- * No answer comes from 127.0.1.1, which Debian gives to the name of the host. A loopback address with the
- * port of this node can be another node only if this one listens at one, too.
+ * Returns whether a seed is this node. A loopback address with this node's port counts, unless this
+ * node is bound to one: Debian resolves the host's name to 127.0.1.1, from which no answer comes.
  */
 static bool
 is_own_address(const Cluster *cluster, const NodeAddress *address)
@@ -55,7 +55,7 @@ is_own_address(const Cluster *cluster, const NodeAddress *address)
 	        !node_address_is_loopback(&bound));
 }
 
-/* A name may have addresses of both versions of IP, and its node answers at one of them. */
+/* Seeds of this node's IP version are preferred, as a host with both answers at only one. */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                         char *const *unknown)
@@ -140,7 +140,7 @@ find_latest_at(const State *state, const NodeAddress *address)
 	return latest;
 }
 
-/* A seed has to answer gossip first, and then accept a link. `node` is NULL until it has gossiped. */
+/* Names the port at which a seed must answer next: gossip (UDP) while `node` is NULL, then TCP. */
 static char *
 name_awaited_port(const Seed *seed, const Node *node)
 {
@@ -178,7 +178,7 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 		g_array_append_val(seeds, told);
 	}
 
-	/* The name of a node that is not started yet counts as a seed that does not answer. */
+	/* A host name that does not resolve yet counts as a seed that does not answer. */
 	for (char **name = introductions->unknown; name != NULL && *name != NULL; name++) {
 		AgentSeed told = {.address = *name};
 
@@ -262,7 +262,7 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		/* An old stand-in has the name of a node, and may have begun after that one's upgrade. */
+		/* An old stand-in has its node's name, and may outlast that node's upgrade. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&

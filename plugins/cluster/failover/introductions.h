@@ -3,9 +3,8 @@
  * introductions.h - tells the failover agent (agent.h) which nodes gossip has discovered
  *
  * The *seeds* are the configured addresses through which a node finds its cluster. The agent must
- * know who answers there before it may found a new cluster. A *process* is the random ID of one run
- * of a node. Nodes of old versions, or with other options, run without the *cluster map*
- * (store/map.h), and take no part in failover.
+ * know who answers there before it may found a new cluster. Nodes of old versions, or with other
+ * options, run without the cluster map (store/map.h), and take no part in failover.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */

@@ -2,8 +2,8 @@
 /*
  * recall.h - the messages with which a returning node fetches a newer state of its journal
  *
- * The *journal* is the broker's write-ahead log of sessions and messages. Another node may have
- * continued it in a failover, before the cluster had a map. adoption.h describes the procedure.
+ * A stand-in on another node may have continued the journal before the cluster had a map.
+ * adoption.h describes the procedure.
  */
 #pragma once
 

@@ -7,12 +7,12 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
-/* In join_timeout. A repair can be impossible, for example because disks are full. */
+/* A starting node waits this many join_timeouts for new replicas, which full disks may prevent. */
 #define REPAIR_WITHIN 12
 
 /* ---- the directory ---- */
 
-/* The advertised address may be one that only other machines reach. */
+/* Returns where this machine reaches this node. The advertised address may work only remotely. */
 static const char *
 get_local_address(const Cluster *cluster)
 {
@@ -102,7 +102,7 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 
 /* ---- the status ---- */
 
-/* What a node that starts waits for. */
+/* Returns a phrase for what a starting node waits for under this hold, or NULL. */
 static const char *
 get_awaited(AgentHold hold)
 {
@@ -123,7 +123,10 @@ get_awaited(AgentHold hold)
 	return awaited[hold];
 }
 
-/* A rolling update ends the next node as soon as this one is ready, and that may have the last copy. */
+/*
+ * Returns what delays this node's readiness, or NULL. That includes missing replicas: a rolling
+ * update stops the next node as soon as this one is ready, and that node may have the last copy.
+ */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
 {
@@ -173,7 +176,7 @@ explain_stranded(const Map *map, const MapJournal *journal)
 	return g_string_free(text, false);
 }
 
-/* The agent's reasons concern all clients, so they come first. */
+/* Publishes why clients wait: the agent's hold, or else a journal whose copies are all down. */
 static void
 tell_hold(const Agent *agent, RollStatus *told)
 {
@@ -215,7 +218,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 
 	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG;
 
-	/* Clients that were sent away come back only when acknowledgements flow. */
+	/* A fenced node admits its clients again only when no hold at all is left. */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);

@@ -2,8 +2,8 @@
 /*
  * roll.h - publishes the failover agent's state (agent.h) to the rest of the node
  *
- * That state is the list of the cluster's *journals* (the brokers' write-ahead logs) with the nodes
- * that write them, and the reason why clients have to wait, if any.
+ * That state is the list of the cluster's journals (store/map.h) with the nodes that write them,
+ * and the reason why clients have to wait, if any.
  *
  * Threads: the control (main) thread.
  */

@@ -18,11 +18,11 @@
 #include <internal/replicas.h>
 #include <vibemq/log.h>
 
-/* The pause before another process is started; it is doubled so many times. */
+/* A failed stand-in is restarted after PAUSE_MS, which doubles up to DOUBLINGS times. */
 #define PAUSE_MS  250
 #define DOUBLINGS 7
 
-/* A process is replaced if it stands still for so many ack_timeout. */
+/* A stand-in is replaced if it uses no CPU time for this many ack_timeouts. */
 #define STILL_FOR 5
 
 #define BIT(n) (1u << (n))
@@ -32,7 +32,7 @@ typedef enum {
 	PROCESS_READING,   /* the keeper reads the replica */
 	PROCESS_SALVAGING, /* the keeper reads what is left of a damaged replica */
 	PROCESS_RUNNING,
-	PROCESS_GONE,   /* it has ended when its journal was empty */
+	PROCESS_GONE,   /* the stand-in has exited after emptying its journal */
 	PROCESS_CLOSED, /* freed when the keeper has answered */
 } ProcessState;
 
@@ -44,24 +44,24 @@ typedef struct {
 	Tap          tap;
 	int64_t      start_ms;
 	unsigned     n_failed;
-	bool         is_asking; /* the keeper */
+	bool         is_asking; /* A request to the keeper is unanswered. */
 	bool         is_empty;
 	GError      *read_error; /* why the last reading of the replica has failed, or NULL */
 
-	/* While it runs. */
+	/* The remaining fields are valid while the stand-in runs. */
 	pid_t      pid;
 	Channel   *channel;
-	char      *address; /* NULL: it has not told it yet */
+	char      *address; /* where the stand-in accepts links; NULL until it has said so */
 	GPtrArray *tunnels;
 	bool       is_whole; /* the new replica here has replaced the old one */
 	uint64_t   syncing, synced;
 	bool       is_syncing_whole, is_synced_whole;
 	uint64_t   told_release, told_pace;
-	int64_t    cpu_ns;   /* that it had used at the last tick */
-	int64_t    still_ms; /* for how long that has not changed */
+	int64_t    cpu_ns;   /* the stand-in's CPU time at the last tick */
+	int64_t    still_ms; /* for how long `cpu_ns` has not changed */
 } Process;
 
-/* When the last units of a journal have come from another node. */
+/* This records when a local replica last received data from its writer. */
 typedef struct {
 	uint64_t journal;
 	int64_t  at_ms;
@@ -76,7 +76,7 @@ struct StandIns {
 	VmqCounter  n_running;
 	Replicator *repl;
 
-	GHashTable *arrivals; /* a set, by journal */
+	GHashTable *arrivals; /* a set of Arrival, keyed by journal */
 };
 
 static void
@@ -114,7 +114,7 @@ find(const StandIns *all, uint64_t journal)
 
 /* ---- the end of a process ---- */
 
-/* On another thread: its memory may take long to free. */
+/* Waits for a killed process. Freeing its memory may take long, so this is usually offloaded. */
 static void
 reap(void *pid)
 {
@@ -172,7 +172,7 @@ on_closed(void *data)
 	set_state(process, PROCESS_GONE);
 }
 
-/* ---- what it writes ---- */
+/* ---- storing what a stand-in writes ---- */
 
 static void
 tell_positions(Process *process)
@@ -241,7 +241,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* The process may end before the replicator answers. */
+/* This finds the stand-in that asked for a segment again, as it may exit before the answer. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -292,7 +292,7 @@ on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 
 static const ChannelEvents channel_events = {on_message, on_closed};
 
-/* ---- its start ---- */
+/* ---- starting a stand-in ---- */
 
 static char **
 make_environment(const Process *process, bool has_copy)
@@ -318,7 +318,7 @@ tell_directory(const Process *process)
 	             wire_view(packed));
 }
 
-/* `copy` is -1 for a journal of which nothing was ever acknowledged. Returns an errno. */
+/* Returns 0 or an errno. `copy` is the replica's fd, or -1 if nothing was ever acknowledged. */
 static int
 spawn(Process *process, int copy)
 {
@@ -448,8 +448,8 @@ stand_ins_tend(StandIns *all)
 }
 
 /*
- * A stand-in that waits still has timers, so only one that is frozen uses no CPU time. A heartbeat
- * would also fail while it reads a large journal.
+ * Replaces a stand-in that uses no CPU time. Even an idle one runs timers, so it must be frozen. A
+ * heartbeat would not do, as it would also pause while the stand-in reads a large journal.
  */
 static void
 check_progress(Process *process)
@@ -465,7 +465,7 @@ check_progress(Process *process)
 void
 stand_ins_tick(StandIns *all)
 {
-	/* Time in which this node stands still, too, does not count. */
+	/* Ticks are counted instead of time, so that a freeze of the whole node does not count. */
 	if (vmq_now_ms() - all->ticked_ms < AGENT_TICK_MS)
 		return;
 	all->ticked_ms = vmq_now_ms();
@@ -564,7 +564,7 @@ stand_ins_reload(const StandIns *all)
 	for (guint i = 0; i < all->processes->len; i++) {
 		const Process *process = all->processes->pdata[i];
 
-		if (process->address != NULL) /* it handles signals by now */
+		if (process->address != NULL) /* by now it can handle SIGHUP */
 			kill(process->pid, SIGHUP);
 	}
 }

@@ -2,10 +2,8 @@
 /*
  * stand_ins.h - starts and supervises the stand-ins of this node
  *
- * The *journal* is the broker's write-ahead log of sessions and messages. A *stand-in* is a child
- * process that loads a dead node's journal and hands its sessions to the live nodes. The *agent*
- * (agent.h) makes this node's failover decisions. The *keeper* (replication/keeper.h) stores this
- * node's replicas.
+ * A *stand-in* is a child process that loads a dead node's journal and hands its sessions to the
+ * live nodes. store/map.h, agent.h and replication/keeper.h define the other terms.
  *
  * A stand-in (stand_in.h) starts from this node's replica. What it writes becomes a new replica
  * here, and the agent sends it to the other replicas. The stand-in may acknowledge a write when all

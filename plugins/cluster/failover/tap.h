@@ -2,9 +2,7 @@
 /*
  * tap.h - passes a journal's new data to the agent for replication, and translates positions
  *
- * The *journal* is the broker's write-ahead log of sessions and messages. A *unit* is a group of
- * journal records that is committed atomically. A position is *released* when all in-sync replicas
- * have the journal up to there.
+ * A position is *released* when all listed replicas have the journal up to there (store/map.h).
  *
  * Positions are byte counts, of two kinds. The broker counts from the start of its process. The
  * agent (agent.h) counts from when this node became the journal's writer. During a failover, that
@@ -28,7 +26,7 @@ typedef struct {
 	/* The journal is appended, and released, up to these positions of the broker. */
 	uint64_t end, released;
 
-	/* If the caller updates the first before tap_append(), the second is that of `released`. */
+	/* The caller may set `extent` before tap_append(); the other is its value at `released`. */
 	VmqJournalExtent extent, released_extent;
 } Tap;
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * keeper.c - what this node keeps for the cluster: its state, and its replicas of journals
+ * keeper.c - stores the agent's state, and this node's replicas of journals
  *
- * The requests for a journal become jobs on one of a few threads, its *lane*; saves have a lane of
- * their own. Only keeper_set_own() orders them against each other: it waits for all earlier requests,
- * and later ones that change or confirm a replica wait for it. No job waits for a later one.
+ * The requests for a journal become jobs on one of a few threads, its *lane*. Saves of the state
+ * have another thread. Only keeper_set_own() orders the two: its save waits for all earlier jobs,
+ * and later jobs that change or sync a replica wait for it. No job waits for a later one.
  *
- * Units are collected until somebody asks for more than that, so each sync is one commit. Those that
- * wait for the disk are what the writer has not been confirmed, which it limits, and at most
- * STALE_BYTES of its earlier streams.
+ * Units are buffered until another kind of request comes, so each sync is one commit. Their memory
+ * is bounded: the writer limits what is unconfirmed, and STALE_BYTES limits what remains of earlier
+ * streams.
  */
 #include "replication/keeper.h"
 
@@ -24,7 +24,7 @@
 
 #define N_LANES 6
 
-/* So much is written without waiting for a sync. */
+/* Buffered units are written at this size, even if no sync is requested. */
 #define BATCH_BYTES ((size_t) 1024 * 1024)
 
 #define STALE_BYTES     ((size_t) 256 * 1024 * 1024)
@@ -33,33 +33,33 @@
 #define JOURNAL_FORMAT "%016" G_GINT64_MODIFIER "x"
 
 typedef struct {
-	VmqSerial *serial; /* NULL: it was not needed yet */
+	VmqSerial *serial; /* NULL until the lane is first used */
 	uint64_t   last_job;
 	unsigned   n_journals;
 } Lane;
 
 typedef enum { UNITS_BEFORE_ROUND, UNITS_IN_ROUND, UNITS_COMPLETE, UNITS_UNREADABLE } UnitsState;
 
-/* A journal of which there is a replica, a new copy or a job. */
+/* This is the keeper's state for a journal that has a replica, a new copy or a job. */
 typedef struct {
 	uint64_t    journal;
 	Lane       *lane;
 	unsigned    n_jobs;
-	size_t      n_queued; /* bytes of units in these */
+	size_t      n_queued; /* the bytes of units in those jobs */
 	bool        has_replica, has_new_copy, is_refused;
 	UnitsState  units;
 	GByteArray *pending; /* packed units that no job has yet */
-	size_t      n_whole; /* bytes of those that are whole */
+	size_t      n_whole; /* the bytes of complete units in `pending` */
 
 	VmqJournalExtent extent, new_extent; /* of the replica, and of the new copy */
 	VmqWatermarks    marks;
 
-	/* These belong to the lane. */
-	void *handle; /* NULL: it is not held */
+	/* Only the lane's thread uses these while there are jobs. */
+	void *handle; /* from ops->hold(); NULL before the first job */
 	bool  has_failed;
 } Held;
 
-/* Each job has a reference, as it may end after keeper_free(). */
+/* This is reference-counted, as a running job may end after keeper_free(). */
 struct Keeper {
 	const VmqReplicasOps *ops;
 	void                 *store; /* NULL: there is no disk */
@@ -74,7 +74,7 @@ struct Keeper {
 	GBytes  *state; /* the latest; NULL: none */
 	uint64_t own;
 	Saves   *saves;
-	uint64_t own_save; /* the one of the last keeper_set_own() */
+	uint64_t own_save; /* the number of the save of the last keeper_set_own() */
 };
 
 /* ---- saves ---- */
@@ -107,7 +107,7 @@ keeper_is_own_saved(const Keeper *keeper)
 	return saves_is_safe(keeper->saves, keeper->own_save);
 }
 
-/* ---- jobs, on their lane ---- */
+/* ---- the part of a job that runs on its lane's thread ---- */
 
 typedef enum {
 	JOB_BEGIN,
@@ -125,8 +125,8 @@ typedef struct {
 	Keeper        *keeper;
 	Held          *held;
 	uint64_t       own_save;
-	GByteArray    *units;   /* are added first, whatever the kind; NULL: none */
-	size_t         n_bytes; /* of those */
+	GByteArray    *units;   /* Any kind of job first appends these, unless NULL. */
+	size_t         n_bytes; /* the size of `units` */
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;
 	KeeperFilter   filter;
@@ -134,10 +134,10 @@ typedef struct {
 	void          *data;
 	int            fd; /* of JOB_READ; -1: none */
 
-	bool has_failed, has_replica; /* afterwards */
+	bool has_failed, has_replica; /* the results of the job */
 } Job;
 
-/* The store gets the beginning and the end of a round at the edges of a call. */
+/* Splits the units into batches, as ops->add() allows a snapshot's start or end only at an edge. */
 static bool
 add_units(const Job *job, GError **error)
 {
@@ -238,9 +238,9 @@ run_job(void *data)
 	job->has_replica = keeper->ops->has_replica(held->handle);
 }
 
-/* ---- jobs, on control ---- */
+/* ---- the part of a job that runs on the control thread ---- */
 
-/* Its lane has no job for it. Only an open log makes the release block. */
+/* The journal must have no job left. This blocks only if the replica's file is open. */
 static void
 held_free(Keeper *keeper, Held *held)
 {
@@ -309,7 +309,7 @@ hold(Keeper *keeper, uint64_t journal)
 	return held;
 }
 
-/* NULL: there are none. */
+/* Takes the complete units out of `pending`. Returns NULL if there are none. */
 static GByteArray *
 take_whole_units(Held *held)
 {
@@ -340,7 +340,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 	held->lane->last_job = vmq_serial_add(held->lane->serial, run_job, on_job_done, job);
 }
 
-/* What follows does not continue the units so far. */
+/* Drops the buffered bytes, because the next units will not continue them. */
 static void
 end_stream(Held *held)
 {
@@ -365,7 +365,7 @@ keeper_begin(Keeper *keeper, uint64_t journal)
 	held->units = UNITS_BEFORE_ROUND;
 }
 
-/* Whether a unit can begin like this. It need not be whole. */
+/* Returns whether the first unit's size and format are valid, as far as they have arrived. */
 static bool
 check_head(const Held *held, VmqBytes packed)
 {
@@ -530,7 +530,7 @@ write_pending(Keeper *keeper)
 	keeper_wait(keeper);
 }
 
-/* The lanes are idle. Returns false if something is missing. */
+/* Moves each replica into a memfd, and returns false if one fails. The lanes must be idle. */
 static bool
 hand_over_replicas(Keeper *keeper, GError **error)
 {
@@ -551,13 +551,12 @@ hand_over_replicas(Keeper *keeper, GError **error)
 				close(fd);
 			return false;
 		}
-		keeper->ops->discard(held->handle, false,
-		                     NULL); /* or memory would have all twice */
+		keeper->ops->discard(held->handle, false, NULL);
 	}
 	return true;
 }
 
-/* The state comes last: without it the next program has a new disk, and needs no replica. */
+/* The state goes last: if a replica fails, the next program has no state, and joins as new. */
 void
 keeper_hand_over(Keeper *keeper)
 {
@@ -580,7 +579,7 @@ on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 	Keeper *keeper = data;
 
 	if (keeper->store != NULL)
-		return; /* the configuration has changed */
+		return; /* the node has been given a disk meanwhile */
 	if (kind == KEEPER_STATE) {
 		g_clear_pointer(&keeper->found.state, g_bytes_unref);
 		keeper->found.state = g_bytes_new(content.data, content.size);
@@ -702,7 +701,7 @@ keeper_keep_damaged(Keeper *keeper)
 	}
 }
 
-/* If the disk cannot be written now, the first save completes this. */
+/* If the old state cannot be set aside now, the first save does that. */
 void
 keeper_renew(Keeper *keeper)
 {

@@ -32,7 +32,7 @@ keeper_take_unit(VmqBytes *packed, VmqBytes *unit)
 	return true;
 }
 
-/* ---- the store ---- */
+/* ---- keeper_memory_ops ---- */
 
 typedef struct {
 	size_t  size, room;
@@ -41,7 +41,7 @@ typedef struct {
 
 typedef struct {
 	GQueue chunks;
-	Chunk *round; /* with which the open round begins; NULL: none is open */
+	Chunk *round; /* The unfinished snapshot begins with this chunk; NULL if there is none. */
 } Copy;
 
 typedef struct {
@@ -188,7 +188,7 @@ const VmqReplicasOps keeper_memory_ops = {
 
 /* ---- files in memory ---- */
 
-/* Returns false, for convenience. */
+/* Sets `error` from errno, and returns false. */
 static bool
 set_errno(GError **error)
 {
@@ -282,7 +282,7 @@ inherit_file(const char *fd_name, KeeperInheritFunc func, void *data, GError **e
 	return true;
 }
 
-/* Without /proc nothing is found, and the node is one that has lost its memory. */
+/* Without /proc this finds nothing, and the node joins as a new disk. */
 bool
 keeper_inherit(KeeperInheritFunc func, void *data, GError **error)
 {

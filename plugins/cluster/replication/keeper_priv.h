@@ -4,22 +4,22 @@
 
 #include "replication/keeper.h"
 
-/* A packed unit has its size in front, little-endian. */
+/* A *packed* unit is prefixed with its size, in little-endian order. */
 #define KEEPER_HEAD_BYTES sizeof(uint32_t)
 
-/* A store in memory. A replica lives as long as its handle; the state is not kept. */
+/* This backend keeps each replica in memory until its handle is released. It saves no state. */
 extern const VmqReplicasOps keeper_memory_ops;
 
-/* Takes a unit from the start of packed ones; false if no whole one is there. */
+/* Takes the first unit off `packed`. Returns false if no complete unit is there. */
 bool keeper_take_unit(VmqBytes *packed, VmqBytes *unit);
 
-/* Packs the replica into a file, which is at its beginning afterwards. `to` may be -1, which fails. */
+/* Writes the replica's packed units to the file `to`, and rewinds it. Fails if `to` is -1. */
 bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter filter, int to,
                        GError **error);
 
 /*
- * What a process leaves to the program that replaces it: files in memory that stay open, and whose
- * names say what they are. `journal` is 0 for the state.
+ * A node without a disk passes its data across execve() in *bequests*: memfds that stay open. The
+ * name of each has its kind and a journal's ID, which is 0 for the state.
  */
 typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } KeeperKind;
 

@@ -14,7 +14,7 @@ typedef struct {
 	void         *data;
 } Waiter;
 
-/* Each save has a reference, as it may end after saves_free(). */
+/* This is reference-counted, as a running save may end after saves_free(). */
 struct Saves {
 	const VmqReplicasOps *ops;
 	void                 *store;
@@ -24,8 +24,8 @@ struct Saves {
 	GBytes          *state; /* This and `own` are what the last save writes. */
 	uint64_t         own;
 	VmqSerial       *serial;
-	uint64_t         last; /* Saves are numbered as their jobs. */
-	_Atomic uint64_t safe; /* This is the last one that has succeeded. */
+	uint64_t         last; /* the number of the last save, and of its job in `serial` */
+	_Atomic uint64_t safe; /* the number of the last successful save */
 	GQueue           waiters;
 	VmqTimer        *retry;
 };

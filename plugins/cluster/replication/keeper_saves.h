@@ -14,16 +14,16 @@
 
 typedef struct Saves Saves;
 
-/* This is a job of another thread, for which a save waits. `serial` may be NULL. */
+/* This names a job on another thread that must end before a save. `serial` may be NULL. */
 typedef struct {
 	VmqSerial *serial;
 	uint64_t   job;
 } SaveBarrier;
 
-/* Without a `store` each save succeeds at once. `failures` counts those that do not. */
+/* If `store` is NULL, each save succeeds without writing. `failures` counts the failed saves. */
 Saves *saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures);
 
-/* No callback comes afterwards. */
+/* Frees the object. Pending callbacks of saves_notify() are not called. */
 void saves_free(Saves *saves);
 
 /* Starts a save, and returns its number. `state` may be NULL. */

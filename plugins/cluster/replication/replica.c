@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* replica.c - the copy that this node has of one journal */
+/* replica.c - the receiving end of replication: this node's copy of one journal */
 #include "replication/replica.h"
 
-/* A backlog is synced and confirmed in steps of this size, so that a disk which makes progress is not silent. */
+/* While a sync runs, another starts after this many bytes, so that the writer sees progress. */
 #define STEP_BYTES (UINT64_C(1) << 20)
 
 typedef enum { STREAM_NONE, STREAM_BUILDING, STREAM_WHOLE } StreamState;
 
-/* How far a stream had come at some moment. */
+/* This records how far a stream had been received when a sync began. */
 typedef struct {
 	uint64_t stream, position;
 	bool     is_whole;
@@ -34,7 +34,7 @@ set_state(Replica *replica, StreamState next)
 	replica->is_witnessed = replica->is_witnessed || next == STREAM_WHOLE;
 }
 
-/* A receipt names the epoch, and promises that the copy is kept until there is a later one. */
+/* With a receipt, the replica promises to keep its copy until the map has a later epoch. */
 static void
 send_receipt(Replica *replica, const MapJournal *entry, bool has_gap)
 {
@@ -145,7 +145,7 @@ replica_end_stream(Replica *replica)
 	return true;
 }
 
-/* A writer begins a new stream when a replica takes back what it has confirmed. */
+/* The receipt reports a gap and nothing synced, which makes the writer begin a new stream. */
 void
 replica_request_renewal(Replica *replica, const MapJournal *entry)
 {

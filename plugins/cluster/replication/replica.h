@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * replica.h - the copy that this node has of one journal
+ * replica.h - the receiving end of replication: this node's copy of one journal
  *
- * The rules, on which it depends that nothing is lost:
+ * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
  *
- *  - It takes parts only of the epoch and from the writer that the map *on this node's disk* names.
- *    So that map is the fence: once a node has taken a journal over, the old writer gets no receipt
- *    from it, also after a restart, and also when the copy has been deleted.
+ *  - A replica accepts data only from the writer and epoch in the map *on this node's disk*. That
+ *    fences the old writer: once this node has taken a journal over, it confirms nothing to that
+ *    writer, even after a restart or after the copy is deleted.
  *  - It confirms only what is synced.
  *  - It keeps its old copy until a new one is complete.
- *  - It may be deleted only if a later epoch than that of its last part leaves it out.
+ *  - It may be deleted only if the map does not list it, in a later epoch than that of its last
+ *    part.
  *
- * The stream is
+ * The state of its stream is:
  *
- *	NONE		before the first part, after units that cannot be read, and while this node writes
- *	BUILDING	while it fills a new copy beside the old one
- *	WHOLE		when the new copy has replaced the old one
+ *   NONE       before the first part, after a failure, and while this node is the writer
+ *   BUILDING   while it fills a new copy beside the old one
+ *   WHOLE      when the new copy has replaced the old one
  *
- * Pure.        Owner: the agent.        Threads: one.
+ * This module does no I/O and reads no clock. Owner: the agent. Threads: one.
  */
 #pragma once
 
@@ -27,8 +28,8 @@
 typedef struct Replica Replica;
 
 /*
- * How far a copy reaches: the name of the last snapshot that has begun in it, and the units since. Later
- * snapshots have higher names, whoever writes them. All 0: there is no copy, or nothing is known.
+ * An *extent* says how far a copy reaches: the ID of the last snapshot begun in it, and the number
+ * of units since. Later snapshots have higher IDs. All zeros mean no copy, or that it is unknown.
  */
 typedef struct {
 	uint64_t round, n_units;
@@ -47,8 +48,8 @@ typedef enum {
 } ReplicaProgress;
 
 /*
- * The disk. What is asked for one journal takes effect in that order, which includes open, close and
- * discard of AgentOps. It may all happen later, and a crash may lose what is not synced.
+ * The host stores replicas with these. Requests for one journal take effect in order, also with
+ * open, close and discard of AgentOps. They may be asynchronous; a crash may lose unsynced ones.
  */
 typedef struct {
 	/* Begins an empty *new copy* beside the journal's copy. An earlier new copy is deleted. */
@@ -60,7 +61,7 @@ typedef struct {
 	/* Syncs the new copy, and then makes it the journal's copy in one step. */
 	void (*replace)(void *data, uint64_t journal);
 
-	/* Calls agent_synced() when all of the above is on the disk, or agent_sync_failed(). Several may be under way. */
+	/* Syncs, then calls agent_synced() or agent_sync_failed(). Several may be pending. */
 	void (*sync)(void *data, uint64_t journal);
 } ReplicaDiskOps;
 
@@ -71,29 +72,29 @@ typedef struct {
 	void *send_data;
 } ReplicaHost;
 
-/* `has_copy`: the disk has a copy already, which counts as one of `epoch`. `host` must stay valid. */
+/* With `has_copy`, the disk has a copy already, as of `epoch`. `host` must stay valid. */
 Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *host,
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */
 
-/* `entry` is that of the journal in the saved map. */
+/* These handle a part from `process`, and a finished sync. `entry` is from the saved map. */
 void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process,
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* If the stream is whole, ignores the rest of it, and returns true. */
+/* Ignores the rest of the stream, and returns true, if the stream is WHOLE and no sync runs. */
 bool replica_end_stream(Replica *replica);
 
-/* If the stream is whole, asks the writer for a new one. The request may be lost. */
+/* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */
 void replica_request_renewal(Replica *replica, const MapJournal *entry);
 
-/* Instead of replica_synced(): the disk has failed. Only a new stream goes on. */
+/* Reports a failed sync. The replica then ignores all parts until a new stream begins. */
 void replica_fail(Replica *replica);
 
-/* This node writes the journal in this epoch, so the copy is the journal itself. */
+/* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Whether this process has got or written the copy. One that it has found may be from any time. */
+/* Returns whether this process has received or written the copy. Otherwise it may be outdated. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);

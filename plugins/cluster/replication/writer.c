@@ -2,15 +2,15 @@
 /* writer.c - sends a journal to its replicas, and says how much of it may be acknowledged */
 #include "replication/writer.h"
 
-/* A replica that lacks no more than this has caught up: that is a few milliseconds. */
+/* A replica has caught up when it lags by at most this much, a few milliseconds of traffic. */
 #define CAUGHT_UP_BYTES (256 * 1024)
 
-/* A replica that does not answer is given up when the snapshot for another one is so far ahead of it. */
+/* An unreachable replica is detached when a new replica's snapshot is this far ahead of it. */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 
 /*
- * How often in ack_timeout a feed asks for a receipt: if it gets no further, as parts may be lost; and
- * if it is idle, so that the replica keeps its copy.
+ * A feed asks for a receipt this many times per ack_timeout: PROBES if it is stalled, as parts may
+ * be lost, and IDLE_PROBES if it is idle, so that the replica keeps its copy.
  */
 #define PROBES      10
 #define IDLE_PROBES 2
@@ -26,11 +26,11 @@ typedef struct {
 typedef struct {
 	FeedState state;
 	uint64_t  disk, process;
-	uint64_t  proposed_for; /* the version of the map that may list it; 0: none */
+	uint64_t  proposed_for; /* the map version that was proposed to list this disk, or 0 */
 	uint64_t  stream, start;
 	uint64_t  sent, confirmed; /* positions */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
-	int64_t   moved_ms;        /* when it last got further, or owed nothing */
+	int64_t   moved_ms;        /* when the replica last made progress, or owed no receipt */
 	int64_t   probed_ms;
 } Feed;
 
@@ -82,7 +82,7 @@ owes_receipt(const Writer *writer, const Feed *feed)
 	       feed->confirmed_in != writer->epoch;
 }
 
-/* Called before a change after which feeds owe a receipt. */
+/* Restarts the timeouts of the idle feeds. Call it before a change that they must confirm. */
 static void
 start_clocks(Writer *writer, int64_t now_ms)
 {
@@ -102,7 +102,7 @@ add_feeds(Writer *writer, const MapCopies *copies, int64_t now_ms)
 	}
 }
 
-/* The first chunk that ends behind a position. */
+/* Returns the index of the first chunk in the backlog that ends after `position`. */
 static unsigned
 find_chunk(const Writer *writer, uint64_t position)
 {
@@ -120,7 +120,7 @@ find_chunk(const Writer *writer, uint64_t position)
 	return low;
 }
 
-/* Releases what all have, and frees what none needs. */
+/* Releases what all required or following feeds have confirmed, and frees unneeded chunks. */
 static void
 advance(Writer *writer)
 {
@@ -147,7 +147,7 @@ advance(Writer *writer)
 	}
 }
 
-/* Without a chunk it asks for a receipt. */
+/* Sends a chunk. If `chunk` is NULL, sends an empty part, which asks for a receipt. */
 static bool
 send_part(Writer *writer, Feed *feed, const Chunk *chunk)
 {
@@ -247,7 +247,7 @@ writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms)
 	add_feeds(writer, wanted, now_ms);
 }
 
-/* The whole snapshot would stay in memory for it. */
+/* Returns whether a snapshot for another replica piles up in memory because this feed lags. */
 static bool
 is_overtaken(const Writer *writer, const Feed *feed)
 {
@@ -273,7 +273,7 @@ writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 		if (process == 0 && is_overtaken(writer, feed))
 			set_state(feed, FEED_DETACHED);
 		if (process != 0 && (feed->state == FEED_DETACHED || process != feed->process)) {
-			/* A feed that overflows again and again is as good as silent. */
+			/* Only a new process resets the timeout; overflows count as silence. */
 			if (process != feed->process)
 				feed->moved_ms = now_ms;
 			set_state(feed, FEED_DETACHED);
@@ -315,7 +315,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 	for (unsigned i = 0; i < writer->feeds->len; i++) {
 		Feed *feed = get_feed(writer, i);
 
-		/* The new chunk does not count, so that one of any size gets through. */
+		/* The new chunk does not count, so it may be larger than max_backlog. */
 		if (feed->state != FEED_DETACHED && writer->config.max_backlog > 0 &&
 		    chunk->begin - feed->confirmed > writer->config.max_backlog) {
 			set_state(feed, FEED_DETACHED);
@@ -329,7 +329,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* The replica has deleted what it had confirmed, or this is an old receipt. */
+	/* This receipt is outdated or, with `has_gap`, the replica needs a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

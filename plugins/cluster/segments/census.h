@@ -3,8 +3,7 @@
  * census.h - tracks which node has a copy of each segment, and which node uses it
  *
  * A *segment* is an immutable file that holds a part of a long message queue. A node *uses* it
- * while its journal (write-ahead log) names it. The *cluster map* (store/map.h) lists the
- * *members*, the nodes of the cluster.
+ * while its journal names it. store/map.h defines the other terms.
  *
  * Each node sends every other member its full list of segments once, and from then on the changes.
  * These reports are called *news*. They may be out of date, so the census alone never decides that

@@ -3,8 +3,8 @@
  * replicator.h - segment replication: keeps copies of each segment on several nodes
  *
  * A *segment* is an immutable file that holds a part of a long message queue. It is in use while a
- * node's *journal* (write-ahead log) names it. The *cluster map* (store/map.h) lists the *members*,
- * the nodes of the cluster. This header is the only interface to these parts:
+ * node's journal names it. store/map.h defines the other terms. This header is the only interface
+ * to these parts:
  *
  *   census.h      tracks which node has and uses which segment
  *   jobs.h        stores and reads segments on any node

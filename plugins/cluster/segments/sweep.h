@@ -3,10 +3,10 @@
  * sweep.h - garbage collection: deletes this node's copies of segments that nobody uses
  *
  * A *segment* is an immutable file that holds a part of a long message queue. It is in use while
- * the *journal* (write-ahead log) of any node names it. Sessions move between nodes, so asking each
- * node once could miss a name. A *sweep* therefore has two rounds. It first tells the writer of
- * each journal to watch the candidates. When all have confirmed, it asks which of them they have
- * not used since. docs/internals/backlogs.md explains why that is safe.
+ * the journal (store/map.h) of any node names it. Sessions move between nodes, so asking each node
+ * once could miss a name. A *sweep* therefore has two rounds. It first tells the writer of each
+ * journal to watch the candidates. When all have confirmed, it asks which of them they have not
+ * used since. docs/internals/backlogs.md explains why that is safe.
  *
  * This module does no I/O and reads no clock.
  */

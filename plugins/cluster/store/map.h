@@ -2,9 +2,22 @@
 /*
  * map.h - the cluster map: who is a member, who writes each journal, and which disks have it
  *
- * All nodes agree on each version of this document, because it changes only by compare-and-swap of
- * the whole (store.h). Identities are random numbers, and never 0. A *disk* is the state of a node
- * that survives a restart; a node without one draws a new identity for it at each start.
+ * The *cluster map* is the agreed list of the *members* (nodes) and of their journals. It changes
+ * only by compare-and-swap of the whole. IDs are never 0. The plugin uses these terms:
+ *
+ *   journal    a broker's write-ahead log of sessions and messages. One process, its *writer*,
+ *              appends to it, and streams it to *replicas* on other nodes.
+ *   unit       a group of journal records that is committed atomically
+ *   position   a count of the bytes that have been appended to a journal
+ *   snapshot   the whole state of a journal, written again as new units; also called a *round*
+ *   listed     said of a copy in the journal's in-sync set. Only a listed copy may take over.
+ *   epoch      a number that rises with each change of a journal's entry in the map
+ *   active     said of a journal that takes new sessions. After a stop or a failover it
+ *              *drains*: it gives its sessions away. Then it *retires* from the map.
+ *   process    the random ID of one run of a node
+ *   disk       the random ID of a node's stored state; new at each start if it stores nothing
+ *   store      where the map is kept (store.h): etcd, Kubernetes, or the built-in store, in which
+ *              some members vote
  *
  * A map is a *draft* from map_new() or map_edit() until map_seal(). Afterwards it never changes.
  *
