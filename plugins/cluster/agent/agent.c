@@ -24,6 +24,21 @@ check_name(const char *what, const char *name, GError **error)
 	return false;
 }
 
+/* Reads the saved state, if there is one, and opens the store. */
+static bool
+load(Agent *agent, const AgentSetup *setup, GError **error)
+{
+	VmqBytes vote = {0};
+
+	if (setup->state == NULL)
+		agent->carried = (MapJournal){.id = setup->old_journal, .epoch = 1};
+	else if (!agent_restore(agent, setup->state, &vote, error))
+		return false;
+	agent_open_store(agent, setup->store);
+	return agent->builtin == NULL || vote.size == 0 ||
+	       builtin_unpack(agent->builtin, vote, error);
+}
+
 Agent *
 agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_ms, GError **error)
 {
@@ -64,15 +79,9 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 
 	/* The first save also shows that the disk works, and starts everything else. */
 	agent->n_changes = 1;
-	if (setup->state == NULL) {
-		agent->carried = (MapJournal){.id = setup->old_journal, .epoch = 1};
-		agent_open_store(agent, setup->store);
-	} else {
-		agent->store = setup->store;
-		if (!agent_restore(agent, setup->state, error)) {
-			agent_free(agent);
-			return NULL;
-		}
+	if (!load(agent, setup, error)) {
+		agent_free(agent);
+		return NULL;
 	}
 	if (agent->latest == NULL && agent->carried.id != 0)
 		agent->former = setup->former;
@@ -297,16 +306,6 @@ agent_should_list_replica(const Agent *agent)
 {
 	return agent->self.n_replicas > 0 && agent->map->n_members > 1 &&
 	       placement_may_fail_over(&agent->self, agent->map);
-}
-
-AgentGuess
-agent_guess(const Agent *agent, const MapMember *member)
-{
-	if (member->disk == agent->self.disk ||
-	    roster_find_disk(&agent->roster, agent->map->cluster, member->disk) != NULL)
-		return AGENT_MEMBER_UP;
-	return roster_is_member_dead(&agent->roster, agent->map, member) ? AGENT_MEMBER_DEAD
-	                                                                 : AGENT_MEMBER_SILENT;
 }
 
 bool

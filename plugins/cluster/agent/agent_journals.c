@@ -35,12 +35,6 @@ free_holding(void *data)
 	g_free(holding);
 }
 
-static const MapJournal *
-find_entry(const Agent *agent, uint64_t journal)
-{
-	return agent->map != NULL ? map_find_journal(agent->map, journal) : NULL;
-}
-
 /* ---- what the writers and replicas do ---- */
 
 static bool
@@ -186,7 +180,7 @@ agent_follow_map(Agent *agent)
 {
 	for (unsigned i = 0; i < agent->holdings->len; i++) {
 		Holding          *holding = agent->holdings->pdata[i];
-		const MapJournal *entry = find_entry(agent, holding->journal);
+		const MapJournal *entry = agent_find_entry(agent, holding->journal);
 
 		if (entry == NULL || entry->writer != agent->self.process)
 			holding->comparison = (Comparison){0};
@@ -213,10 +207,10 @@ agent_follow_map(Agent *agent)
 			                   entry->writer_disk == agent->self.disk &&
 			                   agent->adding_in <= agent->map->version;
 	}
-	if (find_entry(agent, agent->adopted.id) != NULL)
+	if (agent_find_entry(agent, agent->adopted.id) != NULL)
 		agent->adopted.id = 0;
 	if (agent->carried.id != 0 && !agent->former.exists &&
-	    find_entry(agent, agent->carried.id) == NULL)
+	    agent_find_entry(agent, agent->carried.id) == NULL)
 		write_journal(agent, &(MapJournal){.id = agent->carried.id,
 		                                   .state = MAP_ACTIVE,
 		                                   .epoch = agent->carried.epoch,
@@ -274,7 +268,7 @@ agent_tend_journals(Agent *agent)
 {
 	for (unsigned i = agent->holdings->len; agent->map != NULL && i-- > 0;) {
 		Holding          *holding = agent->holdings->pdata[i];
-		const MapJournal *entry = find_entry(agent, holding->journal);
+		const MapJournal *entry = agent_find_entry(agent, holding->journal);
 
 		holding->has_surplus = agent_has_surplus(agent, holding);
 		if (holding->writer != NULL) {
@@ -291,20 +285,6 @@ agent_tend_journals(Agent *agent)
 			g_ptr_array_remove_index(agent->holdings, i);
 		}
 	}
-}
-
-bool
-agent_has_orphan(const Agent *agent)
-{
-	for (unsigned i = 0; i < agent->holdings->len; i++) {
-		const Holding    *holding = agent->holdings->pdata[i];
-		const MapJournal *entry = find_entry(agent, holding->journal);
-
-		if (entry != NULL && replica_has_copy(holding->replica) &&
-		    map_is_orphan(agent->map, entry))
-			return true;
-	}
-	return false;
 }
 
 /* ---- events ---- */
@@ -329,7 +309,7 @@ agent_take_part(Agent *agent, uint64_t process, Reader *in)
 	if (!stream_take_part(in, &part))
 		return false;
 
-	const MapJournal *entry = find_entry(agent, part.journal);
+	const MapJournal *entry = agent_find_entry(agent, part.journal);
 	Holding          *holding = find_holding(agent, part.journal);
 
 	if (entry == NULL || (holding == NULL && process != entry->writer))
@@ -377,7 +357,7 @@ agent_synced(Agent *agent, uint64_t journal, int64_t now_ms)
 
 	g_assert(holding != NULL);
 	roster_set_time(&agent->roster, now_ms);
-	replica_synced(holding->replica, find_entry(agent, journal));
+	replica_synced(holding->replica, agent_find_entry(agent, journal));
 }
 
 void
@@ -397,7 +377,7 @@ agent_repair_replica(Agent *agent, uint64_t journal)
 	if (holding != NULL && holding->writer != NULL)
 		agent->ops->snapshot(agent->data, journal);
 	else if (holding != NULL)
-		replica_request_renewal(holding->replica, find_entry(agent, journal));
+		replica_request_renewal(holding->replica, agent_find_entry(agent, journal));
 }
 
 static Writer *

@@ -9,6 +9,9 @@
  * is the heartbeat message between nodes, and a node is *heard* while its hellos arrive. A
  * `process` is the random ID of one run of a node, and a `disk` the ID of its stored state. agent.h
  * defines the other terms.
+ *
+ * Each file calls only those before it, in the order of the sections below: report, queries, log,
+ * hello, damage, compare, journals, status, state, store. agent.c is last.
  */
 #pragma once
 
@@ -131,65 +134,35 @@ struct Agent {
 	uint64_t obstacle;
 };
 
-/* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
+/* ---- agent_report.c: the log, and damage for the verdict ---- */
 
-bool agent_restore(Agent *agent, GBytes *state, GError **error);
-void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
-void agent_post_swap(Agent *agent, const Map *next);
-void agent_flush(Agent *agent);
+void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
+void agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
-/* Updates `alike_version`. Call it after `latest` or `map` has changed. */
-void agent_compare_maps(Agent *agent);
+/* ---- agent_queries.c: the saved map, and how far the copies of a journal reach ---- */
 
-/*
- * Forgets the requested removals of members that have left the map or answer again. The operator
- * meant a dead node, so the request must not hit one that has returned.
- */
-void agent_forget_removals(Agent *agent);
-void agent_clear_outbox(Agent *agent);
+/* Returns the entry of a journal in the saved map, or NULL. */
+const MapJournal *agent_find_entry(const Agent *agent, uint64_t journal);
 
-/* ---- agent_store.c: learning and proposing maps ---- */
-
-void agent_open_store(Agent *agent, Store *store);
-void agent_ask_store(Agent *agent);
-
-/* Sends a hello to one process, or to all if `process` is 0. */
-void agent_greet(Agent *agent, uint64_t process);
-
-bool agent_take_hello(Agent *agent, uint64_t process, Reader *in);
-bool agent_take_map(Agent *agent, Reader *in);
-void agent_send_to_all(Agent *agent, VmqBytes message);
-
-/* ---- agent_journals.c: writers and replicas ---- */
-
-void agent_init_journals(Agent *agent, const AgentSetup *setup);
-void agent_follow_map(Agent *agent);
-void agent_tend_journals(Agent *agent);
-bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
-bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 bool agent_has_orphan(const Agent *agent);
-
-/* ---- agent_extents.c: how far the copies of a journal reach ---- */
-
 void agent_put_extents(const Agent *agent, GByteArray *out);
 
 /* These return how far this node's copy reaches, and what another node has said of its copy. */
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
 
-/* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
+/* ---- agent_log.c: logging changes of the map ---- */
 
-/*
- * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
- * opened, and false while an answer is missing, another copy has more, or the map has yet to
- * record a skipped copy.
- */
-bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
+const char *agent_name_disk(const Map *map, uint64_t disk);
+void        agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 
-void agent_answer_writers(Agent *agent, const Map *old);
+/* ---- agent_hello.c: messages to other nodes ---- */
 
-/* Returns a journal for which agent_compare() has not finished, or NULL. */
-const Holding *agent_find_compared(const Agent *agent);
+void agent_send_to_all(Agent *agent, VmqBytes message);
+
+/* These send the buffer `out`, or a hello, to one process, or to all if `process` is 0. */
+void agent_send_out(Agent *agent, uint64_t process);
+void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
@@ -208,15 +181,27 @@ void agent_report_surplus(Agent *agent, const Holding *holding);
 /* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
 void agent_hear_of_loss(const Agent *agent, Contact *contact);
 
-/* ---- agent_report.c: the log, and damage for the verdict ---- */
+/* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
 
-void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
-void agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRINTF(2, 3);
+/*
+ * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
+ * opened, and false while an answer is missing, another copy has more, or the map has yet to
+ * record a skipped copy.
+ */
+bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
 
-/* ---- agent_log.c: logging changes of the map ---- */
+void agent_answer_writers(Agent *agent, const Map *old);
 
-const char *agent_name_disk(const Map *map, uint64_t disk);
-void        agent_log_changes(const Agent *agent, const Map *old, const Map *map);
+/* Returns a journal for which agent_compare() has not finished, or NULL. */
+const Holding *agent_find_compared(const Agent *agent);
+
+/* ---- agent_journals.c: writers and replicas ---- */
+
+void agent_init_journals(Agent *agent, const AgentSetup *setup);
+void agent_follow_map(Agent *agent);
+void agent_tend_journals(Agent *agent);
+bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
+bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
 
@@ -225,3 +210,29 @@ bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 
 /* Returns whether the voters that are heard are a majority only with one whose disk is slow. */
 bool agent_needs_slow_voter(const Agent *agent);
+
+/* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
+
+/* Reads the saved state. Sets `vote` to the part of `state` that belongs to the built-in store. */
+bool agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error);
+
+void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
+void agent_post_swap(Agent *agent, const Map *next);
+void agent_flush(Agent *agent);
+
+/* Updates `alike_version`. Call it after `latest` or `map` has changed. */
+void agent_compare_maps(Agent *agent);
+
+/*
+ * Forgets the requested removals of members that have left the map or answer again. The operator
+ * meant a dead node, so the request must not hit one that has returned.
+ */
+void agent_forget_removals(Agent *agent);
+void agent_clear_outbox(Agent *agent);
+
+/* ---- agent_store.c: learning and proposing maps ---- */
+
+void agent_open_store(Agent *agent, Store *store);
+void agent_ask_store(Agent *agent);
+bool agent_take_hello(Agent *agent, uint64_t process, Reader *in);
+bool agent_take_map(Agent *agent, Reader *in);

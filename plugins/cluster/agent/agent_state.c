@@ -50,7 +50,7 @@ refuse(GError **error, MapError code, const char *why)
 #define DAMAGED "is damaged: move its folder away, so that it joins as a new node"
 
 bool
-agent_restore(Agent *agent, GBytes *state, GError **error)
+agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error)
 {
 	Reader in = {.rest = wire_view(state)};
 
@@ -67,8 +67,8 @@ agent_restore(Agent *agent, GBytes *state, GError **error)
 
 	VmqBytes name = wire_take_bytes(&in);
 	VmqBytes map = wire_take_bytes(&in);
-	VmqBytes vote = wire_take_bytes(&in);
 
+	*vote = wire_take_bytes(&in);
 	if (in.why != NULL || agent->self.disk == 0 || !wire_is_name(name, MAP_MAX_NAME))
 		return refuse(error, MAP_ERROR_DAMAGED, DAMAGED);
 	if (!agent->may_be_renamed && (name.size != strlen(agent->self.name) ||
@@ -83,17 +83,15 @@ agent_restore(Agent *agent, GBytes *state, GError **error)
 		return false;
 
 	/* Two stores would each choose a next version. */
-	if (agent->latest != NULL && (vote.size > 0) != agent->self.is_builtin) {
+	if (agent->latest != NULL && (vote->size > 0) != agent->self.is_builtin) {
 		g_set_error(
 			error, AGENT_ERROR, AGENT_ERROR_OTHER_STORE,
 			"the cluster of this node keeps its map in %s store: set `coordinator` as "
 			"it was",
-			vote.size > 0 ? "the built-in" : "an external");
+			vote->size > 0 ? "the built-in" : "an external");
 		return false;
 	}
-	agent_open_store(agent, agent->store);
-	return agent->builtin == NULL || vote.size == 0 ||
-	       builtin_unpack(agent->builtin, vote, error);
+	return true;
 }
 
 GQuark

@@ -14,8 +14,8 @@ libagent_la_SOURCES = \
 	plugins/cluster/replication/stream.c plugins/cluster/replication/stream.h \
 	plugins/cluster/replication/writer.c plugins/cluster/replication/writer.h \
 	plugins/cluster/agent/agent.c plugins/cluster/agent/agent.h \
-	plugins/cluster/agent/agent_damage.c plugins/cluster/agent/agent_extents.c \
-	plugins/cluster/agent/agent_report.c \
+	plugins/cluster/agent/agent_damage.c plugins/cluster/agent/agent_hello.c \
+	plugins/cluster/agent/agent_queries.c plugins/cluster/agent/agent_report.c \
 	plugins/cluster/agent/agent_compare.c plugins/cluster/agent/agent_log.c \
 	plugins/cluster/agent/standing.c plugins/cluster/agent/standing.h \
 	plugins/cluster/agent/agent_journals.c plugins/cluster/agent/agent_priv.h \

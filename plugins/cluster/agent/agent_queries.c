@@ -1,6 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_extents.c - nodes tell each other in their hellos how far their copies reach */
+/* agent_queries.c - questions about the saved map and the copies, which change nothing */
 #include "agent/agent_priv.h"
+
+const MapJournal *
+agent_find_entry(const Agent *agent, uint64_t journal)
+{
+	return agent->map != NULL ? map_find_journal(agent->map, journal) : NULL;
+}
+
+AgentGuess
+agent_guess(const Agent *agent, const MapMember *member)
+{
+	if (member->disk == agent->self.disk ||
+	    roster_find_disk(&agent->roster, agent->map->cluster, member->disk) != NULL)
+		return AGENT_MEMBER_UP;
+	return roster_is_member_dead(&agent->roster, agent->map, member) ? AGENT_MEMBER_DEAD
+	                                                                 : AGENT_MEMBER_SILENT;
+}
+
+bool
+agent_has_orphan(const Agent *agent)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding    *holding = agent->holdings->pdata[i];
+		const MapJournal *entry = agent_find_entry(agent, holding->journal);
+
+		if (entry != NULL && replica_has_copy(holding->replica) &&
+		    map_is_orphan(agent->map, entry))
+			return true;
+	}
+	return false;
+}
+
+/* ---- how far the copies reach; nodes tell that in their hellos ---- */
 
 ReplicaExtent
 agent_get_extent(const Agent *agent, const Holding *holding)
