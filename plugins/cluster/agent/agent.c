@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent.c - the life of the agent, and the events that come from its host */
+/* agent.c - creates the agent, and handles the events that come from its host */
 #include "agent/agent_priv.h"
 
-/* So many hellos are sent in ack_timeout. */
+/* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* The others judge by their own ack_timeout, which may be shorter. */
+/* It also sends them within this time, as other nodes may have a shorter ack_timeout. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -77,7 +77,7 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 	agent->founding = FOUNDING_WAITS_FOR_NAMES;
 	agent->hold = HOLD_MAP;
 
-	/* The first save also shows that the disk works, and starts everything else. */
+	/* Force a first save. It proves that the disk works, and its completion starts the rest. */
 	agent->n_changes = 1;
 	if (!load(agent, setup, error)) {
 		agent_free(agent);
@@ -156,7 +156,7 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 	roster_set_link(&agent->roster, process, false, has_ended);
 }
 
-/* Two processes with one folder must not both vote: each could be part of another majority. */
+/* Returns false if either side runs on a copy of a live member's folder, and would vote twice. */
 static bool
 may_vote_with(const Agent *agent, uint64_t process)
 {
@@ -259,7 +259,7 @@ agent_find_process(const Agent *agent, uint64_t disk)
 
 	const Contact *contact = roster_find_last(&agent->roster, disk);
 
-	/* A second process with a copy of the folder does not displace the member. */
+	/* While the member's process is heard, ignore a second one with a copy of its folder. */
 	if (contact == NULL ||
 	    roster_is_heard(&agent->roster, roster_find(&agent->roster, member->process)))
 		return member->process;
@@ -286,7 +286,7 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 	agent->has_segments = has_segments;
 }
 
-/* The others may have been silent for the same reason, if all volumes have one server. */
+/* After a hang, the other nodes' timeouts restart, as they may use the same storage server. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_compare.c - a writer compares the copy that it has found with the other listed ones
+ * agent_compare.c - checks that a copy found on disk is not outdated, before a writer opens it
  *
- * A folder that was copied, restored or rolled back has the identity of a listed disk, and lacks
- * acknowledged units. Nothing in it tells it from that of a node which has crashed. So a process that
- * has not witnessed how its copy was made first takes the epoch, which fences the last writer, and then
- * waits for a hello of each listed disk that has saved that map. If one reaches further, it gets the
- * journal, and this copy is not touched. What it has more may never have been acknowledged, but nobody
- * can know that.
+ * A folder that was copied, restored or rolled back has the ID of a listed disk, but may lack
+ * acknowledged units. It looks just like the folder of a crashed node. So the new writer first
+ * raises the epoch, which fences the last writer. Then it waits until each listed disk has saved
+ * that map, and has reported in a hello how far its copy reaches. A disk with a longer copy gets
+ * the journal, since its extra units may have been acknowledged.
  *
- * A listed disk that is dead cannot be asked, and the journal goes on without it, as in a failover. But a
- * disk that lags is expected to lack something, so it gives even a dead one takeover_after to return.
- * The map records such a *skipped* disk before the journal is opened (agent_damage.c).
+ * The writer goes on without a dead disk, as in a failover. With `sync: 1s` its own copy probably
+ * lacks units, so it first waits takeover_after for that disk. The map records such a *skipped*
+ * disk before the journal is opened (agent_damage.c).
  */
 #include "agent/agent_priv.h"
 
-/* By a later map than this node's it may be the writer already, and then tells no extent. */
+/* A node with a newer map does not count: it may be the writer by now, and report no extent. */
 static bool
 has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)
 {
@@ -23,7 +22,7 @@ has_answered(const Agent *agent, const Contact *contact, const Comparison *compa
 	       contact->hello.saved_version <= agent->map->version;
 }
 
-/* For a member that cannot be heard from here, or cannot save the map. */
+/* Returns whether to stop waiting for members that are unreachable or cannot save the map. */
 static bool
 has_waited_enough(const Roster *roster, Comparison *comparison)
 {
@@ -51,7 +50,7 @@ choose_successor(Agent *agent, const MapJournal *entry, Comparison *comparison,
 	comparison->successor = contact->process == best->process ? best->process : 0;
 }
 
-/* Replicas are synced before they are confirmed, so only the node's own journal can lag. */
+/* Returns whether `sync: 1s` may have cost this copy units. Replicas are always synced at once. */
 static bool
 may_lag(const Agent *agent, const MapJournal *entry)
 {
@@ -83,11 +82,11 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	Comparison      *comparison = &holding->comparison;
 	const MapMember *best = NULL;
 
-	/* In its first epoch this process has begun the journal itself. */
+	/* The copy is current if this process has received it, or has created the journal. */
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
 
-	/* A proposal to hand the journal over may succeed without an answer, so it stands. */
+	/* Keep a chosen successor, as an unanswered proposal to hand over may still succeed. */
 	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)
@@ -133,7 +132,7 @@ agent_find_compared(const Agent *agent)
 	return NULL;
 }
 
-/* So that a new writer need not wait for the next regular hello. */
+/* Sends a hello at once to each new writer that may be waiting to compare its copy with ours. */
 void
 agent_answer_writers(Agent *agent, const Map *old)
 {

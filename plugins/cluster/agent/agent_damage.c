@@ -2,10 +2,10 @@
 /*
  * agent_damage.c - what the agent does when a disk has lost data
  *
- * - A node that joins as a new disk does not carry a journal back into the cluster that has had it.
+ * - A node that joins as a new disk does not add its journal to the same cluster a second time.
  * - A writer that cannot read its copy hands the journal to another listed disk.
  * - A copy that a writer had to skip (agent_compare.c) is compared when its node returns. If it has
- *   a *surplus*, which is more than the writer has opened, it is set aside instead of deleted.
+ *   a *surplus*, units beyond the copy that the writer opened, it is set aside instead of deleted.
  */
 #include "agent/agent_priv.h"
 
@@ -65,7 +65,11 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 	               : (ReplicaExtent){0};
 }
 
-/* With `sync: 1s`, what a replica has more than the writer's disk was normally acknowledged. */
+/*
+ * Returns how much of this copy must not be lost: normally what is known to be acknowledged. If it
+ * is unreadable, all of it counts with `sync: 1s`, as the writer's disk may lack acknowledged
+ * units.
+ */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
 {
@@ -103,7 +107,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 		comparison->successor = member->process;
 	}
 
-	/* A copy that lacks something is the last choice, and an empty one is none. */
+	/* A copy that lacks needed units is chosen only if all answered and it is not empty. */
 	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
 	    (comparison->awaited != 0 || comparison->extent.round == 0))
 		comparison->successor = comparison->further = 0;
@@ -126,7 +130,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* No replica gets the last writes of a stop, which say exactly what was acknowledged. */
+	/* After a clean stop only acknowledged units count, as no replica gets the last writes. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

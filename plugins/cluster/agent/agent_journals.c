@@ -2,7 +2,7 @@
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
 #include "agent/agent_priv.h"
 
-/* A node that is heard, but does not take a copy, gets no other one for so many ack_timeout. */
+/* A live node that leaves a writer unanswered gets no new replica for this many ack_timeouts. */
 #define SHUNNED_FOR 5
 
 static Holding *
@@ -35,7 +35,7 @@ free_holding(void *data)
 	g_free(holding);
 }
 
-/* ---- what the writers and replicas do ---- */
+/* ---- the callbacks of writers and replicas ---- */
 
 static bool
 on_part(void *data, uint64_t process, const StreamPart *part)
@@ -106,7 +106,7 @@ agent_init_journals(Agent *agent, const AgentSetup *setup)
 	if (setup->state == NULL && setup->old_journal != 0)
 		add_holding(agent, setup->old_journal, true, 0);
 
-	/* No copy is of a later epoch than the saved map. */
+	/* Each copy gets the saved map's epoch, which is the latest that it can be from. */
 	for (unsigned i = 0; i < setup->n_copies; i++) {
 		const MapJournal *entry =
 			agent->latest != NULL ? map_find_journal(agent->latest, setup->copies[i])
@@ -125,9 +125,10 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 		return true;
 
 	/*
-	 * Nobody else can become the writer, unless an operator has overruled this disk: so it first
-	 * listens for a later map. A draining journal may be about to retire. A folder that has gone
-	 * back in time may have forgotten a replica, so it asks the store wherever one could be listed.
+	 * If only this disk is listed, nobody else can take over, so a restarted writer need not
+	 * ask the store. It first listens for a newer map, in case an operator has removed it. It
+	 * does ask if the journal drains, and may have retired, or if a replica could be listed,
+	 * which an old folder would not know.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -167,7 +168,7 @@ write_journal(Agent *agent, const MapJournal *entry)
 	}
 }
 
-/* A journal that is on its way into the map. The saved map may be older than that knowledge. */
+/* Returns whether a journal is about to enter the map, or is in a map that is not saved yet. */
 static bool
 is_arriving(const Agent *agent, uint64_t journal)
 {
@@ -223,7 +224,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 {
 	const Roster *roster = &agent->roster;
 
-	/* Streams need an epoch that belongs to this process. */
+	/* Replication starts only when the map names this process as the writer. */
 	if (entry == NULL || entry->writer != agent->self.process)
 		return;
 	if (holding->load == LOAD_FAILED)
@@ -242,7 +243,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/* Whether the copy may be deleted. An unlisted one is kept while it could be the last. */
+/* Returns whether the copy may be deleted. An unlisted one stays while it could be the last. */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -258,7 +259,7 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
 
-	/* A copy with a surplus takes no stream, so there is none to wait for. */
+	/* A copy with a surplus accepts no data, so once unlisted it need not wait for any. */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }
@@ -290,8 +291,8 @@ agent_tend_journals(Agent *agent)
 /* ---- events ---- */
 
 /*
- * The saved map fences deposed writers, but one that was found on the disk may be from any time. One that
- * names this process was chosen after its start.
+ * Returns whether the saved map names this process, and so is newer than this start. A map that was
+ * found on disk may be too old to fence a replaced writer.
  */
 static bool
 has_recent_map(const Agent *agent)

@@ -69,7 +69,7 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 	}
 }
 
-/* Earlier versions tell none. */
+/* Returns all zeros if the hello does not name the journal, as with nodes of older versions. */
 ReplicaExtent
 agent_find_extent(const Contact *contact, uint64_t journal)
 {

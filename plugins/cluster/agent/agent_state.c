@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_state.c - what the agent saves, and what waits for that
+ * agent_state.c - saves the agent's state, and holds back votes and swaps until it is on disk
  *
- *	"VMQN", the format (one byte: 1), the disk, adding_in, the carried journal and its epoch,
- *	the name, the latest map, the vote in the built-in store, a checksum (store/wire.h)
+ * The state consists of "VMQN", the format (one byte: 1), the disk ID, adding_in, the carried
+ * journal and its epoch, the node's name, the latest map, the vote, and a checksum (store/wire.h).
  */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
@@ -12,10 +12,10 @@
 #define MAGIC_BYTES 4
 #define FORMAT      1
 
-/* A vote or a swap, which must not leave before the changes that came before it are saved. */
+/* This is a vote or a swap that waits until the first `n_changes` changes are saved. */
 typedef struct {
 	uint64_t n_changes;
-	uint64_t process; /* 0: all */
+	uint64_t process; /* the receiver of the vote; 0 for all nodes */
 	GBytes  *vote;
 	Map     *swap;
 } Letter;
@@ -82,7 +82,7 @@ agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error)
 	if (map.size > 0 && (agent->latest = map_decode(map, error)) == NULL)
 		return false;
 
-	/* Two stores would each choose a next version. */
+	/* The kind of store must not change, or both stores could decide on the next map. */
 	if (agent->latest != NULL && (vote->size > 0) != agent->self.is_builtin) {
 		g_set_error(
 			error, AGENT_ERROR, AGENT_ERROR_OTHER_STORE,

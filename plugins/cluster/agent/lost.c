@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lost.c - the map remembers dead members on which nothing depends any more, for operators */
+/* lost.c - remembers dead nodes after their failover, so that operators see what is missing */
 #include "agent/lost.h"
 
 static bool

@@ -2,9 +2,8 @@
 /*
  * lost.h - remembers dead nodes after their failover, so that operators see what is missing
  *
- * The *cluster map* (store/map.h) lists the member nodes, each by the ID of its disk. A dead member
- * is dropped when nothing depends on it any more. The map then records it as *lost*, until it
- * returns, an operator removes it, or it is replaced.
+ * A dead member is dropped from the map (store/map.h) when nothing depends on it any more. The map
+ * then records it as *lost*, until it returns, an operator removes it, or it is replaced.
  *
  * It counts as replaced when the map has Map.full_size members again: the most that were alive at
  * once. A member that leaves lowers that number only while no node is lost. So a node that merely

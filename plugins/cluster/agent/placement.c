@@ -13,7 +13,7 @@ writes_journal(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* The third one does not count if it only waits for the others to list no replicas (plan.c). */
+/* Counts the voters, except a third that only stays until the others unlist replicas (plan.c). */
 static unsigned
 count_voters(const Map *map)
 {
@@ -31,7 +31,7 @@ can_spare(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t dis
 	return !self->is_builtin || voters_can_spare(map, n_voters, disk);
 }
 
-/* Whether this node could drop that replica when it is silent, or will never have to. */
+/* Returns whether the map could still change if `disk` died. A stopping node does not care. */
 static bool
 can_do_without(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
 {
@@ -51,7 +51,7 @@ placement_may_fail_over(const Viewpoint *self, const Map *map)
 	return may_list(self, map, count_voters(map), self->disk);
 }
 
-/* Whether a process is heard that is no member yet, and will try to become one. */
+/* Returns whether this node hears a process that is about to become a member. */
 static bool
 is_one_joining(const Roster *roster, const Map *map)
 {
@@ -95,7 +95,7 @@ placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk)
 	return is_one_joining(roster, map) ? SUCCESSOR_AWAITED : best;
 }
 
-/* The member, if it is this node or is heard, and stops. */
+/* Returns the member with this disk if it is known to be stopping, or NULL. */
 static const MapMember *
 find_stopping(const Viewpoint *self, const Map *map, uint64_t disk)
 {
@@ -138,7 +138,7 @@ get_silence_ms(const Viewpoint *self, const Writer *writer, uint64_t disk)
 	return writer != NULL ? writer_get_silence_ms(writer, disk, self->roster->now_ms) : 0;
 }
 
-/* The process of a disk, if it is heard and has not let the writer wait. */
+/* Returns the contact of a disk if it is heard and owes the writer no overdue receipt, or NULL. */
 static const Contact *
 find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint64_t disk)
 {
@@ -147,7 +147,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* `keeps_copies`: it has a disk and remains a member, even if it stops. */
+/* Returns whether `member` may have a replica. `keeps_copies`: it stays a member if it stops. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -179,7 +179,7 @@ is_new_zone(const Viewpoint *self, const Map *map, const MapCopies *chosen, cons
 	return strcmp(self->zone, zone) != 0;
 }
 
-/* Higher is better. Each criterion counts only if those before it are equal. */
+/* Rates a member as the place for a replica; higher is better. Earlier criteria weigh more. */
 static uint64_t
 get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
           const MapCopies *chosen, const MapMember *member, unsigned n_voters, unsigned n_copies,
@@ -205,8 +205,9 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * If all nodes are overloaded, each of them misses ack_timeout now and then. A copy must not begin anew
- * elsewhere each time, and the writer must not go on alone. `best` is the best that answers now, or 0.
+ * Returns the disk for the first replica: normally `best`, the best that answers now. If that is 0
+ * or slow, a slow member may be chosen, preferably one that is being sent a copy. Otherwise, with
+ * all nodes overloaded, each missed ack_timeout would restart the copy or leave the writer alone.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
@@ -273,7 +274,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 	return chosen;
 }
 
-/* Whether the writer would rather be alone than wait any longer for this replica. */
+/* Returns whether the writer should unlist this replica even if it has no other. */
 static bool
 is_given_up(const Viewpoint *self, const Map *map, const Writer *writer, uint64_t disk)
 {

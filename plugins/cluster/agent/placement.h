@@ -2,11 +2,8 @@
 /*
  * placement.h - chooses the nodes that get replicas of a journal
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. A copy of a journal is *listed* if it is
- * in the map's in-sync set, so that acknowledgements wait for it. Only a listed copy can take over.
- * The *store* keeps the map: it is etcd, Kubernetes, or the built-in one, in which members vote. A
- * *successor* is a node that stays, and can take over from one that stops.
+ * store/map.h defines the terms. A *successor* is a node that stays, and can take over from one
+ * that stops.
  *
  * Replicas go to live members that are not stopping. Another zone is preferred, and then a node
  * with a disk. A working replica moves only if its member stops, or another member is better by
@@ -33,7 +30,7 @@
 #include "agent/roster.h"
 #include "replication/writer.h"
 
-/* What a node knows about itself and the others. */
+/* A Viewpoint is what this node knows about itself and, through `roster`, about the others. */
 typedef struct {
 	const char   *name, *zone;
 	uint64_t      disk, process;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* plan.c - who proposes what */
+/* plan.c - computes the change of the cluster map that this node should propose */
 #include "agent/plan.h"
 
 #include "agent/lost.h"
@@ -8,7 +8,7 @@
 typedef struct {
 	const PlanInput *in;
 	const Viewpoint *self;
-	const Map       *map; /* the draft, once there is one */
+	const Map       *map; /* the input's map, or `draft` after the first change */
 	Map             *draft;
 } Plan;
 
@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* Normally that is the last process of this node; if it is heard, the folder was copied. */
+	/* The map normally has this node's last run. If that is heard, the folder was copied. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -75,7 +75,7 @@ plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t 
 	return NULL;
 }
 
-/* `goes` has the members that do not count any more, or is NULL. */
+/* Works like plan_find_dependent(), but ignores the members marked in `goes`, if not NULL. */
 static const MapJournal *
 find_dependent(const Map *map, uint64_t disk, const bool *goes)
 {
@@ -103,7 +103,7 @@ plan_find_dependent(const Map *map, uint64_t disk)
 	return find_dependent(map, disk, NULL);
 }
 
-/* Whether all members are heard, or there was time for that. */
+/* Returns whether all members are heard, or this node has waited long enough for them. */
 static bool
 knows_who_is_there(const Plan *plan)
 {
@@ -114,7 +114,7 @@ knows_who_is_there(const Plan *plan)
 	return true;
 }
 
-/* False: this process is no member, and cannot become one now. */
+/* Enters this process as a member, if necessary. Returns false if it cannot be one now. */
 static bool
 enter(Plan *plan)
 {
@@ -126,13 +126,13 @@ enter(Plan *plan)
 	if (plan->in->goal != PLAN_STAY || plan_find_rival(self, plan->map) != NULL)
 		return false;
 
-	/* The others would know if the store had gone back. */
+	/* Wait for the others' hellos, which would reveal a rollback of the external store. */
 	if (!self->is_builtin && !knows_who_is_there(plan))
 		return false;
 
 	const MapMember *former = map_find_disk(plan->map, self->disk);
 
-	/* A disk that has got another name waits until no other member has that. */
+	/* A renamed node waits until no other member has its new name. */
 	if (former != NULL && member != NULL && former != member)
 		return false;
 	member = former != NULL ? map_find_disk(edit(plan), self->disk)
@@ -159,7 +159,7 @@ is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
-/* Whether this node has a copy that it will be able to delete soon. */
+/* Returns whether this node has a copy that it can soon delete, and should not leave before. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
@@ -222,9 +222,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * The successor of a member that leaves is also that of others that stop. While it stays, their
- * votes move in the same version, as their time may be over before each has had a version of its
- * own. None that stops gets a vote.
+ * Marks stopping members as leaving in `view`, from which the voters are chosen, so that they get
+ * no vote. A stopping voter is marked only if some member already leaves and has a successor. All
+ * votes then move in one version, as a stop may not leave time for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -264,9 +264,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Two voters can neither fail over nor drop a replica. So a voter that leaves keeps a third seat until its
- * journal has retired and theirs list no replicas. But only while both are heard: it may end at any time,
- * and they must be a majority then.
+ * Keeps a leaving voter as the third if only two would remain, as two can neither fail over nor
+ * drop a replica. It votes until its journal has retired and theirs list no replicas. Both must be
+ * heard, because they have to be a majority whenever it exits.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -311,7 +311,7 @@ choose_voters(Plan *plan)
 	for (unsigned i = 0; i < view.n_members; i++)
 		does_voter_leave |= members[i].votes && members[i].is_leaving;
 
-	/* A silent voter has the benefit of the doubt, unless the voters are about to become fewer. */
+	/* A silent voter counts as alive until it is dead, unless another voter is leaving. */
 	for (unsigned i = 0; i < view.n_members; i++)
 		is_alive[i] = is_heard(plan, &members[i]) ||
 		              (members[i].votes && !does_voter_leave &&
@@ -325,7 +325,10 @@ choose_voters(Plan *plan)
 
 /* ---- journals ---- */
 
-/* Sessions that move would hold up the listing, without which a stop that is cut short cannot fail over. */
+/*
+ * Returns whether a leaving writer must list a replica before it drains. Without one, an
+ * interrupted stop cannot fail over, and moving sessions would delay the listing.
+ */
 static bool
 awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 {
@@ -335,7 +338,7 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 		if (map_copies_has(next, wanted->disks[i]))
 			return false;
 
-	/* Its vote may be in the way, and moves first. */
+	/* Its own vote may prevent the listing, so it waits until it is marked as leaving. */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
 }
@@ -395,7 +398,7 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 	if (holding == NULL || holding->writer == NULL)
 		return false;
 
-	/* Nothing goes on from an unreadable copy. Versions up to 0.4.0 just take a new stream. */
+	/* Forget the skip if our copy is unreadable, or that disk (up to 0.4.0) has a new copy. */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }
 
@@ -407,7 +410,7 @@ forget_skipped(Plan *plan)
 			map_remove_skipped(edit(plan), i);
 }
 
-/* The damaged copy is used only when no other listed disk is a member any more. */
+/* Hands the journal of an unreadable copy over. If no other copy is usable, lists only this one. */
 static void
 plan_unreadable(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
@@ -454,8 +457,8 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * From a live writer only a witnessed copy takes over, which is opened without a comparison. Any other
- * might hand the journal back, again and again.
+ * Returns whether this node should become the writer. It replaces a live writer only with a copy
+ * that this process has received. Any other is compared first, and might be handed back each time.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
@@ -479,7 +482,7 @@ should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holdi
 	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
 }
 
-/* Whether all other members know this map, and have no copy of any orphan. */
+/* Returns whether all other members have saved this map, and none has HELLO_HAS_ORPHAN. */
 static bool
 has_nobody_a_copy(const Plan *plan)
 {
@@ -539,7 +542,7 @@ needs_journal(const Plan *plan)
 	       plan_find_apart(plan->self, plan->map, 0, UINT64_MAX) == NULL;
 }
 
-/* Only an empty journal can list copies that have confirmed nothing yet. */
+/* Adds this node's journal. Only a new, empty one may list replicas before they have a copy. */
 static void
 add_journal(Plan *plan)
 {
@@ -568,7 +571,7 @@ adopt(Plan *plan, const MapJournal *adopted)
 	entry->in_sync = (MapCopies){1, {plan->self->disk}};
 }
 
-/* That keeps earlier versions out, so it waits until none is a member. */
+/* Records that segments exist. Older versions refuse such a map, so none may be a member. */
 static void
 tell_of_segments(Plan *plan)
 {

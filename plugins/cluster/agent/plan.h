@@ -2,14 +2,8 @@
 /*
  * plan.h - computes the change of the cluster map that this node should propose
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. A copy of a journal is *listed* if it is
- * in the map's in-sync set, so that acknowledgements wait for it. A journal is *active* while it
- * takes new sessions; later it *drains*, which gives them to other nodes. Each change of a
- * journal's entry raises its *epoch*. A `process` is the random ID of one run of a node, and a
- * `disk` the ID of its stored state.
- *
- * There is no leader. Each node compares the map with what it knows, and proposes the difference:
+ * There is no leader. Each node compares the map (store/map.h) with what it knows, and proposes the
+ * difference:
  *
  * - A new process replaces the member that has its node name, once the old process is dead.
  * - A member without an active journal adds one, with its replicas.

@@ -2,37 +2,37 @@
 /* speed.c - finds out whether this node's disk is much slower than those of the other members */
 #include "agent/speed.h"
 
-/* A probe that takes less is quick, whatever the others take. */
+/* A probe that takes less than this counts as quick, however fast the other disks are. */
 #define QUICK_MS 100
 
-/* A disk is slow if its probe takes so long, and so many times as long as those of most others. */
+/* A disk is slow if its probe takes SLOW_MS, and SLOW_FACTOR times as long as most others. */
 #define SLOW_MS     300
 #define SLOW_FACTOR 8
 
-/* A slow disk has to come so near to the others again. */
+/* A slow disk recovers when its probe takes less than this multiple of the others' time. */
 #define QUICK_FACTOR 4
 
-/* After its own probe, a node waits so long for those of the others. */
+/* After its own probe, a node waits this long for the results of the others. */
 #define COMPARE_MS 1000
 
-/* Between two probes. An answer that is older than the longest pause is renewed. */
+/* These bound the pause between probes. A result that others ask for expires after the longer. */
 #define LEAST_PAUSE_MS 1000
 #define MOST_PAUSE_MS  10000
 
-/* The pause is so many times as long as the probe, so that probes take little of a weak disk. */
+/* The pause is this multiple of the probe's duration, so that probes add little load. */
 #define PAUSE_FACTOR 8
 
-/* A disk that is still slow after this time has not just stalled. */
+/* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* A disk must be quick for as long as it was slow, up to this time. That doubles with each relapse. */
+/* To recover, a disk must be quick for as long as it was slow, up to this; relapses double that. */
 #define PROBATION_MS  5000
 #define MAX_DOUBLINGS 6
 
-/* A disk that is slow again within this time has a relapse. */
+/* It is a *relapse* if a disk is slow again within this time after it has recovered. */
 #define RELAPSE_MS 600000
 
-/* The other members that are heard, and can probe their disks. */
+/* This counts the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
 	unsigned n_quicker, n_much_quicker; /* than this disk, by QUICK_FACTOR and by SLOW_FACTOR */
@@ -101,7 +101,7 @@ note_quick(Speed *speed, int64_t now_ms)
 	speed->changed_ms = now_ms;
 }
 
-/* A disk that has not been slow for long is probed often, as that may have been a short stall. */
+/* Schedules the next probe: soon if the disk has only just become slow, as that may pass. */
 static void
 rest(Speed *speed, bool is_quick, int64_t now_ms)
 {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* standing.c - tells a node that is cut off from the last survivor */
+/* standing.c - decides whether a node that reaches too few others is isolated, or the survivor */
 #include "agent/standing.h"
 
-/* A call stays open for so many ack_timeout, and reads of the store. The others read it as often. */
+/* A caller answers its own roll call after this many ack_timeouts and reads of the store. */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3
 
-#define CALL_EVERY 5 /* ack_timeout */
+#define CALL_EVERY 5 /* An isolated node calls again after this many ack_timeouts. */
 
 static bool
 hears_enough(const Viewpoint *self, const Map *map, bool has_joined)

@@ -2,11 +2,11 @@
 /*
  * standing.h - decides whether a node that reaches too few others is isolated, or the last survivor
  *
- * The *cluster map* (store/map.h) lists the member nodes. An external *store*, such as etcd, would
- * let either kind of node change it, but only a survivor should. So such a node first writes
- * nothing but a *roll call* into the map. Any node that reaches enough members, or is a known
- * survivor, answers it there. If the call stays unanswered, the others are dead or equally
- * isolated, and a caller answers it itself. Compare-and-swap lets only one caller do that.
+ * An external store, such as etcd, would let either kind of node change the map (store/map.h), but
+ * only a survivor should. So such a node first writes nothing but a *roll call* into the map. Any
+ * node that reaches enough members, or is a known survivor, answers it there. If the call stays
+ * unanswered, the others are dead or equally isolated, and a caller answers it itself.
+ * Compare-and-swap lets only one caller do that.
  *
  * The built-in store needs no roll call, as a minority cannot change its map.
  *
