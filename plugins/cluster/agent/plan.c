@@ -376,7 +376,7 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
-/* The new epoch keeps a skipped disk from taking a stream before it has saved this map. */
+/* Also raises the epoch, so that a skipped disk accepts no data before it has saved this map. */
 static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {

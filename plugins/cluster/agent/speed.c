@@ -35,7 +35,8 @@
 /* This counts the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	unsigned n_quicker, n_much_quicker; /* than this disk, by QUICK_FACTOR and by SLOW_FACTOR */
+	/* These count the disks that are QUICK_FACTOR and SLOW_FACTOR times as fast as this one. */
+	unsigned n_quicker, n_much_quicker;
 } Others;
 
 static Others

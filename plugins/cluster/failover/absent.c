@@ -20,7 +20,7 @@ struct Absent {
 	uint64_t    journal; /* 0: none is being read */
 	bool        is_void; /* The journal's writer has returned, so the result is outdated. */
 	int         fd;
-	GHashTable *ids; /* the result; NULL: none */
+	GHashTable *ids; /* the client IDs that collect() has found, or NULL */
 };
 
 static void

@@ -25,11 +25,11 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray              *answered, *lenders; /* processes */
-	int64_t              due_ms;             /* when the wait for answers ends; 0: not set */
+	GArray *answered, *lenders; /* the processes that answered; those with a copy */
+	int64_t due_ms;             /* when the wait for answers ends; 0: not set */
 
 	/* These describe the newest state of the journal that another node has offered. */
-	VmqJournalCopy *copy; /* NULL: none */
+	VmqJournalCopy *copy;
 	uint64_t        source, version, received, size;
 } Recall;
 
@@ -39,7 +39,7 @@ typedef struct {
 	char       *name;
 	GBytes     *units;
 	OrphanState state;
-	uint64_t    journal; /* from ORPHAN_WRITING on */
+	uint64_t    journal; /* its ID, which is set in ORPHAN_WRITING */
 	uint64_t    version;
 	uint64_t    borrower; /* the process that has recalled it; 0: none */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */

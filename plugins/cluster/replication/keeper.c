@@ -64,14 +64,14 @@ struct Keeper {
 	const VmqReplicasOps *ops;
 	void                 *store; /* NULL: there is no disk */
 	KeeperFilter          filter;
-	const GError         *read_error; /* during a KeeperReadFunc */
+	const GError         *read_error; /* set only while a KeeperReadFunc runs */
 	VmqReplicasFound      found;
 	GHashTable           *held; /* by journal */
 	Lane                  lanes[N_LANES];
 	VmqCounter            failures;
 	bool                  is_freed;
 
-	GBytes  *state; /* the latest; NULL: none */
+	GBytes  *state; /* the latest state to be saved, or NULL */
 	uint64_t own;
 	Saves   *saves;
 	uint64_t own_save; /* the number of the save of the last keeper_set_own() */
@@ -132,7 +132,7 @@ typedef struct {
 	KeeperFilter   filter;
 	GError        *read_error;
 	void          *data;
-	int            fd; /* of JOB_READ; -1: none */
+	int            fd; /* the memfd that JOB_READ fills, or -1 */
 
 	bool has_failed, has_replica; /* the results of the job */
 } Job;

@@ -28,7 +28,7 @@ typedef struct {
 	uint64_t  disk, process;
 	uint64_t  proposed_for; /* the map version that was proposed to list this disk, or 0 */
 	uint64_t  stream, start;
-	uint64_t  sent, confirmed; /* positions */
+	uint64_t  sent, confirmed; /* the positions that were sent, and confirmed as synced */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
 	int64_t   moved_ms;        /* when the replica last made progress, or owed no receipt */
 	int64_t   probed_ms;
