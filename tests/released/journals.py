@@ -11,21 +11,27 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import tarfile
 import tempfile
+import time
 
 from contrib.mosquitto_container import DATABASE, PERSISTENCE, QUEUED, SECRET, Container, database, take_queue
-from lib import backups, cluster, packet as p
-from lib.backlogs import drain, leave, pile_up
+from lib import backups, cluster, dead_nodes, packet as p
+from lib.backlogs import backend, drain, leave, pile_up
+from lib.clock import set_clock, with_clock
 from lib.cluster import Node
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import await_known, crash
 from lib.exports import Hook
+from lib.history import await_events
 from lib.journal import run_program
-from lib.pools import finish
+from lib.pools import finish, publish_jobs, work_until
 from lib.shelves import dump as dumped
 from lib.tap import run
+from lib.verdicts import DEGRADED, HEALTHY, await_output
 from lib.wait import wait_until
 from released import contents, operations
 from released.releases import RECORD, for_releases, path, unpack
@@ -33,9 +39,12 @@ from released.releases import RECORD, for_releases, path, unpack
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
 N_MOVED = 80    # messages: a segment and some more
 SEGMENT_PLACE = ("key", "offset", "id", "size")     # `load` writes new files, and counts bytes in memory anew
-N_DEVICES, N_SPOOLED = 8, 150
+N_DEVICES, N_SPOOLED, N_KEYED = 8, 150, 100
+KEYED_GROUPS = "g0", "g1"
 FIRMWARE = [b"%d " % i + random.Random(0).randbytes(30000) for i in range(60)]
 FIRST_IDS = (1, 2, 3, 4)
+HOUR_S = 3600
+KEPT = b"first message", b"second message"
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
 
@@ -60,8 +69,6 @@ def record(release, name, write):
         write(folder)
         for journal in journals_in(folder):
             dump = run_program("dump", journal)
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(os.path.join(journal, "lock"))
             with open(os.path.join(folder, os.path.relpath(journal, folder).replace("/", "+") + ".json"), "w",
                       encoding="utf-8") as file:
                 file.write(dump)
@@ -88,6 +95,10 @@ def restore(release, name, folder, write):
         with tempfile.TemporaryDirectory(prefix="vibemq-") as loaded:
             run_program("load", loaded, text)
             assert_has_all(run_program("dump", loaded), text, SEGMENT_PLACE)
+
+
+def as_text(lines):
+    return "\n".join(map(json.dumps, lines))
 
 
 def assert_has_all(dump, expected, changed_in_segments=()):
@@ -248,9 +259,68 @@ def dead_letters_the_history_and_console_rights_open_whole(folder, release):
     then = json.loads(pathlib.Path(folder, "answers").read_text())
     assert {line["type"] for line in then} == {"event", "step", "dead_letter"}
     with Hook() as hook, operations.broker_at(operations.READ_S, folder, hook) as broker:
-        assert_has_all(*("\n".join(map(json.dumps, lines)) for lines in (operations.read_answers(broker), then)))
+        assert_has_all(as_text(operations.read_answers(broker)), as_text(then))
         operations.check_letters(broker, hook)
         operations.check_rights(broker)
+
+
+# ---- damage ----
+
+def at_time(time_s, broker):
+    set_clock(broker, time_s - int(time.time()))
+    return with_clock(broker)
+
+
+def alone_at(time_s, folder):
+    return at_time(time_s, with_control(alone(folder)))
+
+
+def spoil(journal, payload):
+    """Damages the commits that have this payload."""
+    files = [file for file in pathlib.Path(journal).glob("*.wal") if payload in file.read_bytes()]
+    assert files, payload
+    for file in files:
+        file.write_bytes(file.read_bytes().replace(payload, b"?" * len(payload)))
+
+
+def damage_reasons(broker):
+    return [line["reason"] for line in ask(broker, "health") if "is damaged" in line.get("reason", "")]
+
+
+def write_damage(folder):
+    """Damage was found twice, and the first report is confirmed. The last commit has the retained message of "end"."""
+    with alone_at(operations.WRITTEN_S, folder) as broker:
+        for payload in b"lost at first", b"lost later":
+            ask(broker, "confirm-damage")
+            broker.client().published("kept/lost", payload, 1, retain=True)
+            broker.client().published("kept/a", b"new", 1, retain=True)
+            broker.stop()
+            spoil(os.path.join(folder, "node"), payload)
+            broker.start()
+        pathlib.Path(folder, "answers").write_text(json.dumps(damage_reasons(broker)))
+        broker.client().published("end", b"the last commit", 1, retain=True)
+
+
+@for_releases("damage.tar.xz")
+def reports_of_damage_stay_confirmed_or_in_the_verdict(folder, release):
+    restore(release, "damage.tar.xz", folder, write_damage)
+    assert pathlib.Path(folder, "node", "damage").read_text().count("reason=") == 2
+    then = json.loads(pathlib.Path(folder, "answers").read_text())
+    with alone_at(operations.WRITTEN_S + HOUR_S, folder) as broker:
+        await_retained(broker, "a")
+        assert len(then) == 1 and damage_reasons(broker) == then, ask(broker, "health")
+        assert ask(broker, "confirm-damage")[0]["confirmed"] == 1
+        assert not damage_reasons(broker)
+
+
+@for_releases("damage.tar.xz")
+def only_the_end_note_shows_that_the_last_commit_is_lost(folder, release):
+    journal = pathlib.Path(unpack(release, "damage.tar.xz", folder), "node")
+    assert b"VME1" in (journal / "lock").read_bytes()
+    spoil(journal, b"the last commit")
+    assert "changes are lost" in run_program("check", journal, status=1)
+    (journal / "lock").unlink()
+    run_program("check", journal)
 
 
 # ---- three nodes ----
@@ -394,6 +464,51 @@ def a_spool_on_disk_reaches_its_node_in_order(folder, release):
         assert drain(contents.backend(nodes[1], session_present=1), N_SPOOLED - 1) == list(range(N_SPOOLED))
 
 
+def with_keyed_groups(node):
+    with_all_copies(with_little_memory(node))
+    node.settings["limits"]["groups"] = [{"name": "*", "strategy": "by_publisher"}]
+
+
+def count_queues_on_disk(node):
+    return sum(line["type"] == "queue" and line["on_disk_bytes"] > 0 for line in node.answer("queues"))
+
+
+def write_pinned(folder):
+    """node1 has stopped, so its queues have joined those of the others. Jobs are between two runs of segments."""
+    with three_nodes(folder, with_keyed_groups) as nodes:
+        cluster.await_whole(nodes)
+        for name in KEYED_GROUPS:
+            leave(backend(nodes[0], name, filters=("$share/%s/jobs/#" % name,)))
+        for node in nodes[1:]:
+            await_known(nodes[0], node)
+        sources = {node.name: node.client(node.name, timeout=60) for node in nodes}
+
+        def send(some, numbers):
+            for node in some:
+                publish_jobs(sources[node.name], numbers, 2, "jobs/" + node.name, 3000)
+        send(nodes, range(N_KEYED - 5))
+        for node in nodes:
+            wait_until(lambda: count_queues_on_disk(node) == len(KEYED_GROUPS), 20, lambda: node.answer("queues"))
+        send(nodes, range(N_KEYED - 5, N_KEYED))
+        nodes[0].stop()
+        send(nodes[1:], range(N_KEYED, 2 * N_KEYED))
+        freeze_without_node1(nodes)
+
+
+@for_releases("pinned.tar.xz")
+def jobs_between_the_segments_of_a_keyed_group_keep_their_place(folder, release):
+    restore(release, "pinned.tar.xz", folder, write_pinned)
+    assert any(line.get("pinned") for name in ("node2", "node3") for line in dumped(os.path.join(folder, name)))
+    expected = {"jobs/node%d" % i: list(range(n * N_KEYED)) for i, n in ((1, 1), (2, 2), (3, 2))}
+    with three_nodes(folder, with_keyed_groups) as nodes:
+        cluster.await_whole(nodes)
+        members = [backend(nodes[1], name, filters=(), session_present=True) for name in KEYED_GROUPS]
+        work_until(members, lambda: all(len(one.jobs) >= 5 * N_KEYED for one in members))
+        for one in members:
+            got = {topic: [job for job, its in zip(one.jobs, one.topics) if its == topic] for topic in expected}
+            assert got == expected, got
+
+
 def write_stand_in(folder):
     """The last message is only in the journal of the stand-in for node1."""
     with three_nodes(folder) as nodes:
@@ -422,6 +537,166 @@ def the_journal_of_a_stand_in_opens_whole(folder, release):
         for node, reader in zip(nodes, readers):
             reader.expect_quiet()
             await_retained(node, *"abc")
+
+
+# ---- the history of a cluster ----
+
+def read_history(folder):
+    """What a broker with only this file tells of the day before."""
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as copy:
+        os.mkdir(os.path.join(copy, "node"))
+        shutil.copy(os.path.join(folder, "history"), os.path.join(copy, "node"))
+        with alone_at(operations.READ_S, copy) as broker:
+            return operations.read_history(broker)
+
+
+def write_history(folder):
+    """node1 has denied a message, and has counted the clients of node2."""
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as disks, \
+            running_nodes((1, 2), disks, lambda node: at_time(operations.WRITTEN_S, node)) as nodes:
+        cluster.await_whole(nodes)
+        for i in range(N_DEVICES):
+            nodes[1].client("device%d" % i)
+        nodes[0].client("stranger").published("$SYS/denied", b"", 0)
+        await_events(nodes[0], kind="denial")
+        wait_until(lambda: any(line.get("measured_s", 0) >= 20 for line in nodes[0].answer("charts")), 60, "samples")
+        cluster.stop_together(*nodes)
+        shutil.copy(os.path.join(disks, "node1", "history"), folder)
+    pathlib.Path(folder, "answers").write_text(json.dumps(read_history(folder), indent=1))
+
+
+@for_releases("history.tar.xz")
+def the_history_keeps_its_denials_and_the_clients_of_other_nodes(folder, release):
+    if RECORD:
+        record(release, "history.tar.xz", write_history)
+    then = json.loads(pathlib.Path(unpack(release, "history.tar.xz", folder), "answers").read_text())
+    assert any(line.get("kind") == "denial" for line in then) and any(line.get("clients", 0) > 1 for line in then), then
+    assert_has_all(as_text(read_history(folder)), as_text(then))
+
+
+# ---- node1 is away, and its journal says what has become of it ----
+
+def marks_of(journal):
+    return set(re.findall(r'"cluster/((?:member-of|stopped)/[^"]*|alone|retired)"', run_program("dump", journal)))
+
+
+def identity_of(folder, name):
+    (identity,) = (mark for mark in marks_of(os.path.join(folder, name)) if mark.startswith("member-of/"))
+    return identity
+
+
+def fill_node1(nodes):
+    """Returns the node with the replica."""
+    cluster.await_whole(nodes)
+    dead_nodes.leave_session(nodes[0], "c", qos=2)
+    dead_nodes.publish(nodes[0], *KEPT)
+    (name,) = cluster.await_map(nodes[0], lambda map: len(map.replicas("node1")) == 1 and map.replicas("node1"))
+    return next(node for node in nodes if node.name == name)
+
+
+def freeze_without_node1(nodes):
+    for node in nodes[1:]:
+        cluster.await_map(node, lambda map: map.is_served_by(nodes[1:]))
+    for node in nodes[1:]:
+        node.freeze()
+
+
+def write_late(folder, end):
+    """The others have gone on from a replica that lacks acknowledged messages, and the map says so."""
+    with three_nodes(folder) as nodes, tempfile.TemporaryDirectory(prefix="vibemq-") as earlier:
+        holder = fill_node1(nodes)
+        holder.freeze()
+        shutil.copytree(os.path.join(folder, holder.name), earlier, dirs_exist_ok=True)
+        holder.thaw()
+        end(nodes)
+        shutil.rmtree(os.path.join(folder, holder.name))
+        shutil.copytree(earlier, os.path.join(folder, holder.name))
+        for node in nodes[1:]:
+            node.options["takeover_after"] = "4s"
+        cluster.start_together(*nodes[1:])
+        freeze_without_node1(nodes)
+
+
+def crash_after_watermarks(nodes):
+    dead_nodes.publish(nodes[0], b"surplus", b"more")
+    for node in nodes:
+        node.freeze()
+    for node in nodes:
+        crash(node)
+
+
+def stop_after_one_commit(nodes):
+    """No watermark proves that this commit was acknowledged."""
+    nodes[0].client().published("a", b"surplus", 1)
+    vibemqctl(nodes[0], "cluster", "freeze")
+    for node in reversed(nodes):
+        node.stop()
+
+
+def await_aside(folder, text):
+    wait_until(lambda: any(text in file.read_bytes() for file in pathlib.Path(folder).glob("node1/aside-*/*.wal")), 30)
+
+
+def check_late(folder):
+    identity = identity_of(folder, "node1")
+    with three_nodes(folder) as nodes:
+        await_output(nodes[0], "health", "are lost.* while node1 was away", DEGRADED)
+        await_aside(folder, b"surplus")
+        dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT)
+    assert identity_of(folder, "node2") == identity
+
+
+@for_releases("watermarks.tar.xz")
+def watermarks_prove_that_a_late_node_has_acknowledged_messages(folder, release):
+    restore(release, "watermarks.tar.xz", folder, lambda folder: write_late(folder, crash_after_watermarks))
+    check_late(folder)
+
+
+@for_releases("stopped.tar.xz")
+def the_mark_of_a_clean_stop_proves_that_a_late_node_has_an_acknowledged_message(folder, release):
+    restore(release, "stopped.tar.xz", folder, lambda folder: write_late(folder, stop_after_one_commit))
+    assert any(mark.startswith("stopped/") for mark in marks_of(os.path.join(folder, "node1")))
+    check_late(folder)
+
+
+def run_node1_alone(folder):
+    with Daemon({"plugins": [persist(os.path.join(folder, "node1"))]}) as broker:
+        dead_nodes.leave_session(broker, "lonely", qos=2)
+        dead_nodes.publish(broker, b"written alone")
+
+
+def write_without_node1(folder, end):
+    with three_nodes(folder) as nodes:
+        fill_node1(nodes)
+        end(nodes[0])
+        freeze_without_node1(nodes)
+
+
+def write_alone(folder):
+    write_without_node1(folder, crash)
+    run_node1_alone(folder)
+
+
+@for_releases("alone.tar.xz")
+def a_journal_that_ran_alone_after_its_failover_is_set_aside(folder, release):
+    restore(release, "alone.tar.xz", folder, write_alone)
+    assert "alone" in marks_of(os.path.join(folder, "node1"))
+    with three_nodes(folder) as nodes:
+        await_output(nodes[0], "health", "node1 ran without the cluster", DEGRADED)
+        await_aside(folder, b"written alone")
+        dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT)
+
+
+@for_releases("retired.tar.xz")
+def a_node_that_has_left_runs_alone_and_brings_that_data_in(folder, release):
+    restore(release, "retired.tar.xz", folder, lambda folder: write_without_node1(folder, Node.stop))
+    assert "retired" in marks_of(os.path.join(folder, "node1"))
+    run_node1_alone(folder)
+    with three_nodes(folder) as nodes:
+        cluster.await_whole(nodes)
+        dead_nodes.take(dead_nodes.find_session(nodes[1], "lonely"), b"written alone")
+        dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT)
+        await_output(nodes[0], "health", "healthy", HEALTHY)
 
 
 # ---- the image vibemq:mosquitto ----

@@ -17,3 +17,4 @@ EXTRA_DIST += tests/released/19ab206 tests/released/upgrade.py
 EXTRA_DIST += tests/released/d3cf355 tests/released/contents.py
 EXTRA_DIST += tests/released/01b66f0 tests/released/operations.py
 EXTRA_DIST += tests/released/5979615
+EXTRA_DIST += tests/released/9e64c0f8

@@ -35,7 +35,7 @@ ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metr
 ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers": {}, "clients": {}, "retained": {},
          "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
          "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
-         "history": {}, "timeline": {}, "charts": {}, "dead-letters": {},
+         "history": {}, "timeline": {}, "charts": {}, "dead-letters": {}, "denials": {}, "confirm-damage": {},
          "dead-letters-show": {"of": "$export/webhook", "values": True}}
 ONLY_WITH_GIT = {"member status status.commit"}     # a build from the tarball lacks it
 # The words with which a schema refuses values, and whether a change from one value to another refuses no more.
@@ -113,6 +113,7 @@ def running(_):
             client = nodes[1].client("anna", clean=False, properties={"session_expiry_interval": 1000})
             client.published("kept", b"x", 1, retain=True)
             client.published("refused", b"x", 1)
+            client.published("$SYS/denied", b"x", 0)
             client.subscribed("a", "$share/group/a", qos=1)
             away = nodes[1].client("away", clean=False, properties={"session_expiry_interval": 1000})
             away.subscribed("queued", qos=1)

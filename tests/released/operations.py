@@ -54,15 +54,22 @@ def fill(broker, hook):
     await_letters(broker, {EXPORT: len(REFUSED), POOL: len(FATAL)})
 
 
-def read_answers(broker):
-    """What a broker at READ_S tells of the day before, without the members that count from now."""
+def without_ages(lines):
+    return [{key: value for key, value in line.items() if key not in ("ago_s", "age_s", "expires_after_s")}
+            for line in lines]
+
+
+def read_history(broker):
+    """What a broker at READ_S tells of the day before."""
     lines = ask(broker, "timeline", until="12h")
     lines += [line for line in ask(broker, "charts", since="7d")
               if line["type"] == "step" and line["since_s"] < WRITTEN_S + 3600]
-    for of in EXPORT, POOL:
-        lines += ask(broker, "dead-letters-show", of=of, values=True)
-    return [{key: value for key, value in line.items() if key not in ("ago_s", "age_s", "expires_after_s")}
-            for line in lines]
+    return without_ages(lines)
+
+
+def read_answers(broker):
+    letters = [line for of in (EXPORT, POOL) for line in ask(broker, "dead-letters-show", of=of, values=True)]
+    return read_history(broker) + without_ages(letters)
 
 
 def check_letters(broker, hook):
