@@ -4,6 +4,7 @@ dist_manual_DATA =
 dist_manual_DATA += docs/applications.md
 dist_manual_DATA += docs/backups.md
 dist_manual_DATA += docs/bridges.md
+dist_manual_DATA += docs/clients.md
 dist_manual_DATA += docs/exports.md
 dist_manual_DATA += docs/guarantees.md
 dist_manual_DATA += docs/kubernetes.md
