@@ -42,8 +42,9 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
     "retain_available": ("retained_available", values.boolean),
 }
 
-# The limits of mosquitto where those of vibemqd differ.
-DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_topic_levels": 200}
+# The limits of mosquitto where those of vibemqd differ. mosquitto sends no reason code when it restarts or its disk is
+# full, so its clients may take one as final.
+DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_topic_levels": 200, "hide_outages": True}
 
 # Options that no client notices, and the note about them.
 HARMLESS = {
