@@ -2,11 +2,7 @@
 /* groups.c - adds up what the workers of all nodes tell of shared groups */
 #include "tools/ctl/groups.h"
 
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
+#include "tools/ctl/line.h"
 
 /* Groups come before members. */
 static gint
@@ -16,8 +12,8 @@ compare_lines(gconstpointer a, gconstpointer b)
 	int                      order = 0;
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(keys) && order == 0; i++)
-		order = g_strcmp0(get_text(*(JsonObject *const *) a, keys[i]),
-		                  get_text(*(JsonObject *const *) b, keys[i]));
+		order = g_strcmp0(line_text(*(JsonObject *const *) a, keys[i]),
+		                  line_text(*(JsonObject *const *) b, keys[i]));
 	return order;
 }
 
@@ -29,14 +25,14 @@ add_part(JsonObject *sum, JsonObject *part)
 	                                   "postponed", "unacknowledged", "dead_letters_waiting"};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(keys); i++) {
-		gint64 one = json_object_get_int_member_with_default(sum, keys[i], 0);
-		gint64 other = json_object_get_int_member_with_default(part, keys[i], 0);
+		gint64 one = line_number(sum, keys[i]);
+		gint64 other = line_number(part, keys[i]);
 
 		json_object_set_int_member(sum, keys[i],
 		                           g_str_equal(keys[i], "oldest_s") ? MAX(one, other)
 		                                                            : one + other);
 	}
-	if (!g_str_equal(get_text(sum, "strategy"), get_text(part, "strategy")))
+	if (!g_str_equal(line_text(sum, "strategy"), line_text(part, "strategy")))
 		json_object_set_string_member(sum, "strategy", "differs between nodes");
 }
 
@@ -55,9 +51,9 @@ groups_add_tables(Table *table, GPtrArray *lines)
 	g_ptr_array_sort(lines, compare_lines);
 	for (guint i = 0; i < lines->len; i++) {
 		JsonObject *line = lines->pdata[i];
-		JsonObject *sum = g_hash_table_lookup(sums, get_text(line, "group"));
+		JsonObject *sum = g_hash_table_lookup(sums, line_text(line, "group"));
 
-		if (!g_str_equal(get_text(line, "type"), "group")) {
+		if (!line_is(line, "group")) {
 			gint64 all = sum != NULL ? json_object_get_int_member(sum, "sent") : 0;
 			gint64 own = json_object_get_int_member(line, "sent");
 
@@ -69,7 +65,7 @@ groups_add_tables(Table *table, GPtrArray *lines)
 			add_part(sum, line);
 		} else {
 			json_object_remove_member(line, "node");
-			g_hash_table_insert(sums, (char *) get_text(line, "group"), line);
+			g_hash_table_insert(sums, (char *) line_text(line, "group"), line);
 			g_ptr_array_add(rows, line);
 		}
 	}

@@ -2,13 +2,15 @@
 /* history.c - the timeline for people */
 #include "tools/ctl/history.h"
 
+#include "tools/ctl/line.h"
+
 /* More nodes are only counted. */
 #define MAX_NAMES 3
 
 void
 history_add_row(Table *table, JsonObject *event)
 {
-	const char *nodes = json_object_get_string_member_with_default(event, "nodes", "");
+	const char *nodes = line_text(event, "nodes");
 	g_auto(GStrv) names = g_strsplit(nodes, ", ", -1);
 	g_autofree char *number = g_strdup_printf("%u nodes", g_strv_length(names));
 	g_autoptr(GDateTime) at =

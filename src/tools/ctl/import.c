@@ -4,6 +4,7 @@
 
 #include "salted.h"
 #include "tools/ctl/arguments.h"
+#include "tools/ctl/line.h"
 #include "tools/ctl/user_rows.h"
 
 #include <internal/text.h>
@@ -52,36 +53,24 @@ fail(GError **error, const char *why)
 
 /* ---- the broker ---- */
 
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
-
-static unsigned
-get_number(JsonObject *line, const char *key)
-{
-	return (unsigned) json_object_get_int_member_with_default(line, key, 0);
-}
-
 /* `error` is not NULL. */
 static bool
 read_answer(Import *import, GError **error)
 {
 	for (JsonObject *line;
 	     (line = connection_read(import->options->connection, NULL, error)) != NULL;) {
-		const char *type = get_text(line, "type");
+		const char *type = line_text(line, "type");
 
 		if (g_str_equal(type, "error"))
-			return fail(error, get_text(line, "error"));
+			return fail(error, line_text(line, "error"));
 		if (g_str_equal(type, "warning"))
-			add_warning(import, g_strdup(get_text(line, "warning")));
+			add_warning(import, g_strdup(line_text(line, "warning")));
 		if (g_str_equal(type, "refused"))
-			user_table_fail(import->table, get_number(line, "place"), "%s",
-			                get_text(line, "why"));
-		import->n_added += get_number(line, "added");
-		import->n_changed += get_number(line, "changed");
-		import->n_unchanged += get_number(line, "unchanged");
+			user_table_fail(import->table, (unsigned) line_number(line, "place"), "%s",
+			                line_text(line, "why"));
+		import->n_added += (unsigned) line_number(line, "added");
+		import->n_changed += (unsigned) line_number(line, "changed");
+		import->n_unchanged += (unsigned) line_number(line, "unchanged");
 	}
 	return *error == NULL && (import->is_checking || import->table->faults->len == 0);
 }

@@ -7,7 +7,7 @@ vibemqctl_SOURCES = src/tools/ctl/connection.c src/tools/ctl/connection.h src/to
 vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/ctl/arguments.c src/tools/ctl/arguments.h \
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
 	src/tools/ctl/report.h src/tools/ctl/restore.c
-vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h
+vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl/line.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
 	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c

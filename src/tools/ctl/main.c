@@ -11,6 +11,7 @@
 #include "tools/ctl/groups.h"
 #include "tools/ctl/history.h"
 #include "tools/ctl/import.h"
+#include "tools/ctl/line.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/status.h"
 #include "tools/ctl/table.h"
@@ -53,18 +54,6 @@ typedef struct {
 	GString    *verbs; /* with the name "user": "add, list" for user-add and user-list */
 } Command;
 
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
-
-static bool
-get_switch(JsonObject *line, const char *key)
-{
-	return json_object_get_boolean_member_with_default(line, key, FALSE);
-}
-
 /* ---- the command line ---- */
 
 /* Lists a command, or notes that it is one of the group that was named. */
@@ -95,17 +84,17 @@ learn_command(Connection *connection, Command *command, GError **error)
 	if (!connection_ask(connection, request, error))
 		return false;
 	while ((line = connection_read(connection, NULL, &problem)) != NULL) {
-		bool is_command = g_str_equal(get_text(line, "type"), "command");
-		bool is_ours = g_strcmp0(get_text(line, "command"), command->name) == 0;
+		bool is_command = line_is(line, "command");
+		bool is_ours = g_strcmp0(line_text(line, "command"), command->name) == 0;
 
 		if (is_command)
-			note_command(command, get_text(line, "command"), get_text(line, "help"));
-		if (is_command && g_str_equal(get_text(line, "command"), "user-list"))
+			note_command(command, line_text(line, "command"), line_text(line, "help"));
+		if (is_command && g_str_equal(line_text(line, "command"), "user-list"))
 			note_command(command, "user-import", IMPORT_HELP);
 		if (is_ours && is_command) {
 			command->is_found = true;
-			command->is_record = get_switch(line, "record");
-			command->is_live = get_switch(line, "live");
+			command->is_record = line_switch(line, "record");
+			command->is_live = line_switch(line, "live");
 		} else if (is_ours) {
 			json_array_add_object_element(command->arguments, json_object_ref(line));
 		}
@@ -122,15 +111,15 @@ print_arguments(const Command *command)
 {
 	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
 		JsonObject      *argument = json_array_get_object_element(command->arguments, i);
-		const char      *value = get_text(argument, "value");
+		const char      *value = line_text(argument, "value");
 		g_autofree char *name =
-			g_strdelimit(g_strdup(get_text(argument, "argument")), "_", '-');
-		g_autofree char *text = get_switch(argument, "first") ? g_strdup(value)
+			g_strdelimit(g_strdup(line_text(argument, "argument")), "_", '-');
+		g_autofree char *text = line_switch(argument, "first") ? g_strdup(value)
 		                        : g_str_equal(value, PASSWORD_VALUE)
 		                                ? g_strdup("(password)")
 		                                : g_strdup_printf("--%s %s", name, value);
 
-		printf("  %-22s %s\n", text, get_text(argument, "help"));
+		printf("  %-22s %s\n", text, line_text(argument, "help"));
 	}
 }
 
@@ -141,8 +130,8 @@ find_argument(const Command *command, const char *name)
 	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
 		JsonObject *argument = json_array_get_object_element(command->arguments, i);
 
-		if (name == NULL ? get_switch(argument, "first")
-		                 : g_str_equal(get_text(argument, "argument"), name))
+		if (name == NULL ? line_switch(argument, "first")
+		                 : g_str_equal(line_text(argument, "argument"), name))
 			return argument;
 	}
 	return NULL;
@@ -159,11 +148,11 @@ fail(GError **error, const char *what, const char *why)
 static bool
 set_value(JsonObject *request, JsonObject *argument, const char *value, GError **error)
 {
-	const char      *name = get_text(argument, "argument");
-	g_autofree char *list = g_strconcat(get_text(request, name), ",", value, NULL);
+	const char      *name = line_text(argument, "argument");
+	g_autofree char *list = g_strconcat(line_text(request, name), ",", value, NULL);
 	bool             is_again = json_object_has_member(request, name);
 
-	if (is_again && !g_str_has_suffix(get_text(argument, "value"), ",..."))
+	if (is_again && !g_str_has_suffix(line_text(argument, "value"), ",..."))
 		return fail(error, name, "is given twice; \"--help\" lists the arguments");
 	json_object_set_string_member(request, name, is_again ? list : value);
 	return true;
@@ -206,8 +195,8 @@ static bool
 asks_for_client(const Command *command)
 {
 	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++)
-		if (g_str_equal(get_text(json_array_get_object_element(command->arguments, i),
-		                         "value"),
+		if (g_str_equal(line_text(json_array_get_object_element(command->arguments, i),
+		                          "value"),
 		                "ID"))
 			return true;
 	return false;
@@ -218,9 +207,9 @@ warn_of_artifacts(const Command *command, JsonObject *request, Warnings *warning
 {
 	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
 		JsonObject *argument = json_array_get_object_element(command->arguments, i);
-		const char *name = get_text(argument, "argument");
-		const char *kind = get_text(argument, "value");
-		const char *value = *kind != '\0' ? get_text(request, name) : NULL;
+		const char *name = line_text(argument, "argument");
+		const char *kind = line_text(argument, "value");
+		const char *value = *kind != '\0' ? line_text(request, name) : NULL;
 
 		g_autofree char *doubt =
 			value != NULL ? text_doubt_argument(name, kind, value) : NULL;
@@ -254,24 +243,24 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	const char *text, *first_type = NULL;
 	g_autoptr(Warnings) warnings = warnings_new();
 	bool is_status = g_str_equal(command->name, "status");
-	bool is_stream = g_str_equal(command->name, "trace") && get_switch(request, "values");
+	bool is_stream = g_str_equal(command->name, "trace") && line_switch(request, "values");
 	g_autoptr(GPtrArray) gathered =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
 	warn_of_artifacts(command, request, warnings);
 	while ((line = connection_read(connection, &text, &problem)) != NULL) {
-		const char *type = get_text(line, "type");
+		const char *type = line_text(line, "type");
 
 		if (options.is_json)
 			n += fputs(text, stdout) > 0;
 		if (g_str_equal(type, "health"))
 			status = status_of_health(line);
 		if (g_str_equal(type, "error")) {
-			const char *node = get_text(line, "node");
+			const char *node = line_text(line, "node");
 
 			fprintf(stderr, "vibemqctl: %s%s%s\n", node, *node != '\0' ? ": " : "",
-			        get_text(line, "error"));
+			        line_text(line, "error"));
 			status = EXIT_FAILURE;
 		} else if (warnings_take(warnings, line) || options.is_json) {
 			if (command->is_live)

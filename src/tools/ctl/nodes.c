@@ -11,30 +11,6 @@
 #define SETTLE_S        30
 #define SETTLE_PAUSE_MS 100
 
-const char *
-line_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
-
-int64_t
-line_number(JsonObject *line, const char *key)
-{
-	return json_object_get_int_member_with_default(line, key, 0);
-}
-
-bool
-line_switch(JsonObject *line, const char *key)
-{
-	return json_object_get_boolean_member_with_default(line, key, FALSE);
-}
-
-bool
-line_is(JsonObject *line, const char *type)
-{
-	return g_str_equal(line_text(line, "type"), type);
-}
-
 bool
 line_has_code(JsonObject *line, const char *code)
 {

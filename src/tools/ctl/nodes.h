@@ -9,8 +9,7 @@
 #pragma once
 
 #include "tools/ctl/connection.h"
-
-#include <stdint.h>
+#include "tools/ctl/line.h"
 
 /* How long a node may be silent, or a backup wait for something. */
 #define NODES_PATIENCE_S 120
@@ -62,12 +61,7 @@ bool nodes_ask(const Nodes *nodes, JsonObject *request, NodesFunc func, void *da
 /* False if the line is an error of a node that counts. */
 bool nodes_check_line(const Nodes *nodes, JsonObject *line, GError **error);
 
-/* Members that are missing are empty, 0 or false. */
-const char *line_text(JsonObject *line, const char *key);
-int64_t     line_number(JsonObject *line, const char *key);
-bool        line_switch(JsonObject *line, const char *key);
-bool        line_is(JsonObject *line, const char *type);
-bool        line_has_code(JsonObject *line, const char *code); /* of "status" or "peers" */
+bool line_has_code(JsonObject *line, const char *code); /* of "status" or "peers" */
 
 /* Sets the error, and returns false. */
 bool nodes_fail(GError **error, const char *format, ...) G_GNUC_PRINTF(2, 3);

@@ -2,6 +2,7 @@
 /* password.c - asks for the password that a command needs */
 #include "tools/ctl/password.h"
 
+#include "tools/ctl/line.h"
 #include "tools/passwd/prompt.h"
 
 #include <string.h>
@@ -13,14 +14,11 @@ password_add(JsonArray *arguments, JsonObject *request, GError **error)
 
 	for (unsigned i = 0; i < json_array_get_length(arguments); i++) {
 		JsonObject *line = json_array_get_object_element(arguments, i);
-		const char *argument =
-			json_object_get_string_member_with_default(line, "argument", "");
+		const char *argument = line_text(line, "argument");
 
-		if (json_object_get_boolean_member_with_default(line, "required", FALSE) &&
-		    !json_object_has_member(request, argument))
+		if (line_switch(line, "required") && !json_object_has_member(request, argument))
 			return true;
-		if (g_str_equal(json_object_get_string_member_with_default(line, "value", ""),
-		                PASSWORD_VALUE))
+		if (g_str_equal(line_text(line, "value"), PASSWORD_VALUE))
 			name = argument;
 	}
 	if (name == NULL || json_object_has_member(request, "hash") ||

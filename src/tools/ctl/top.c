@@ -2,6 +2,7 @@
 /* top.c - shows again and again how busy the brokers and their clients are */
 #include "tools/ctl/top.h"
 
+#include "tools/ctl/line.h"
 #include "tools/ctl/table.h"
 
 #include <poll.h>
@@ -103,12 +104,6 @@ ask(Connection *connection, const char *command, const char *node, GPtrArray *li
 	return problem == NULL;
 }
 
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
-
 /* Copies those of these members that the line has. */
 static void
 copy_members(JsonObject *to, JsonObject *line, const char *const *keys)
@@ -131,7 +126,7 @@ print_lines(const GPtrArray *lines, const char *type, const char *const *keys, c
 	for (unsigned i = 0; i < lines->len; i++) {
 		g_autoptr(JsonObject) row = json_object_new();
 
-		if (!g_str_equal(get_text(lines->pdata[i], "type"), type))
+		if (!line_is(lines->pdata[i], type))
 			continue;
 		json_object_set_string_member(row, "type", type);
 		copy_members(row, lines->pdata[i], keys);
@@ -151,9 +146,8 @@ join_rates(const GPtrArray *lines)
 		for (unsigned k = 0; k < lines->len; k++) {
 			JsonObject *status = lines->pdata[i], *rates = lines->pdata[k];
 
-			if (g_str_equal(get_text(status, "type"), "status") &&
-			    g_str_equal(get_text(rates, "type"), "rates") &&
-			    g_str_equal(get_text(status, "node"), get_text(rates, "node")))
+			if (line_is(status, "status") && line_is(rates, "rates") &&
+			    g_str_equal(line_text(status, "node"), line_text(rates, "node")))
 				copy_members(status, rates, keys);
 		}
 }
@@ -164,8 +158,8 @@ add_up(const GPtrArray *lines, const char *key)
 	gint64 sum = 0;
 
 	for (unsigned i = 0; i < lines->len; i++)
-		if (g_str_equal(get_text(lines->pdata[i], "type"), "status"))
-			sum += json_object_get_int_member_with_default(lines->pdata[i], key, 0);
+		if (line_is(lines->pdata[i], "status"))
+			sum += line_number(lines->pdata[i], key);
 	return sum;
 }
 
@@ -185,7 +179,7 @@ static bool
 has_type(const GPtrArray *lines, const char *type)
 {
 	for (unsigned i = 0; i < lines->len; i++)
-		if (g_str_equal(get_text(lines->pdata[i], "type"), type))
+		if (line_is(lines->pdata[i], type))
 			return true;
 	return false;
 }
@@ -215,9 +209,9 @@ print_round(const GPtrArray *lines)
 		print_lines(lines, "flapping", of_flapping, "connects", most);
 	}
 	for (unsigned i = 0; i < lines->len; i++)
-		if (g_str_equal(get_text(lines->pdata[i], "type"), "error"))
-			printf("%s: %s\n", get_text(lines->pdata[i], "node"),
-			       get_text(lines->pdata[i], "error"));
+		if (line_is(lines->pdata[i], "error"))
+			printf("%s: %s\n", line_text(lines->pdata[i], "node"),
+			       line_text(lines->pdata[i], "error"));
 }
 
 bool

@@ -2,6 +2,8 @@
 /* warnings.c - what is printed on standard error, below an answer */
 #include "tools/ctl/warnings.h"
 
+#include "tools/ctl/line.h"
+
 #include <stdio.h>
 
 static const struct {
@@ -20,12 +22,6 @@ struct Warnings {
 		bool     differs;
 	} seen[G_N_ELEMENTS(digests)];
 };
-
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, "");
-}
 
 Warnings *
 warnings_new(void)
@@ -53,7 +49,7 @@ static void
 take_digests(Warnings *warnings, JsonObject *status)
 {
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
-		const char *digest = get_text(status, digests[i].member);
+		const char *digest = line_text(status, digests[i].member);
 		GString    *nodes = warnings->seen[i].nodes;
 
 		if (*digest == '\0')
@@ -62,7 +58,7 @@ take_digests(Warnings *warnings, JsonObject *status)
 			warnings->seen[i].first = g_strdup(digest);
 		warnings->seen[i].differs |= !g_str_equal(digest, warnings->seen[i].first);
 		g_string_append_printf(nodes, "%s%s %s", nodes->len > 0 ? ", " : "",
-		                       get_text(status, "node"), digest);
+		                       line_text(status, "node"), digest);
 		json_object_remove_member(status, digests[i].member);
 	}
 }
@@ -90,18 +86,16 @@ warnings_print_now(Warnings *warnings, const char *text)
 bool
 warnings_take(Warnings *warnings, JsonObject *line)
 {
-	if (g_str_equal(get_text(line, "type"), "status"))
+	if (line_is(line, "status"))
 		take_digests(warnings, line);
-	if (g_str_equal(get_text(line, "type"), "export")) {
-		warnings->n_letters_made +=
-			json_object_get_int_member_with_default(line, "dead_letters", 0);
-		warnings->n_letters_waiting +=
-			json_object_get_int_member_with_default(line, "dead_letters_waiting", 0);
+	if (line_is(line, "export")) {
+		warnings->n_letters_made += line_number(line, "dead_letters");
+		warnings->n_letters_waiting += line_number(line, "dead_letters_waiting");
 	}
-	if (!g_str_equal(get_text(line, "type"), "warning"))
+	if (!line_is(line, "warning"))
 		return false;
 
-	const char *text = get_text(line, "warning");
+	const char *text = line_text(line, "warning");
 
 	if (g_strstr_len(warnings->texts->str, (gssize) warnings->n_printed, text) == NULL)
 		append_line(warnings->texts, text);
