@@ -19,5 +19,19 @@
 /* Returns whether the answer is such a stream. */
 VMQ_EXPORT bool vmq_ask_streams_payloads(const VmqAsk *ask);
 
+/*
+ * Returns the memory in which a command keeps its state between the calls of run() on one worker.
+ * It is zeroed at first. When the worker has answered, or the command is cancelled, the control
+ * thread calls `clear` (unless NULL) and frees the memory.
+ */
+VMQ_EXPORT void *vmq_request_get_state(const VmqRequest *request, size_t size,
+                                       GDestroyNotify clear);
+
+/*
+ * The alternative for a state that is one object with a constructor of its own. Returns the place
+ * for the pointer to it, which is NULL at first. An object that is there at the end is destroyed.
+ */
+VMQ_EXPORT void **vmq_request_get_slot(const VmqRequest *request, GDestroyNotify destroy);
+
 /* Whether the problem that was reported last follows from a drain or an orderly stop. Then its event is no warning. */
 VMQ_EXPORT void vmq_health_set_planned(VmqHealth *health, bool is_planned);

@@ -81,14 +81,13 @@ change_clear(void *data)
 }
 
 static void
-end_change(G_GNUC_UNUSED void *state, uint64_t position)
+end_change(void *data)
 {
-	Change *change = (Change *) (uintptr_t) position;
+	Change *change = data;
 
-	if (change != NULL && change->checks != NULL)
+	if (change->checks != NULL)
 		checks_remove_guest(change->checks, &change->guest);
-	if (change != NULL)
-		g_rc_box_release_full(change, change_clear);
+	g_rc_box_release_full(change, change_clear);
 }
 
 static void
@@ -209,15 +208,15 @@ put_version(VmqAnswer *answer, VmqStamp version)
 }
 
 static VmqAnswerState
-run_action(const Action *action, void *state, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+run_action(const Action *action, void *state, const VmqRequest *request, VmqAnswer *answer)
 {
+	void **slot = vmq_request_get_slot(request, end_change);
 	g_autoptr(GError) error = NULL;
 
-	if (*position == 0)
-		*position = (uintptr_t) g_rc_box_new0(Change);
+	if (*slot == NULL)
+		*slot = g_rc_box_new0(Change);
 
-	Change *change = (Change *) (uintptr_t) *position;
+	Change *change = *slot;
 
 	change->settings = atomic_load((_Atomic(Settings *) *) state);
 	change->name = vmq_request_get(request, action->what);
@@ -520,7 +519,7 @@ run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 {
 	g_autoptr(GError) error = NULL;
 
-	if (*position == 0) {
+	if ((*position)++ == 0) {
 		Change all = {.settings = atomic_load((_Atomic(Settings *) *) state)};
 
 		if (check_roles(&all, request, &error))
@@ -529,10 +528,9 @@ run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 			vmq_answer_error(answer, "%s", error->message);
 		if (error != NULL || vmq_request_get(request, "check") != NULL)
 			return VMQ_ANSWER_DONE;
-		*position = (uintptr_t) g_rc_box_new0(Change);
 	}
-	return vmq_registry_confirm(&((Change *) (uintptr_t) *position)->saving, answer, "users",
-	                            NULL, "imported");
+	return vmq_registry_confirm(vmq_request_get_state(request, sizeof(VmqSaving), NULL), answer,
+	                            "users", NULL, "imported");
 }
 
 /* ---- roles ---- */
@@ -601,9 +599,9 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 
 #define DEFINE_RUN(name_, ...)                                                                 \
 	static VmqAnswerState name_(void *state, const VmqRequest *request, VmqAnswer *answer, \
-	                            uint64_t *position)                                        \
+	                            G_GNUC_UNUSED uint64_t *position)                          \
 	{                                                                                      \
-		return run_action(&(Action){__VA_ARGS__}, state, request, answer, position);   \
+		return run_action(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
 DEFINE_RUN(run_user_add, "user", true, check_new_user, put_user)
@@ -648,19 +646,18 @@ put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const c
 	                                    : (int64_t) (entry->stamp >> 16) / 1000);
 }
 
-/* `position` is the last key that was looked at. */
+/* The state is the last key that was looked at. */
 static VmqAnswerState
-list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer,
-     uint64_t *position)
+list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer)
 {
 	const Settings  *settings = atomic_load((_Atomic(Settings *) *) state);
 	const char      *pattern = vmq_request_get(request, what);
 	const char      *after = vmq_request_get(request, "after");
 	g_autofree char *prefix = g_strconcat(what, "/", NULL);
+	void           **slot = vmq_request_get_slot(request, g_free);
 	g_autofree char *last =
-		*position != 0 ? (char *) (uintptr_t) *position : g_strconcat(prefix, after, NULL);
+		*slot != NULL ? g_steal_pointer(slot) : g_strconcat(prefix, after, NULL);
 
-	*position = 0;
 	after = last;
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
 		const VmqEntry *entry = vmq_registry_next(prefix, after);
@@ -675,26 +672,22 @@ list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer
 			put_entry(answer, settings, what, name, entry);
 		after = entry->key;
 	}
-	*position = (uintptr_t) g_strdup(after);
+	*slot = g_strdup(after);
 	return VMQ_ANSWER_MORE;
 }
 
 static VmqAnswerState
-run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer,
+              G_GNUC_UNUSED uint64_t *position)
 {
-	return list("user", state, request, answer, position);
+	return list("user", state, request, answer);
 }
 
 static VmqAnswerState
-run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer,
+              G_GNUC_UNUSED uint64_t *position)
 {
-	return list("role", state, request, answer, position);
-}
-
-static void
-end_list(G_GNUC_UNUSED void *state, uint64_t position)
-{
-	g_free((char *) (uintptr_t) position);
+	return list("role", state, request, answer);
 }
 
 /* ---- the table ---- */
@@ -753,27 +746,27 @@ static const VmqArgument of_role_set[] = {
 
 static const VmqCommand commands[] = {
 	{"user-add", "makes a user for all nodes", of_user_add, CHANGES | VMQ_COMMAND_STORES_NAMES,
-	 run_user_add, end_change},
+	 .run = run_user_add},
 	{"user-passwd", "gives such a user another password", of_user_passwd, CHANGES,
-	 run_user_passwd, end_change},
+	 .run = run_user_passwd},
 	{VMQ_OWN_PASSWORD, "sets the password of a user who has proved the old one", of_own_password,
-	 CHANGES | VMQ_COMMAND_INTERNAL, run_own_password, end_change},
-	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES, run_user_roles,
-	 end_change},
+	 CHANGES | VMQ_COMMAND_INTERNAL, .run = run_own_password},
+	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES,
+	 .run = run_user_roles},
 	{"user-console", "lets such a user log in at the console", of_user_console, CHANGES,
-	 run_user_console, end_change},
+	 .run = run_user_console},
 	{"user-remove", "removes such a user, and disconnects its clients", of_user_remove, CHANGES,
-	 run_user_remove, end_change},
+	 .run = run_user_remove},
 	{"user-list", "lists these users, but not those of password files", of_user_list,
-	 VMQ_COMMAND_ONE_NODE, run_user_list, end_list},
+	 VMQ_COMMAND_ONE_NODE, .run = run_user_list},
 	{"user-load", "makes many users", of_user_load, CHANGES | VMQ_COMMAND_INTERNAL,
-	 run_user_load, end_change},
+	 .run = run_user_load},
 	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,
-	 CHANGES | VMQ_COMMAND_STORES_NAMES, run_role_set, end_change},
+	 CHANGES | VMQ_COMMAND_STORES_NAMES, .run = run_role_set},
 	{"role-remove", "removes such a role, if no user has it", of_role_remove, CHANGES,
-	 run_role_remove, end_change},
+	 .run = run_role_remove},
 	{"role-list", "lists these roles, but not those of files", of_role_list,
-	 VMQ_COMMAND_ONE_NODE, run_role_list, end_list},
+	 VMQ_COMMAND_ONE_NODE, .run = run_role_list},
 	{.name = NULL},
 };
 /* clang-format on */

@@ -25,15 +25,11 @@ status_check_health(void *state, VmqHealth *health)
 }
 
 static VmqAnswerState
-run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer,
+            G_GNUC_UNUSED uint64_t *position)
 {
 	const StatusSource *source = state;
-
-	(void) request;
-	if (*position == 0)
-		*position = (uintptr_t) inquiry_new(LOCAL_ID_PREFIX, "*");
-
-	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
+	const Inquiry      *inquiry = inquiry_get_for_command(request, LOCAL_ID_PREFIX);
 
 	if (!inquiry_is_answered(inquiry))
 		return VMQ_ANSWER_LATER;
@@ -50,17 +46,9 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	return VMQ_ANSWER_DONE;
 }
 
-static void
-end_bridges(void *state, uint64_t position)
-{
-	(void) state;
-	inquiry_free((Inquiry *) (uintptr_t) position);
-}
-
 const VmqCommand status_commands[] = {
 	{.name = "bridges",
          .help = "lists the bridges to other brokers, their backlogs and their last errors",
-         .run = run_bridges,
-         .end = end_bridges},
+         .run = run_bridges},
 	{.name = NULL},
 };

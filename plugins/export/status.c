@@ -111,15 +111,11 @@ status_search(Status *status)
 }
 
 static VmqAnswerState
-run_exports(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_exports(void *state, const VmqRequest *request, VmqAnswer *answer,
+            G_GNUC_UNUSED uint64_t *position)
 {
-	Status *status = state;
-
-	(void) request;
-	if (*position == 0)
-		*position = (uintptr_t) inquiry_new(VMQ_TAP_PREFIX, "*");
-
-	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
+	Status        *status = state;
+	const Inquiry *inquiry = inquiry_get_for_command(request, VMQ_TAP_PREFIX);
 
 	if (!inquiry_is_answered(inquiry))
 		return VMQ_ANSWER_LATER;
@@ -134,13 +130,6 @@ run_exports(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	}
 	find_orphans(status, inquiry, answer);
 	return VMQ_ANSWER_DONE;
-}
-
-static void
-end_exports(void *state, uint64_t position)
-{
-	(void) state;
-	inquiry_free((Inquiry *) (uintptr_t) position);
 }
 
 static void
@@ -159,8 +148,7 @@ check_health(void *state, VmqHealth *health)
 static const VmqCommand commands[] = {
 	{.name = "exports",
          .help = "lists the exports, their backlogs and their last errors",
-         .run = run_exports,
-         .end = end_exports},
+         .run = run_exports},
 	{.name = NULL},
 };
 

@@ -2,6 +2,7 @@
 /* inquiry.c - asks this broker about the sessions of bridges or exports */
 #include "inquiry.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 
 /* What the command calls the mount point of a plugin's sessions. */
@@ -54,6 +55,16 @@ inquiry_free(Inquiry *inquiry)
 	survey_free(inquiry->survey);
 	g_hash_table_unref(inquiry->figures);
 	g_free(inquiry);
+}
+
+const Inquiry *
+inquiry_get_for_command(const VmqRequest *request, const char *prefix)
+{
+	void **slot = vmq_request_get_slot(request, (GDestroyNotify) inquiry_free);
+
+	if (*slot == NULL)
+		*slot = inquiry_new(prefix, "*");
+	return *slot;
 }
 
 bool

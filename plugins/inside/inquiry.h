@@ -22,6 +22,9 @@ typedef struct {
 Inquiry *inquiry_new(const char *prefix, const char *name);
 void     inquiry_free(Inquiry *inquiry); /* at any time; accepts NULL */
 
+/* Returns the inquiry about all names, which is the command's state. The first call starts it. */
+const Inquiry *inquiry_get_for_command(const VmqRequest *request, const char *prefix);
+
 bool inquiry_is_answered(const Inquiry *inquiry);
 
 /* NULL: it has no session here. */

@@ -186,6 +186,7 @@ end_worker(VmqAsk *ask)
 	if (command != NULL && command->command->end != NULL)
 		command->command->end(command->state, ask->position);
 	ask->position = 0;
+	request_end_state(&ask->request);
 }
 
 static void

@@ -3,6 +3,7 @@
 #include "control/backup.h"
 
 #include "control/answer.h"
+#include "control/commands.h"
 #include "core/client.h"
 #include "core/core.h"
 #include "core/durable.h"
@@ -10,6 +11,7 @@
 #include "session/movers.h"
 #include "session/snapshot.h"
 
+#include <internal/control.h>
 #include <internal/operators.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -274,24 +276,21 @@ put_data(Reading *reading, VmqAnswer *answer)
 	buf_consume(&reading->unsent, size);
 }
 
-static Reading *
-go_on(const VmqRequest *request, uint64_t *position)
+static void
+clear_reading(void *data)
 {
-	Reading *reading = (Reading *) (uintptr_t) *position;
+	Reading *reading = data;
 
-	if (reading == NULL) {
-		const char *keys = vmq_request_get(request, "keys");
-
-		reading = g_new0(Reading, 1);
-		reading->keys = g_strsplit(keys != NULL ? keys : "", ",", -1);
-		*position = (uintptr_t) reading;
-	}
-	reading->n_steps = 0;
-	return reading;
+	buf_free(&reading->unsent);
+	g_free(reading->after);
+	retained_cursor_free(reading->cursor);
+	g_strfreev(reading->keys);
+	snapshot_free(reading->snapshot);
 }
 
 static VmqAnswerState
-run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
+         G_GNUC_UNUSED uint64_t *position)
 {
 	ReadFunc read = choose_reader(vmq_request_get(request, "what"), answer);
 
@@ -299,9 +298,12 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	if (read == NULL)
 		return VMQ_ANSWER_DONE;
 
-	Reading     *reading = go_on(request, position);
+	Reading     *reading = vmq_request_get_state(request, sizeof(Reading), clear_reading);
 	SnapshotStep step = SNAPSHOT_MORE;
 
+	if (reading->keys == NULL)
+		reading->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
+	reading->n_steps = 0;
 	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
 	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
 		if (reading->snapshot == NULL)
@@ -324,22 +326,6 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	                                                           : VMQ_ANSWER_MORE;
 }
 
-static void
-end_read(void *unused, uint64_t position)
-{
-	Reading *reading = (Reading *) (uintptr_t) position;
-
-	(void) unused;
-	if (reading == NULL)
-		return;
-	buf_free(&reading->unsent);
-	g_free(reading->after);
-	retained_cursor_free(reading->cursor);
-	g_strfreev(reading->keys);
-	snapshot_free(reading->snapshot);
-	g_free(reading);
-}
-
 static const VmqArgument arguments_of_read[] = {
 	{.name = "what", .value = "WHAT", .is_required = true, .help = "what is to be read"},
 	{.name = "keys", .value = "KEYS", .help = "the keys of sessions, with commas between them"},
@@ -356,7 +342,6 @@ const VmqCommand backup_commands[] = {
          .help = "reads a part of a backup",
          .arguments = arguments_of_read,
          .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
-         .run = run_read,
-         .end = end_read},
+         .run = run_read},
 	{.name = NULL},
 };

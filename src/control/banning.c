@@ -24,13 +24,9 @@ typedef struct {
 } Change;
 
 static void
-end_change(G_GNUC_UNUSED void *unused, uint64_t position)
+clear_change(void *data)
 {
-	Change *change = (Change *) (uintptr_t) position;
-
-	if (change != NULL)
-		g_free(change->ban.name);
-	g_free(change);
+	g_free(((Change *) data)->ban.name);
 }
 
 /* Always returns false. */
@@ -150,15 +146,13 @@ remove_ban(G_GNUC_UNUSED const VmqRequest *request, Ban *ban, GError **error)
 }
 
 static VmqAnswerState
-run_change(const VmqRequest *request, VmqAnswer *answer, uint64_t *position,
+run_change(const VmqRequest *request, VmqAnswer                                           *answer,
            bool (*apply)(const VmqRequest *request, Ban *ban, GError **error), const char *result)
 {
-	Change *change = (Change *) (uintptr_t) *position;
+	Change *change = vmq_request_get_state(request, sizeof(Change), clear_change);
 	g_autoptr(GError) error = NULL;
 
-	if (change == NULL) {
-		change = g_new0(Change, 1);
-		*position = (uintptr_t) change;
+	if (!change->is_applied) {
 		if (!read_name(request, &change->ban, &error) ||
 		    !apply(request, &change->ban, &error)) {
 			vmq_answer_error(answer, "%s", error->message);
@@ -184,10 +178,10 @@ warn_if_odd(const char *name, VmqAnswer *answer)
 
 static VmqAnswerState
 run_ban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-        uint64_t *position)
+        G_GNUC_UNUSED uint64_t *position)
 {
-	VmqAnswerState state = run_change(request, answer, position, add_ban, "added");
-	const Change  *change = (Change *) (uintptr_t) *position;
+	VmqAnswerState state = run_change(request, answer, add_ban, "added");
+	const Change  *change = vmq_request_get_state(request, sizeof(Change), clear_change);
 
 	if (state == VMQ_ANSWER_DONE && change->is_applied)
 		warn_if_odd(change->ban.name, answer);
@@ -196,9 +190,9 @@ run_ban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer
 
 static VmqAnswerState
 run_unban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-          uint64_t *position)
+          G_GNUC_UNUSED uint64_t *position)
 {
-	return run_change(request, answer, position, remove_ban, "removed");
+	return run_change(request, answer, remove_ban, "removed");
 }
 
 /* ---- the list ---- */
@@ -239,17 +233,16 @@ find_start(const VmqRequest *request)
 	return g_strconcat(BANS_PREFIX, after, NULL);
 }
 
-/* `position` is the last key that was looked at. */
+/* The state is the last key that was looked at. */
 static VmqAnswerState
 run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+         G_GNUC_UNUSED uint64_t *position)
 {
 	const char      *pattern = vmq_request_get(request, "name");
-	g_autofree char *last =
-		*position != 0 ? (char *) (uintptr_t) *position : find_start(request);
-	const char *after = last;
+	void           **slot = vmq_request_get_slot(request, g_free);
+	g_autofree char *last = *slot != NULL ? g_steal_pointer(slot) : find_start(request);
+	const char      *after = last;
 
-	*position = 0;
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
 		const VmqEntry *entry = vmq_registry_next(BANS_PREFIX, after);
 		const Ban      *ban = bans_get(entry);
@@ -260,14 +253,8 @@ run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 			put_ban(answer, ban, entry->added);
 		after = entry->key;
 	}
-	*position = (uintptr_t) g_strdup(after);
+	*slot = g_strdup(after);
 	return VMQ_ANSWER_MORE;
-}
-
-static void
-end_bans(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	g_free((char *) (uintptr_t) position);
 }
 
 /* ---- the table ---- */
@@ -310,20 +297,17 @@ static const VmqCommand commands[] = {
          .arguments = arguments_of_ban,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE |
                   VMQ_COMMAND_STORES_NAMES,
-         .run = run_ban,
-         .end = end_change},
+         .run = run_ban},
 	{.name = "unban",
          .help = "ends a ban",
          .arguments = arguments_of_unban,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
-         .run = run_unban,
-         .end = end_change},
+         .run = run_unban},
 	{.name = "bans",
          .help = "lists the bans that are in force",
          .arguments = arguments_of_bans,
          .flags = VMQ_COMMAND_ONE_NODE,
-         .run = run_bans,
-         .end = end_bans},
+         .run = run_bans},
 	{.name = NULL},
 };
 

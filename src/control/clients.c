@@ -15,6 +15,7 @@
 #include "session/consumer.h"
 #include "session/rights.h"
 
+#include <internal/control.h>
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -170,27 +171,19 @@ typedef struct {
 	unsigned n_left;   /* to be looked at in this part */
 } Progress;
 
-static Progress *
-go_on(uint64_t *position)
+static void
+clear_progress(void *data)
 {
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Progress, 1);
+	g_free(((Progress *) data)->filter);
+}
 
-	Progress *progress = (Progress *) (uintptr_t) *position;
+static Progress *
+go_on(const VmqRequest *request)
+{
+	Progress *progress = vmq_request_get_state(request, sizeof(Progress), clear_progress);
 
 	progress->n_left = LOOK_AT_ONCE;
 	return progress;
-}
-
-static void
-end_progress(void *unused, uint64_t position)
-{
-	Progress *progress = (Progress *) (uintptr_t) position;
-
-	(void) unused;
-	if (progress != NULL)
-		g_free(progress->filter);
-	g_free(progress);
 }
 
 static void
@@ -252,11 +245,12 @@ put_subscriptions(VmqAnswer *answer, const Session *session, const VmqRequest *r
 }
 
 static VmqAnswerState
-run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer,
+                  G_GNUC_UNUSED uint64_t *position)
 {
 	const char *client = vmq_request_get(request, "client");
 	const char *topic = vmq_request_get(request, "topic");
-	Progress   *progress = go_on(position);
+	Progress   *progress = go_on(request);
 
 	(void) unused;
 	if (topic != NULL && !vmq_topic_is_valid(vmq_bytes(topic))) {
@@ -359,9 +353,10 @@ put_details(VmqAnswer *answer, const Session *session)
 }
 
 static VmqAnswerState
-run_client(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_client(void *unused, const VmqRequest *request, VmqAnswer *answer,
+           G_GNUC_UNUSED uint64_t *position)
 {
-	Progress      *progress = go_on(position);
+	Progress      *progress = go_on(request);
 	uint64_t       next = progress->position;
 	const Session *session = queue_next_named(vmq_request_get(request, "client"), &next);
 
@@ -666,8 +661,7 @@ const VmqCommand clients_commands[] = {
          .help = "tells everything about one client: its last connections, and what it did not get",
          .arguments = arguments_of_client,
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_RECORD,
-         .run = run_client,
-         .end = end_progress},
+         .run = run_client},
 	{.name = "kick",
          .help = "closes the connections of a client, a user or a network",
          .arguments = arguments_of_kick,
@@ -686,7 +680,6 @@ const VmqCommand clients_commands[] = {
          .help = "lists subscriptions",
          .arguments = arguments_of_subscriptions,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_subscriptions,
-         .end = end_progress},
+         .run = run_subscriptions},
 	{.name = NULL},
 };

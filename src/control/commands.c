@@ -95,6 +95,45 @@ vmq_request_get(const VmqRequest *request, const char *argument)
 	return g_hash_table_lookup(request->values, argument);
 }
 
+const char *
+request_get_or(const VmqRequest *request, const char *argument, const char *fallback)
+{
+	const char *value = vmq_request_get(request, argument);
+
+	return value != NULL ? value : fallback;
+}
+
+void **
+vmq_request_get_slot(const VmqRequest *request, GDestroyNotify destroy)
+{
+	VmqRequest *own = (VmqRequest *) request; /* only commands see it as const */
+
+	g_assert(own->free_state == NULL || own->free_state == destroy);
+	own->free_state = destroy;
+	return &own->state;
+}
+
+void *
+vmq_request_get_state(const VmqRequest *request, size_t size, GDestroyNotify clear)
+{
+	void **state = vmq_request_get_slot(request, g_free);
+
+	if (*state == NULL)
+		*state = g_malloc0(size);
+	((VmqRequest *) request)->clear_state = clear;
+	return *state;
+}
+
+void
+request_end_state(VmqRequest *request)
+{
+	if (request->clear_state != NULL)
+		request->clear_state(request->state);
+	if (request->state != NULL)
+		request->free_state(g_steal_pointer(&request->state));
+	request->clear_state = request->free_state = NULL;
+}
+
 /* Returns a new string, or NULL if the value is not a text, a number or a switch. */
 static char *
 read_value(JsonNode *node)
@@ -300,6 +339,7 @@ request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer)
 void
 request_clear(VmqRequest *request)
 {
+	request_end_state(request);
 	g_free((char *) request->node);
 	g_clear_pointer(&request->carried, g_bytes_unref);
 	g_clear_pointer(&request->values, g_hash_table_unref);

@@ -28,7 +28,17 @@ struct VmqRequest {
 	uint64_t       n_lines; /* the most that are wanted */
 	GBytes        *carried; /* what the command leaves for its calls on later workers */
 	bool           may_see_payloads;
+
+	/* What the command keeps on the current worker; see vmq_request_get_state(). */
+	void          *state;
+	GDestroyNotify clear_state, free_state;
 };
+
+/* Frees that state. request_clear() does so, too. */
+void request_end_state(VmqRequest *request);
+
+/* Returns the value of an argument, or `fallback` if it was not given. */
+const char *request_get_or(const VmqRequest *request, const char *argument, const char *fallback);
 
 /*
  * Reads a request of <vibemq/control.h>. If it is wrong, `answer` gets an error, and the function returns

@@ -7,6 +7,7 @@
 #include "control/paging.h"
 #include "core/core.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The most sessions that are looked at for one part: about a millisecond. */
@@ -60,15 +61,16 @@ choose(const VmqRequest *request, VmqAnswer *answer, const char *name, const cha
 	return -1;
 }
 
-static Search *
-search_new(const VmqRequest *request, VmqAnswer *answer)
+/* Returns false if an argument is wrong. The answer then has the error. */
+static bool
+begin_search(Search *search, const VmqRequest *request, VmqAnswer *answer)
 {
 	int     column = choose(request, answer, "by", columns);
 	int     state = column >= 0 ? choose(request, answer, "state", states) : -1;
 	Paging *paging = state >= 0 ? paging_new(request, answer) : NULL;
-	Search  search = {.paging = paging, .column = (Column) column, .state = (State) state};
 
-	return paging != NULL ? g_memdup2(&search, sizeof(search)) : NULL;
+	*search = (Search){.paging = paging, .column = (Column) column, .state = (State) state};
+	return paging != NULL;
 }
 
 static void
@@ -177,18 +179,20 @@ put_page(Search *search, VmqAnswer *answer)
 	return VMQ_ANSWER_MORE;
 }
 
+static void
+clear_search(void *data)
+{
+	paging_free(((Search *) data)->paging);
+}
+
 static VmqAnswerState
 run_find(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+         G_GNUC_UNUSED uint64_t *position)
 {
 	const char *text = vmq_request_get(request, "text");
+	Search     *search = vmq_request_get_state(request, sizeof(Search), clear_search);
 
-	if (*position == 0)
-		*position = (uintptr_t) search_new(request, answer);
-
-	Search *search = (Search *) (uintptr_t) *position;
-
-	if (search == NULL)
+	if (search->paging == NULL && !begin_search(search, request, answer))
 		return VMQ_ANSWER_DONE;
 	for (size_t n = 0; n < LOOK_AT_ONCE && !search->has_seen_all;) {
 		const Session *session = sessions_next(&search->position);
@@ -198,16 +202,6 @@ run_find(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 			n += look_at(search, session, text);
 	}
 	return search->has_seen_all ? put_page(search, answer) : VMQ_ANSWER_MORE;
-}
-
-static void
-end_find(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Search *search = (Search *) (uintptr_t) position;
-
-	if (search != NULL)
-		paging_free(search->paging);
-	g_free(search);
 }
 
 static const VmqArgument arguments[] = {
@@ -231,7 +225,6 @@ const VmqCommand find_commands[] = {
          .help = "searches and sorts clients; each worker answers with one page",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_find,
-         .end = end_find},
+         .run = run_find},
 	{.name = NULL},
 };

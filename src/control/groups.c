@@ -10,6 +10,7 @@
 #include "session/shares.h"
 #include "session/waiting.h"
 
+#include <internal/control.h>
 #include <internal/dead_letters.h>
 #include <vibemq/broker.h>
 #include <vibemq/hash.h>
@@ -136,28 +137,28 @@ put_letters(VmqAnswer *answer, Progress *progress, const char *pattern, unsigned
 	return true;
 }
 
-static Progress *
-begin_groups(void)
+static void
+clear_progress(void *data)
 {
-	Progress *progress = g_new0(Progress, 1);
+	Progress *progress = data;
 
-	progress->last_owner = g_strdup("");
-	if (vmq_worker_here() == 0)
-		progress->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	return progress;
+	g_free(progress->sum.filter);
+	g_free(progress->last_owner);
+	g_clear_pointer(&progress->told, g_hash_table_unref);
 }
 
 static VmqAnswerState
 run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+           G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) begin_groups();
-
-	Progress *progress = (Progress *) (uintptr_t) *position;
+	Progress *progress = vmq_request_get_state(request, sizeof(Progress), clear_progress);
 	Sum      *sum = &progress->sum;
 	unsigned  most = vmq_request_get(request, "all") != NULL ? UINT_MAX : LINES_MOST;
 
+	if (progress->last_owner == NULL)
+		progress->last_owner = g_strdup("");
+	if (progress->told == NULL && vmq_worker_here() == 0)
+		progress->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	for (size_t i = 0; progress->n_groups <= most && !progress->has_seen_members; i++) {
 		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
@@ -192,19 +193,6 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 			"some groups or members are left out; vibemqctl groups --all lists all");
 	}
 	return VMQ_ANSWER_DONE;
-}
-
-static void
-end_groups(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Progress *progress = (Progress *) (uintptr_t) position;
-
-	if (progress == NULL)
-		return;
-	g_free(progress->sum.filter);
-	g_free(progress->last_owner);
-	g_clear_pointer(&progress->told, g_hash_table_unref);
-	g_free(progress);
 }
 
 /* ---- ending a group ---- */
@@ -297,7 +285,6 @@ const VmqCommand groups_commands[] = {
          .help = "lists shared groups, their backlogs, and the shares of their members",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_groups,
-         .end = end_groups},
+         .run = run_groups},
 	{.name = NULL},
 };

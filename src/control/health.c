@@ -461,20 +461,29 @@ typedef struct {
 	Survey *status, *further;
 } Others;
 
+static void
+clear_others(void *data)
+{
+	Others *others = data;
+
+	survey_free(others->status);
+	survey_free(others->further);
+}
+
 static VmqAnswerState
 run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            uint64_t *position)
 {
 	if (request->node != NULL || core.node_id == NULL)
 		return run_here(NULL, request, answer, position);
-	if (*position == 0) {
-		Others asked = {survey_new(0, "status", NULL),
-		                survey_new(VMQ_ASK_INTERNAL, "health-here", NULL)};
 
-		*position = (uintptr_t) g_memdup2(&asked, sizeof(asked));
+	Others *others = vmq_request_get_state(request, sizeof(Others), clear_others);
+
+	if (others->status == NULL) {
+		others->status = survey_new(0, "status", NULL);
+		others->further = survey_new(VMQ_ASK_INTERNAL, "health-here", NULL);
 	}
 
-	const Others    *others = (Others *) (uintptr_t) *position;
 	const GPtrArray *status = survey_get_lines(others->status);
 	const GPtrArray *further = survey_get_lines(others->further);
 
@@ -494,24 +503,12 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	return VMQ_ANSWER_DONE;
 }
 
-static void
-end_health(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	g_autofree Others *others = (Others *) (uintptr_t) position;
-
-	if (others == NULL)
-		return;
-	survey_free(others->status);
-	survey_free(others->further);
-}
-
 static const VmqCommand commands[] = {
 	{.name = "health",
          .help = "tells whether the broker is healthy, degraded or not serving, why, and what to "
                  "do",
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
-         .run = run_health,
-         .end = end_health},
+         .run = run_health},
 	{.name = "health-here",
          .help = "lists the problems of this node, for its metrics and for other nodes",
          .flags = VMQ_COMMAND_INTERNAL,

@@ -12,6 +12,7 @@
 #include "control/history.h"
 #include "control/paging.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 #include <vibemq/conf.h>
 
@@ -54,12 +55,6 @@ typedef struct {
 } Query;
 
 /* ---- both commands ---- */
-
-static const char *
-get_argument(const VmqRequest *request, const char *name, const char *fallback)
-{
-	return vmq_request_get(request, name) != NULL ? vmq_request_get(request, name) : fallback;
-}
 
 static bool
 read_duration(const VmqRequest *request, const char *name, int64_t *ms, VmqAnswer *answer)
@@ -156,11 +151,9 @@ get_flags(const VmqRequest *request)
 	return request->node != NULL ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL;
 }
 
-static uint64_t
-begin_query(const VmqRequest *request, int64_t asked_ms, Survey *survey)
+static void
+begin_query(Query *query, const VmqRequest *request, int64_t asked_ms, Survey *survey)
 {
-	Query *query = g_new0(Query, 1);
-
 	query->survey = survey;
 	query->is_local = request->node != NULL;
 	query->asked_ms = asked_ms;
@@ -169,15 +162,14 @@ begin_query(const VmqRequest *request, int64_t asked_ms, Survey *survey)
 	query->skews = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	query->rows = g_array_new(FALSE, FALSE, sizeof(Row));
 	survey_set_callbacks(survey, on_line, NULL, query);
-	return (uintptr_t) query;
 }
 
 static void
-end_query(G_GNUC_UNUSED void *unused, uint64_t position)
+clear_query(void *data)
 {
-	Query *query = (Query *) (uintptr_t) position;
+	Query *query = data;
 
-	if (query == NULL)
+	if (query->survey == NULL)
 		return;
 	survey_free(query->survey);
 	for (unsigned i = 0; i < query->rows->len; i++)
@@ -186,7 +178,6 @@ end_query(G_GNUC_UNUSED void *unused, uint64_t position)
 	g_hash_table_unref(query->missing);
 	g_hash_table_unref(query->skews);
 	g_string_chunk_free(query->texts);
-	g_free(query);
 }
 
 static void
@@ -223,9 +214,9 @@ read_filter(const VmqRequest *request, Filter *filter, VmqAnswer *answer)
 {
 	g_autofree char *kinds = g_strjoinv(", ", (char **) timeline_kinds);
 
-	*filter = (Filter){.kind = get_argument(request, "kind", "all"),
-	                   .text = get_argument(request, "text", "")};
-	if (!g_ascii_string_to_unsigned(get_argument(request, "count", DEFAULT_COUNT), 10, 1,
+	*filter = (Filter){.kind = request_get_or(request, "kind", "all"),
+	                   .text = request_get_or(request, "text", "")};
+	if (!g_ascii_string_to_unsigned(request_get_or(request, "count", DEFAULT_COUNT), 10, 1,
 	                                MAX_COUNT, &filter->count, NULL))
 		vmq_answer_error(answer, "count: write a number from 1 to %d", MAX_COUNT);
 	else if (!g_strv_contains(timeline_kinds, filter->kind) &&
@@ -288,13 +279,6 @@ put_own_event(VmqAnswer *answer, const TimelineEvent *event)
 	vmq_answer_number(answer, "now_ms", clock_wall_ms());
 }
 
-static void
-end_own_timeline(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	if (position != 0)
-		g_ptr_array_unref((GPtrArray *) (uintptr_t) position);
-}
-
 static int
 compare_times(gconstpointer a, gconstpointer b)
 {
@@ -329,16 +313,19 @@ choose_events(const Filter *filter)
 
 static VmqAnswerState
 run_own_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-                 uint64_t *position)
+                 G_GNUC_UNUSED uint64_t *position)
 {
 	Filter filter;
 
 	if (!history_follow_clock() || !read_filter(request, &filter, answer))
 		return VMQ_ANSWER_DONE;
-	if (*position == 0)
-		*position = (uintptr_t) choose_events(&filter);
 
-	GPtrArray *left = (GPtrArray *) (uintptr_t) *position;
+	void **slot = vmq_request_get_slot(request, (GDestroyNotify) g_ptr_array_unref);
+
+	if (*slot == NULL)
+		*slot = choose_events(&filter);
+
+	GPtrArray *left = *slot;
 
 	for (; left->len > 0; g_ptr_array_remove_index(left, left->len - 1)) {
 		if (vmq_answer_is_full(answer))
@@ -472,22 +459,22 @@ compare_names(gconstpointer a, gconstpointer b)
 
 static VmqAnswerState
 run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-             uint64_t *position)
+             G_GNUC_UNUSED uint64_t *position)
 {
-	Query  *query = (Query *) (uintptr_t) *position;
+	Query  *query = vmq_request_get_state(request, sizeof(Query), clear_query);
 	int64_t now_ms = clock_wall_ms();
 	Filter  filter;
 
 	if (!read_filter(request, &filter, answer))
 		return VMQ_ANSWER_DONE;
-	if (query == NULL)
-		*position = begin_query(
-			request, now_ms,
-			survey_new(get_flags(request), "own-timeline", "kind", filter.kind, "text",
-		                   filter.text, "since", get_argument(request, "since", "0s"),
-		                   "until", get_argument(request, "until", "0s"), "count",
-		                   get_argument(request, "count", DEFAULT_COUNT), NULL));
-	if (query == NULL || survey_get_lines(query->survey) == NULL)
+	if (query->survey == NULL)
+		begin_query(query, request, now_ms,
+		            survey_new(get_flags(request), "own-timeline", "kind", filter.kind,
+		                       "text", filter.text, "since",
+		                       request_get_or(request, "since", "0s"), "until",
+		                       request_get_or(request, "until", "0s"), "count",
+		                       request_get_or(request, "count", DEFAULT_COUNT), NULL));
+	if (survey_get_lines(query->survey) == NULL)
 		return VMQ_ANSWER_LATER;
 
 	g_autoptr(GPtrArray) rows = merge_rows(query->rows);
@@ -572,10 +559,10 @@ put_step(VmqAnswer *answer, int64_t at_ms, const int64_t *figures, bool is_local
 
 static VmqAnswerState
 run_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+           G_GNUC_UNUSED uint64_t *position)
 {
-	Query   *query = (Query *) (uintptr_t) *position;
-	int64_t  step_ms = 0, asked_ms = query != NULL ? query->asked_ms : clock_wall_ms();
+	Query   *query = vmq_request_get_state(request, sizeof(Query), clear_query);
+	int64_t  step_ms = 0, asked_ms = query->survey != NULL ? query->asked_ms : clock_wall_ms();
 	unsigned n = read_span(request, &step_ms, answer);
 
 	if (n == 0)
@@ -584,12 +571,11 @@ run_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	int64_t          from_ms = (asked_ms / step_ms + 1 - n) * step_ms;
 	g_autofree char *ago = g_strdup_printf("%" G_GINT64_FORMAT "ms", asked_ms - from_ms);
 
-	if (query == NULL)
-		*position = begin_query(request, asked_ms,
-		                        survey_new(get_flags(request), "own-charts", "from", ago,
-		                                   "since", get_argument(request, "since", "24h"),
-		                                   NULL));
-	if (query == NULL || survey_get_lines(query->survey) == NULL)
+	if (query->survey == NULL)
+		begin_query(query, request, asked_ms,
+		            survey_new(get_flags(request), "own-charts", "from", ago, "since",
+		                       request_get_or(request, "since", "24h"), NULL));
+	if (survey_get_lines(query->survey) == NULL)
 		return VMQ_ANSWER_LATER;
 	vmq_answer_line(answer, "span");
 	vmq_answer_number(answer, "since_s", from_ms / 1000);
@@ -624,11 +610,11 @@ static const VmqArgument of_charts[] = {
 
 const VmqCommand history_commands[] = {
 	{"timeline", "lists what has happened: verdicts, nodes, failovers, losses and changes",
-         of_timeline, VMQ_COMMAND_ONE_NODE, run_timeline, end_query},
+         of_timeline, VMQ_COMMAND_ONE_NODE, run_timeline, NULL},
 	{"charts", "lists how many clients and messages there were in the last day or week",
-         of_charts + 1, VMQ_COMMAND_ONE_NODE, run_charts, end_query},
+         of_charts + 1, VMQ_COMMAND_ONE_NODE, run_charts, NULL},
 	{"own-timeline", "a node's part of timeline", of_timeline, VMQ_COMMAND_INTERNAL,
-         run_own_timeline, end_own_timeline},
+         run_own_timeline, NULL},
 	{"own-charts", "a node's part of charts", of_charts, VMQ_COMMAND_INTERNAL, run_own_charts,
          NULL},
 	{.name = NULL},

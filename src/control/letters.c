@@ -8,6 +8,7 @@
 #include "core/tap.h"
 #include "session/waiting.h"
 
+#include <internal/control.h>
 #include <internal/dead_letters.h>
 #include <vibemq/loop.h>
 
@@ -19,25 +20,24 @@ typedef struct {
 	Survey      *survey;
 } Progress;
 
-static Progress *
-get_progress(uint64_t *position)
-{
-	if (*position == 0)
-		*position = (uintptr_t) g_memdup2(&(Progress){.last = g_string_new("")},
-		                                  sizeof(Progress));
-	return (Progress *) (uintptr_t) *position;
-}
-
 static void
-end(G_GNUC_UNUSED void *unused, uint64_t position)
+clear_progress(void *data)
 {
-	g_autofree Progress *progress = (Progress *) (uintptr_t) position;
+	Progress *progress = data;
 
-	if (progress == NULL)
-		return;
 	g_string_free(progress->last, TRUE);
 	g_clear_pointer(&progress->reader, queue_reader_free);
 	survey_free(progress->survey);
+}
+
+static Progress *
+get_progress(const VmqRequest *request)
+{
+	Progress *progress = vmq_request_get_state(request, sizeof(Progress), clear_progress);
+
+	if (progress->last == NULL)
+		progress->last = g_string_new("");
+	return progress;
 }
 
 /* The next queue of this worker. NULL: there is none, or `answer` has an error. */
@@ -73,10 +73,10 @@ put_count(VmqAnswer *answer, const char *type, const char *owner, const char *ke
 }
 
 static VmqAnswerState
-run_list(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+run_list(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         G_GNUC_UNUSED uint64_t *position)
 {
-	GString *last = get_progress(position)->last;
+	GString *last = get_progress(request)->last;
 
 	while (!vmq_answer_is_full(answer)) {
 		DeadLetterSum sum = dead_letters_sum_next(last->str);
@@ -115,9 +115,9 @@ put_letter(const VmqRequest *request, VmqAnswer *answer, const VmqMsg *msg)
 
 static VmqAnswerState
 run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+         G_GNUC_UNUSED uint64_t *position)
 {
-	Progress   *progress = get_progress(position);
+	Progress   *progress = get_progress(request);
 	const char *count = vmq_request_get(request, "count");
 	guint64     n = SHOWN_DEFAULT;
 	Delivery    delivery;
@@ -153,9 +153,9 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 
 static VmqAnswerState
 run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+           G_GNUC_UNUSED uint64_t *position)
 {
-	Progress   *progress = get_progress(position);
+	Progress   *progress = get_progress(request);
 	const char *owner = vmq_request_get(request, "of");
 
 	if (vmq_worker_here() == 0 && progress->survey == NULL && vmq_dead_letters_count(owner) > 0)
@@ -180,10 +180,10 @@ run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 static VmqAnswerState
 run_discard(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-            uint64_t *position)
+            G_GNUC_UNUSED uint64_t *position)
 {
 	for (Session *queue;
-	     (queue = next_queue(request, answer, get_progress(position))) != NULL;) {
+	     (queue = next_queue(request, answer, get_progress(request))) != NULL;) {
 		put_count(answer, "discarded", vmq_request_get(request, "of"), "discarded",
 		          waiting_count(queue));
 		waiting_purge(queue);
@@ -211,12 +211,12 @@ static const VmqArgument arguments[] = {OWNER_ARGUMENT, {.name = NULL}};
 
 const VmqCommand letters_commands[] = {
 	{"dead-letters", "counts the messages that exports and groups have given up", NULL, 0,
-         run_list, end},
+         run_list, NULL},
 	{"dead-letters-show", "lists the oldest dead letters with their reasons", arguments_of_show,
-         VMQ_COMMAND_EACH_WORKER, run_show, end},
+         VMQ_COMMAND_EACH_WORKER, run_show, NULL},
 	{"dead-letters-resend", "gives dead letters back to their export or group", arguments,
-         CHANGES, run_resend, end},
+         CHANGES, run_resend, NULL},
 	{"dead-letters-discard", "deletes the dead letters of an export or a group", arguments,
-         CHANGES, run_discard, end},
+         CHANGES, run_discard, NULL},
 	{.name = NULL},
 };

@@ -12,6 +12,7 @@
 #include "control/topics.h"
 #include "core/traffic.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* How long the workers record after the last request. */
@@ -170,9 +171,18 @@ put_page(const VmqRequest *request, VmqAnswer *answer, const Traffic *traffic, P
 
 /* ---- the command ---- */
 
+static void
+clear_walk(void *data)
+{
+	Walk *walk = data;
+
+	paging_free(walk->paging);
+	g_clear_pointer(&walk->level, g_byte_array_unref);
+}
+
 static VmqAnswerState
 run_traffic(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-            uint64_t *position)
+            G_GNUC_UNUSED uint64_t *position)
 {
 	const char    *branch = vmq_request_get(request, "branch");
 	const char    *text = vmq_request_get(request, "text");
@@ -186,10 +196,8 @@ run_traffic(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *an
 			vmq_answer_error(answer, "\"%s\" is not a topic name", only);
 		return VMQ_ANSWER_DONE;
 	}
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Walk, 1);
 
-	Walk *walk = (Walk *) (uintptr_t) *position;
+	Walk *walk = vmq_request_get_state(request, sizeof(Walk), clear_walk);
 
 	if (walk->paging == NULL)
 		walk->paging = topics_paging_new(request, answer);
@@ -204,17 +212,10 @@ run_traffic(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *an
 }
 
 static void
-end_traffic(G_GNUC_UNUSED void *unused, uint64_t position)
+end_traffic(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED uint64_t position)
 {
-	Walk *walk = (Walk *) (uintptr_t) position;
-
 	if (idle != NULL)
 		vmq_timer_set(idle, RECORD_MS);
-	if (walk == NULL)
-		return;
-	paging_free(walk->paging);
-	g_clear_pointer(&walk->level, g_byte_array_unref);
-	g_free(walk);
 }
 
 static VmqAnswerState

@@ -9,6 +9,7 @@
 #include "core/retained.h"
 #include "journal/journal.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The most nodes of the tree of topics that one part visits: about a millisecond. */
@@ -38,7 +39,8 @@ messages_put(const VmqRequest *request, VmqAnswer *answer, const VmqMsg *msg, si
 }
 
 static VmqAnswerState
-run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer,
+             G_GNUC_UNUSED uint64_t *position)
 {
 	const char *filter = vmq_request_get(request, "filter");
 	bool        clears = vmq_request_get(request, "clear") != NULL;
@@ -53,11 +55,12 @@ run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 		vmq_answer_error(answer, "\"%s\" is not a topic filter", filter);
 		return VMQ_ANSWER_DONE;
 	}
-	if (*position == 0)
-		*position = (uintptr_t) retained_cursor_new(filter != NULL ? filter : "#",
-		                                            RETAINED_ALL);
-	if (retained_cursor_go_on(core.retained, (RetainedCursor *) (uintptr_t) *position,
-	                          STEPS_AT_ONCE, found) == 0)
+
+	void **cursor = vmq_request_get_slot(request, (GDestroyNotify) retained_cursor_free);
+
+	if (*cursor == NULL)
+		*cursor = retained_cursor_new(filter != NULL ? filter : "#", RETAINED_ALL);
+	if (retained_cursor_go_on(core.retained, *cursor, STEPS_AT_ONCE, found) == 0)
 		return VMQ_ANSWER_DONE;
 	for (unsigned i = 0; i < found->len; i++) {
 		VmqReason reason = clears ? clear(found->pdata[i]) : VMQ_REASON_SUCCESS;
@@ -74,13 +77,6 @@ run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 		messages_put(request, answer, found->pdata[i], VALUE_MAX_BYTES);
 	}
 	return VMQ_ANSWER_MORE;
-}
-
-static void
-end_retained(void *unused, uint64_t position)
-{
-	(void) unused;
-	retained_cursor_free((RetainedCursor *) (uintptr_t) position);
 }
 
 static const VmqArgument arguments[] = {
@@ -112,7 +108,6 @@ const VmqCommand messages_commands[] = {
          .help = "lists retained messages",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_DURABLE,
-         .run = run_retained,
-         .end = end_retained},
+         .run = run_retained},
 	{.name = NULL},
 };

@@ -9,6 +9,7 @@
 #include "route/router.h"
 #include "session/inspect.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
@@ -130,9 +131,15 @@ put_groups(VmqAnswer *answer, Matches *matches)
 	}
 }
 
+static void
+clear_progress(void *data)
+{
+	matches_free(&((Progress *) data)->matches);
+}
+
 static VmqAnswerState
 run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-                uint64_t *position)
+                G_GNUC_UNUSED uint64_t *position)
 {
 	const char *given = vmq_request_get(request, "topic");
 
@@ -145,10 +152,8 @@ run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer
 			put_absent(request, answer, vmq_request_get(request, "user"));
 		return VMQ_ANSWER_DONE;
 	}
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Progress, 1);
 
-	Progress *progress = (Progress *) (uintptr_t) *position;
+	Progress *progress = vmq_request_get_state(request, sizeof(Progress), clear_progress);
 
 	if (progress->matches.n_groups > 0) {
 		put_groups(answer, &progress->matches);
@@ -171,16 +176,6 @@ run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer
 	return VMQ_ANSWER_MORE;
 }
 
-static void
-end_may_publish(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Progress *progress = (Progress *) (uintptr_t) position;
-
-	if (progress != NULL)
-		matches_free(&progress->matches);
-	g_free(progress);
-}
-
 static const VmqArgument arguments[] = {
 	{.name = "topic",
          .value = "TOPIC",
@@ -199,8 +194,7 @@ const VmqCommand publisher_commands[] = {
          .help = "tells whether a client may publish to a topic",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_may_publish,
-         .end = end_may_publish},
+         .run = run_may_publish},
 	{.name = NULL},
 };
 

@@ -13,6 +13,7 @@
 #include "journal/journal.h"
 #include "net/conn.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The work for one part, in messages and in publish_steps(): about a millisecond. */
@@ -64,18 +65,16 @@ add_message(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
 	g_ptr_array_add(batch->messages, message);
 }
 
-static Batch *
-batch_new(const VmqRequest *request, VmqAnswer *answer)
+static void
+begin_batch(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
 {
 	const char *lines = vmq_request_get(request, "messages");
-	Batch      *batch = g_new(Batch, 1);
 
 	*batch = (Batch){.unchecked = lines != NULL ? lines : "",
 	                 .messages = g_ptr_array_new_with_free_func(compose_free),
 	                 .until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS};
 	if (lines == NULL)
 		add_message(batch, request, answer);
-	return batch;
 }
 
 static void
@@ -126,15 +125,20 @@ publish_some(Batch *batch, VmqAnswer *answer)
 	return VMQ_ANSWER_DONE;
 }
 
+static void
+clear_batch(void *data)
+{
+	g_ptr_array_unref(((Batch *) data)->messages);
+}
+
 static VmqAnswerState
 run_batch(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-          uint64_t *position)
+          G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) batch_new(request, answer);
+	Batch *batch = vmq_request_get_state(request, sizeof(Batch), clear_batch);
 
-	Batch *batch = (Batch *) (uintptr_t) *position;
-
+	if (batch->messages == NULL)
+		begin_batch(batch, request, answer);
 	for (unsigned i = 0; *batch->unchecked != '\0' && !answer->has_error; i++) {
 		if (i == CHECKS_AT_ONCE)
 			return VMQ_ANSWER_MORE;
@@ -153,16 +157,6 @@ run_batch(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 	return VMQ_ANSWER_DONE;
 }
 
-static void
-end_batch(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Batch *batch = (Batch *) (uintptr_t) position;
-
-	if (batch != NULL)
-		g_ptr_array_unref(batch->messages);
-	g_free(batch);
-}
-
 static const VmqArgument arguments_of_batch[] = {
 	{.name = "messages",
          .value = "MESSAGES",
@@ -177,13 +171,11 @@ const VmqCommand publishing_commands[] = {
          .help = "publishes a message",
          .arguments = compose_arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
-         .run = run_batch,
-         .end = end_batch},
+         .run = run_batch},
 	{.name = "bulk-publish",
          .help = "publishes messages in their order, or none if one is wrong",
          .arguments = arguments_of_batch,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
-         .run = run_batch,
-         .end = end_batch},
+         .run = run_batch},
 	{.name = NULL},
 };

@@ -12,6 +12,7 @@
 #include "session/inspect.h"
 #include "session/waiting.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -235,14 +236,17 @@ get_topic(const VmqRequest *request, const VmqMsg *msg)
 	return msg_topic(msg);
 }
 
+static void
+clear_show(void *data)
+{
+	g_clear_pointer(&((Show *) data)->reader, queue_reader_free);
+}
+
 static VmqAnswerState
 run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+         G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Show, 1);
-
-	Show        *show = (Show *) (uintptr_t) *position;
+	Show        *show = vmq_request_get_state(request, sizeof(Show), clear_show);
 	QueueReader *reader = show->reader;
 	Delivery     delivery;
 	ReadResult   result;
@@ -271,15 +275,6 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		return VMQ_ANSWER_LATER;
 	g_clear_pointer(&show->reader, queue_reader_free);
 	return VMQ_ANSWER_MORE;
-}
-
-static void
-end_show(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	g_autofree Show *show = (Show *) (uintptr_t) position;
-
-	if (show != NULL && show->reader != NULL)
-		queue_reader_free(show->reader);
 }
 
 /* ---- queue purge ---- */
@@ -337,8 +332,7 @@ const VmqCommand queue_commands[] = {
          .help = "lists the first messages of a queue, and leaves them there",
          .arguments = arguments_of_show,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_show,
-         .end = end_show},
+         .run = run_show},
 	{.name = "queue-purge",
          .help = "deletes all messages of a queue; subscriptions stay",
          .arguments = arguments_of_purge,

@@ -16,6 +16,7 @@
 #include "session/inspect.h"
 #include "session/waiting.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 #include <vibemq/loop.h>
 
@@ -29,19 +30,11 @@ typedef enum { BY_SIZE, BY_MESSAGES, BY_OLDEST, BY_FULL, N_ORDERS } Order;
 
 static const char *const order_names[] = {"size", "messages", "oldest", "full"};
 
-static const char *
-get_argument(const VmqRequest *request, const char *name, const char *otherwise)
-{
-	const char *value = vmq_request_get(request, name);
-
-	return value != NULL ? value : otherwise;
-}
-
 /* NULL: an argument is wrong, and `answer` has the error. */
 static Paging *
 read_arguments(const VmqRequest *request, VmqAnswer *answer, Order *order)
 {
-	const char *by = get_argument(request, "by", "size");
+	const char *by = request_get_or(request, "by", "size");
 
 	for (*order = BY_SIZE; *order < N_ORDERS; ++*order)
 		if (g_str_equal(by, order_names[*order]))
@@ -169,14 +162,17 @@ put_page(Walk *walk, VmqAnswer *answer)
 	return VMQ_ANSWER_DONE;
 }
 
+static void
+clear_walk(void *data)
+{
+	paging_free(((Walk *) data)->paging);
+}
+
 static VmqAnswerState
 run_here(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-         uint64_t *position)
+         G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Walk, 1);
-
-	Walk       *walk = (Walk *) (uintptr_t) *position;
+	Walk       *walk = vmq_request_get_state(request, sizeof(Walk), clear_walk);
 	const char *pattern = vmq_request_get(request, "queue");
 
 	if (walk->paging == NULL)
@@ -191,16 +187,6 @@ run_here(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 			n += look_at(walk, session, pattern);
 	}
 	return walk->has_seen_all ? put_page(walk, answer) : VMQ_ANSWER_MORE;
-}
-
-static void
-end_here(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Walk *walk = (Walk *) (uintptr_t) position;
-
-	if (walk != NULL)
-		paging_free(walk->paging);
-	g_free(walk);
 }
 
 /* ---- all nodes ---- */
@@ -227,9 +213,9 @@ look(Merge *merge, const VmqRequest *request, Step step)
 	survey_free(merge->survey);
 	merge->step = step;
 	merge->survey = survey_new(request->node != NULL ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL,
-	                           "queues-here", "queue", get_argument(request, "queue", "*"),
+	                           "queues-here", "queue", request_get_or(request, "queue", "*"),
 	                           "by", order_names[merge->order], "count",
-	                           get_argument(request, "count", "50"), NULL);
+	                           request_get_or(request, "count", "50"), NULL);
 }
 
 static bool
@@ -316,14 +302,20 @@ put_sorted(Merge *merge, const GPtrArray *lines, VmqAnswer *answer)
 	return VMQ_ANSWER_DONE;
 }
 
+static void
+clear_merge(void *data)
+{
+	Merge *merge = data;
+
+	paging_free(merge->paging);
+	survey_free(merge->survey);
+}
+
 static VmqAnswerState
 run_queues(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+           G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Merge, 1);
-
-	Merge *merge = (Merge *) (uintptr_t) *position;
+	Merge *merge = vmq_request_get_state(request, sizeof(Merge), clear_merge);
 
 	if (merge->paging == NULL) {
 		merge->paging = read_arguments(request, answer, &merge->order);
@@ -347,18 +339,6 @@ run_queues(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	return put_sorted(merge, lines, answer);
 }
 
-static void
-end_queues(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Merge *merge = (Merge *) (uintptr_t) position;
-
-	if (merge == NULL)
-		return;
-	paging_free(merge->paging);
-	survey_free(merge->survey);
-	g_free(merge);
-}
-
 static const VmqArgument arguments[] = {
 	{.name = "queue",
          .value = "PATTERN",
@@ -374,13 +354,11 @@ const VmqCommand queues_commands[] = {
          .help = "lists the largest queues of clients, groups, bridges and exports",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE,
-         .run = run_queues,
-         .end = end_queues},
+         .run = run_queues},
 	{.name = "queues-here",
          .help = "lists the largest queues of each worker",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL,
-         .run = run_here,
-         .end = end_here},
+         .run = run_here},
 	{.name = NULL},
 };

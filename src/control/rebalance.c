@@ -17,6 +17,7 @@
 #include "net/conn.h"
 #include "net/listener.h"
 
+#include <internal/control.h>
 #include <internal/survey.h>
 #include <vibemq/loop.h>
 
@@ -214,15 +215,19 @@ take_survey(Rebalance *rebalance, VmqAnswer *answer)
 	return !has_shed && take_loads(rebalance, lines, answer);
 }
 
+static void
+clear_rebalance(void *data)
+{
+	survey_free(((Rebalance *) data)->survey);
+}
+
 static VmqAnswerState
 run_rebalance(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
               uint64_t *position)
 {
-	Rebalance *rebalance = (Rebalance *) (uintptr_t) *position;
+	Rebalance *rebalance = vmq_request_get_state(request, sizeof(Rebalance), clear_rebalance);
 
-	if (rebalance == NULL) {
-		rebalance = g_new0(Rebalance, 1);
-		*position = (uintptr_t) rebalance;
+	if ((*position)++ == 0) {
 		rebalance->balance.per_second = read_number(request, "rate", PER_SECOND, answer);
 		rebalance->balance.patience_ms =
 			read_number(request, "wait", PATIENCE_S, answer) * 1000;
@@ -236,16 +241,6 @@ run_rebalance(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *
 		          survey_new(VMQ_ASK_INTERNAL, "rebalance-look", NULL));
 	}
 	return VMQ_ANSWER_LATER;
-}
-
-static void
-end_rebalance(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Rebalance *rebalance = (Rebalance *) (uintptr_t) position;
-
-	if (rebalance != NULL)
-		survey_free(rebalance->survey);
-	g_free(rebalance);
 }
 
 static const VmqArgument arguments[] = {
@@ -270,8 +265,7 @@ const VmqCommand rebalance_commands[] = {
                  "many",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_LIVE,
-         .run = run_rebalance,
-         .end = end_rebalance},
+         .run = run_rebalance},
 	{.name = "rebalance-look",
          .help = "counts the clients of a node that takes some",
          .flags = VMQ_COMMAND_INTERNAL,

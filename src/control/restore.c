@@ -14,6 +14,7 @@
 #include "run/commit.h"
 #include "session/snapshot.h"
 
+#include <internal/control.h>
 #include <internal/sealing.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -308,19 +309,11 @@ run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 }
 
 static VmqAnswerState
-run_sync(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_sync(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         G_GNUC_UNUSED uint64_t *position)
 {
-	(void) unused;
-	(void) request;
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(VmqSaving, 1);
-	return confirm_await_journal((VmqSaving *) (uintptr_t) *position, answer);
-}
-
-static void
-end_sync(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	g_free((VmqSaving *) (uintptr_t) position);
+	return confirm_await_journal(vmq_request_get_state(request, sizeof(VmqSaving), NULL),
+	                             answer);
 }
 
 static const VmqArgument arguments_of_write[] = {
@@ -348,7 +341,6 @@ const VmqCommand restore_commands[] = {
 	{.name = "restore-sync",
          .help = "waits until the journal is safe",
          .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
-         .run = run_sync,
-         .end = end_sync},
+         .run = run_sync},
 	{.name = NULL},
 };

@@ -6,6 +6,7 @@
 #include "core/sys.h"
 #include "session/inspect.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The most sessions that are looked at for one part: about a millisecond. */
@@ -87,16 +88,11 @@ put_ranks(VmqAnswer *answer, const char *type, const Rank *ranks)
 static VmqAnswerState
 run_top(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
+	Top *top = vmq_request_get_state(request, sizeof(Top), NULL);
+
 	(void) unused;
-	(void) request;
-	if (*position == 0) {
-		*position = (uintptr_t) g_new0(Top, 1);
-		if (vmq_worker_here() == 0)
-			put_rates(answer);
-	}
-
-	Top *top = (Top *) (uintptr_t) *position;
-
+	if ((*position)++ == 0 && vmq_worker_here() == 0)
+		put_rates(answer);
 	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
 		Session *session = sessions_next(&top->position);
 
@@ -112,19 +108,11 @@ run_top(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *po
 	return VMQ_ANSWER_MORE;
 }
 
-static void
-end_top(void *unused, uint64_t position)
-{
-	(void) unused;
-	g_free((Top *) (uintptr_t) position);
-}
-
 static const VmqCommand commands[] = {
 	{.name = "top",
          .help = "shows how busy the nodes are, the busiest clients and the longest queues",
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_top,
-         .end = end_top},
+         .run = run_top},
 	{.name = NULL},
 };
 

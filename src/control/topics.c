@@ -11,6 +11,7 @@
 #include "core/core.h"
 #include "core/retained.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The most nodes of the tree that one part visits: about a millisecond. */
@@ -41,19 +42,20 @@ topics_paging_new(const VmqRequest *request, VmqAnswer *answer)
 	return NULL;
 }
 
-static Walk *
-walk_new(const VmqRequest *request, VmqAnswer *answer)
+/* Returns false if an argument is wrong. The answer then has the error. */
+static bool
+begin_walk(Walk *walk, const VmqRequest *request, VmqAnswer *answer)
 {
 	const char      *branch = vmq_request_get(request, "branch");
 	g_autofree char *filter = branch != NULL ? g_strconcat(branch, "/+/#", NULL) : NULL;
-	Walk             walk = {.paging = topics_paging_new(request, answer)};
 
-	if (walk.paging == NULL)
-		return NULL;
-	walk.cursor = retained_cursor_new(filter, RETAINED_ALL); /* "#" would leave out $SYS */
-	walk.prefix_size = branch != NULL ? strlen(branch) + 1 : 0;
-	walk.child = g_string_new(NULL);
-	return g_memdup2(&walk, sizeof(walk));
+	walk->paging = topics_paging_new(request, answer);
+	if (walk->paging == NULL)
+		return false;
+	walk->cursor = retained_cursor_new(filter, RETAINED_ALL); /* "#" would leave out $SYS */
+	walk->prefix_size = branch != NULL ? strlen(branch) + 1 : 0;
+	walk->child = g_string_new(NULL);
+	return true;
 }
 
 static void
@@ -122,16 +124,24 @@ put_child(const VmqRequest *request, VmqAnswer *answer, const Child *child)
 		messages_put(request, answer, own->pdata[0], VALUE_PREVIEW_BYTES);
 }
 
+static void
+clear_walk(void *data)
+{
+	Walk *walk = data;
+
+	paging_free(walk->paging);
+	retained_cursor_free(walk->cursor);
+	if (walk->child != NULL)
+		g_string_free(walk->child, TRUE);
+}
+
 static VmqAnswerState
 run_topics(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-           uint64_t *position)
+           G_GNUC_UNUSED uint64_t *position)
 {
-	if (*position == 0)
-		*position = (uintptr_t) walk_new(request, answer);
+	Walk *walk = vmq_request_get_state(request, sizeof(Walk), clear_walk);
 
-	Walk *walk = (Walk *) (uintptr_t) *position;
-
-	if (walk == NULL)
+	if (walk->paging == NULL && !begin_walk(walk, request, answer))
 		return VMQ_ANSWER_DONE;
 	if (walk->cursor != NULL) {
 		walk_on(walk, vmq_request_get(request, "text"));
@@ -150,19 +160,6 @@ run_topics(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	return VMQ_ANSWER_MORE;
 }
 
-static void
-end_topics(G_GNUC_UNUSED void *unused, uint64_t position)
-{
-	Walk *walk = (Walk *) (uintptr_t) position;
-
-	if (walk == NULL)
-		return;
-	paging_free(walk->paging);
-	retained_cursor_free(walk->cursor);
-	g_string_free(walk->child, TRUE);
-	g_free(walk);
-}
-
 static const VmqArgument arguments[] = {TOPICS_ARGUMENTS, {.name = NULL}};
 
 const VmqCommand topics_commands[] = {
@@ -170,7 +167,6 @@ const VmqCommand topics_commands[] = {
          .help = "lists one level of the tree of retained messages",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE,
-         .run = run_topics,
-         .end = end_topics},
+         .run = run_topics},
 	{.name = NULL},
 };

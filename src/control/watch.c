@@ -34,15 +34,25 @@ put_event(const TraceEvent *event, void *data)
 	vmq_answer_text(answer, "detail", event->detail);
 }
 
+static void
+clear_trace(void *data)
+{
+	Trace *running = data;
+
+	g_clear_pointer(&running->watcher, watcher_free);
+	g_clear_pointer(&running->viewer, viewer_free);
+}
+
 static VmqAnswerState
-run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer,
+          G_GNUC_UNUSED uint64_t *position)
 {
 	const char *pattern = vmq_request_get(request, "client");
 	const char *filter = vmq_request_get(request, "topic");
 	unsigned    n_left_out;
 
 	(void) unused;
-	if (*position == 0 && pattern == NULL && filter == NULL) {
+	if (pattern == NULL && filter == NULL) {
 		vmq_answer_error(answer, "trace needs a client, a topic, or both");
 		return VMQ_ANSWER_DONE;
 	}
@@ -50,10 +60,8 @@ run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 		vmq_answer_error(answer, "\"%s\" is not a topic filter", filter);
 		return VMQ_ANSWER_DONE;
 	}
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Trace, 1);
 
-	Trace *running = (Trace *) (uintptr_t) *position;
+	Trace *running = vmq_request_get_state(request, sizeof(Trace), clear_trace);
 
 	if (vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL) {
 		if (running->viewer == NULL)
@@ -74,18 +82,6 @@ run_trace(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	return VMQ_ANSWER_LATER;
 }
 
-static void
-end_trace(void *unused, uint64_t position)
-{
-	g_autofree Trace *running = (Trace *) (uintptr_t) position;
-
-	(void) unused;
-	if (running == NULL)
-		return;
-	g_clear_pointer(&running->watcher, watcher_free);
-	g_clear_pointer(&running->viewer, viewer_free);
-}
-
 static const VmqArgument arguments[] = {
 	{.name = "client", .value = "PATTERN", .help = "what these clients send and get"},
 	{.name = "topic", .value = "FILTER", .help = "what happens to messages of these topics"},
@@ -99,7 +95,6 @@ const VmqCommand watch_commands[] = {
          .help = "shows packets and decisions as they happen, or messages with payloads",
          .arguments = arguments,
          .flags = VMQ_COMMAND_LIVE | VMQ_COMMAND_STREAMS_VALUES,
-         .run = run_trace,
-         .end = end_trace},
+         .run = run_trace},
 	{.name = NULL},
 };

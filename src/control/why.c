@@ -23,6 +23,7 @@
 #include "session/rights.h"
 #include "session/waiting.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 #include <string.h>
@@ -511,23 +512,14 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 /* ---- the command ---- */
 
 static void
-free_texts(Question *question)
+free_texts(void *data)
 {
+	Question *question = data;
+
 	g_clear_pointer(&question->topic, g_free);
 	g_clear_pointer(&question->filter, g_free);
 	g_clear_pointer(&question->similar, g_free);
 	g_clear_pointer(&question->wild, g_free);
-}
-
-static void
-end_why(void *unused, uint64_t position)
-{
-	Question *question = (Question *) (uintptr_t) position;
-
-	(void) unused;
-	if (question != NULL)
-		free_texts(question);
-	g_free(question);
 }
 
 /* The topic is as the publisher writes it, or without one as the receiver sees it. */
@@ -554,23 +546,21 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 	check_connection(answer, &info);
 }
 
-/* NULL: an argument is wrong, and `answer` has the error. */
-static Question *
-question_new(const VmqRequest *request, VmqAnswer *answer)
+/* Returns false if an argument is wrong. The answer then has the error. */
+static bool
+begin_question(Question *question, const VmqRequest *request, VmqAnswer *answer)
 {
 	const char *topic = vmq_request_get(request, "topic");
 	int         qos = messages_read_qos(request, answer, ANY_QOS);
-	Question    question = {.request = request, .published_qos = (uint8_t) qos};
 
+	*question = (Question){.request = request, .published_qos = (uint8_t) qos};
 	if (qos < 0)
-		return NULL;
+		return false;
 	if (!vmq_topic_is_valid(vmq_bytes(topic)))
 		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
-	else if (get_argument(&question, "user") != NULL && get_argument(&question, "from") == NULL)
+	else if (get_argument(question, "user") != NULL && get_argument(question, "from") == NULL)
 		vmq_answer_error(answer, "--user is the user of the publisher, so it needs --from");
-	else
-		return g_memdup2(&question, sizeof(question));
-	return NULL;
+	return !answer->has_error;
 }
 
 /* Returns whether all nodes have answered. Control is the first worker to come here. */
@@ -595,15 +585,13 @@ find_publisher(Question *question)
 }
 
 static VmqAnswerState
-run_why(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+run_why(void *unused, const VmqRequest *request, VmqAnswer *answer,
+        G_GNUC_UNUSED uint64_t *position)
 {
+	Question *question = vmq_request_get_state(request, sizeof(Question), free_texts);
+
 	(void) unused;
-	if (*position == 0)
-		*position = (uintptr_t) question_new(request, answer);
-
-	Question *question = (Question *) (uintptr_t) *position;
-
-	if (question == NULL)
+	if (question->request == NULL && !begin_question(question, request, answer))
 		return VMQ_ANSWER_DONE;
 	if (!find_publisher(question))
 		return VMQ_ANSWER_LATER;
@@ -647,7 +635,6 @@ const VmqCommand why_commands[] = {
          .help = "tells whether a client would get a message, and why not",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
-         .run = run_why,
-         .end = end_why},
+         .run = run_why},
 	{.name = NULL},
 };

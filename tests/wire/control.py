@@ -227,6 +227,25 @@ def why_names_the_reason(broker):
 # ---- trace ----
 
 @test
+def commands_that_are_cancelled_in_the_middle_free_their_state(broker):
+    """The build with sanitizers reports what they leak."""
+    topics = ["%04d%s" % (i, "t" * 1000) for i in range(1000)]      # several parts of an answer
+    leave_session(broker, "c", *topics)
+    publisher = broker.client("p")
+    for topic in topics:
+        publisher.published(topic, b"x", 1, retain=True)
+    for command, arguments in (("subscriptions", {}), ("client", {"client": "c"}), ("retained", {}),
+                               ("topics", {"count": 500}), ("traffic", {}), ("find", {}), ("top", {}),
+                               ("queue-show", {"queue": "c", "count": 500}), ("timeline", {}), ("charts", {}),
+                               ("why", {"topic": topics[0], "to": "c"})):
+        operator = Operator(broker)
+        operator.send(command, **arguments)
+        assert operator.line()["type"] != "error", command
+        operator.close()
+    assert len(ask(broker, "retained")) == len(topics)
+
+
+@test
 def a_trace_shows_packets_and_decisions_until_the_operator_leaves(broker):
     leave_session(broker, "away", "a/#")
     operator, other = Operator(broker), Operator(broker)
