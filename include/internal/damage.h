@@ -9,15 +9,6 @@
 #include <vibemq/types.h>
 
 /*
- * Sinks with these names say what has become of a journal of a cluster. They last until the next
- * compaction. RETIRED: its node has left the cluster. ALONE: its node had not left, and has since
- * run without the cluster map.
- */
-#define VMQ_CLUSTER_SINKS "cluster/"
-#define VMQ_SINK_RETIRED  VMQ_CLUSTER_SINKS "retired"
-#define VMQ_SINK_ALONE    VMQ_CLUSTER_SINKS "alone"
-
-/*
  * Reports damage that no other copy has repaired. The text becomes an event of the timeline, and a
  * reason of the verdict with the cause "disk_damaged". That lasts over restarts, until an operator
  * runs "confirm-damage", and for a day at most. The caller writes the log line.

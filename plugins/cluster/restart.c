@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include <internal/journal_identity.h>
+
 #define SELF_NAME "cluster/self"
 
 /* What the journal notes about this node. Little endian; other versions have fewer or more members. */
@@ -58,20 +60,13 @@ restart_remember(Cluster *cluster)
 	vmq_sink_keep(cluster->self, SELF_NAME);
 	vmq_sink_note(cluster->self, (VmqBytes){(const uint8_t *) &note, sizeof(note)}, false);
 	cluster->journal_watch = vmq_journal_watch_new(on_safe, cluster);
-	if (cluster->journal == 0)
-		return;
-
-	g_autofree char *name =
-		g_strdup_printf(CLUSTER_JOURNAL_PREFIX "%016" G_GINT64_MODIFIER "x", cluster->journal);
-
-	cluster->identity = vmq_sink_open(&self_ops, cluster);
-	vmq_sink_keep(cluster->identity, name);
+	vmq_journal_identity_add((JournalIdentity){.id = cluster->journal});
 }
 
 void
 restart_init(Cluster *cluster)
 {
-	cluster->self = cluster->identity = VMQ_ADDR_NONE;
+	cluster->self = VMQ_ADDR_NONE;
 	cluster->first_number = (uint64_t) g_get_real_time();
 }
 
@@ -81,6 +76,4 @@ restart_clear(Cluster *cluster)
 	vmq_journal_watch_free(cluster->journal_watch);
 	if (!vmq_addr_is_none(cluster->self))
 		vmq_sink_close(cluster->self);
-	if (!vmq_addr_is_none(cluster->identity))
-		vmq_sink_close(cluster->identity);
 }

@@ -21,6 +21,7 @@ libcore_la_SOURCES += src/core/denial_stats.c src/core/denial_stats.h
 libcore_la_SOURCES += src/core/intern.c src/core/intern.h
 libcore_la_SOURCES += src/core/replica_filter.c
 libcore_la_SOURCES += src/core/limits.c
+libcore_la_SOURCES += src/core/journal_identity.c src/core/journal_identity.h
 libcore_la_SOURCES += src/core/tap.c src/core/tap.h
 libcore_la_SOURCES += src/core/timeline.c src/core/timeline.h
 libcore_la_LIBADD = libroute.la libsegment.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)

@@ -7,11 +7,9 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
-#include "journal/follow.h"
 #include "route/router.h"
 #include "run/worker.h"
 
-#include <internal/damage.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -660,42 +658,20 @@ sinks_restore(const Image *image)
 	}
 }
 
-/* Writes the beginning or the end of a sink that nobody has open. */
-static void
-write_unowned(const char *name, bool exists)
+GList *
+sinks_list_unclaimed(const char *prefix)
 {
-	static const VmqSinkOps no_messages = {0};
-	VmqAddr                 addr = vmq_sink_open(&no_messages, NULL);
+	g_autoptr(GList) all = placeholders != NULL ? g_hash_table_get_keys(placeholders) : NULL;
+	GList *names = NULL;
 
-	vmq_sink_keep(addr, name);
-	if (exists)
-		g_clear_pointer(&find(addr)->name, g_free);
-	vmq_sink_close(addr);
-}
-
-/* A cluster deletes a journal that it has retired, so it must learn that this one has new data. */
-static void
-detach_from_cluster(void)
-{
-	bool             is_retired = g_hash_table_contains(placeholders, VMQ_SINK_RETIRED);
-	g_autofree void *keys = g_hash_table_get_keys_as_array(placeholders, NULL);
-	g_auto(GStrv) names = g_strdupv(keys);
-
-	for (char **name = names; *name != NULL; name++) {
-		if (!g_str_has_prefix(*name, VMQ_CLUSTER_SINKS))
-			continue;
-		if (!is_retired) {
-			write_unowned(VMQ_SINK_ALONE, true);
-			return;
-		}
-		write_unowned(*name, false);
-	}
+	for (const GList *name = all; name != NULL; name = name->next)
+		if (g_str_has_prefix(name->data, prefix))
+			names = g_list_prepend(names, name->data);
+	return names;
 }
 
 void
 sinks_end_restore(void)
 {
-	if (placeholders != NULL && journal_is_open() && !follow_exists())
-		detach_from_cluster();
 	g_clear_pointer(&placeholders, g_hash_table_unref);
 }

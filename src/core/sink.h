@@ -15,6 +15,12 @@
 /* Tells the plugins of the sinks that an image has. durable_restore() has made its messages. */
 void sinks_restore(const Image *image);
 
+/*
+ * Returns the names with this prefix of the restored sinks that nobody has kept again. The caller
+ * frees only the list. A name is valid until vmq_sink_keep() gets it, or sinks_end_restore() is called.
+ */
+GList *sinks_list_unclaimed(const char *prefix);
+
 /* After on_started, or if the broker ends earlier: those that were not kept again are forgotten. */
 void sinks_end_restore(void);
 

@@ -18,6 +18,7 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "core/journal_identity.h"
 #include "core/memory.h"
 #include "core/retained.h"
 #include "core/sink.h"
@@ -557,6 +558,7 @@ open_to_clients(void)
 	operate_apply(&broker.settings);
 	segments_start();
 	hooks_started();
+	journal_identity_detach();
 	sinks_end_restore();
 	sink_queues_end_restore();
 	for (unsigned i = 1; i < vmq_workers(); i++)
@@ -717,6 +719,7 @@ tear_down(void)
 		barrier_await_workers(); /* timers and calls of those turns may have made more */
 		journal_close();
 		round_stop();
+		journal_identity_close();
 		sinks_end_restore();
 		sink_queues_end_restore();
 		shelf_close();

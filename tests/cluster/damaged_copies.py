@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """damaged_copies.py - one copy of a journal is damaged or short, while the other one is away or has retired"""
+import json
 import pathlib
 import shutil
 
-from lib.cluster import await_map, await_whole, start_together
+from lib.cluster import await_map, await_whole, gossip_address, start_together
 from lib.control import vibemqctl
 from lib.daemon import Daemon
-from lib.dead_nodes import Nodes, await_no_remains, find_session, leave_session, publish, replica_of, take
+from lib.dead_nodes import Nodes, await_known, await_no_remains, find_session, leave_session, publish, replica_of, take
+from lib.journal import run_program
 from lib.tap import run, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_output
 from lib.wait import wait_until
@@ -189,7 +191,25 @@ def run_alone(node):
         publish(alone, b"written alone")
 
 
-def run_alone_and_return(nodes, node, harm=lambda node: None):
+def compact_alone(node):
+    """Runs a broker without the cluster on the node's journal, until that has been compacted."""
+    persist = dict(node.settings["plugins"][1], clean_after="64KiB")
+    with Daemon({"plugins": [persist], "log": {"level": "debug"}}) as alone:
+        client = alone.client("")
+
+        def is_compacted():
+            client.published("filler", bytes(300000), 1, retain=True)      # more than a file of the journal
+            return alone.log().count("persist: cleaned") > 1    # the first may have begun in an earlier run
+        wait_until(is_compacted, 60, alone.brief_log)
+    assert "cluster/self" not in list_sinks(node), list_sinks(node)
+
+
+def list_sinks(node):
+    records = map(json.loads, run_program("dump", node.folder).splitlines())
+    return [one["client_id"] for one in records if one["type"] == "session" and "sink" in one.get("flags", ())]
+
+
+def run_alone_and_return(nodes, node, harm=lambda node: None, then=lambda node: None):
     others = nodes.without(node)
     client = find_session(others[0], "c")
     take(client, *MESSAGES)
@@ -197,6 +217,7 @@ def run_alone_and_return(nodes, node, harm=lambda node: None):
     await_map(others[0], lambda map: map.is_served_by(others))
     harm(node)
     run_alone(node)
+    then(node)
     node.start()
     await_whole(nodes.nodes)
     publish(others[0], b"new")
@@ -207,10 +228,10 @@ def await_aside(node, text):
     wait_until(lambda: any(text in path.read_bytes() for path in files(node, "aside-*/*.wal")), 30, node.log)
 
 
-def leave_and_run_alone(nodes, *harm):
+def leave_and_run_alone(nodes, *harm, **how):
     writer, _, third = fill_queue(nodes)
     writer.stop()
-    run_alone_and_return(nodes, writer, *harm)
+    run_alone_and_return(nodes, writer, *harm, **how)
     take(find_session(third, "lonely"), b"written alone", b"new")
     await_healthy(nodes)
 
@@ -235,6 +256,76 @@ def what_a_node_stored_alone_after_its_failover_is_set_aside_and_reported(nodes)
     run_alone_and_return(nodes, writer)
     await_aside(writer, b"written alone")
     await_output(writer, "health", "node1 ran without the cluster", DEGRADED)
+
+
+@test
+@within(180)
+def a_journal_that_was_compacted_alone_after_its_failover_repeats_nothing(nodes):
+    writer, _, _ = fill_queue(nodes)
+    nodes.crash(writer)
+    run_alone_and_return(nodes, writer, then=compact_alone)
+    await_aside(writer, b"written alone")
+    await_output(writer, "health", "node1 ran without the cluster", DEGRADED)
+
+
+@test
+@within(180)
+def a_node_that_has_left_brings_in_a_journal_that_was_compacted_alone(nodes):
+    leave_and_run_alone(nodes, then=compact_alone)
+
+
+@test
+@within(180)
+def a_journal_that_has_not_failed_over_returns_with_its_identity_but_without_its_spools(nodes):
+    writer, holder, third = fill_queue(nodes)
+    leave_session(third, "far", qos=2)
+    await_known(third, writer)
+    journal = writer.map().journal(writer.name)["journal"]
+    stop_all(nodes, last=writer)
+    assert any(name.startswith("cluster/node/") for name in list_sinks(writer))
+    run_alone(writer)
+    compact_alone(writer)
+    kinds = {name.split("/")[1] for name in list_sinks(writer)}
+    assert kinds == {"journal", "member-of", "alone"}, kinds
+    for node in nodes.nodes:
+        node.options["takeover_after"] = "1h"
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    assert writer.map().journal(writer.name)["journal"] == journal
+    assert not writer.logged("new disk"), writer.log()
+    await_known(third, writer)
+    await_known(writer, holder)
+    publish(writer, b"from it")
+    publish(holder, b"to it")
+    take(find_session(third, "far"), b"from it", b"to it")
+    take(find_session(writer, "lonely"), b"written alone", b"from it", b"to it")
+    take(find_session(third, "c"), *MESSAGES, b"written alone", b"from it", b"to it")
+    await_no_remains(nodes.nodes)
+    await_healthy(nodes)
+
+
+@test
+@within(180)
+def a_journal_that_was_compacted_alone_enters_another_cluster(nodes):
+    writer, holder, third = fill_queue(nodes)
+    nodes.crash(*nodes.nodes)
+    run_alone(writer)
+    compact_alone(writer)
+    for node in holder, third:
+        shutil.rmtree(node.folder)
+        node.options["seeds"] = [gossip_address(holder.i)]
+    start_together(holder, third)
+    await_whole([holder, third])
+    writer.options["seeds"] = holder.options["seeds"]
+    writer.spawn()
+    wait_until(lambda: writer.logged("a node of another cluster"), 60, writer.brief_log)    # its state names the old one
+    writer.kill()
+    forget_state(writer)
+    writer.start()
+    await_whole(nodes.nodes)
+    take(find_session(third, "c"), *MESSAGES, b"written alone")
+    take(find_session(third, "lonely"), b"written alone")
+    await_healthy(nodes)
 
 
 @test

@@ -10,8 +10,15 @@
 #include <internal/damage.h>
 #include <vibemq/log.h>
 
-/* A round is named by a VmqStamp, which has the milliseconds above so many bits. */
+/* A compaction is named by a VmqStamp. Without these low bits, that is a time in milliseconds. */
 #define STAMP_COUNTER_BITS 16
+
+static const char *const reason_texts[] = {
+	[DISK_REPLICA_INCOMPLETE] = "a replica in its memory is incomplete",
+	[DISK_JOURNAL_WITHOUT_MAP] = "its journal was written without a cluster map",
+	[DISK_JOURNAL_MISSING] = "its journal is missing",
+	[DISK_JOURNAL_DAMAGED] = "its journal is damaged, and another node has a whole one",
+};
 
 uint64_t
 identity_draw(void)
@@ -33,40 +40,21 @@ identity_of_old_journal(const char *name)
 	return MAX(g_ascii_strtoull(sum, NULL, 16), 1);
 }
 
-static void
-on_sink(const char *name, void *data)
-{
-	Identity *identity = data;
-
-	identity->was_alone |= g_str_equal(name, VMQ_SINK_ALONE);
-	if (g_str_has_prefix(name, IDENTITY_STOPPED)) {
-		char         *rest;
-		ReplicaExtent extent = {
-			g_ascii_strtoull(name + strlen(IDENTITY_STOPPED), &rest, 10)};
-
-		extent.n_units = g_ascii_strtoull(rest, NULL, 10);
-		if (replica_reaches_further(extent, identity->stopped_at))
-			identity->stopped_at = extent;
-	}
-	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
-		identity->found = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
-	else if (g_str_has_prefix(name, IDENTITY_CLUSTER_PREFIX))
-		identity->cluster =
-			g_ascii_strtoull(name + strlen(IDENTITY_CLUSTER_PREFIX), NULL, 16);
-}
-
 static Identity
 look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 {
-	Identity identity = {0};
+	Identity identity = {.stored = vmq_journal_identity_read(host)};
 	uint64_t expected = keeper_get_own(keeper);
 
-	vmq_journal_list_sinks(host, on_sink, &identity);
+	identity.found = identity.stored.id;
 	identity.is_marked = identity.found != 0;
 	if (identity.is_marked || vmq_journal_get_found(host) == VMQ_JOURNAL_EMPTY)
 		return identity;
 
-	/* The mark may be what the damage has hit; a named journal gets it when it is first opened. */
+	/*
+	 * The state may know an ID that the journal lacks: damage may have destroyed it, or the map has
+	 * accepted a journal from before the map, which stores its ID only when it is opened.
+	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
 		identity.found = expected;
@@ -75,38 +63,55 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 	return identity;
 }
 
-/* Why the disk is not what it was; NULL: it is. */
-static const char *
-find_loss(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identity *identity)
+/* `agent` is NULL if the disk has no saved state. */
+static DiskFacts
+collect_facts(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identity *identity)
 {
-	uint64_t expected = keeper_get_own(keeper);
-
-	if (keeper_get_lost(keeper)->len > 0)
-		return "a replica in its memory is incomplete";
-	if (identity->found != 0 && !identity->is_marked && identity->found != expected)
-		return "its journal was written without a cluster map";
-	if (expected != 0 && expected != identity->found && !keeper_has_replica(keeper, expected))
-		return "its journal is missing";
-	if (identity->found != 0 && !keeper_has_replica(keeper, identity->found) &&
-	    vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED &&
-	    agent_count_listed(agent, identity->found) > 1)
-		return "its journal is damaged, and another node has a whole one";
-	return NULL;
+	return (DiskFacts){
+		.has_state = agent != NULL,
+		.has_lost_replica = keeper_get_lost(keeper)->len > 0,
+		.expected = keeper_get_own(keeper),
+		.found = identity->found,
+		.is_marked = identity->is_marked,
+		.is_damaged = vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED,
+		.n_listed = agent != NULL ? agent_count_listed(agent, identity->found) : 0,
+		.is_expected_replica = keeper_has_replica(keeper, keeper_get_own(keeper)),
+		.is_found_replica = keeper_has_replica(keeper, identity->found)};
 }
 
-/* Damage may have hit either mark of the journal. Only a map gives it an ID that is not a name's. */
+DiskDecision
+identity_decide(const DiskFacts *facts)
+{
+	if (!facts->has_state)
+		return DISK_WITHOUT_STATE;
+	if (facts->has_lost_replica)
+		return DISK_REPLICA_INCOMPLETE;
+	if (facts->found != 0 && !facts->is_marked && facts->found != facts->expected)
+		return DISK_JOURNAL_WITHOUT_MAP;
+	if (facts->expected != 0 && facts->expected != facts->found && !facts->is_expected_replica)
+		return DISK_JOURNAL_MISSING;
+	if (facts->found != 0 && !facts->is_found_replica && facts->is_damaged &&
+	    facts->n_listed > 1)
+		return DISK_JOURNAL_DAMAGED;
+	return DISK_SAME;
+}
+
+/*
+ * Damage may have destroyed the stored ID of the journal or of its cluster. So either one shows that
+ * the journal was in a map, and so does a random ID.
+ */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)
 {
 	uint64_t round = vmq_journal_get_found_extent(host).round;
 
-	return (FormerCluster){.exists = identity->is_marked || identity->cluster != 0 ||
+	return (FormerCluster){.exists = identity->is_marked || identity->stored.cluster != 0 ||
 	                                 !directory_is_named(identity->found),
-	                       .id = identity->cluster,
+	                       .id = identity->stored.cluster,
 	                       .written_ms = round != 0 ? round >> STAMP_COUNTER_BITS : UINT64_MAX};
 }
 
-/* The state that is about to be set aside knows the cluster even if the journal does not. */
+/* Copies the IDs of the cluster and the disk from the old state, before that is set aside. */
 static void
 remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 {
@@ -117,7 +122,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* A cluster of one is founded anew, so no later map would show this loss. */
+/* Reports the loss now: a single node founds a new cluster, whose map would not show it. */
 static void
 report_missing(const char *name)
 {
@@ -135,31 +140,35 @@ identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const Agen
 
 	*identity = look_at_journal(host, keeper, setup->name);
 	setup->former = find_former_cluster(host, identity);
-	setup->stopped_journal = identity->stopped_at.round != 0 ? identity->found : 0;
+	setup->stopped_journal = identity->stored.stopped_at.round != 0 ? identity->found : 0;
 	setup->state = keeper_get_state(keeper);
-	if (setup->state != NULL) {
-		bool is_superseded = keeper_has_replica(keeper, identity->found);
+	if (identity->found != 0 && !keeper_has_replica(keeper, identity->found))
+		g_array_append_val(copies, identity->found);
+	setup->copies = (const uint64_t *) (void *) copies->data;
+	setup->n_copies = copies->len;
 
-		if (identity->found != 0 && !is_superseded)
-			g_array_append_val(copies, identity->found);
-		setup->copies = (const uint64_t *) (void *) copies->data;
-		setup->n_copies = copies->len;
+	Agent *agent = NULL;
 
-		Agent      *agent = agent_new(setup, ops, data, vmq_now_ms(), error);
-		const char *loss = agent != NULL ? find_loss(host, keeper, agent, identity) : NULL;
+	if (setup->state != NULL &&
+	    (agent = agent_new(setup, ops, data, vmq_now_ms(), error)) == NULL)
+		return NULL;
 
-		if (agent != NULL && loss == NULL && (is_superseded || identity->found == 0)) {
-			identity->found = 0;
-			keeper_set_own(keeper, 0);
-		}
-		if (loss == NULL)
-			return agent;
-		vmq_warn("cluster", "this node joins as a new disk, because %s", loss);
-		if (identity->found == 0 && agent_count_listed(agent, keeper_get_own(keeper)) == 1)
+	DiskFacts    facts = collect_facts(host, keeper, agent, identity);
+	DiskDecision decision = identity_decide(&facts);
+
+	if (decision == DISK_SAME && (facts.is_found_replica || facts.found == 0)) {
+		identity->found = 0;
+		keeper_set_own(keeper, 0);
+	}
+	if (decision == DISK_SAME)
+		return agent;
+	if (decision != DISK_WITHOUT_STATE) {
+		vmq_warn("cluster", "this node joins as a new disk, because %s",
+		         reason_texts[decision]);
+		if (facts.found == 0 && agent_count_listed(agent, facts.expected) == 1)
 			report_missing(setup->name);
-		if (identity->is_marked || identity->found == 0 ||
-		    identity->found == keeper_get_own(keeper))
-			remember_old_disk(setup, agent, identity->found);
+		if (facts.is_marked || facts.found == 0 || facts.found == facts.expected)
+			remember_old_disk(setup, agent, facts.found);
 		agent_free(agent);
 	}
 	keeper_renew(keeper);

@@ -2,11 +2,10 @@
 /*
  * identity.h - decides at the start whether this node's disk may keep its ID
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. It names disks by random IDs, and relies
- * on each to have all acknowledged data of certain journals. If the node's state or its own journal
- * is missing or damaged, it must join with a new disk ID. It keeps that journal even then, which is
- * used if no other node has a better copy. A damaged replica stays until its writer replaces it.
+ * The cluster map (store/map.h) names disks by random IDs, and relies on each to have all
+ * acknowledged data of certain journals. If the node's state or its own journal is missing or
+ * damaged, the node must join with a new disk ID. It keeps that journal even then, for the case that
+ * no other node has a better copy. A damaged replica stays until its writer replaces it.
  *
  * Threads: the control (main) thread, while the broker waits to restore its journal.
  */
@@ -15,23 +14,39 @@
 #include "agent/agent.h"
 #include "replication/keeper.h"
 
-/* A journal of the map has a sink of this name, followed by the ID of its cluster. */
-#define IDENTITY_CLUSTER_PREFIX "cluster/member-of/"
+#include <internal/journal_identity.h>
 
-/*
- * A journal has this sink if its node has stopped cleanly, and has remained a member. The name goes
- * on with the extent that was acknowledged, as "ROUND UNITS".
- */
-#define IDENTITY_STOPPED "cluster/stopped/"
+/* Describes the *found* journal: the one that was on the disk when the broker started. */
+typedef struct {
+	uint64_t        found;     /* its ID; 0: there is none, or a replica has replaced it */
+	bool            is_marked; /* It stores its ID, so it was written with a map. */
+	JournalIdentity stored;
+} Identity;
 
 typedef struct {
-	uint64_t found; /* This is the ID of the journal that the broker has found on disk, or 0. */
-	bool     is_marked; /* That journal contains its ID, as it was written with a map. */
-	uint64_t cluster;   /* That journal names this cluster, or 0, as versions up to 0.4.0 do. */
-	bool     was_alone; /* That journal has VMQ_SINK_ALONE. */
+	bool     has_state;        /* The agent's saved state exists. */
+	bool     has_lost_replica; /* A replica that was handed over in memory is incomplete. */
+	uint64_t expected;         /* the node's own journal according to its state; 0: none */
+	uint64_t found;            /* the ID of the found journal; 0: there is none */
+	bool     is_marked, is_damaged; /* These describe the found journal. */
+	unsigned n_listed;              /* the copies of the found journal that the map lists */
 
-	ReplicaExtent stopped_at; /* This is from IDENTITY_STOPPED, or all zeros. */
-} Identity;
+	/* After a failover, the node turns its former journal into a replica. */
+	bool is_expected_replica, is_found_replica;
+} DiskFacts;
+
+/* With any result but the first, the node joins as a new disk. */
+typedef enum {
+	DISK_SAME,
+	DISK_WITHOUT_STATE,
+	DISK_REPLICA_INCOMPLETE,
+	DISK_JOURNAL_WITHOUT_MAP,
+	DISK_JOURNAL_MISSING,
+	DISK_JOURNAL_DAMAGED,
+} DiskDecision;
+
+/* Has no side effects. */
+DiskDecision identity_decide(const DiskFacts *facts);
 
 /* Returns a random ID, outside the range reserved for journals that are known by a node's name. */
 uint64_t identity_draw(void);

@@ -20,7 +20,7 @@
 
 #define VACATE_AGAIN_MS 2000
 
-/* While the journal that was found becomes a replica, this part of the memory limit may wait for the disk. */
+/* While the found journal is vacated, at most memory_limit / this may wait for the disk. */
 #define UNWRITTEN_DIVISOR 16
 
 #define BIT(n) (1u << (n))
@@ -30,26 +30,20 @@ struct OwnJournal {
 	Keeper  *keeper;
 	OwnState state;
 	Tap      tap;
-	uint64_t mark; /* when this is safe, the journal has its identity */
-	/* from this position on, this node's disk has it, too; 0: not known yet */
-	uint64_t flushed;
-	bool     is_noted; /* see keeper_set_own() */
+	uint64_t named_cluster; /* the cluster ID that the journal has stored; 0: none yet */
 
-	/* This sink makes the journal name its cluster, unless `named_cluster` is 0. */
-	VmqAddr  cluster_sink;
-	uint64_t named_cluster;
+	/* The three steps of note_identity(). Each is 0 or false until it is reached. */
+	uint64_t mark;     /* When this is safe, so is the journal's identity. */
+	uint64_t flushed;  /* When the local disk has reached this position, it has the identity. */
+	bool     is_noted; /* The keeper has been told the journal's ID. */
 
-	VmqAddr end_sink; /* Its name tells the next start how this run has ended. */
+	Identity at_start;
+	uint64_t found; /* at_start.found, until that journal is started, vacated or discarded */
 
-	ReplicaExtent stopped_at; /* This is Identity.stopped_at. */
-
-	uint64_t        found_at_start;
-	uint64_t        found;     /* 0: the broker's disk has nothing that is needed */
-	bool            is_marked; /* it says itself which journal it is */
-	bool            was_alone; /* it has data that no replica has got */
-	VmqJournalCopy *copy;     /* of `found`, while that becomes a replica (cluster->vacating) */
-	int64_t         again_ms; /* when that is tried again; 0: the keeper is at work */
-	bool            has_stream; /* its present writer sends it, too */
+	/* These are used while the found journal is vacated. */
+	VmqJournalCopy *copy;
+	int64_t         again_ms;   /* when a failed write is repeated; 0: none has failed */
+	bool            has_stream; /* The journal's new writer sends a copy, too. */
 };
 
 static void
@@ -80,7 +74,7 @@ own_journal_get_id(const OwnJournal *own)
 	return own->tap.journal;
 }
 
-/* ---- the journal that was found ---- */
+/* ---- the found journal ---- */
 
 static void
 forget_found(OwnJournal *own)
@@ -98,7 +92,8 @@ on_vacated(void *data, uint64_t journal, bool has_failed)
 
 	if (own->cluster->vacating != journal)
 		return;
-	if (!has_failed || (own->is_marked && agent_count_listed(own->tap.agent, journal) == 0)) {
+	if (!has_failed ||
+	    (own->at_start.is_marked && agent_count_listed(own->tap.agent, journal) == 0)) {
 		forget_found(own);
 		return;
 	}
@@ -113,7 +108,7 @@ typedef struct {
 	uint64_t          n_unwritten;
 } Writing;
 
-/* The node has no clients yet, so it can wait for its disk rather than have the journal in memory twice. */
+/* Blocks for the disk, so that the journal is not in memory twice. There are no clients yet. */
 static void
 write_part(VmqBytes part, void *data)
 {
@@ -156,7 +151,7 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 		return;
 	own->copy = vmq_journal_take_copy(own->cluster->host);
 	own->cluster->vacating = journal;
-	if (own->was_alone) {
+	if (own->at_start.stored.was_alone) {
 		report_alone(own);
 		write_replica(own);
 		keeper_discard(own->keeper, journal, true);
@@ -165,7 +160,7 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 	keeper_sync(own->keeper, journal, on_vacated, own);
 }
 
-/* A stream must not be disturbed, and its copy is as good. */
+/* Retries after a failed write. If the new writer sends a copy, waits for that one instead. */
 static void
 vacate_again(OwnJournal *own)
 {
@@ -189,15 +184,15 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* When the journal that was found becomes a replica, its watermarks are not copied. */
+/* A vacated journal has no watermarks, so those that were found at the start still count. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
 	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
 
-	if (extent.round == 0 && journal == own->found_at_start && own->stopped_at.round != 0)
-		return own->stopped_at;
-	if (extent.round == 0 && journal == own->found_at_start)
+	if (extent.round == 0 && journal == own->at_start.found)
+		extent = own->at_start.stored.stopped_at;
+	if (extent.round == 0 && journal == own->at_start.found)
 		extent = vmq_journal_get_found_acknowledged();
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
@@ -207,9 +202,9 @@ own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 {
 	bool is_found = journal == own->found;
 
-	/* It may have been written without a map, which then knows nothing of its content. */
-	sets_aside |= is_found && !own->is_marked;
-	if (is_found && own->was_alone && own->copy == NULL) {
+	/* A journal that was written without a map may have data that no other node has. */
+	sets_aside |= is_found && !own->at_start.is_marked;
+	if (is_found && own->at_start.stored.was_alone && own->copy == NULL) {
 		report_alone(own);
 		sets_aside = true;
 	}
@@ -223,16 +218,6 @@ own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 }
 
 /* ---- the agent ---- */
-
-static VmqAddr
-open_mark(OwnJournal *own, const char *name)
-{
-	static const VmqSinkOps no_messages = {0};
-	VmqAddr                 sink = vmq_sink_open(&no_messages, own);
-
-	vmq_sink_keep(sink, name);
-	return sink;
-}
 
 void
 own_journal_open(OwnJournal *own, const MapJournal *entry)
@@ -278,7 +263,7 @@ own_journal_close(OwnJournal *own)
 void
 own_journal_snapshot(OwnJournal *own)
 {
-	if (own->state == OWN_RUNNING) /* else it begins with one */
+	if (own->state == OWN_RUNNING) /* A journal that starts later begins with a snapshot. */
 		vmq_journal_follow_round(own->cluster->host);
 }
 
@@ -320,7 +305,7 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	/* A new journal overwrites the former one, which the next start must not miss by then. */
+	/* Before the found journal is overwritten, the saved state must stop expecting it. */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->copy == NULL)
@@ -336,7 +321,10 @@ own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
 	return true;
 }
 
-/* What is safe may be on the replicas only, and the next start must not miss what was never here. */
+/*
+ * Makes the next start expect this journal, but only when its identity is on the local disk. To be
+ * safe is not enough, because safe data may be on the replicas only.
+ */
 static void
 note_identity(OwnJournal *own)
 {
@@ -353,7 +341,7 @@ note_identity(OwnJournal *own)
 		keeper_set_own(own->keeper, own->tap.journal);
 }
 
-/* The node's state may get lost, and its journal must still not enter the same cluster twice. */
+/* Stores the cluster's ID, so that the journal cannot enter it twice if the state gets lost. */
 static void
 name_cluster(OwnJournal *own)
 {
@@ -362,14 +350,8 @@ name_cluster(OwnJournal *own)
 	if (own->named_cluster == map->cluster || own->cluster->stage == CLUSTER_RESTORING ||
 	    !keeper_has_disk(own->keeper) || map_find_journal(map, own->tap.journal) == NULL)
 		return;
-
-	g_autofree char *name =
-		g_strdup_printf(IDENTITY_CLUSTER_PREFIX "%016" G_GINT64_MODIFIER "x", map->cluster);
-
-	if (own->named_cluster != 0)
-		vmq_sink_close(own->cluster_sink);
 	own->named_cluster = map->cluster;
-	own->cluster_sink = open_mark(own, name);
+	vmq_journal_identity_add((JournalIdentity){.cluster = map->cluster});
 }
 
 void
@@ -398,7 +380,7 @@ restart(const OwnJournal *own)
 	                 "%s cannot go on with its journal, and ends this run to join anew",
 	                 own->cluster->node_id);
 	vmq_history_close();
-	/* The program would not know any more that it was told to stop. */
+	/* A restarted program would forget the request to stop. */
 	if (vmq_stop_is_requested())
 		_exit(EXIT_SUCCESS);
 	keeper_hand_over(own->keeper);
@@ -410,17 +392,13 @@ restart(const OwnJournal *own)
 void
 own_journal_note_stop(OwnJournal *own)
 {
-	g_autofree char *stopped =
-		g_strdup_printf(IDENTITY_STOPPED "%" G_GUINT64_FORMAT " %" G_GUINT64_FORMAT,
-	                        own->tap.released_extent.round, own->tap.released_extent.n_units);
-
 	if (own->state == OWN_RETIRED)
-		own->end_sink = open_mark(own, VMQ_SINK_RETIRED);
+		vmq_journal_identity_add((JournalIdentity){.is_retired = true});
 	else if (own->state == OWN_RUNNING)
-		own->end_sink = open_mark(own, stopped);
+		vmq_journal_identity_add((JournalIdentity){.stopped_at = own->tap.released_extent});
 }
 
-/* The map may still list this node's copy, and the node that has taken over may fail. */
+/* A node without a disk first saves its copy if the map lists it, as the new writer may fail. */
 void
 own_journal_begin_anew(OwnJournal *own)
 {
@@ -461,11 +439,8 @@ own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *
 	own->cluster = cluster;
 	own->keeper = keeper;
 	own->tap.agent = agent;
-	own->found = own->found_at_start = identity->found;
-	own->is_marked = identity->is_marked;
-	own->was_alone = identity->was_alone;
-	own->stopped_at = identity->stopped_at;
-	own->end_sink = VMQ_ADDR_NONE;
+	own->found = identity->found;
+	own->at_start = *identity;
 	return own;
 }
 
@@ -474,10 +449,6 @@ own_journal_free(OwnJournal *own)
 {
 	if (own == NULL)
 		return;
-	if (own->named_cluster != 0)
-		vmq_sink_close(own->cluster_sink);
-	if (!vmq_addr_is_none(own->end_sink))
-		vmq_sink_close(own->end_sink);
 	tap_clear(&own->tap);
 	g_clear_pointer(&own->copy, vmq_journal_copy_free);
 	g_free(own);

@@ -2,16 +2,11 @@
 /*
  * own_journal.h - starts and ends this broker's own journal, as the agent decides
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. The *agent* (agent.h) makes this node's
- * failover decisions. The *keeper* (replication/keeper.h) stores this node's replicas.
+ * The broker can restore only one journal, once. So it waits until the cluster map (store/map.h)
+ * says which journal this node writes. If another node takes that over, the program restarts.
  *
- * The broker can restore only one journal, once. So it waits until the map says which journal this
- * node writes. If another node takes that over, this one has to restart its program.
- *
- * The journal that was *found* on the disk at the start may be a different one, which has failed
- * over meanwhile. While it still counts as a copy, it is turned into a replica before the new
- * journal overwrites it.
+ * The found journal (identity.h) may be a different one, which has failed over meanwhile. While it
+ * still counts as a copy, it is *vacated*: turned into a replica before the new one overwrites it.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */

@@ -94,9 +94,6 @@ typedef struct Udp        Udp;
 /* Another one: the process of its agent. */
 #define CLUSTER_KEY_AGENT "x.agent"
 
-/* A journal of the map has a sink of this name, followed by its identity. */
-#define CLUSTER_JOURNAL_PREFIX "cluster/journal/"
-
 /* The environment of a stand-in has the name of the dead node, which main.c reads, too. */
 #define STAND_IN_FOR "VMQ_STAND_IN"
 
@@ -190,8 +187,7 @@ struct Cluster {
 	GPtrArray   *pending_links; /* accepted links whose handshake is not finished */
 	VmqTimer    *gossip_timer;
 	VmqTimer    *goodbye_timer; /* runs at the end, until peers have all messages */
-	VmqAddr      self;          /* a sink by which the journal remembers link.process */
-	VmqAddr      identity;      /* and one for CLUSTER_JOURNAL_PREFIX */
+	VmqAddr          self;          /* a sink by which the journal remembers link.process */
 	VmqJournalWatch *journal_watch;
 	int64_t          compare_ms;   /* when retained messages are compared with peers next */
 	uint64_t         n_unverified; /* datagrams that have been added to the counter */
