@@ -12,6 +12,7 @@
  *   | conn_out.c      the packets that a client is sent
  *   | conn_subacks.c  SUBACKs that wait for other nodes
  *   | conn.c          states, the timer, closing; the owner of the pauses (pause.h)
+ *     conn_shed.c     load shedding
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_rights.c   packets that wait for the rights service
@@ -19,6 +20,7 @@
  *     conn_rate.c     the limits for the rate of publishing
  *     conn_gate.c     large messages that wait for room
  *     conn_large.c    large messages that are read without a copy
+ *     conn_publish.c  PUBLISH and its acknowledgement
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -347,6 +349,10 @@ void conn_free_plugin_data(Exchange *exchange);
 void conn_list_add(Conn *conn);
 void conn_list_remove(Conn *conn);
 
+/* The ends of that list; Conn.next leads to older connections. */
+Conn *conn_list_newest(void);
+Conn *conn_list_oldest(void);
+
 /* Ends the ticket of on_claim, if there is one. */
 void conn_end_claim(Conn *conn);
 
@@ -392,6 +398,10 @@ void conn_dispatch_large(Conn *conn, MqttPacket *packet,
 
 /* `bytes` begin with a packet of this size, at least GATE_LARGE_BYTES, or are a part of it. False: it is paused. */
 bool conn_admit_large(Conn *conn, VmqBytes bytes, size_t size);
+
+/* ---- conn_publish.c ---- */
+
+VmqReason conn_on_publish(Conn *conn, const MqttPacket *packet);
 
 /* ---- conn_filters.c ---- */
 

@@ -7,7 +7,7 @@ from lib.tap import run, test
 from perf import flamegraph, stacks
 from perf.stacks import KERNEL, LIBRARY, OURS, Frame
 
-FILES = {"worker.c", "stream.c", "conn.c", "conn_in.c", "session.c", "session_send.c", "window.c", "delivery.h"}
+FILES = {"worker.c", "stream.c", "conn.c", "conn_in.c", "conn_publish.c", "session.c", "session_send.c", "window.c", "delivery.h"}
 
 # The format of perf script: innermost frame first; inlined functions have no binary.
 LOOP = """\

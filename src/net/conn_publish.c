@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* conn_publish.c - a client's PUBLISH: its checks, and its acknowledgement */
+#include "net/conn_priv.h"
+
+#include "base/metrics.h"
+#include "core/denial_stats.h"
+#include "core/publish.h"
+#include "mqtt/decode.h"
+#include "mqtt/encode.h"
+#include "net/mount.h"
+#include "net/prefixes.h"
+
+#include <vibemq/log.h>
+
+static void
+set_alias(Conn *conn, uint16_t alias, VmqBytes topic)
+{
+	ConnRare *rare = conn_change_rare(conn);
+
+	if (alias > rare->n_aliases) {
+		rare->aliases = g_renew(char *, rare->aliases, alias);
+		memset(rare->aliases + rare->n_aliases, 0,
+		       (alias - rare->n_aliases) * sizeof(char *));
+		rare->n_aliases = alias;
+	}
+	g_free(rare->aliases[alias - 1]);
+	rare->aliases[alias - 1] = g_strndup((const char *) topic.data, topic.size);
+}
+
+/* Finds the topic, which the packet may name by an alias. */
+static VmqReason
+resolve_topic(Conn *conn, const MqttPublish *publish, VmqBytes *topic)
+{
+	*topic = publish->topic;
+	if (!mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS))
+		return topic->size > 0 ? VMQ_REASON_SUCCESS : VMQ_REASON_PROTOCOL_ERROR;
+
+	uint16_t alias = publish->properties.topic_alias;
+
+	if (alias == 0 || alias > conn->alias_maximum)
+		return VMQ_REASON_TOPIC_ALIAS_INVALID; /* [MQTT-3.3.2-8], [MQTT-3.3.2-9] */
+	if (topic->size > 0)
+		set_alias(conn, alias, *topic);
+	else if (alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
+		return VMQ_REASON_PROTOCOL_ERROR;
+	else
+		*topic = vmq_bytes(conn->rare->aliases[alias - 1]);
+	return VMQ_REASON_SUCCESS;
+}
+
+/*
+ * Finds the topic and adds the mount point, using the memory of `mounted`. A failure ends the
+ * connection. Failures that concern only this message are found later, and acknowledged.
+ */
+static VmqReason
+check_publish(Conn *conn, const MqttPublish *publish, VmqBytes *topic, Buf *mounted)
+{
+	if (mqtt_has(&publish->properties, MQTT_PROP_SUBSCRIPTION_ID))
+		return VMQ_REASON_PROTOCOL_ERROR; /* [MQTT-3.3.4-6] */
+	if (publish->qos > conn->max_qos)
+		return VMQ_REASON_QOS_NOT_SUPPORTED; /* [MQTT-3.2.2-11] */
+	if (publish->retain && !conn->may_retain)
+		return VMQ_REASON_RETAIN_NOT_SUPPORTED; /* [MQTT-3.2.2-14] */
+
+	VmqReason reason = resolve_topic(conn, publish, topic);
+
+	if (vmq_reason_is_failure(reason))
+		return reason;
+	return mount_topic(conn->mount, topic, mounted) ? VMQ_REASON_SUCCESS
+	                                                : VMQ_REASON_TOPIC_NAME_INVALID;
+}
+
+static VmqReason
+refuse_control(const Conn *conn, VmqBytes topic, const char *part)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	vmq_warn_limited(10000, "conn",
+	                 "publish refused: client=%s at %s: its %s has a control character "
+	                 "(limits.allow_control_characters): topic=%.*s",
+	                 conn->client.id, conn->client.address, part, (int) topic.size,
+	                 (const char *) topic.data);
+	return conn_reason_for_control(topic);
+}
+
+static void
+count_refusal(const Conn *conn, const VmqDraft *draft, const char *why)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	if (trace_is_on())
+		trace(&(TraceEvent){.client = conn->client.id,
+		                    .what = "refused",
+		                    .topic = draft->topic,
+		                    .qos = draft->qos,
+		                    .payload_size = draft->payload.size,
+		                    .detail = why});
+}
+
+static VmqReason
+refuse_by_ruling(const Conn *conn, const VmqDraft *draft)
+{
+	bool        is_denied = conn->rare->ruling == VMQ_RULING_DENY;
+	const char *why = is_denied ? "the client may not publish there" : CONN_NO_RULING;
+
+	count_refusal(conn, draft, conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why);
+	return is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_UNSPECIFIED;
+}
+
+#define PAYLOAD_TOO_LARGE "the payload is larger than limits.max_payload_size"
+
+static VmqReason
+refuse_payload(const Conn *conn, const VmqDraft *draft)
+{
+	count_refusal(conn, draft, PAYLOAD_TOO_LARGE);
+	vmq_counter_add(core.counters.payloads_too_large, 1);
+	vmq_warn_limited(
+		10000, "conn",
+		"publish refused: client=%s at %s: its payload of %zu bytes is larger than "
+		"limits.max_payload_size: topic=%.*s",
+		conn->client.id, conn->client.address, draft->payload.size, (int) draft->topic.size,
+		(const char *) draft->topic.data);
+	return VMQ_REASON_PACKET_TOO_LARGE;
+}
+
+static VmqReason
+receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
+{
+	VmqBytes topic = draft->topic;
+
+	mount_strip(conn->mount, &topic); /* it is not the client's */
+	if (G_UNLIKELY(topic.data[0] == '$')) {
+		prefixes_warn(&conn->client, topic);
+		if (conn->mount != NULL && prefixes_imitate_event(topic)) {
+			vmq_counter_add(core.counters.publishes_refused, 1);
+			return VMQ_REASON_NOT_AUTHORIZED;
+		}
+	}
+
+	const char *part = conn_find_control(topic, &publish->properties);
+
+	if (part != NULL)
+		return refuse_control(conn, topic, part);
+	/* A repeated message with QoS 2 may have been accepted before the limit was lowered. */
+	if (G_UNLIKELY(!limits_allow_payload(core_limits(), draft->payload.size)) &&
+	    !(draft->qos == 2 && session_has_published(conn->session, draft, publish->packet_id)))
+		return refuse_payload(conn, draft);
+	if (!conn_has_too_many_levels(topic))
+		return G_LIKELY(conn->rare->ruling == VMQ_RULING_ALLOW)
+		               ? session_recv_publish(conn->session, draft, publish->packet_id)
+		               : refuse_by_ruling(conn, draft);
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	vmq_info_limited(10000, "conn", "publish refused: client=%s at %s: limits.max_topic_levels",
+	                 conn->client.id, conn->client.address);
+	return VMQ_REASON_TOPIC_NAME_INVALID;
+}
+
+static void
+note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
+{
+	if (conn->rare->refusals == NULL)
+		conn_change_rare(conn)->refusals = g_new0(ConnRefusals, 1);
+
+	ConnRefusals *refusals = conn->rare->refusals;
+	const char   *text = (const char *) topic.data, *end;
+
+	g_utf8_validate_len(text, MIN(topic.size, sizeof(refusals->topic) - 1), &end);
+	*refusals = (ConnRefusals){.n = MIN(refusals->n, UINT32_MAX - 1) + 1,
+	                           .reason = reason,
+	                           .why = conn->rare->ruling_why};
+	memcpy(refusals->topic, text, (size_t) (end - text));
+	mount_strip(conn->mount, &topic);
+	if (reason == VMQ_REASON_NOT_AUTHORIZED)
+		denial_stats_add(DENIED_PUBLISH, &conn->client, topic);
+}
+
+static VmqReason
+answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is_written)
+{
+	Promise     promise = {.packet_id = publish->packet_id};
+	const char *why = NULL;
+
+	/* To a client of MQTT 3 an acknowledgement would mean success. */
+	if (reason == VMQ_REASON_UNSPECIFIED && conn->rare->ruling == VMQ_RULING_FAILED) {
+		if (conn->client.protocol != MQTT_V5)
+			return reason;
+		why = CONN_NO_RULING;
+	} else if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
+		if (conn->client.protocol != MQTT_V5)
+			return reason;
+		why = journal_is_full() ? "the disk is full"
+		      : publish->retain ? "no more messages can be retained"
+		                        : "memory for the queues of absent clients is used up";
+	} else if (reason == VMQ_REASON_PACKET_TOO_LARGE) {
+		/* MQTT does not allow that code in an acknowledgement [MQTT-3.4.2-1]. */
+		reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC;
+		why = PAYLOAD_TOO_LARGE;
+	} else if (publish->qos == 2) { /* it may be a repetition */
+		promise.unit = session_promised(conn->session);
+	} else if (is_written) {
+		promise.unit = session_unit(conn->session);
+	}
+	conn_send_ack(conn, publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, promise, reason, why);
+	return VMQ_REASON_SUCCESS;
+}
+
+VmqReason
+conn_on_publish(Conn *conn, const MqttPacket *packet)
+{
+	const MqttPublish *publish = &packet->publish;
+	Buf                scratch = {0}, mounted = {0};
+	VmqBytes           topic;
+	uint64_t           n_written = journal_bytes();
+	VmqReason          reason = check_publish(conn, publish, &topic, &mounted);
+
+	conn->client.n_received++;
+	metrics_add(core.counters.publishes_in, 1);
+	metrics_add(core.counters.payload_in, (int64_t) publish->payload.size);
+	if (vmq_reason_is_failure(reason))
+		return reason;
+
+	VmqDraft draft = {
+		.topic = topic,
+		.payload = publish->payload,
+		.expiry_s = VMQ_NO_EXPIRY,
+		.qos = publish->qos,
+		.retain = publish->retain,
+		.publisher = session_addr(conn->session),
+		.client = &conn->client,
+	};
+
+	if (publish->properties.present != 0) {
+		draft.properties = mqtt_properties_forwardable(publish->properties.raw, &scratch);
+		if (mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY))
+			draft_set_expiry(&draft, publish->properties.expiry_s);
+	}
+	publish_set_resent(publish->dup);
+	reason = receive_publish(conn, &draft, publish);
+	publish_set_resent(false);
+	if (G_UNLIKELY(conn->rare->gate != NULL))
+		gate_finish(conn->rare->gate, journal_bytes() != n_written);
+	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
+		note_refusal(conn, topic, reason);
+	buf_free(&scratch);
+	buf_free(&mounted);
+
+	if (reason == VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED)
+		return reason;
+	if (publish->qos == 0)
+		return VMQ_REASON_SUCCESS;
+	return answer_publish(conn, publish, reason, journal_bytes() != n_written);
+}
