@@ -17,9 +17,29 @@
 typedef enum {
 	VMQ_RULING_ALLOW,
 	VMQ_RULING_DENY,
-	VMQ_RULING_FAILED,  /* there was no useful answer, which is no denial */
-	VMQ_RULING_UNKNOWN, /* it has not answered yet */
+	VMQ_RULING_FAILED,    /* there was no useful answer, which is no denial */
+	VMQ_RULING_UNKNOWN,   /* it has not answered yet */
+	VMQ_RULING_BAD_TOPIC, /* the service works, but keeps failing for this packet's topic */
 } VmqRuling;
+
+static inline bool
+ruling_is_failure(VmqRuling ruling)
+{
+	return ruling == VMQ_RULING_FAILED || ruling == VMQ_RULING_BAD_TOPIC;
+}
+
+/*
+ * The Reason Strings of these two failures. Bridges keep a message that was refused with the first,
+ * so that text must never change.
+ */
+#define RULING_FAILED_TEXT    "the HTTP service has not said whether this is allowed: try again"
+#define RULING_BAD_TOPIC_TEXT "the HTTP service works, but fails for this topic"
+
+static inline const char *
+ruling_explain_failure(VmqRuling ruling)
+{
+	return ruling == VMQ_RULING_BAD_TOPIC ? RULING_BAD_TOPIC_TEXT : RULING_FAILED_TEXT;
+}
 
 /*
  * `why` is NULL with VMQ_RULING_ALLOW, and else a static string that names the service.
@@ -32,6 +52,7 @@ typedef struct VmqAsker VmqAsker;
 
 typedef enum {
 	VMQ_ASK_FOR_PACKET,    /* the client is not read meanwhile */
+	VMQ_ASK_PATIENTLY,     /* the same, and it is repeated for as long as the service is down */
 	VMQ_ASK_FOR_REVIEW,    /* its messages are queued meanwhile */
 	VMQ_ASK_STILL_GRANTED, /* a recheck of a subscription, for which nothing waits */
 	VMQ_ASK_STILL_REFUSED, /* the same for a withdrawn one */

@@ -33,7 +33,8 @@ typedef struct {
 	Guest          guest; /* the first member */
 	RightsQuestion text;
 	unsigned       worker;
-	VmqAsker      *asker; /* NULL: it was freed. That worker only */
+	bool           is_patient; /* VMQ_ASK_PATIENTLY */
+	VmqAsker      *asker;      /* NULL: it was freed. That worker only */
 
 	/* Worker 0 only, until the question has ended. */
 	HttpRights  *rights; /* NULL: it has */
@@ -207,13 +208,27 @@ choose_pause_ms(int64_t failing_ms)
 	return g_random_int_range(most_ms / 2, most_ms);
 }
 
-/* The question for a packet has failed after a yes. VMQ_RULING_UNKNOWN: the timer has it repeated. */
+static VmqRuling
+retry_later(VmqAsker *asker, int64_t pause_ms)
+{
+	vmq_counter_add(counters.repeated, 1);
+	asker->timer_job = TIMER_RETRIES;
+	vmq_timer_set(asker->timer, (unsigned) pause_ms);
+	return VMQ_RULING_UNKNOWN;
+}
+
+/* The question for a packet has failed. VMQ_RULING_UNKNOWN: the timer has it repeated. */
 static VmqRuling
 handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 {
-	int64_t now_ms = vmq_now_ms();
+	int64_t   now_ms = vmq_now_ms();
+	bool      is_bad_topic = query->answer == RIGHTS_BAD_TOPIC;
+	bool      waits = query->is_patient && !is_bad_topic;
+	VmqRuling failure = is_bad_topic ? VMQ_RULING_BAD_TOPIC : VMQ_RULING_FAILED;
 
-	if (query->answer == RIGHTS_UNUSABLE && is_in_grace(asker, access)) {
+	if (!query->text.was_granted && !waits)
+		return failure;
+	if (query->answer != RIGHTS_UNCLEAR && is_in_grace(asker, access)) {
 		asker->down_until_ms = now_ms + choose_pause_ms(PAUSE_MOST_MS);
 		vmq_counter_add(counters.graced, 1);
 		vmq_warn_limited(10000, "auth",
@@ -229,19 +244,17 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 	int64_t failing_ms = MAX(now_ms - asker->first_failed_ms, 0);
 	int64_t pause_ms = choose_pause_ms(failing_ms);
 
-	if (failing_ms >= RETRY_MS) {
-		answers_remove(asker->answers, access);
-		vmq_warn_limited(
-			10000, "auth",
-			"packets of client=%s are refused, because the HTTP service has "
-			"failed for %d s: repair it, or see rights_grace in vibemq-auth-http(7)",
-			query->text.client_id, RETRY_MS / 1000);
-		return VMQ_RULING_FAILED;
-	}
-	vmq_counter_add(counters.repeated, 1);
-	asker->timer_job = TIMER_RETRIES;
-	vmq_timer_set(asker->timer, (unsigned) MIN(pause_ms, RETRY_MS - failing_ms));
-	return VMQ_RULING_UNKNOWN;
+	if (failing_ms < RETRY_MS)
+		return retry_later(asker, MIN(pause_ms, RETRY_MS - failing_ms));
+	vmq_warn_limited(10000, "auth",
+	                 "packets of client=%s %s, because the HTTP service has failed for %d s: "
+	                 "repair it, or see rights_grace in vibemq-auth-http(7)",
+	                 query->text.client_id, waits ? "keep waiting" : "are refused",
+	                 RETRY_MS / 1000);
+	if (waits)
+		return retry_later(asker, pause_ms);
+	answers_remove(asker->answers, access);
+	return failure;
 }
 
 static void
@@ -256,7 +269,7 @@ take_answer(VmqAsker *asker, const Query *query)
 		ruling = query->answer == RIGHTS_ALLOW ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 		answers_add(asker->answers, &access, query->why, vmq_now_ms());
 		asker->last_failed_ms = asker->down_until_ms = 0;
-	} else if (text->was_granted && !text->is_review) {
+	} else if (!text->is_review) {
 		ruling = handle_failure(asker, query, &access);
 	}
 	if (ruling == VMQ_RULING_UNKNOWN)
@@ -328,8 +341,10 @@ static Query *
 query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAskPurpose purpose)
 {
 	Query  *query = g_atomic_rc_box_new0(Query);
+	bool    is_for_packet = purpose == VMQ_ASK_FOR_PACKET || purpose == VMQ_ASK_PATIENTLY;
 	int64_t ends_ms;
 
+	query->is_patient = purpose == VMQ_ASK_PATIENTLY;
 	query->guest.start = start_query;
 	query->guest.is_background =
 		purpose == VMQ_ASK_STILL_GRANTED || purpose == VMQ_ASK_STILL_REFUSED;
@@ -342,10 +357,12 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	                         .kind = access->kind,
 	                         .qos = access->qos,
 	                         .retain = access->retain,
-	                         .is_review = purpose != VMQ_ASK_FOR_PACKET};
-	query->text.was_granted = purpose == VMQ_ASK_FOR_PACKET
+	                         .is_review = !is_for_packet};
+	query->text.was_granted = is_for_packet
 	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
 	                                  : purpose == VMQ_ASK_STILL_GRANTED;
+	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
+	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	if (source != NULL) {

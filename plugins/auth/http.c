@@ -5,6 +5,7 @@
 #include "forms.h"
 #include "http_rights.h"
 #include "outage.h"
+#include "suspects.h"
 #include "wall_clock.h"
 #include "wipe.h"
 
@@ -29,6 +30,9 @@ typedef struct Service {
 	Requests  *requests; /* NULL before the first request */
 	Approvals *approvals, *superusers;
 	Outage     outages[N_ASK_KINDS];
+	Suspects   suspects[N_ASK_KINDS];
+	Question   controls
+		[N_ASK_KINDS]; /* the last one about a topic that got a yes; all zero: none */
 } Service;
 
 typedef struct {
@@ -45,8 +49,9 @@ struct HttpAsk {
 	Question         question; /* owns its strings */
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
-	bool             is_review;
+	bool             is_review, needs_cause;
 	bool             is_certified;
+	RightsAnswer     failure; /* of its own question, while it asks a control */
 	RightsAnswerFunc done;
 	void            *data;
 };
@@ -135,19 +140,106 @@ ask_new(Service *service, const char *client_id, const char *username, const cha
 }
 
 static void
+question_clear(Question *question)
+{
+	g_free(question->client_id);
+	g_free(question->username);
+	g_free(question->address);
+	g_free(question->mount);
+	g_free((char *) question->about.topic);
+	wipe_free(question->password);
+}
+
+/* For a question about a topic, which the service has granted. */
+static void
+question_copy(Question *to, const Question *from)
+{
+	question_clear(to);
+	*to = (Question){
+		.kind = from->kind,
+		.client_id = g_strdup(from->client_id),
+		.username = g_strdup(from->username),
+		.address = g_strdup(from->address),
+		.about = {g_strdup(from->about.topic), from->about.qos, from->about.retain},
+		.mount = g_strdup(from->mount),
+		.was_granted = true};
+}
+
+static guint
+question_hash(const Question *question)
+{
+	return (vmq_str_hash(question->client_id) * 31 + vmq_str_hash(question->about.topic)) * 8 +
+	       question->about.qos * 2u + question->about.retain;
+}
+
+static void
 ask_free(void *data)
 {
 	HttpAsk *ask = data;
 
-	g_free(ask->question.client_id);
-	g_free(ask->question.username);
-	g_free(ask->question.address);
-	g_free(ask->question.mount);
-	g_free((char *) ask->question.about.topic);
-	wipe_free(ask->question.password);
+	question_clear(&ask->question);
 	wipe_free(ask->identity);
 	http_rights_unref(ask->service);
 	g_free(ask);
+}
+
+static void
+finish_ask(HttpAsk *ask, RightsAnswer answer, const char *why)
+{
+	ask->done(ask->data, answer, why);
+	ask_free(ask);
+}
+
+static void
+on_control_answer(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
+{
+	HttpAsk *ask = data;
+	Service *service = ask->service;
+	AskKind  kind = ask->question.kind;
+	bool     has_passed =
+		form_read(service->form, &ask->question, status, body).kind != VERDICT_UNCLEAR;
+
+	suspects_note_control(&service->suspects[kind], has_passed);
+	if (!has_passed)
+		outage_note(&service->outages[kind], 0, true, vmq_now_ms());
+	finish_ask(ask, ask->failure, NO_ANSWER);
+}
+
+/* The topic of a control, as long as the service has allowed none. */
+#define CONTROL_TOPIC "vibemq/probe"
+
+/* A no proves less than a yes, as a service may give it without its database. */
+static void
+send_control(HttpAsk *ask)
+{
+	const Question *granted = &ask->service->controls[ask->question.kind];
+
+	if (granted->about.topic != NULL) {
+		question_copy(&ask->question, granted);
+	} else {
+		g_free((char *) ask->question.about.topic);
+		ask->question.about.topic = g_strdup(CONTROL_TOPIC);
+		ask->question.was_granted = false;
+	}
+	send_question(ask, ask->question.kind, on_control_answer, ask);
+}
+
+static void
+handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
+{
+	Suspects    *suspects = &ask->service->suspects[ask->question.kind];
+	SuspectState state =
+		!ask->needs_cause ? SUSPECT_UNPROVEN
+				  : suspects_note_failure(suspects, question_hash(&ask->question),
+	                                                  vmq_now_ms());
+
+	ask->failure = failure;
+	if (state == SUSPECT_NEEDS_CONTROL)
+		send_control(ask);
+	else if (state == SUSPECT_CONVICTED)
+		finish_ask(ask, RIGHTS_BAD_TOPIC, RULING_BAD_TOPIC_TEXT);
+	else
+		finish_ask(ask, failure, NO_ANSWER);
 }
 
 static void
@@ -157,6 +249,14 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	Verdict     verdict = read_answer(ask, status, body, error);
 	VerdictKind kind = verdict.kind;
 
+	if (kind == VERDICT_UNCLEAR) {
+		handle_topic_failure(ask, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE);
+		return;
+	}
+	suspects_note_answer(&ask->service->suspects[ask->question.kind],
+	                     question_hash(&ask->question));
+	if (kind == VERDICT_YES)
+		question_copy(&ask->service->controls[ask->question.kind], &ask->question);
 	if (kind == VERDICT_YES && ask->question.kind == ASK_SUBSCRIBE &&
 	    form_has(ask->service->form, ASK_READ)) {
 		g_autofree char *filter = (char *) ask->question.about.topic;
@@ -168,13 +268,9 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 		return;
 	}
 	if (kind == VERDICT_YES)
-		ask->done(ask->data, RIGHTS_ALLOW, NULL);
-	else if (kind == VERDICT_NO)
-		ask->done(ask->data, RIGHTS_DENY, "the HTTP service denies it");
+		finish_ask(ask, RIGHTS_ALLOW, NULL);
 	else
-		ask->done(ask->data, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE,
-		          NO_ANSWER);
-	ask_free(ask);
+		finish_ask(ask, RIGHTS_DENY, "the HTTP service denies it");
 }
 
 HttpAsk *
@@ -195,6 +291,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
 	ask->is_review = question->is_review;
+	ask->needs_cause = question->needs_cause;
 	ask->done = done;
 	ask->data = data;
 	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
@@ -313,8 +410,11 @@ clear_service(void *data)
 	requests_free(service->requests);
 	approvals_free(service->approvals);
 	approvals_free(service->superusers);
-	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
+	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
 		request_target_clear(&service->targets[kind]);
+		suspects_clear(&service->suspects[kind]);
+		question_clear(&service->controls[kind]);
+	}
 	form_free(service->form);
 }
 

@@ -33,6 +33,7 @@ typedef struct {
 	bool          retain;
 	bool          is_review;   /* it is about a subscription or will that the session has */
 	bool          was_granted; /* as in Question */
+	bool          needs_cause; /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
 } RightsQuestion;
 
 typedef enum {
@@ -40,6 +41,7 @@ typedef enum {
 	RIGHTS_DENY,
 	RIGHTS_UNUSABLE, /* down or slow; this was counted and logged */
 	RIGHTS_UNCLEAR,  /* the same for a body that is not understood */
+	RIGHTS_BAD_TOPIC, /* one of these two, while the service answers other questions (suspects.h) */
 } RightsAnswer;
 
 /* `why` is NULL with RIGHTS_ALLOW, and else a static string that names the service. */

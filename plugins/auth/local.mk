@@ -44,6 +44,7 @@ libauth_la_SOURCES = \
 	plugins/auth/scram.c plugins/auth/scram.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
 	plugins/auth/signature.c plugins/auth/signature.h \
+	plugins/auth/suspects.c plugins/auth/suspects.h \
 	plugins/auth/tokens.c plugins/auth/tokens.h \
 	plugins/auth/trust.c plugins/auth/trust.h \
 	plugins/auth/users.c plugins/auth/users.h \
@@ -93,6 +94,10 @@ tests_unit_test_auth_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_acl_SOURCES = tests/unit/test-auth-acl.c
 tests_unit_test_auth_acl_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_acl_CFLAGS = $(AUTH_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-auth-suspects
+tests_unit_test_auth_suspects_SOURCES = tests/unit/test-auth-suspects.c
+tests_unit_test_auth_suspects_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_suspects_CFLAGS = $(AUTH_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-auth-answers
 tests_unit_test_auth_answers_SOURCES = tests/unit/test-auth-answers.c
 tests_unit_test_auth_answers_LDADD = $(AUTH_TEST_LIBS)

@@ -14,6 +14,7 @@
 #include "journal/journal.h"
 #include "net/acceptor.h"
 #include "net/certificates.h"
+#include "net/disk_wait.h"
 #include "queue/stuck.h"
 #include "segment/space.h"
 #include "segment/store.h"
@@ -187,7 +188,8 @@ check_resources(VmqHealth *health)
 {
 	CertificateInfo owner;
 
-	if (journal_is_open() && (vmq_journal_is_full() || journal_is_stalled()))
+	if (journal_is_open() &&
+	    (vmq_journal_is_full() || journal_is_stalled() || disk_waits_count() > 0))
 		vmq_health_report(health, VMQ_DEGRADED, "disk_full",
 		                  space_is_out_of_inodes() ? "free some inodes by removing files"
 		                                           : "free some space",

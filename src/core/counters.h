@@ -86,7 +86,7 @@
 	COUNTER(retained_refused, "vibemq_retained_refused_total", \
 	        "Retained messages refused because of max_retained_messages or memory_limit") \
 	COUNTER(journal_refused, "vibemq_journal_refused_total", \
-	        "Messages and other requests refused because the disk of the journal was full") \
+	        "Messages and other requests refused or delayed because the disk was full") \
 	COUNTER(reserve_refused, "vibemq_reserve_refused_total", \
 	        "Messages for absent clients refused to keep memory free for a failover") \
 	COUNTER(retained_withheld, "vibemq_retained_withheld_total", \

@@ -179,6 +179,14 @@ publish_set_resent(bool value)
 	is_resent = value;
 }
 
+static _Thread_local const VmqDraft *patient;
+
+void
+publish_set_patient(const VmqDraft *draft)
+{
+	patient = draft;
+}
+
 /* What the journal has to do with a message, besides what its receivers need. */
 typedef enum {
 	KEEP_AS_NEEDED,
@@ -346,6 +354,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	if (G_UNLIKELY(reserve_level >= RESERVE_FULL) && reserve_refuses(&draft, flags))
 		return VMQ_REASON_QUOTA_EXCEEDED;
 	if (lacks_room(msg, flags, keeping)) {
+		if (given == patient)
+			return VMQ_REASON_SERVER_BUSY;
 		if (newest == NULL)
 			return refuse_for_full_disk(msg, &draft, flags);
 		/* Nobody can send a will again. With QoS 0 it is at least retained. */

@@ -31,6 +31,12 @@ VmqReason publish_submit_once(const VmqDraft *draft);
 void publish_set_resent(bool value);
 
 /*
+ * The publisher of this draft can wait. If the disk has no room for it, it has no effect, and the
+ * result is VMQ_REASON_SERVER_BUSY. NULL ends that.
+ */
+void publish_set_patient(const VmqDraft *draft);
+
+/*
  * The same as publish_submit() for a will. If it is retained, `draft->stamp` is when its client was here, and `newest`
  * as in retained_set_will(). If the will `is_kept`, the journal had it until now, and so has room
  * for it even if the disk is full. Another will that does not fit is published with QoS 0.

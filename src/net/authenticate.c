@@ -86,11 +86,14 @@ static void
 deny(Conn *conn, const Answer *answer)
 {
 	if (conn->exchange->is_early && (answer->reason == VMQ_REASON_BAD_USER_NAME_OR_PASSWORD ||
-	                                 answer->reason == VMQ_REASON_NOT_AUTHORIZED))
+	                                 answer->reason == VMQ_REASON_NOT_AUTHORIZED)) {
+		conn_set_outage(conn, OUTAGE_LOGIN);
 		conn_deny(conn, VMQ_REASON_SERVER_UNAVAILABLE,
 		          "its login has failed, but this node is not ready and may lack users");
-	else
+	} else {
+		conn_set_outage(conn, outage_from_plugin(answer->reason, OUTAGE_LOGIN));
 		conn_deny(conn, answer->reason, answer->why);
+	}
 }
 
 /* Frees the reply. */

@@ -83,6 +83,7 @@ conns_close_all(VmqReason reason)
 	stop_reason = reason;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
+		conn_set_outage(conn, OUTAGE_STOP);
 		conn_close(conn, is_outside(conn) ? reason : VMQ_REASON_SERVER_SHUTTING_DOWN,
 		           "the broker is stopping");
 	}
@@ -93,7 +94,8 @@ conns_close_all(VmqReason reason)
  * its shared group needs counts as the newest connection from then on, so that all others come before it.
  */
 static unsigned
-close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), VmqReason reason, const char *why)
+close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), OutageCause cause, VmqReason reason,
+             const char *why)
 {
 	const Conn *first_kept = NULL;
 	unsigned    n_closed = 0;
@@ -104,6 +106,7 @@ close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), VmqReason reason, 
 		if (!is_wanted(conn))
 			continue;
 		if (session_release_from_groups(conn->session)) {
+			conn_set_outage(conn, cause);
 			conn_close(conn, reason, why);
 			n_closed++;
 			continue;
@@ -126,7 +129,7 @@ can_be_sent_away(const Conn *conn)
 unsigned
 conns_close_oldest(unsigned n, VmqReason reason)
 {
-	return close_oldest(n, can_be_sent_away, reason, "the broker will stop soon");
+	return close_oldest(n, can_be_sent_away, OUTAGE_STOP, reason, "the broker will stop soon");
 }
 
 static bool
@@ -139,7 +142,7 @@ can_go_elsewhere(const Conn *conn)
 unsigned
 conns_send_elsewhere(unsigned n)
 {
-	return close_oldest(n, can_go_elsewhere, VMQ_REASON_USE_ANOTHER_SERVER,
+	return close_oldest(n, can_go_elsewhere, OUTAGE_REBALANCE, VMQ_REASON_USE_ANOTHER_SERVER,
 	                    "an operator rebalances the cluster");
 }
 
@@ -164,6 +167,7 @@ conn_close_if_cut_off(Conn *conn)
 	if (!is_cut_off || !has_persistent_session(conn))
 		return false;
 	conn->normal_end = true; /* without its will: the client has not failed, and goes elsewhere */
+	conn_set_outage(conn, OUTAGE_CUT_OFF);
 	conn_deny(conn,
 	          conn->state == CONN_ACTIVE ? VMQ_REASON_USE_ANOTHER_SERVER
 	                                     : VMQ_REASON_SERVER_UNAVAILABLE,
@@ -344,6 +348,22 @@ get_alive_ms(const Conn *conn)
 	return MAX(conn->last_seen_ms, conn->rare->progress.alive_ms);
 }
 
+/* Such a pause has no end of its own, so the keep alive must notice a client that has died. */
+static bool
+waits_in_outage(const Conn *conn)
+{
+	return conn_is_patient(conn) &&
+	       (pause_has(conn->paused, PAUSE_DISK) || pause_has(conn->paused, PAUSE_RIGHTS));
+}
+
+static int64_t
+get_heard_ms(const Conn *conn)
+{
+	if (!pause_stops_keep_alive(conn->paused))
+		return get_alive_ms(conn);
+	return vmq_now_ms() - (waits_in_outage(conn) ? stream_get_silence_ms(conn->stream) : 0);
+}
+
 /* When an active client has to be checked next; INT64_MAX: never. */
 static int64_t
 next_due_ms(const Conn *conn)
@@ -351,8 +371,7 @@ next_due_ms(const Conn *conn)
 	int64_t now_ms = vmq_now_ms(), due_ms = INT64_MAX;
 
 	if (conn->keep_alive_s != 0) /* one and a half times the interval [MQTT-3.1.2-22] */
-		due_ms = (pause_stops_keep_alive(conn->paused) ? now_ms : get_alive_ms(conn)) +
-		         conn->keep_alive_s * 1500LL;
+		due_ms = get_heard_ms(conn) + conn->keep_alive_s * 1500LL;
 	if (conn->exchange != NULL)
 		due_ms = MIN(due_ms, conn->exchange->due_ms);
 	if (conn->expires_ms != 0)
@@ -407,7 +426,7 @@ check_keep_alive(Conn *conn)
 		update_progress(conn);
 	if (next_due_ms(conn) > vmq_now_ms()) {
 		conn_set_timer(conn);
-	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn)) {
+	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn) && !waits_in_outage(conn)) {
 		vmq_counter_add(core.counters.slow_transfers, 1);
 		conn_close(conn, VMQ_REASON_KEEP_ALIVE_TIMEOUT,
 		           "keep alive exceeded: a packet is slower than limits.min_transfer_rate");
@@ -430,6 +449,7 @@ on_timer(Timer *timer)
 		           "the handshake took longer than limits.connect_timeout");
 	} else if (conn->exchange != NULL && conn->exchange->due_ms <= vmq_now_ms()) {
 		log_silent_plugin(conn);
+		conn_set_outage(conn, conn->exchange->serial != 0 ? OUTAGE_LOGIN : OUTAGE_NONE);
 		conn_close(conn, VMQ_REASON_NOT_AUTHORIZED, "re-authentication took too long");
 	} else if (conn->expires_ms != 0 && conn->expires_ms <= vmq_now_ms()) {
 		conn_close(conn, VMQ_REASON_MAXIMUM_CONNECT_TIME,
@@ -604,6 +624,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->former_timer);
 		pause_watch_stop(conn->rare->watch);
 		g_clear_pointer(&conn_change_rare(conn)->gate, gate_ticket_free);
+		g_clear_pointer(&conn_change_rare(conn)->disk_wait, disk_wait_free);
 	}
 	journal_wait_stop(&conn->wait);
 	g_clear_pointer(&conn->subacks, subacks_free);
@@ -612,7 +633,8 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
 		recent_note_end(&conn->client, conn->mount, reason, why,
-		                conn->rare->refusals != NULL ? conn->rare->refusals->n : 0);
+		                conn->rare->refusals != NULL ? conn->rare->refusals->n : 0,
+		                outage_is_hidden(conn->outage, &conn->client));
 	else if (conn->client.id != NULL)
 		recent_note_refusal(&conn->client, conn->mount, why);
 	if (trace_is_on())

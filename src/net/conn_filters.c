@@ -11,6 +11,7 @@
 #include "mqtt/topic.h"
 #include "net/mount.h"
 #include "net/prefixes.h"
+#include "session/inspect.h"
 #include "session/rights.h"
 
 #include <vibemq/log.h>
@@ -75,6 +76,32 @@ get_ruling(const Subscribing *work, size_t ahead)
 	return rulings.data != NULL && i < rulings.size ? rulings.data[i] : VMQ_RULING_ALLOW;
 }
 
+static VmqReason
+refuse_without_ruling(const Conn *conn, Subscribing *work)
+{
+	if (get_ruling(work, 0) == VMQ_RULING_FAILED)
+		work->outage = OUTAGE_SERVICE;
+	return refuse_filter(conn, VMQ_REASON_UNSPECIFIED,
+	                     ruling_explain_failure(get_ruling(work, 0)), &work->why);
+}
+
+/* The session has answered "Quota exceeded". */
+static VmqReason
+refuse_for_quota(const Conn *conn, const char *filter, Subscribing *work)
+{
+	uint32_t    most = core_limits()->max_subscriptions;
+	const char *limit = "limits.max_subscriptions";
+
+	if (most == 0 || session_inspect(conn->session).n_filters < most ||
+	    session_has_filter(conn->session, filter)) {
+		bool is_disk = journal_is_full() && !memory_is_short();
+
+		limit = is_disk ? "the disk is full" : "limits.memory_limit";
+		work->outage = (uint8_t) (is_disk ? conn_blame_disk(conn) : OUTAGE_MEMORY);
+	}
+	return refuse_filter(conn, VMQ_REASON_QUOTA_EXCEEDED, limit, &work->why);
+}
+
 /* `rest` has the filters after this one. `granted`, if not NULL, gets the filter unless it is refused. */
 static VmqReason
 subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscribing *work,
@@ -107,8 +134,8 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 		                     "its topic filter has a control character "
 		                     "(limits.allow_control_characters)",
 		                     why);
-	if (get_ruling(work, 0) == VMQ_RULING_FAILED)
-		return refuse_filter(conn, VMQ_REASON_UNSPECIFIED, CONN_NO_RULING, why);
+	if (ruling_is_failure(get_ruling(work, 0)))
+		return refuse_without_ruling(conn, work);
 	if (get_ruling(work, 0) != VMQ_RULING_ALLOW) {
 		if (session_has_filter(conn->session, filter)) /* perhaps with another QoS */
 			rights_doubt_consent(conn->session);
@@ -134,11 +161,7 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 
 	reason = session_subscribe(conn->session, &request);
 	if (reason == VMQ_REASON_QUOTA_EXCEEDED)
-		return refuse_filter(conn, reason,
-		                     memory_is_short()   ? "limits.memory_limit"
-		                     : journal_is_full() ? "the disk is full"
-		                                         : "limits.max_subscriptions",
-		                     why);
+		return refuse_for_quota(conn, filter, work);
 	if (granted != NULL && !vmq_reason_is_failure(reason))
 		g_ptr_array_add(granted, g_steal_pointer(&filter));
 	return reason;
@@ -198,7 +221,8 @@ decide_some(Conn *conn, Subscribing *work, VmqBytes all)
 
 		if (ruling == VMQ_RULING_UNKNOWN)
 			return false;
-		work->has_failed |= ruling == VMQ_RULING_FAILED;
+		work->has_failed |= conn->client.protocol == MQTT_V5 ? ruling == VMQ_RULING_FAILED
+		                                                     : ruling_is_failure(ruling);
 		work->n_unruled = rest.size;
 		buf_append_u8(&work->rulings, (uint8_t) ruling);
 	}
@@ -217,7 +241,8 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 	/* The only failure in a SUBACK of MQTT 3 reads as a denial, and the client would not ask again. */
 	if (work->has_failed && conn->client.protocol < MQTT_V5) {
 		vmq_counter_add(core.counters.subscribes_refused, 1);
-		conn_close_later(conn, VMQ_REASON_UNSPECIFIED, CONN_NO_RULING);
+		conn_set_outage(conn, OUTAGE_SERVICE);
+		conn_close_later(conn, VMQ_REASON_UNSPECIFIED, RULING_FAILED_TEXT);
 		return false;
 	}
 
@@ -234,6 +259,11 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 			denial_stats_add(DENIED_SUBSCRIBE, &conn->client, asked.filter);
 		if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
+		if (outage_is_hidden(work->outage, &conn->client)) {
+			conn_set_outage(conn, work->outage);
+			conn_close_later(conn, reason, work->why);
+			return false;
+		}
 		/* SUBACK of MQTT 3.1 has no code for a failure, and expects the QoS (3.8 there). */
 		if (conn->client.protocol == MQTT_V3_1 && reason == VMQ_REASON_QUOTA_EXCEEDED &&
 		    journal_is_full())
@@ -295,7 +325,9 @@ conn_on_unsubscribe(Conn *conn, const MqttPacket *packet)
 		}
 		buf_append_u8(&reasons, (uint8_t) reason);
 	}
-	if (why != NULL && conn->client.protocol != MQTT_V5) {
+	if (why != NULL &&
+	    (conn->client.protocol != MQTT_V5 || outage_is_hidden(OUTAGE_DISK, &conn->client))) {
+		conn_set_outage(conn, OUTAGE_DISK);
 		buf_free(&reasons);
 		return VMQ_REASON_QUOTA_EXCEEDED;
 	}

@@ -11,6 +11,7 @@
  *	all others			close the connection, so that the client asks again
  *
  * PUBREC is no refusal because subscribers may have the message, which the client could then repeat.
+ * With limits.hide_outages, PUBACK and PUBREC of MQTT 5 wait instead, and keep their order.
  */
 #include "net/conn_priv.h"
 
@@ -43,11 +44,18 @@ type_of(VmqBytes packet)
 }
 
 static bool
-can_only_wait(VmqBytes packet)
+is_patient_answer(const Conn *conn, MqttType type)
+{
+	return (type == MQTT_PUBACK || type == MQTT_PUBREC) && conn_is_patient(conn);
+}
+
+static bool
+can_only_wait(const Conn *conn, VmqBytes packet)
 {
 	MqttType type = type_of(packet);
 
-	return type == MQTT_PUBLISH || type == MQTT_PUBREL || type == MQTT_PUBCOMP;
+	return type == MQTT_PUBLISH || type == MQTT_PUBREL || type == MQTT_PUBCOMP ||
+	       is_patient_answer(conn, type);
 }
 
 /* Takes the first packet of `held`. False: there is none. */
@@ -102,10 +110,12 @@ refuse(Conn *conn, const HeldHead *head, VmqBytes packet)
 		"the journal is full",
 		conn->client.id, conn->client.address, mqtt_type_name(type_of(packet)));
 	if (type_of(packet) == MQTT_PUBACK && conn->client.protocol == MQTT_V5) {
+		outage_suggest_option(OUTAGE_DISK, &conn->client);
 		conn_send_ack(conn, MQTT_PUBACK, (Promise){.packet_id = head->promise.packet_id},
 		              VMQ_REASON_QUOTA_EXCEEDED, no_space);
 		return;
 	}
+	conn_set_outage(conn, OUTAGE_DISK);
 	if (type_of(packet) == MQTT_CONNACK) {
 		conn_send_refusal(conn, VMQ_REASON_QUOTA_EXCEEDED);
 		conn->normal_end = true; /* without its will: it was never connected */
@@ -121,7 +131,7 @@ decide(Conn *conn, const HeldHead *head, VmqBytes packet)
 {
 	if (!conn_has_to_wait(conn, type_of(packet), head->promise))
 		release(conn, head, packet);
-	else if (is_closing(conn) || can_only_wait(packet))
+	else if (is_closing(conn) || can_only_wait(conn, packet))
 		keep(conn, head, packet);
 	else
 		refuse(conn, head, packet);
@@ -153,10 +163,25 @@ is_safe(const Conn *conn, MqttType type, uint64_t unit)
 	               : journal_is_safe(unit);
 }
 
+static bool
+waits_in_stall(const Conn *conn, MqttType type, Promise promise)
+{
+	HeldHead head;
+
+	if (is_closing(conn) || !journal_is_safe(promise.unit))
+		return true;
+	if (!is_patient_answer(conn, type))
+		return false;
+	for (VmqBytes left = buf_bytes(&conn->held), packet; take(&left, &head, &packet);)
+		if (type_of(packet) == type)
+			return true;
+	return false;
+}
+
 bool
 conn_has_to_wait(Conn *conn, MqttType type, Promise promise)
 {
-	bool waits = journal_is_stalled() ? is_closing(conn) || !journal_is_safe(promise.unit)
+	bool waits = journal_is_stalled() ? waits_in_stall(conn, type, promise)
 	                                  : !is_safe(conn, type, session_unit(conn->session)) ||
 	                                            buf_size(&conn->held) > 0;
 

@@ -187,10 +187,10 @@ static const Handler handlers[CONN_N_STATES][MQTT_N_TYPES] = {
 
 /* Of a handler, where the name of the reason does not say which field is wrong. */
 static const char *
-explain_failure(MqttType type, VmqReason reason)
+explain_failure(const Conn *conn, MqttType type, VmqReason reason)
 {
 	if (reason == VMQ_REASON_UNSPECIFIED && type == MQTT_PUBLISH)
-		return CONN_NO_RULING;
+		return ruling_explain_failure(conn->rare->ruling);
 	if (reason != VMQ_REASON_PROTOCOL_ERROR)
 		return vmq_reason_name(reason);
 	switch ((unsigned) type) {
@@ -232,7 +232,7 @@ dispatch(Conn *conn, const MqttPacket *packet)
 	VmqReason reason = handler(conn, packet);
 
 	if (vmq_reason_is_failure(reason))
-		conn_close(conn, reason, explain_failure(packet->type, reason));
+		conn_close(conn, reason, explain_failure(conn, packet->type, reason));
 }
 
 /* Load balancers and health checks connect every few seconds, so this logs only a debug line. */

@@ -144,6 +144,9 @@ append_server_reference(const Conn *conn, VmqReason reason, Buf *properties)
 void
 conn_send_disconnect(Conn *conn, VmqReason reason, const char *why)
 {
+	if (outage_is_hidden(conn->outage, &conn->client))
+		return;
+
 	MqttDisconnect disconnect = {.reason = reason};
 	Buf            packet = worker_take_buf(worker_here()), properties = {0};
 
@@ -160,6 +163,11 @@ conn_send_disconnect(Conn *conn, VmqReason reason, const char *why)
 void
 conn_send_refusal(Conn *conn, VmqReason reason)
 {
+	vmq_counter_add(core.counters.connects_refused, 1);
+	if (outage_is_hidden(conn->outage, &conn->client))
+		return;
+	outage_suggest_option(conn->outage, &conn->client);
+
 	/* CONNACK has another reason code for a server that stops (MQTT 5.0, 3.2.2.2). */
 	MqttConnack connack = {.reason = reason == VMQ_REASON_SERVER_SHUTTING_DOWN
 	                                         ? VMQ_REASON_SERVER_UNAVAILABLE
@@ -172,7 +180,6 @@ conn_send_refusal(Conn *conn, VmqReason reason)
 	mqtt_encode_connack(&packet, conn->client.protocol, &connack);
 	buf_free(&properties);
 	conn_send(conn, &packet);
-	vmq_counter_add(core.counters.connects_refused, 1);
 }
 
 /* ---- PUBLISH ---- */

@@ -35,8 +35,10 @@
 #include "mqtt/utf8.h"
 #include "net/conn.h"
 #include "net/connect_request.h"
+#include "net/disk_wait.h"
 #include "net/inquiry.h"
 #include "net/listener.h"
+#include "net/outage.h"
 #include "net/pause.h"
 #include "net/stream.h"
 #include "run/worker.h"
@@ -86,6 +88,7 @@ typedef struct {
 	Buf         rulings; /* a VmqRuling for each filter, before the first one takes effect */
 	size_t      n_unruled;  /* bytes at the end of `filters` */
 	bool        has_failed; /* a question: the service is asked no more */
+	uint8_t     outage;     /* the OutageCause for which a filter was refused */
 	uint16_t    epoch;      /* in which it began */
 	uint32_t    id;      /* Subscription Identifier; 0: none */
 	uint16_t    packet_id;
@@ -112,6 +115,7 @@ typedef struct {
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
+	DiskWait     *disk_wait;   /* NULL: no message waits for room on the disk */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
 	const char  *close_why;
@@ -160,7 +164,11 @@ struct Conn {
 	bool is_bridge          : 1; /* MqttConnect.is_bridge */
 	bool            has_events         : 1; /* conn_events_begin() was called */
 	bool            is_downloading     : 1; /* a large packet may be on its way to the client */
+	bool    skips_messages : 1; /* the client has left while one waited: see conn_publish.c */
+	uint8_t outage         : 4; /* the OutageCause for which it is being closed */
 };
+
+G_STATIC_ASSERT(OUTAGE_N_CAUSES <= 1 << 4);
 
 ConnRare *conn_change_rare(Conn *conn);
 
@@ -177,6 +185,39 @@ conn_end_inquiry(Conn *conn)
 {
 	if (conn->rare->inquiry != NULL)
 		inquiry_free(g_steal_pointer(&conn_change_rare(conn)->inquiry));
+}
+
+/* Call this just before closing the connection for a cause that may be an outage. */
+static inline void
+conn_set_outage(Conn *conn, OutageCause cause)
+{
+	conn->outage = cause & 0xf;
+}
+
+/* Whether its messages with QoS 1 and 2 wait in an outage. MQTT 3 has no code that would refuse them. */
+static inline bool
+conn_is_patient(const Conn *conn)
+{
+	return G_UNLIKELY(core_limits()->hide_outages) && conn->client.protocol == MQTT_V5 &&
+	       !client_is_inside(&conn->client);
+}
+
+/* Whether the client has closed its side. That is known only after a pause. */
+static inline bool
+conn_has_left(const Conn *conn)
+{
+	return stream_ends_within(conn->stream, SIZE_MAX);
+}
+
+/*
+ * The cause if the disk has no room for a request of an active client. A client whose acknowledgements
+ * would free space has to be read, so it is told. A stalled journal cannot use acknowledgements.
+ */
+static inline OutageCause
+conn_blame_disk(const Conn *conn)
+{
+	return session_holds_backlog(conn->session) && !journal_is_stalled() ? OUTAGE_NONE
+	                                                                     : OUTAGE_DISK;
 }
 
 static inline void
@@ -253,7 +294,7 @@ void conn_send_step(Conn *conn, MqttType type, uint16_t packet_id, VmqReason rea
 void conn_send_suback(Conn *conn, MqttType type, uint16_t packet_id, VmqBytes reasons,
                       const char *why);
 
-/* The last packet of a connection, as far as the client can receive it; the caller closes. */
+/* The last packet, as far as the client can receive it, and none in a hidden outage; the caller closes. */
 void conn_send_disconnect(Conn *conn, VmqReason reason, const char *why);
 void conn_send_refusal(Conn *conn, VmqReason reason); /* CONNACK with a failure */
 
@@ -375,9 +416,6 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 bool conn_rate_admit(Conn *conn, size_t size);
 
 /* ---- conn_rights.c ---- */
-
-/* What a client is told if the service has given no useful answer. */
-#define CONN_NO_RULING "the HTTP service has not said whether this is allowed: try again"
 
 /* Whether the packet may be processed now; a PUBLISH then has ConnRare.ruling. If not, the client is paused. */
 bool conn_rights_admit(Conn *conn, const MqttPacket *packet);

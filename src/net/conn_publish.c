@@ -1,5 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* conn_publish.c - a client's PUBLISH: its checks, and its acknowledgement */
+/*
+ * conn_publish.c - a client's PUBLISH: its checks, and its acknowledgement
+ *
+ * In a hidden outage (outage.h) a message of MQTT 5 with QoS 1 or 2 is not refused. It waits for the
+ * rights service (conn_rights.c) or for the disk (disk_wait.h).
+ *
+ * If the client leaves meanwhile, the rest of its packets is read, since they may end with DISCONNECT.
+ * That message and all later ones with QoS 1 and 2 are skipped without an answer, so that the client
+ * sends them again in their order.
+ */
 #include "net/conn_priv.h"
 
 #include "base/metrics.h"
@@ -99,7 +108,8 @@ static VmqReason
 refuse_by_ruling(const Conn *conn, const VmqDraft *draft)
 {
 	bool        is_denied = conn->rare->ruling == VMQ_RULING_DENY;
-	const char *why = is_denied ? "the client may not publish there" : CONN_NO_RULING;
+	const char *why = is_denied ? "the client may not publish there"
+	                            : ruling_explain_failure(conn->rare->ruling);
 
 	count_refusal(conn, draft, conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why);
 	return is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_UNSPECIFIED;
@@ -172,20 +182,28 @@ note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
 		denial_stats_add(DENIED_PUBLISH, &conn->client, topic);
 }
 
+#define HAS_LEFT "the client has left while a message of it waited"
+
+static OutageCause
+find_outage(const Conn *conn, VmqReason reason)
+{
+	if (reason == VMQ_REASON_UNSPECIFIED && conn->rare->ruling == VMQ_RULING_FAILED)
+		return OUTAGE_SERVICE;
+	if (reason == VMQ_REASON_SERVER_BUSY)
+		return OUTAGE_DISK;
+	return reason == VMQ_REASON_QUOTA_EXCEEDED && journal_is_full() ? conn_blame_disk(conn)
+	                                                                : OUTAGE_NONE;
+}
+
 static VmqReason
 answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is_written)
 {
 	Promise     promise = {.packet_id = publish->packet_id};
 	const char *why = NULL;
 
-	/* To a client of MQTT 3 an acknowledgement would mean success. */
-	if (reason == VMQ_REASON_UNSPECIFIED && conn->rare->ruling == VMQ_RULING_FAILED) {
-		if (conn->client.protocol != MQTT_V5)
-			return reason;
-		why = CONN_NO_RULING;
+	if (reason == VMQ_REASON_UNSPECIFIED && ruling_is_failure(conn->rare->ruling)) {
+		why = ruling_explain_failure(conn->rare->ruling);
 	} else if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
-		if (conn->client.protocol != MQTT_V5)
-			return reason;
 		why = journal_is_full() ? "the disk is full"
 		      : publish->retain ? "no more messages can be retained"
 		                        : "memory for the queues of absent clients is used up";
@@ -202,13 +220,123 @@ answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is
 	return VMQ_REASON_SUCCESS;
 }
 
+/* Returns as a Handler, or VMQ_REASON_SERVER_BUSY if the message has to wait for the disk. */
+static VmqReason
+handle_refusal(Conn *conn, const VmqDraft *draft, const MqttPublish *publish, VmqReason reason)
+{
+	OutageCause cause = find_outage(conn, reason);
+	bool        was_waiting = conn_is_patient(conn) && cause != OUTAGE_NONE &&
+	                   reason != VMQ_REASON_QUOTA_EXCEEDED;
+
+	if (reason != VMQ_REASON_SERVER_BUSY)
+		note_refusal(conn, draft->topic, reason);
+	if (reason == VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED)
+		return reason;
+	if (publish->qos == 0)
+		return VMQ_REASON_SUCCESS;
+	if (was_waiting && conn_has_left(conn)) {
+		if (reason == VMQ_REASON_SERVER_BUSY)
+			count_refusal(conn, draft, HAS_LEFT);
+		conn->skips_messages = true;
+		return VMQ_REASON_SUCCESS;
+	}
+	if (reason == VMQ_REASON_SERVER_BUSY)
+		return reason;
+	/* To a client of MQTT 3 an acknowledgement would mean success. */
+	if (was_waiting ||
+	    (conn->client.protocol != MQTT_V5 &&
+	     (reason == VMQ_REASON_UNSPECIFIED || reason == VMQ_REASON_QUOTA_EXCEEDED))) {
+		conn_set_outage(conn, cause);
+		return reason;
+	}
+	outage_suggest_option(cause, &conn->client);
+	return answer_publish(conn, publish, reason, false);
+}
+
+static VmqReason
+receive_patiently(const Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
+{
+	publish_set_patient(conn_blame_disk(conn) == OUTAGE_DISK ? draft : NULL);
+
+	VmqReason reason = receive_publish(conn, draft, publish);
+
+	publish_set_patient(NULL);
+	return reason;
+}
+
+/* Returns as handle_refusal(). */
+static VmqReason
+process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
+{
+	uint64_t n_written = journal_bytes();
+	bool     is_patient = conn_is_patient(conn) && publish->qos > 0;
+
+	if (is_patient && conn->skips_messages) {
+		count_refusal(conn, draft, HAS_LEFT);
+		return VMQ_REASON_SUCCESS;
+	}
+	publish_set_resent(publish->dup);
+
+	VmqReason reason = is_patient ? receive_patiently(conn, draft, publish)
+	                              : receive_publish(conn, draft, publish);
+	bool      is_written = journal_bytes() != n_written;
+
+	publish_set_resent(false);
+	if (G_UNLIKELY(conn->rare->gate != NULL) && !pause_has(conn->paused, PAUSE_DISK))
+		gate_finish(conn->rare->gate, is_written);
+	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
+		return handle_refusal(conn, draft, publish, reason);
+	return publish->qos > 0 ? answer_publish(conn, publish, reason, is_written)
+	                        : VMQ_REASON_SUCCESS;
+}
+
+/* ---- waiting for the disk ---- */
+
+static void
+check_disk_wait(void *data)
+{
+	Conn *conn = data;
+
+	if (!journal_has_room(conn->rare->disk_wait->size, false) && !conn_has_left(conn) &&
+	    outage_is_hidden(conn_blame_disk(conn), &conn->client))
+		return;
+
+	/* Publishing may close the connection, which would free the message. */
+	DiskWait *wait = g_steal_pointer(&conn_change_rare(conn)->disk_wait);
+	VmqReason reason = process(conn, &wait->draft, &wait->head);
+
+	if (reason == VMQ_REASON_SERVER_BUSY) {
+		conn_change_rare(conn)->disk_wait = wait;
+		return;
+	}
+	disk_wait_free(wait);
+	if (vmq_reason_is_failure(reason))
+		conn_close(conn, reason, vmq_reason_name(reason));
+	else if (conn->state == CONN_ACTIVE)
+		conn_resume(conn, PAUSE_DISK);
+}
+
+static void
+await_disk(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
+{
+	g_assert(conn->rare->disk_wait == NULL);
+	conn_change_rare(conn)->disk_wait = disk_wait_new(draft, publish, check_disk_wait, conn);
+	conn_pause(conn, PAUSE_DISK);
+	vmq_counter_add(core.counters.journal_refused, 1);
+	vmq_warn_limited(10000, "publish",
+	                 "a message waits, because the disk of the journal is full: client=%s at "
+	                 "%s, %zu bytes. Free some space",
+	                 conn->client.id, conn->client.address, draft->payload.size);
+}
+
+/* ---- the packet ---- */
+
 VmqReason
 conn_on_publish(Conn *conn, const MqttPacket *packet)
 {
 	const MqttPublish *publish = &packet->publish;
 	Buf                scratch = {0}, mounted = {0};
 	VmqBytes           topic;
-	uint64_t           n_written = journal_bytes();
 	VmqReason          reason = check_publish(conn, publish, &topic, &mounted);
 
 	conn->client.n_received++;
@@ -232,19 +360,12 @@ conn_on_publish(Conn *conn, const MqttPacket *packet)
 		if (mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY))
 			draft_set_expiry(&draft, publish->properties.expiry_s);
 	}
-	publish_set_resent(publish->dup);
-	reason = receive_publish(conn, &draft, publish);
-	publish_set_resent(false);
-	if (G_UNLIKELY(conn->rare->gate != NULL))
-		gate_finish(conn->rare->gate, journal_bytes() != n_written);
-	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
-		note_refusal(conn, topic, reason);
+	reason = process(conn, &draft, publish);
+	if (G_UNLIKELY(reason == VMQ_REASON_SERVER_BUSY)) {
+		await_disk(conn, &draft, publish);
+		reason = VMQ_REASON_SUCCESS;
+	}
 	buf_free(&scratch);
 	buf_free(&mounted);
-
-	if (reason == VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED)
-		return reason;
-	if (publish->qos == 0)
-		return VMQ_REASON_SUCCESS;
-	return answer_publish(conn, publish, reason, journal_bytes() != n_written);
+	return reason;
 }

@@ -36,12 +36,15 @@ conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
 	Inquiry *inquiry = conn_get_inquiry(conn);
 
 	/* Each packet that a client has left behind would wait for a timeout, and its will for all. */
-	if (G_UNLIKELY(inquiry_has_just_failed(inquiry)) &&
-	    stream_ends_within(conn->stream, SIZE_MAX) &&
+	if (G_UNLIKELY(inquiry_has_just_failed(inquiry)) && conn_has_left(conn) &&
 	    (!inquiry_is_retry(inquiry) || is_will_due(conn)))
 		may_ask = false;
 
-	VmqRuling ruling = inquiry_decide(inquiry, access, may_ask ? on_wake : NULL);
+	bool is_patient = conn_is_patient(conn) && access->kind == VMQ_ACCESS_PUBLISH &&
+	                  access->qos > 0 && !conn_has_left(conn);
+	VmqRuling ruling =
+		inquiry_decide(inquiry, access, is_patient ? VMQ_ASK_PATIENTLY : VMQ_ASK_FOR_PACKET,
+	                       may_ask ? on_wake : NULL);
 
 	if (ruling == VMQ_RULING_UNKNOWN)
 		conn_pause(conn, PAUSE_RIGHTS);

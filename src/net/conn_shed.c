@@ -11,7 +11,7 @@
 /* Memory that the broker cannot free before the client does something. */
 typedef enum {
 	MEMORY_HELD,       /* packets that it has not acknowledged; subscriptions, will, aliases */
-	MEMORY_INCOMPLETE, /* a packet of which the client has sent only a part */
+	MEMORY_INCOMPLETE, /* a packet that has arrived only in part, or waits for the disk */
 	MEMORY_N_KINDS,
 } MemoryKind;
 
@@ -21,7 +21,8 @@ memory_of(const Conn *conn, MemoryKind kind)
 	if (client_is_inside(&conn->client))
 		return 0;
 	if (kind == MEMORY_INCOMPLETE)
-		return stream_get_incomplete(conn->stream);
+		return stream_get_incomplete(conn->stream) +
+		       (conn->rare->disk_wait != NULL ? conn->rare->disk_wait->size : 0);
 
 	size_t bytes = vmq_stream_get_unsent(conn->stream);
 
@@ -46,8 +47,9 @@ find_largest(MemoryKind kind)
 }
 
 static void
-shed(Conn *conn, const char *why)
+shed(Conn *conn, OutageCause cause, const char *why)
 {
+	conn_set_outage(conn, cause);
 	vmq_counter_add(core.counters.connections_shed, 1);
 	conn_close(conn, VMQ_REASON_QUOTA_EXCEEDED, why);
 }
@@ -65,7 +67,8 @@ close_large(MemoryKind kind, size_t least, size_t bytes)
 		if (size < least)
 			continue;
 		freed += size;
-		shed(conn, "it holds much of the memory, and limits.memory_limit is reached");
+		shed(conn, kind == MEMORY_HELD ? OUTAGE_NONE : OUTAGE_MEMORY,
+		     "it holds much of the memory, and limits.memory_limit is reached");
 	}
 	return freed;
 }
@@ -83,7 +86,8 @@ close_waiting(size_t bytes)
 		freed += sizeof(*conn) + stream_get_incomplete(conn->stream);
 		if (!stream_is_open(conn->stream))
 			freed += HANDSHAKE_BYTES;
-		shed(conn, "it was not let in before limits.memory_limit was reached");
+		shed(conn, OUTAGE_MEMORY,
+		     "it was not let in before limits.memory_limit was reached");
 	}
 	return freed;
 }

@@ -283,6 +283,7 @@ check_session(Conn *conn, const SessionOwner *owner)
 {
 	/* The connection was moving here when this worker closed all others. */
 	if (conn_stop_reason() != VMQ_REASON_SUCCESS) {
+		conn_set_outage(conn, OUTAGE_STOP);
 		conn_deny(conn, conn_stop_reason(), "the broker is stopping");
 		return false;
 	}
@@ -291,6 +292,7 @@ check_session(Conn *conn, const SessionOwner *owner)
 		return false;
 	if (journal_is_full() &&
 	    session_needs_disk(owner, conn->request->clean_start, conn->request->expiry_s)) {
+		conn_set_outage(conn, OUTAGE_DISK);
 		conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
 		          "the disk is full, and its session would have to be written");
 		return false;
@@ -310,6 +312,7 @@ deny_if_full(Conn *conn, const SessionOwner *owner)
 	    has_session)
 		return false;
 	vmq_counter_add(core.counters.refused_memory, 1);
+	conn_set_outage(conn, OUTAGE_MEMORY);
 	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
 	          is_tight ? "this node takes no new sessions, because it uses 90 % of "
 	                     "limits.memory_limit: add nodes, or raise the limit"
@@ -462,6 +465,7 @@ claim_session(Conn *conn)
 		return;
 	}
 	if (journal_is_full() && !has_session && !conn->request->clean_start) {
+		conn_set_outage(conn, OUTAGE_DISK);
 		conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
 		          "the disk is full, and its session may have to come from another node");
 		return;
@@ -489,10 +493,12 @@ conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, const 
 
 	if (conn == NULL || conn->state != CONN_CLAIMING)
 		return;
-	if (verdict == VMQ_ALLOW)
+	if (verdict == VMQ_ALLOW) {
 		attach_session(conn);
-	else
-		conn_deny(conn, reason, why);
+		return;
+	}
+	conn_set_outage(conn, outage_from_plugin(reason, OUTAGE_SESSION));
+	conn_deny(conn, reason, why);
 }
 
 typedef struct {
@@ -538,8 +544,7 @@ is_former_ending(const Conn *conn)
 	const Conn      *former =
                 client != NULL ? container_of((VmqClient *) client, Conn, client) : NULL;
 
-	return former != NULL && pause_is_worth_awaiting(former->paused) &&
-	       stream_ends_within(former->stream, SIZE_MAX);
+	return former != NULL && pause_is_worth_awaiting(former->paused) && conn_has_left(former);
 }
 
 static void follow_former(Conn *conn);
@@ -611,6 +616,7 @@ on_undeliverable(Mail *mail)
 	g_free(mail);
 	conn_list_add(conn);
 	stream_arrive(conn->stream);
+	conn_set_outage(conn, OUTAGE_STOP);
 	conn_close(conn, VMQ_REASON_SERVER_SHUTTING_DOWN, "the broker is stopping");
 }
 
@@ -708,7 +714,8 @@ ask_service_about_will(void *data)
 {
 	Conn     *conn = data;
 	VmqAccess access = describe_will(conn);
-	VmqRuling ruling = inquiry_decide(conn_get_inquiry(conn), &access, ask_service_about_will);
+	VmqRuling ruling = inquiry_decide(conn_get_inquiry(conn), &access, VMQ_ASK_FOR_PACKET,
+	                                  ask_service_about_will);
 
 	if (ruling == VMQ_RULING_UNKNOWN) {
 		conn_set_state(conn, CONN_AWAITING_PLUGIN);
@@ -727,6 +734,7 @@ ask_service_about_will(void *data)
 	                                             : "its will could not be checked",
 	                                   access.why != NULL ? ": " : NULL, access.why, NULL);
 
+	conn_set_outage(conn, ruling == VMQ_RULING_FAILED ? OUTAGE_SERVICE : OUTAGE_NONE);
 	conn_deny(conn, is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_SERVER_UNAVAILABLE, why);
 }
 

@@ -109,7 +109,7 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 	inquiry->on_its_way->why = why;
 	inquiry->on_its_way = NULL;
 	inquiry->failed_ms =
-		ruling == VMQ_RULING_FAILED || ruling == VMQ_RULING_UNKNOWN ? vmq_now_ms() : 0;
+		ruling_is_failure(ruling) || ruling == VMQ_RULING_UNKNOWN ? vmq_now_ms() : 0;
 	continue_review(inquiry);
 	wake_connection(inquiry);
 }
@@ -133,7 +133,7 @@ look_up(Inquiry *inquiry, Question *question, VmqAccess *access)
 
 /* If another question is on its way, its answer lets the caller try again. */
 static void
-ask(Inquiry *inquiry, Question *question, VmqAccess *access)
+ask(Inquiry *inquiry, Question *question, VmqAccess *access, VmqAskPurpose purpose)
 {
 	const VmqRightsService *service = hooks_get_service();
 
@@ -147,9 +147,7 @@ ask(Inquiry *inquiry, Question *question, VmqAccess *access)
 	                       access->retain,          VMQ_RULING_UNKNOWN, NULL};
 	inquiry->on_its_way = question;
 	inquiry->service = service;
-	service->ask(service->state, &inquiry->asker, access,
-	             question == &inquiry->of_review ? VMQ_ASK_FOR_REVIEW : VMQ_ASK_FOR_PACKET,
-	             on_ruling, inquiry);
+	service->ask(service->state, &inquiry->asker, access, purpose, on_ruling, inquiry);
 }
 
 static void
@@ -171,7 +169,7 @@ is_refused_anyway(VmqAccess access)
 }
 
 VmqRuling
-inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake)
+inquiry_decide(Inquiry *inquiry, VmqAccess *access, VmqAskPurpose purpose, InquiryWake wake)
 {
 	VmqRuling ruling = look_up(inquiry, &inquiry->of_packet, access);
 
@@ -188,7 +186,7 @@ inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake)
 	if (wake == NULL)
 		return VMQ_RULING_FAILED;
 	inquiry->wake = wake;
-	ask(inquiry, &inquiry->of_packet, access);
+	ask(inquiry, &inquiry->of_packet, access, purpose);
 	return ruling;
 }
 
@@ -242,10 +240,10 @@ review_next(Inquiry *inquiry)
 	VmqRuling ruling = look_up(inquiry, &inquiry->of_review, &access);
 
 	if (ruling == VMQ_RULING_UNKNOWN) {
-		ask(inquiry, &inquiry->of_review, &access);
+		ask(inquiry, &inquiry->of_review, &access, VMQ_ASK_FOR_REVIEW);
 		return false;
 	}
-	if (ruling == VMQ_RULING_FAILED) {
+	if (ruling_is_failure(ruling)) {
 		pause_review(inquiry, access.why);
 		return false;
 	}

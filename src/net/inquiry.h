@@ -27,7 +27,8 @@ void     inquiry_free(Inquiry *inquiry);
  * result is VMQ_RULING_FAILED instead. What on_authorize refuses is denied without a question, and then
  * access->why is NULL. After VMQ_RULING_ALLOW the caller still has to ask on_authorize.
  */
-VmqRuling inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake);
+VmqRuling inquiry_decide(Inquiry *inquiry, VmqAccess *access, VmqAskPurpose purpose,
+                         InquiryWake wake);
 
 /* What is known without a question, for an operator. `inquiry` may be NULL. */
 VmqRuling inquiry_peek(const Inquiry *inquiry, VmqAccess *access);

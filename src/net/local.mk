@@ -10,7 +10,8 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/forwarded.c src/net/forwarded.h src/net/tls_files.c \
 	src/net/certificates.c src/net/certificates.h src/net/tls_expiry.c \
 	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
-	src/net/conn_publish.c src/net/conn_shed.c \
+	src/net/conn_publish.c src/net/conn_shed.c src/net/disk_wait.c src/net/disk_wait.h \
+	src/net/outage.c src/net/outage.h \
 	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
 	src/net/conn_large.c src/net/input.c src/net/input.h src/net/stream_in.c \
 	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
@@ -24,6 +25,7 @@ libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \
 	tests/wire/certificates.py tests/wire/control_characters.py tests/wire/devices.py tests/wire/bursts.py
 dist_check_SCRIPTS += tests/wire/slow_lines.py tests/wire/small_clients.py
+dist_check_SCRIPTS += tests/wire/hidden_outages.py tests/wire/hidden_disk.py tests/cluster/hidden_outages.py
 
 if HAVE_CHECK
 NET_TEST_LIBS = libnet.la $(UNIT_LIBS)

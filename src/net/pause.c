@@ -39,6 +39,7 @@ static const PauseRules rules[PAUSE_N_REASONS] = {
 	/* A client that has gone asks the gate again, and may have to wait again. */
 	[PAUSE_GATE] = {.name = "gate", .slows = true, .gone_bytes = SIZE_MAX},
 	[PAUSE_RIGHTS] = {.name = "rights", .slows = true, .is_awaited = true},
+	[PAUSE_DISK] = {.name = "disk_full", .slows = true},
 	[PAUSE_UNREAD] = {.name = "unread", .runs_keep_alive = true},
 	[PAUSE_MEMORY] = {.name = "memory"},
 	[PAUSE_JOURNAL] = {.name = "connack"},

@@ -25,6 +25,7 @@ typedef enum {
 	PAUSE_RATE,      /* the client publishes faster than its limits allow (conn_rate.c) */
 	PAUSE_GATE,      /* its large message waits for room (conn_gate.c) */
 	PAUSE_RIGHTS,    /* its next packet waits for the rights service (conn_rights.c) */
+	PAUSE_DISK,      /* its message waits for room on the disk (conn_publish.c) */
 	PAUSE_UNREAD,    /* the client does not read its answers (conn_in.c) */
 	PAUSE_MEMORY,    /* it sends a large packet while memory is short (conn_in.c, conn.c) */
 	PAUSE_JOURNAL,   /* its CONNACK waits for the journal (connect.c) */

@@ -301,7 +301,7 @@ is_remembered(const VmqClient *client)
 
 void
 recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
-                uint32_t n_refused)
+                uint32_t n_refused, bool is_outage)
 {
 	if (!is_remembered(client))
 		return;
@@ -315,7 +315,7 @@ recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, co
 	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
 	/* If a network fails, all clients behind one address go at once, and none is at fault. */
 	if (end->lasted_ms > limits->flapping_window_ms ||
-	    reason == VMQ_REASON_ADMINISTRATIVE_ACTION)
+	    reason == VMQ_REASON_ADMINISTRATIVE_ACTION || is_outage)
 		return;
 	if (limits->flapping_by_address)
 		vmq_invoke(0, count_address, end_new(client, end->lasted_ms, why), g_free);

@@ -27,9 +27,12 @@ typedef struct {
 	const char *username, *mount; /* NULL: none */
 } RecentEnd;
 
-/* A connection has ended; or a client that has sent CONNECT was refused. */
+/*
+ * A connection has ended; or a client that has sent CONNECT was refused. An end in a hidden outage
+ * (outage.h) does not count as flapping, since a ban would outlast the outage.
+ */
 void recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
-                     uint32_t n_refused);
+                     uint32_t n_refused, bool is_outage);
 void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
 /* Appends the RecentEnd that this worker has of an identifier, at up to 100 mount points, the newest first. */

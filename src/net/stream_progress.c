@@ -34,6 +34,23 @@ vmq_stream_get_idle_ms(const VmqStream *stream)
 	return MIN(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }
 
+/* With so many unread bytes, TCP may be keeping the other side from sending more. */
+#define BLOCKED_BYTES 4096
+
+/* A sender that may be blocked counts as silent only if it does not acknowledge what it is sent. */
+int64_t
+stream_get_silence_ms(const VmqStream *stream)
+{
+	struct tcp_info info;
+
+	if (!get_tcp_info(stream, &info))
+		return 0;
+	if (tcp_get_unread(stream->watch.fd) < BLOCKED_BYTES)
+		return info.tcpi_last_data_recv;
+	return info.tcpi_retransmits > 0 ? MIN(info.tcpi_last_data_recv, info.tcpi_last_ack_recv)
+	                                 : 0;
+}
+
 static bool
 has_backlog(const VmqStream *stream)
 {

@@ -62,3 +62,14 @@ session_is_at_slow_start(const Session *session)
 	       !session->is_member && session_limits(session) == &core_limits()->of_others &&
 	       queue_can_seal(&session->queue);
 }
+
+/* Fewer bytes in flight than this are the usual traffic, and would free next to nothing. */
+#define BACKLOG_BYTES ((size_t) 1024 * 1024)
+
+bool
+session_holds_backlog(const Session *session)
+{
+	return (session->is_durable || session->is_member) &&
+	       (session_get_window_limit(session) != NULL ||
+	        session->window.bytes >= BACKLOG_BYTES);
+}

@@ -184,6 +184,9 @@ bool session_is_frozen(const Session *session, const char *filter);
 
 size_t session_in_flight_bytes(const Session *session);
 
+/* Whether stored messages, its own or those of a shared group, wait for its client's acknowledgements. */
+bool session_holds_backlog(const Session *session);
+
 /* The bytes of messages queued and in flight, if the session ends with its connection; else 0. */
 size_t session_transient_bytes(const Session *session);
 

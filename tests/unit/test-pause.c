@@ -27,6 +27,7 @@ static const struct {
 	[PAUSE_RATE] = {"rate", SLOWS | ENDS_WITH_LITTLE_LEFT | ENDS_WITH_MUCH_LEFT},
 	[PAUSE_GATE] = {"gate", SLOWS | ENDS_WITH_LITTLE_LEFT | ENDS_WITH_MUCH_LEFT},
 	[PAUSE_RIGHTS] = {"rights", SLOWS | AWAITED},
+	[PAUSE_DISK] = {"disk_full", SLOWS},
 	[PAUSE_TURN] = {"turn", AWAITED},
 	[PAUSE_UNREAD] = {"unread", TIMES_OUT},
 	[PAUSE_MEMORY] = {"memory", 0},

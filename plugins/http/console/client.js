@@ -16,6 +16,7 @@ const MAX_LINES = 500;
 const PAUSES = {journal: 'the disk or a replica is slow', worker: 'another thread is behind', queue_memory: 'queues wait for the disk',
 	peer: 'another node is slow or away', link: 'the link to another node is slow', plugin: 'a plugin is behind', rate: 'it exceeds its rate limit',
 	gate: 'a large message waits for room', rights: 'the HTTP service has not decided yet', unread: 'it does not read its answers',
+	disk_full: 'its message waits for room on the disk',
 	memory: 'a large packet waits for memory', connack: 'CONNACK waits for the journal', held: 'its answers wait for the journal',
 	suback: 'other nodes do not know its subscription yet', turn: 'other clients are served first'};
 

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * disk_wait.h - a client's message that waits for room on the disk
+ *
+ * It is a copy, so the packet does not stay in the stream, where it would hide the pings behind it.
+ *
+ * Owner: a connection.        Threads: its worker.
+ */
+#pragma once
+
+#include "mqtt/packet.h"
+#include "run/worker.h"
+
+#include <vibemq/message.h>
+
+typedef struct {
+	VmqDraft    draft; /* points into `bytes` */
+	MqttPublish head;  /* has only the flags and the packet identifier */
+	size_t      size;  /* of `bytes` */
+
+	void (*check)(void *owner);
+	void   *owner;
+	Timer   timer;
+	uint8_t bytes[];
+} DiskWait;
+
+/* Calls check(owner) several times a second, which may free it. */
+DiskWait *disk_wait_new(const VmqDraft *draft, const MqttPublish *publish,
+                        void (*check)(void *owner), void         *owner);
+void      disk_wait_free(DiskWait *wait);
+
+unsigned disk_waits_count(void); /* of all workers; any thread */

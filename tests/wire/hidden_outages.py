@@ -1,0 +1,190 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""hidden_outages.py - with limits.hide_outages, a stop or an outage of the HTTP service looks final to no client"""
+import contextlib
+
+from lib import packet as p
+from lib.control import ask, with_control
+from lib.daemon import Daemon
+from lib.deciding import Deciding
+from lib.mqtt import Closed
+from lib.tap import config, run, test, versions, within
+from lib.users import PASSWORD, login, write_users
+from lib.wait import wait_until
+
+UNSPECIFIED, BAD_PASSWORD, NOT_AUTHORIZED, UNAVAILABLE = 0x80, 0x86, 0x87, 0x88
+KEEP_ALIVE_TIMEOUT, TAKEN_OVER, KICKED, USE_ANOTHER_SERVER = 0x8D, 0x8E, 0x98, 0x9C
+OUTAGE_TEXT = "the HTTP service has not said whether this is allowed: try again"     # bridges rely on it
+
+
+class Failing(Deciding):
+    """Also fails for the login of the user "unlucky"."""
+
+    def answer(self, question):
+        return (502, {}) if question["username"] == "unlucky" else super().answer(question)
+
+
+@contextlib.contextmanager
+def started(one):
+    """The user admin is a superuser. The user "filed" is in a password file."""
+    settings = dict(one.config)
+    limits = {"hide_outages": True, **settings.pop("limits", {})}
+    broker = with_control(Daemon({"limits": limits, **settings}))
+    with contextlib.closing(Failing()) as service:
+        broker.service, service.logins["admin"] = service, {"is_superuser": True}
+        broker.settings["plugins"] = [{"name": "auth",
+                                       "sources": [{"users": write_users(broker, "filed")}, service.source()]}]
+        with broker:
+            yield broker
+
+
+def watch(broker):
+    watcher = login(broker, "admin")
+    watcher.subscribed("#")
+    return watcher
+
+
+def connect(broker, user, version=5, password=PASSWORD, **how):
+    client = broker.open(version)
+    client.connect(user, username=user, password=password, **how)
+    return client
+
+
+def await_retry(broker, name):
+    wait_until(lambda: len(broker.service.topics(name)) >= 2, 20)
+    assert ask(broker, "client", client=name)[0]["paused_by"] == "rights"
+
+
+# -- a stop
+
+@test
+def a_stop_only_closes_but_is_logged_as_before(broker):
+    ann = login(broker, "ann")
+    broker.stop()
+    ann.expect_end()
+    assert broker.logged(r"disconnected: client=ann .*the broker is stopping \(Server shutting down\)")
+
+
+@test
+def a_drain_only_closes(broker):
+    ann = login(broker, "ann")
+    ask(broker, "drain")
+    ann.expect_end()
+
+
+@test
+@config(server_reference="other.example")
+def a_stop_with_a_server_reference_keeps_its_code(broker):
+    ann = login(broker, "ann")
+    broker.stop()
+    assert ann.expect_closed(USE_ANOTHER_SERVER).properties["server_reference"] == "other.example"
+
+
+@test
+def what_is_about_the_client_keeps_its_code(broker):
+    connect(broker, "filed", password="wrong").expect_refused(BAD_PASSWORD, 4)
+    first, second = login(broker, "ann"), login(broker, "ann")
+    first.expect_closed(TAKEN_OVER)
+    second.expect(p.PUBACK, id=second.publish("no", b"", 1), reason=NOT_AUTHORIZED)
+    second.expect(p.SUBACK, id=second.subscribe("no"), reasons=[NOT_AUTHORIZED])
+    ask(broker, "kick", client="ann")
+    second.expect_closed(KICKED)
+
+
+# -- the HTTP service
+
+@test
+@versions(4, 5)
+def a_login_will_or_subscription_that_cannot_be_checked_only_closes(broker, version):
+    ann = login(broker, "ann", version=version)
+    broker.service.is_down = True
+    connect(broker, "unlucky", version).expect_end()
+    connect(broker, "bob", version, will=p.Will("will", b"", 0)).expect_end()
+    ann.subscribe("a", "b")
+    ann.expect_end()
+    assert ask(broker, "counters", counter="vibemq_connects_refused_total")[0]["value"] == 2
+    assert not broker.logged("hide_outages")
+
+
+@test
+@config(limits={"hide_outages": False})
+def without_the_option_the_log_names_it_once(broker):
+    connect(broker, "filed", password="wrong").expect_refused(BAD_PASSWORD, 4)
+    assert not broker.logged("hide_outages")
+    for _ in range(2):
+        connect(broker, "unlucky").expect_refused(UNAVAILABLE, 3)
+    ann = login(broker, "ann")
+    broker.service.is_down = True
+    assert ann.expect(p.PUBACK, id=ann.publish("a", b"", 1), reason=UNSPECIFIED).properties["reason_string"] == OUTAGE_TEXT
+    broker.await_idle()
+    assert broker.whole_log().count("set limits.hide_outages") == 1
+
+
+@test
+@within(120)
+def messages_wait_for_as_long_as_the_service_is_down(broker):
+    watcher, ann, new = watch(broker), login(broker, "ann", keep_alive=600), login(broker, "new")
+    ann.published("known", b"before", 1)
+    watcher.taken("known", b"before")
+    broker.service.is_down = True
+    broker.reload()     # ends the cached answer
+    ids = ann.publish("known", b"1", 1), ann.publish("unknown", b"2", 2), new.publish("first", b"3", 1)
+    await_retry(broker, "new")
+    wait_until(lambda: any(line.get("cause") == "auth_service" for line in ask(broker, "health")), 30)
+    wait_until(lambda: broker.logged("keep waiting, because the HTTP service has failed for 30 s"), 60)
+    ann.pinged()
+    broker.service.is_down = False
+    ann.expect_ack(p.PUBACK, ids[0])
+    ann.expect_ack(p.PUBREC, ids[1])
+    new.expect_ack(p.PUBACK, ids[2])
+    assert [payload for payload in (watcher.expect(p.PUBLISH).payload for _ in ids) if payload != b"3"] == [b"1", b"2"]
+
+
+@test
+def a_client_that_closes_or_falls_silent_while_it_waits_ends_with_its_will(broker):
+    watcher = watch(broker)
+    closing = login(broker, "closing", will=p.Will("closed", b"", 0))
+    silent = login(broker, "silent", will=p.Will("silent", b"", 0), keep_alive=4)
+    broker.service.is_down = True
+    for client in silent, closing, closing:
+        client.publish("a", b"", 1)
+    await_retry(broker, "closing")
+    closing.drop()
+    silent.expect_closed(KEEP_ALIVE_TIMEOUT, timeout=20)
+    assert {watcher.expect(p.PUBLISH, timeout=20).topic for _ in range(2)} == {"closed", "silent"}
+
+
+def gets_the_code_for_a_bad_topic(ann):
+    bad, good = ann.publish("bad", b"", 1), ann.publish("good", b"", 1)
+    refusal = ann.expect(p.PUBACK, timeout=40, id=bad, reason=UNSPECIFIED)
+    assert refusal.properties["reason_string"] == "the HTTP service works, but fails for this topic"
+    ann.expect_ack(p.PUBACK, good)
+
+
+@test
+@within(90)
+def a_topic_that_makes_a_working_service_fail_gets_the_code(broker):
+    login(broker, "bob").published("of/bob", b"", 1)
+    gets_the_code_for_a_bad_topic(login(broker, "ann"))
+    assert set(broker.service.topics("ann")) == {"bad", "good"} and len(broker.service.topics("bob")) > 1
+    assert not any(line.get("cause") for line in ask(broker, "health"))
+
+
+@test
+@within(90)
+def such_a_topic_gets_the_code_also_before_the_service_has_allowed_anything(broker):
+    gets_the_code_for_a_bad_topic(login(broker, "ann"))
+
+
+@test
+@within(90)
+def a_filter_that_makes_a_working_service_fail_gets_the_code_in_the_end(broker):
+    def has_answer():
+        ann = login(broker, "ann")
+        ann.subscribe("bad", "good")
+        with contextlib.suppress(Closed):
+            return ann.next_but_no_message().reasons
+    assert wait_until(has_answer, 60)[0] == [UNSPECIFIED, 0]
+
+
+run(given=started)
