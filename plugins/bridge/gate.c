@@ -5,6 +5,7 @@
 #include "pace.h"
 #include "spacing.h"
 
+#include <internal/rights_service.h>
 #include <vibemq/log.h>
 
 /* The most retained messages with QoS 0 that are on their way. Each of them may need a trial. */
@@ -275,6 +276,18 @@ await_room(Gate *gate, Flight *refused, MqttPacket answer)
 	                 gate->relay->problem);
 }
 
+/* The code alone means a final refusal, also at a vibemq. */
+static bool
+is_for_service_outage(const MqttAck *ack)
+{
+	VmqBytes text = ack->properties.reason_string;
+
+	return ack->reason == VMQ_REASON_UNSPECIFIED &&
+	       mqtt_has(&ack->properties, MQTT_PROP_REASON_STRING) &&
+	       text.size == strlen(RULING_FAILED_TEXT) &&
+	       memcmp(text.data, RULING_FAILED_TEXT, text.size) == 0;
+}
+
 /* For PUBACK and PUBREC. The sender would take any other for the answer to its message with that identifier. */
 static bool
 is_awaited(const Gate *gate, const Flight *flight, MqttType type)
@@ -300,6 +313,11 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 	if (is_first && !is_own && is_for_full_disk(gate, packet->ack.reason)) {
 		await_room(gate, flight, *packet);
 		return NULL;
+	}
+	if (is_first && is_for_service_outage(&packet->ack)) {
+		gate->has_suspect = refusals_postponed(gate->refusals, &flight->traits, now_ms);
+		remove_flight(gate, flight);
+		return "its HTTP service has not said whether a message is allowed";
 	}
 	if (is_first)
 		on_first_answer(gate, flight, packet, now_ms);

@@ -15,6 +15,9 @@
 /* While a broker has no room, one of so many trials shows whether that is only for retaining. */
 #define TRIALS_IF_FULL 32
 
+/* A vibemq needs some six attempts to tell a bad topic from an outage of its HTTP service. */
+#define SOON_IF_POSTPONED 10
+
 /* So many verdicts make trials needless: for a form, and for dropping. */
 #define VERDICTS_TO_CHANGE 2
 #define VERDICTS_TO_DROP   3
@@ -45,7 +48,7 @@ typedef struct {
 	uint64_t key;
 	int64_t  at_ms;
 	unsigned form; /* of its next trial */
-	unsigned n_failures, n_silences, n_deferrals;
+	unsigned n_failures, n_silences, n_deferrals, n_postponements;
 	bool     needs_trial, was_overtaken;
 } Suspect;
 
@@ -388,6 +391,15 @@ refusals_deferred(Refusals *refusals, const Traits *traits, Plan plan, int64_t n
 		return suspect->n_deferrals < n_trials;
 	suspect->form |= FORM_NO_RETAIN;
 	return true;
+}
+
+bool
+refusals_postponed(Refusals *refusals, const Traits *traits, int64_t now_ms)
+{
+	Suspect *suspect = suspect_of(refusals, traits, now_ms);
+
+	suspect->needs_trial = true;
+	return ++suspect->n_postponements < SOON_IF_POSTPONED;
 }
 
 void

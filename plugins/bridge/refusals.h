@@ -60,6 +60,9 @@ bool refusals_ended(Refusals *refusals, const Traits *traits, Plan plan, Blame b
  */
 bool refusals_deferred(Refusals *refusals, const Traits *traits, Plan plan, int64_t now_ms);
 
+/* The same if a vibemq cannot ask its HTTP service now, which no other form of the message would change. */
+bool refusals_postponed(Refusals *refusals, const Traits *traits, int64_t now_ms);
+
 /*
  * The broker answers PINGREQ, but not this message. `is_overtaken`: it has taken a later one.
  * `may_lack_qos_2`: it had no way to say that it has no QoS 2.

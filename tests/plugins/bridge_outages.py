@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""bridge_outages.py - a bridge to a vibemq whose HTTP service fails"""
+import contextlib
+
+from lib import packet as p
+from lib.bridges import Site
+from lib.daemon import Daemon
+from lib.deciding import Deciding
+from lib.tap import config, run, test, within
+from lib.users import login
+from lib.wait import wait_until
+
+
+@contextlib.contextmanager
+def started(one):
+    """Yields the site, the service of the other broker, and a client that reads everything there."""
+    with contextlib.closing(Deciding()) as service:
+        service.logins["admin"] = {"is_superuser": True}
+        auth = {"name": "auth", "sources": [service.source()]}
+        with Daemon({"limits": {"hide_outages": False, **one.config}, "plugins": [auth]}) as centre:
+            reader = login(centre, "admin")
+            reader.subscribed("t/#")
+            with Site(centre.client_address()[1], {"out": "t/#"},
+                      username="site", password="secret") as site:
+                site.await_bridge()
+                yield site, service, reader
+
+
+def questions(service, topic):
+    return [question for question in list(service.questions) if question["topic"] == topic]
+
+
+def keeps_messages(site, service, reader):
+    meter = site.client("meter")
+    service.is_down = True
+    messages = [("t/a", b"1", 1, False), ("t/b", b"2", 2, False), ("t/c", b"3", 1, True)]
+    for topic, payload, qos, retain in messages:
+        meter.published(topic, payload, qos, retain=retain)
+    wait_until(lambda: len(questions(service, "t/a")) >= 8, 90)     # more than a bad topic needs
+    service.is_down = False
+    for topic, payload, _, _ in messages:
+        reader.expect_publish(topic, payload, timeout=60)
+    reader.subscribed("t/c")
+    reader.taken("t/c", b"3", retain=True)
+    assert site.bridge()["dropped"] == 0
+
+
+def passes_a_bad_topic(site, service, reader):
+    meter = site.client("meter")
+    for topic in "t/bad", "t/good":
+        meter.published(topic, b"x", 1)
+    reader.expect(p.PUBLISH, timeout=90, topic="t/good", payload=b"x")
+    site.await_bridge(dropped=1, backlog=0)
+
+
+@test
+@within(200)
+def messages_that_were_refused_in_an_outage_are_kept(given):
+    keeps_messages(*given)
+
+
+@test
+@within(200)
+@config(hide_outages=True)
+def messages_that_have_waited_in_an_outage_are_kept(given):
+    keeps_messages(*given)
+
+
+@test
+@within(200)
+def a_topic_that_makes_the_service_fail_does_not_block_the_queue(given):
+    passes_a_bad_topic(*given)
+
+
+@test
+@within(200)
+@config(hide_outages=True)
+def such_a_topic_does_not_block_it_where_messages_wait(given):
+    passes_a_bad_topic(*given)
+
+
+run(given=started)
