@@ -85,6 +85,13 @@ forget_found(OwnJournal *own)
 	keeper_set_own(own->keeper, 0);
 }
 
+/* Returns whether the cluster no longer needs the found journal from this disk. */
+static bool
+is_dispensable(const OwnJournal *own)
+{
+	return own->at_start.is_marked && agent_count_listed(own->tap.agent, own->found) == 0;
+}
+
 static void
 on_vacated(void *data, uint64_t journal, bool has_failed)
 {
@@ -92,8 +99,7 @@ on_vacated(void *data, uint64_t journal, bool has_failed)
 
 	if (own->cluster->vacating != journal)
 		return;
-	if (!has_failed ||
-	    (own->at_start.is_marked && agent_count_listed(own->tap.agent, journal) == 0)) {
+	if (!has_failed || is_dispensable(own)) {
 		forget_found(own);
 		return;
 	}
@@ -166,7 +172,7 @@ vacate_again(OwnJournal *own)
 {
 	bool has_replica = keeper_has_replica(own->keeper, own->found);
 
-	if (own->has_stream && !has_replica)
+	if (own->has_stream && !has_replica && !is_dispensable(own))
 		return;
 	own->again_ms = 0;
 	if (!own->has_stream)
