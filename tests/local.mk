@@ -77,6 +77,7 @@ dist_check_SCRIPTS += tests/cluster/cut_off.py tests/cluster/dead_nodes.py
 dist_check_SCRIPTS += tests/cluster/filters.py tests/cluster/mapless.py
 dist_check_SCRIPTS += tests/cluster/memory.py
 dist_check_SCRIPTS += tests/cluster/folders.py tests/cluster/full_disk.py
+dist_check_SCRIPTS += tests/cluster/full_node.py
 dist_check_SCRIPTS += tests/cluster/groups.py tests/cluster/heirs.py tests/cluster/last_old_node.py
 dist_check_SCRIPTS += tests/cluster/links.py
 dist_check_SCRIPTS += tests/cluster/members.py tests/cluster/merges.py

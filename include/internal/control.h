@@ -35,3 +35,6 @@ VMQ_EXPORT void **vmq_request_get_slot(const VmqRequest *request, GDestroyNotify
 
 /* Whether the problem that was reported last follows from a drain or an orderly stop. Then its event is no warning. */
 VMQ_EXPORT void vmq_health_set_planned(VmqHealth *health, bool is_planned);
+
+/* Appends `text` to the remedy of each problem with this cause that has been reported so far. */
+VMQ_EXPORT void vmq_health_extend_remedy(VmqHealth *health, const char *cause, const char *text);

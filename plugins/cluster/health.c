@@ -6,6 +6,7 @@
 #include "relay/peer.h"
 
 #include <internal/control.h>
+#include <vibemq/journal.h>
 
 static const Agent *
 get_agent(const Cluster *cluster)
@@ -206,7 +207,7 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 				stops(agent, map_find_disk(map, map->journals[i].writer_disk)));
 		}
 	for (unsigned i = 0; i < map->n_members; i++)
-		if (loads[i].n_written == 0 &&
+		if (loads[i].n_written == 0 && !agent_awaits_room(agent, map->members[i].disk) &&
 		    agent_guess(agent, &map->members[i]) == AGENT_MEMBER_UP) {
 			vmq_health_report(
 				health, VMQ_DEGRADED, "no_journal",
@@ -273,6 +274,17 @@ check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 static void
 check_disks(const Agent *agent, const Map *map, VmqHealth *health)
 {
+	if (vmq_journal_is_full() && agent_get_journal(agent) != 0 && map->n_members > 1)
+		vmq_health_extend_remedy(
+			health, "disk_full",
+			", or stop this node if the others have room for its sessions");
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (map->members[i].disk != agent_get_disk(agent) &&
+		    agent_awaits_room(agent, map->members[i].disk))
+			vmq_health_report(health, VMQ_DEGRADED, "disk_full",
+			                  "free some space there, and it returns by itself",
+			                  "the disk of %s is full, so it serves no clients",
+			                  map->members[i].name);
 	for (unsigned i = 0; i < map->n_members; i++)
 		if (agent_get_speed(agent, map->members[i].disk) == SPEED_LASTING)
 			vmq_health_report(

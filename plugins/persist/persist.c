@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include <internal/damage.h>
+#include <internal/full_disk.h>
 #include <internal/segment.h>
 #include <internal/timeline.h>
 #include <vibemq/journal.h>
@@ -358,6 +359,7 @@ count_files(Store *store)
 	vmq_counter_add(store->counters.file_bytes,
 	                (int64_t) stats.file_bytes - (int64_t) store->n_counted_bytes);
 	store->n_counted_bytes = stats.file_bytes;
+	vmq_journal_set_file_bytes(stats.file_bytes);
 }
 
 static void

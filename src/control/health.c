@@ -95,6 +95,21 @@ vmq_health_set_planned(VmqHealth *health, bool is_planned)
 }
 
 void
+vmq_health_extend_remedy(VmqHealth *health, const char *cause, const char *text)
+{
+	for (unsigned i = 0; i < health->problems->len; i++) {
+		Problem *problem = &g_array_index(health->problems, Problem, i);
+
+		if (!g_str_equal(problem->cause, cause))
+			continue;
+
+		g_autofree char *first = problem->remedy;
+
+		problem->remedy = g_strconcat(first, text, NULL);
+	}
+}
+
+void
 vmq_health_list_down(VmqHealth *health, const char *node)
 {
 	g_ptr_array_add(health->down, g_strdup(node));

@@ -11,6 +11,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/full_disk.h>
 #include <vibemq/log.h>
 
 /* Parts of the limit, in percent. Without a disk, replicas are in memory, too, and all counts twice. */
@@ -41,6 +42,12 @@ reserve_count_retained(int sign, uint32_t payload_size)
 {
 	atomic_fetch_add_explicit(&retained_bytes, sign * ((int64_t) payload_size + MESSAGE_BYTES),
 	                          memory_order_relaxed);
+}
+
+uint64_t
+vmq_retained_get_bytes(void)
+{
+	return (uint64_t) MAX(retained_bytes, 0);
 }
 
 bool

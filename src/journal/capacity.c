@@ -6,6 +6,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/full_disk.h>
 #include <vibemq/journal.h>
 
 /* The answer of `more_room` may cost a system call, so it is used for so long. */
@@ -14,6 +15,7 @@
 static struct {
 	_Atomic bool     is_full;
 	_Atomic uint64_t room, reserve; /* vmq_journal_set_room() */
+	_Atomic uint64_t file_bytes;
 	uint64_t (*more_room)(void *store);
 } capacity = {.room = UINT64_MAX};
 
@@ -78,4 +80,16 @@ vmq_journal_set_full(VmqHost *host, bool is_full)
 {
 	(void) host;
 	atomic_store_explicit(&capacity.is_full, is_full, memory_order_relaxed);
+}
+
+void
+vmq_journal_set_file_bytes(uint64_t n_bytes)
+{
+	capacity.file_bytes = n_bytes;
+}
+
+uint64_t
+vmq_journal_get_file_bytes(void)
+{
+	return capacity.file_bytes;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plugin_api.c - functions of <vibemq/broker.h> and <vibemq/group.h> that call the core */
+#include <internal/full_disk.h>
 #include <internal/logins.h>
 #include <internal/membership.h>
 #include <internal/slices.h>
@@ -275,6 +276,12 @@ vmq_max_packet_size(VmqHost *host)
 {
 	(void) host;
 	return core_limits()->max_packet_size;
+}
+
+bool
+vmq_hides_outages(void)
+{
+	return core_limits()->hide_outages;
 }
 
 unsigned

@@ -29,6 +29,6 @@ def mounted(broker, folder, size):
 
 
 def fill(disk):
-    with contextlib.suppress(OSError), open(disk / "other", "wb", buffering=0) as file:
+    with contextlib.suppress(OSError), open(disk / "other", "ab", buffering=0) as file:
         while file.write(bytes(4096)):
             pass

@@ -303,6 +303,28 @@ sim_hang_disk(Sim *sim, unsigned nodes, int64_t ms)
 }
 
 void
+sim_fill_disk(Sim *sim, unsigned nodes, int64_t ms)
+{
+	int64_t end_ms = until(sim, "full disk", nodes, 0, ms);
+
+	for (Node *node = NULL; (node = next(sim, nodes, node)) != NULL;)
+		node->full_ms = end_ms;
+}
+
+void
+sim_take_space(Sim *sim, unsigned nodes, uint64_t n_bytes)
+{
+	for (Node *node = NULL; (node = next(sim, nodes, node)) != NULL;)
+		node->taken_bytes = n_bytes;
+}
+
+void
+sim_hide_outages(Sim *sim, bool hides_outages)
+{
+	sim->hides_outages = hides_outages;
+}
+
+void
 sim_fail_store(Sim *sim, unsigned nodes, SimStoreFault fault, int64_t ms)
 {
 	static const char *const names[] = {"late store", "mute store", "no store"};
@@ -329,7 +351,7 @@ sim_heal(Sim *sim)
 		memset(node->cut_ms, 0, sizeof(node->cut_ms));
 		memset(node->reject_ms, 0, sizeof(node->reject_ms));
 		node->down_ms = node->frozen_ms = node->delay_ms = 0;
-		node->clog_ms = node->slow_disk_ms = node->store_fault_ms = 0;
+		node->clog_ms = node->slow_disk_ms = node->store_fault_ms = node->full_ms = 0;
 	}
 }
 

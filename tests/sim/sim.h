@@ -36,6 +36,9 @@
 #define SIM_TAKEOVER_AFTER_MS 4000
 #define SIM_HANG_TIMEOUT_MS   3000
 
+#define SIM_FREE_BYTES 1000
+#define SIM_DATA_BYTES 100
+
 typedef struct Sim Sim;
 
 typedef enum {
@@ -108,6 +111,15 @@ void sim_delay(Sim *sim, unsigned nodes,
 void sim_clog(Sim *sim, unsigned nodes, int64_t ms); /* their links take no parts of journals */
 void sim_slow_disk(Sim *sim, unsigned nodes, int64_t ms);
 void sim_hang_disk(Sim *sim, unsigned nodes, int64_t ms); /* noticed after SIM_HANG_TIMEOUT_MS */
+
+/*
+ * A full disk takes no units of clients and no replicas. It has no free bytes, and any other one
+ * has SIM_FREE_BYTES, unless sim_take_space() has taken some. A node's data needs SIM_DATA_BYTES.
+ */
+void sim_fill_disk(Sim *sim, unsigned nodes, int64_t ms);
+void sim_take_space(Sim *sim, unsigned nodes, uint64_t n_bytes);
+void sim_hide_outages(Sim *sim, bool hides_outages); /* the option, for all nodes */
+
 void sim_lose_dns(Sim *sim, int64_t ms);
 
 typedef enum { STORE_LATE, STORE_MUTE /* works, but never answers */, STORE_AWAY } SimStoreFault;

@@ -31,6 +31,12 @@ sim_get_disk_ms(Node *node)
 	       sim_below(node->sim, node->slow_disk_ms > node->sim->now_ms ? slow_ms : 15);
 }
 
+bool
+sim_is_full(const Node *node)
+{
+	return node->has_disk && node->full_ms > node->sim->now_ms;
+}
+
 Copy *
 sim_find_copy(const Node *node, uint64_t journal)
 {
@@ -397,7 +403,7 @@ sim_tick_journals(Node *node)
 			load(node, copy);
 		} else if (copy->is_draining) {
 			drain(node, copy);
-		} else if (sim_below(sim, 4) == 0) {
+		} else if (!sim_is_full(node) && sim_below(sim, 4) == 0) {
 			/* When the numbers are used up, clients send units without content. */
 			unsigned unit = sim->n_units < MAX_UNITS ? sim->n_units++ : MAX_UNITS;
 
@@ -456,6 +462,10 @@ on_replace(void *data, uint64_t journal)
 static void
 on_synced(Sim *sim, const Event *event)
 {
+	if (sim_is_full(event->node)) {
+		agent_sync_failed(event->node->agent, event->a);
+		return;
+	}
 	end_sync(event);
 	agent_synced(event->node->agent, event->a, sim->now_ms);
 }

@@ -338,6 +338,19 @@ vacate(Sim *sim, Node *node, SimEnd how)
 	node->last_disk = 0;
 }
 
+static void
+tell_space(Sim *sim, Node *node)
+{
+	bool       tells = node->has_disk && !sim_is_full(node) && agent_needs_space(node->agent);
+	AgentSpace space = {.is_full = sim_is_full(node),
+	                    .may_give_up = sim->hides_outages,
+	                    .free = tells ? SIM_FREE_BYTES - node->taken_bytes : 0,
+	                    .needed_by_peers = SIM_DATA_BYTES,
+	                    .needed_to_return = SIM_DATA_BYTES};
+
+	agent_tend_space(node->agent, &space, sim->now_ms);
+}
+
 void
 sim_tick_node(Sim *sim, Node *node)
 {
@@ -353,6 +366,7 @@ sim_tick_node(Sim *sim, Node *node)
 		tell_seeds(sim, node);
 	agent_set_disk_hung(node->agent,
 	                    node->hang_unnoticed_ms <= sim->now_ms && node->hang_ms > sim->now_ms);
+	tell_space(sim, node);
 	agent_tick(node->agent, sim->now_ms);
 	sim_tick_journals(node);
 	if (agent_get_phase(node->agent) != AGENT_STOPPED && node->kill_ms > sim->now_ms)

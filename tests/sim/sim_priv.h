@@ -83,6 +83,7 @@ typedef struct {
 	uint64_t   saved_version;
 	GPtrArray *copies;
 	uint64_t   n_acknowledged;
+	uint64_t   taken_bytes; /* of its disk */
 
 	GBytes    *backup_state; /* NULL: it has no backup */
 	GPtrArray *backup_copies;
@@ -97,7 +98,7 @@ typedef struct {
 	/* until when */
 	int64_t       cut_ms[SIM_NODES], reject_ms[SIM_NODES];
 	int64_t       down_ms, frozen_ms, delay_ms, clog_ms, slow_disk_ms, store_fault_ms, kill_ms;
-	int64_t       hang_ms, hang_unnoticed_ms;
+	int64_t       hang_ms, hang_unnoticed_ms, full_ms;
 	SimStoreFault store_fault;
 } Node;
 
@@ -132,7 +133,7 @@ struct Sim {
 	GHashTable *parents; /* of GBytes: for each encoded map, the one before it */
 	bool        has_forked;
 	Units       ever_acknowledged, destroyed;
-	bool        may_overrule, is_tracing;
+	bool        may_overrule, is_tracing, hides_outages;
 	GString    *log;
 	SimCounts   counts;
 	SimVerdict  verdict;
@@ -163,6 +164,7 @@ void    sim_free_copy(void *copy);
 void    sim_copy_copies(GPtrArray *to, const GPtrArray *from); /* what is synced */
 Copy   *sim_find_copy(const Node *node, uint64_t journal);
 int64_t sim_get_disk_ms(Node *node);
+bool    sim_is_full(const Node *node);
 
 /* sim_check.c */
 void     sim_fail(Sim *sim, SimVerdict verdict, const char *format, ...) G_GNUC_PRINTF(3, 4);

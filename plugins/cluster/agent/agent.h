@@ -87,6 +87,7 @@ typedef enum {
 	HOLD_CUT, /* The node gets no journal, as it cannot reach a member that others reach. */
 	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (standing.h). */
 	HOLD_DISK_HUNG,
+	HOLD_DISK_FULL, /* The node has given up its journal, and waits for room. */
 	HOLD_STOPPING,
 } AgentHold;
 
@@ -337,6 +338,33 @@ void agent_repair_replica(Agent *agent, uint64_t journal);
  * AGENT_NO_PROBE.
  */
 void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t now_ms);
+
+/* A node gives up its journal when its disk has been full for so long, but at most so often. */
+#define AGENT_FULL_FOR_MS      20000
+#define AGENT_GIVE_UP_EVERY_MS 3600000
+
+typedef struct {
+	bool is_full;     /* The node's own journal has no room for new messages. */
+	bool may_give_up; /* This is the option hide_outages. */
+
+	/* The free bytes of the disk. They may be given as 0 unless agent_needs_space(). */
+	uint64_t free;
+
+	/* To take this node's data, each other member must have more free bytes than this. */
+	uint64_t needed_by_peers;
+
+	/* If the node gave up its journal now, it would take the next one with so many free bytes. */
+	uint64_t needed_to_return;
+} AgentSpace;
+
+/* Feeds the handling of a full disk (agent_room.c); call it before each agent_tick(). */
+void agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms);
+
+/* Returns whether this node or another one needs to know AgentSpace.free. */
+bool agent_needs_space(const Agent *agent);
+
+/* Returns whether a member of the saved map has given up its journal, and waits for room. */
+bool agent_awaits_room(const Agent *agent, uint64_t disk);
 
 /*
  * Sends the next units of a journal to its replicas; `end` is the position after them. Each call

@@ -35,6 +35,7 @@ hears_rival(const Agent *agent)
 void
 agent_greet(Agent *agent, uint64_t process)
 {
+	const AgentSpace *space = &agent->room.space;
 	Hello hello = {.disk = agent->self.disk, .cluster = founding_describe(agent->latest)};
 
 	if (agent->is_disk_hung)
@@ -49,11 +50,15 @@ agent_greet(Agent *agent, uint64_t process)
 		(agent->hold == HOLD_NAME_IN_USE && hears_rival(agent) ? HELLO_HAS_RIVAL : 0) |
 		(agent_has_orphan(agent) ? HELLO_HAS_ORPHAN : 0) |
 		(agent->roster.now_ms < agent->tells_loss_until_ms ? HELLO_FOUND_LOSS : 0) |
+		(space->is_full && space->may_give_up ? HELLO_ASKS_FOR_ROOM : 0) |
+		(agent->self.awaits_room ? HELLO_AWAITS_ROOM : 0) |
 		(agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
 	hello.flags |= speed_get_flags(&agent->speed);
 	hello.probe_ms = agent->self.has_disk ? speed_get_answer(&agent->speed) : 0;
 	g_byte_array_set_size(agent->out, 0);
 	roster_put_hello(&agent->roster, &hello, agent->out);
 	agent_put_extents(agent, agent->out);
+	if (space->free != 0 && !space->is_full)
+		wire_put_numbers(agent->out, &space->free, 1);
 	agent_send_out(agent, process);
 }

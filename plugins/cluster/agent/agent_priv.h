@@ -11,7 +11,7 @@
  * defines the other terms.
  *
  * Each file calls only those before it, in the order of the sections below: report, queries, log,
- * hello, damage, compare, journals, status, state, store. agent.c is last.
+ * hello, damage, compare, journals, room, status, state, store. agent.c is last.
  */
 #pragma once
 
@@ -19,6 +19,20 @@
 #include "agent/plan.h"
 #include "agent/standing.h"
 #include "store/builtin.h"
+
+/* What the agent knows of a full disk. */
+typedef struct {
+	AgentSpace space;
+	int64_t    full_ms; /* The node has served with a full disk since this time. */
+
+	/* The node asks the others to take over; it has asked since it got its journal. */
+	bool asks, has_asked;
+
+	/* These three are saved with the map. */
+	uint64_t gave_up_ms;    /* It last gave up its journal then (ms since 1970), or 0. */
+	uint64_t journal;       /* This is that journal; 0 once the node may take a new one. */
+	uint64_t awaited_bytes; /* So many must be free for that. */
+} Room;
 
 struct Agent {
 	const AgentOps *ops;
@@ -103,13 +117,14 @@ struct Agent {
 
 	Standing    standing;
 	Speed       speed;
+	Room        room;
 	bool        is_disk_hung;
 	bool        has_segments;
 	GHashTable *failovers; /* These are the failovers in progress, by journal, for the log. */
 
 	/*
 	 * This node asks the others to take its journal over, as it cannot reach some writer
-	 * (plan.h).
+	 * (plan.h), or as its disk is full.
 	 */
 	bool gives_way;
 
@@ -150,6 +165,9 @@ void agent_put_extents(const Agent *agent, GByteArray *out);
 /* These return how far this node's copy reaches, and what another node has said of its copy. */
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
+
+/* Returns the free bytes that another node has told behind its extents, or 0. */
+uint64_t agent_find_free_bytes(const Contact *contact);
 
 /* ---- agent_log.c: logging changes of the map ---- */
 
@@ -202,6 +220,11 @@ void agent_follow_map(Agent *agent);
 void agent_tend_journals(Agent *agent);
 bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
 bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
+
+/* ---- agent_room.c: giving up the journal for a full disk ---- */
+
+/* Notes whether `latest`, which is new and not yet saved, has taken the journal as asked. */
+void agent_note_giving_up(Agent *agent);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
 

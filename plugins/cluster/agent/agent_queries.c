@@ -85,3 +85,16 @@ agent_find_extent(const Contact *contact, uint64_t journal)
 	}
 	return (ReplicaExtent){0};
 }
+
+uint64_t
+agent_find_free_bytes(const Contact *contact)
+{
+	Reader in = {.rest = wire_view(contact->extents)};
+
+	for (uint64_t n = wire_take(&in); n > 0 && in.why == NULL; n--)
+		reader_take(&in, 3 * sizeof(uint64_t));
+
+	uint64_t n_bytes = wire_take(&in);
+
+	return in.why == NULL ? n_bytes : 0;
+}

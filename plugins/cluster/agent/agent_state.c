@@ -4,6 +4,8 @@
  *
  * The state consists of "VMQN", the format (one byte: 1), the disk ID, adding_in, the carried
  * journal and its epoch, the node's name, the latest map, the vote, and a checksum (store/wire.h).
+ * A node that has given up a journal for a full disk adds the saved fields of Room behind the
+ * vote, where versions up to 0.5.0 ignore them.
  */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
@@ -27,6 +29,7 @@ pack(const Agent *agent)
 	GByteArray *out = g_byte_array_sized_new(1024);
 	uint64_t    numbers[] = {agent->self.disk, agent->adding_in, agent->carried.id,
 	                         agent->carried.epoch};
+	uint64_t room[] = {agent->room.gave_up_ms, agent->room.journal, agent->room.awaited_bytes};
 
 	g_byte_array_append(out, (const uint8_t *) MAGIC, MAGIC_BYTES);
 	wire_put(out, FORMAT, 1);
@@ -36,6 +39,8 @@ pack(const Agent *agent)
 	if (agent->builtin != NULL)
 		builtin_pack(agent->builtin, vote);
 	wire_put_bytes(out, wire_view_array(vote));
+	if (agent->room.gave_up_ms != 0)
+		wire_put_numbers(out, room, G_N_ELEMENTS(room));
 	wire_put_checksum(out);
 	return g_byte_array_free_to_bytes(out);
 }
@@ -69,6 +74,11 @@ agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error)
 	VmqBytes map = wire_take_bytes(&in);
 
 	*vote = wire_take_bytes(&in);
+	if (in.rest.size > 0) {
+		agent->room.gave_up_ms = wire_take(&in);
+		agent->room.journal = wire_take(&in);
+		agent->room.awaited_bytes = wire_take(&in);
+	}
 	if (in.why != NULL || agent->self.disk == 0 || !wire_is_name(name, MAP_MAX_NAME))
 		return refuse(error, MAP_ERROR_DAMAGED, DAMAGED);
 	if (!agent->may_be_renamed && (name.size != strlen(agent->self.name) ||

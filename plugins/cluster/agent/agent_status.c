@@ -207,6 +207,8 @@ find_hold(Agent *agent)
 	agent->obstacle = own != NULL ? find_obstacle(agent, own) : 0;
 	if (agent->is_disk_hung)
 		return HOLD_DISK_HUNG;
+	if (agent->self.awaits_room && agent->phase < AGENT_STOPPING)
+		return HOLD_DISK_FULL;
 	if (own != NULL && agent->obstacle == 0)
 		return HOLD_NONE;
 	if (own == NULL && agent->phase >= AGENT_STOPPING)
@@ -282,10 +284,12 @@ check_way(Agent *agent)
 		          "over if it can: check the network between the two",
 		          apart->name);
 
-	bool has_healed = agent->gives_way && apart == NULL;
+	bool gave_way = agent->gives_way;
 
-	agent->gives_way = apart != NULL;
-	if (has_healed) /* at once, or the others would take its next journal, too */
+	agent->gives_way = apart != NULL || agent->room.asks;
+
+	/* At once, or the others would take its next journal, too. */
+	if (gave_way && !agent->gives_way)
 		agent_greet(agent, 0);
 }
 
@@ -301,7 +305,7 @@ agent_update_status(Agent *agent)
 		          "was taken for dead and has lost its journal: it joins with a new one");
 	else if (agent->phase == AGENT_STOPPING || agent->phase == AGENT_LEAVING)
 		continue_stop(agent);
-	if (agent->has_applied && has_journal && agent->map != NULL &&
+	if (agent->has_applied && (has_journal || agent->self.awaits_room) && agent->map != NULL &&
 	    map_find_disk(agent->map, agent->self.disk) != NULL) {
 		agent->has_applied = false;
 		if (agent->stop_within_ms != 0)
@@ -326,7 +330,7 @@ agent_get_hold_name(AgentHold hold)
 {
 	static const char *const names[] = {"none",     "founding",  "name_in_use", "disk",
 	                                    "replica",  "map",       "fenced",      "cut",
-	                                    "isolated", "disk_hung", "stopping"};
+	                                    "isolated", "disk_hung", "disk_full",   "stopping"};
 
 	G_STATIC_ASSERT(G_N_ELEMENTS(names) == HOLD_STOPPING + 1);
 	return names[hold];
@@ -518,6 +522,11 @@ agent_get_hold_text(const Agent *agent)
 		g_string_append(text,
 		                "the disk of this node does not answer, so its sessions fail over "
 		                "if they can: check the disk, or the server of the volume");
+		break;
+	case HOLD_DISK_FULL:
+		g_string_append(text,
+		                "the disk of this node is full, so it has given up its sessions: "
+		                "free some space, and it returns by itself");
 		break;
 	case HOLD_STOPPING:
 		g_string_append(text, "this node stops: clients have to use another one");

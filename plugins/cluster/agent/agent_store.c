@@ -93,6 +93,7 @@ learn(Agent *agent, const Map *map)
 	roster_note_writers(&agent->roster, agent->latest, map);
 	map_set(&agent->latest, map);
 	agent_compare_maps(agent);
+	agent_note_giving_up(agent);
 	agent->n_changes++;
 	agent->n_swaps = 0;
 	agent->swap_ms = agent->roster.now_ms;

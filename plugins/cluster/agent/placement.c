@@ -85,7 +85,8 @@ placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk)
 
 		if (member->disk == self->disk || member->is_leaving ||
 		    (needs_disk && !member->has_disk) ||
-		    (last != NULL && (last->hello.flags & HELLO_STOPPING) != 0))
+		    (last != NULL &&
+		     (last->hello.flags & (HELLO_STOPPING | HELLO_AWAITS_ROOM)) != 0))
 			continue;
 		if (heard != NULL)
 			return SUCCESSOR_HEARD;
@@ -158,7 +159,7 @@ is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, con
 
 	const Contact *contact = find_answering(self, map, writer, member->disk);
 
-	if (contact == NULL)
+	if (contact == NULL || (contact->hello.flags & HELLO_AWAITS_ROOM) != 0)
 		return false;
 	if (map_copies_has(&entry->in_sync, member->disk) ||
 	    (writer != NULL && writer_has_feed(writer, member->disk)))
@@ -226,7 +227,7 @@ bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, c
 		const Contact   *contact = roster_find(roster, member->process);
 
 		if (!roster_is_slow(roster, contact) || member->is_leaving ||
-		    (contact->hello.flags & HELLO_STOPPING) != 0 ||
+		    (contact->hello.flags & (HELLO_STOPPING | HELLO_AWAITS_ROOM)) != 0 ||
 		    map_copies_has(&entry->in_sync, member->disk) ||
 		    map_is_overruled(map, entry->id, member->disk) ||
 		    !may_list(self, map, n_voters, member->disk))
@@ -280,8 +281,10 @@ is_given_up(const Viewpoint *self, const Map *map, const Writer *writer, uint64_
 {
 	const Roster    *roster = self->roster;
 	const MapMember *member = map_find_disk(map, disk);
+	const Contact   *contact = roster_find_disk(roster, map->cluster, disk);
 
 	return self->n_replicas == 0 || member == NULL || member->is_leaving ||
+	       (contact != NULL && (contact->hello.flags & HELLO_AWAITS_ROOM) != 0) ||
 	       roster_is_member_dead(roster, map, member) ||
 	       get_silence_ms(self, writer, disk) >=
 	               roster->takeover_after_ms * (roster->is_minority ? 2 : 1);

@@ -38,6 +38,7 @@ typedef struct {
 	bool          is_builtin; /* The cluster uses the built-in store. */
 	bool          takes_over;
 	bool          is_stopping;
+	bool          awaits_room; /* The node takes no journal, as its disk is full. */
 	unsigned      n_replicas;
 	const Roster *roster;
 } Viewpoint;

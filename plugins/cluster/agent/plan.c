@@ -538,7 +538,8 @@ needs_journal(const Plan *plan)
 		if (plan->map->journals[i].writer_disk == plan->self->disk &&
 		    plan->map->journals[i].state == MAP_ACTIVE)
 			return false;
-	return plan->in->goal == PLAN_STAY && knows_who_is_there(plan) &&
+	return plan->in->goal == PLAN_STAY && !plan->self->awaits_room &&
+	       knows_who_is_there(plan) &&
 	       plan_find_apart(plan->self, plan->map, 0, UINT64_MAX) == NULL;
 }
 

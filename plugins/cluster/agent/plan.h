@@ -26,7 +26,8 @@
  * for takeover_after, although other nodes reach both, the one with the higher disk ID *gives way*:
  * its journal fails over. A node may take it only if its running process has received or written
  * the copy, as a copy that was found on disk may be old (replica_is_witnessed()). A member gets a
- * new journal only while it reaches all writers that others reach.
+ * new journal only while it reaches all writers that others reach. A node with a full disk gives
+ * way, too (agent_room.c).
  *
  * This module does no I/O and reads no clock.
  */

@@ -35,8 +35,8 @@ typedef enum {
 	HELLO_STORE_IS_BEHIND = 4,
 
 	/*
-	 * The sender cannot reach a writer that other nodes reach, so sessions cannot move. To end
-	 * that, it asks another node to take over its own journal (plan.h).
+	 * The sender asks another node to take over its journal, as it cannot reach a writer that
+	 * other nodes reach (plan.h), or as its disk is full (agent_room.c).
 	 */
 	HELLO_GIVES_WAY = 8,
 
@@ -53,6 +53,11 @@ typedef enum {
 
 	/* The sender has just set aside a copy with acknowledged units that the cluster lacks. */
 	HELLO_FOUND_LOSS = 256,
+
+	/* The sender's disk is full, so it asks the others to tell their free bytes (agent_room.c). */
+	HELLO_ASKS_FOR_ROOM = 512,
+
+	HELLO_AWAITS_ROOM = 1024, /* The sender has given up its journal, and takes no replicas. */
 } HelloFlags;
 
 #define HELLO_NOT_PROBED UINT32_MAX
@@ -81,7 +86,7 @@ typedef struct Contact {
 
 	/*
 	 * This part of the last hello says how much the process has of each journal
-	 * (agent_compare.c). It may be NULL.
+	 * (agent_compare.c), and how much room. It may be NULL.
 	 */
 	GBytes *extents;
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* disk_watch.c - tells the agent when work waits for this node's disk, and probes that disk */
+/* disk_watch.c - tells the agent when work waits for this node's disk, and measures it */
 #include "failover/disk_watch.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <internal/full_disk.h>
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
@@ -16,6 +18,24 @@
 #define PROBE_BYTES ((size_t) 384 * 1024)
 #define PROBE_FILE  "disk-probe"
 
+#define MEASURE_MS 1000
+
+/* With fewer free inodes a disk has no room, whatever its free bytes. */
+#define LEAST_INODES 64
+
+/* A peer may get the data into its own journal, and into replicas of that and of the old one. */
+#define PEER_FACTOR 2
+
+/* A disk has room when this part of it is free, or so many bytes. */
+#define ENOUGH_DIVISOR 8
+#define ENOUGH_BYTES   (UINT64_C(64) * 1024 * 1024)
+
+/* The journal has filled the disk itself if its files take this part. */
+#define BLAME_DIVISOR 3
+
+/* Retained messages take up to four times their size there, so with this part they take half. */
+#define RETAINED_DIVISOR 8
+
 typedef struct {
 	unsigned n_open;
 	int64_t  moved_ms; /* when one ended, or the first began */
@@ -24,11 +44,15 @@ typedef struct {
 struct DiskWatch {
 	VmqHost        *host;
 	Requests        requests[N_DISK_WORKS];
-	uint64_t        commit_end; /* of the one commit that is watched */
-	char           *path;
-	VmqSerial      *thread;  /* NULL until the first probe */
-	_Atomic int64_t took_ms; /* until the agent is told; then AGENT_NO_PROBE */
+	uint64_t        commit_end;    /* of the one commit that is watched */
+	char           *folder, *path; /* of the journal; of the probe */
+	VmqSerial      *thread;        /* NULL until it is first needed */
+	_Atomic int64_t took_ms;       /* until the agent is told; then AGENT_NO_PROBE */
 	VmqCounter      is_slow;
+
+	_Atomic uint64_t all_bytes, free_bytes; /* of the disk; 0 while nobody needs them */
+	_Atomic bool     is_measuring;
+	int64_t          measure_ms;
 };
 
 void
@@ -78,6 +102,17 @@ run_probe(void *data)
 	watch->took_ms = is_written ? took_ms : 0;
 }
 
+static void
+run_on_thread(DiskWatch *watch, VmqInvokeFunc func)
+{
+	if (watch->thread == NULL) {
+		watch->folder = g_strdup(vmq_shelf_get_parent());
+		watch->path = g_build_filename(watch->folder, PROBE_FILE, NULL);
+		watch->thread = vmq_serial_new();
+	}
+	vmq_serial_add(watch->thread, func, NULL, watch);
+}
+
 void
 disk_watch_probe(DiskWatch *watch)
 {
@@ -86,15 +121,63 @@ disk_watch_probe(DiskWatch *watch)
 		watch->took_ms = 0;
 		return;
 	}
-	if (watch->thread == NULL) {
-		watch->path = g_build_filename(vmq_shelf_get_parent(), PROBE_FILE, NULL);
-		watch->thread = vmq_serial_new();
+	run_on_thread(watch, run_probe);
+}
+
+/* On the thread. */
+static void
+measure(void *data)
+{
+	DiskWatch     *watch = data;
+	struct statvfs disk;
+
+	if (statvfs(watch->folder, &disk) != 0)
+		disk = (struct statvfs){0};
+	if (disk.f_files != 0 && disk.f_favail < LEAST_INODES)
+		disk.f_bavail = 0;
+	watch->all_bytes = (uint64_t) disk.f_blocks * disk.f_frsize;
+	watch->free_bytes = (uint64_t) disk.f_bavail * disk.f_frsize;
+	watch->is_measuring = false;
+}
+
+/*
+ * Only a new journal frees the files of the old one. So if that has filled the disk, the node must
+ * not wait for room, unless the data would come back, as retained messages do.
+ */
+static bool
+does_new_journal_help(uint64_t all_bytes, uint64_t file_bytes)
+{
+	return file_bytes >= all_bytes / BLAME_DIVISOR &&
+	       vmq_retained_get_bytes() < file_bytes / RETAINED_DIVISOR;
+}
+
+static void
+tell_space(DiskWatch *watch, Agent *agent, bool do_messages_wait)
+{
+	if (vmq_shelf_get_parent() == NULL || !(do_messages_wait || agent_needs_space(agent))) {
+		watch->all_bytes = watch->free_bytes = 0;
+	} else if (!watch->is_measuring && vmq_now_ms() >= watch->measure_ms) {
+		watch->is_measuring = true;
+		watch->measure_ms = vmq_now_ms() + MEASURE_MS;
+		run_on_thread(watch, measure);
 	}
-	vmq_serial_add(watch->thread, run_probe, NULL, watch);
+
+	uint64_t all = watch->all_bytes, free = watch->free_bytes;
+	uint64_t files = vmq_journal_get_file_bytes();
+	uint64_t enough = MIN(all / ENOUGH_DIVISOR, ENOUGH_BYTES);
+
+	/* The journal may still take small messages, but all of a peer wait behind a larger one. */
+	AgentSpace space = {.is_full = vmq_journal_is_full() || (do_messages_wait && free < enough),
+	                    .may_give_up = vmq_hides_outages(),
+	                    .free = free,
+	                    .needed_by_peers = PEER_FACTOR * files,
+	                    .needed_to_return = does_new_journal_help(all, files) ? 0 : enough};
+
+	agent_tend_space(agent, &space, vmq_now_ms());
 }
 
 void
-disk_watch_tick(DiskWatch *watch, Agent *agent)
+disk_watch_tick(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 {
 	bool is_awaited = false;
 
@@ -105,6 +188,7 @@ disk_watch_tick(DiskWatch *watch, Agent *agent)
 		is_awaited |= one->n_open > 0 && vmq_now_ms() - one->moved_ms >= AGENT_WAIT_MS;
 	agent_tend_disk(agent, is_awaited, atomic_exchange(&watch->took_ms, AGENT_NO_PROBE),
 	                vmq_now_ms());
+	tell_space(watch, agent, do_messages_wait);
 
 	bool is_slow = agent_get_speed(agent, agent_get_disk(agent)) == SPEED_LASTING;
 
@@ -128,6 +212,7 @@ void
 disk_watch_free(DiskWatch *watch)
 {
 	vmq_serial_free(watch->thread);
+	g_free(watch->folder);
 	g_free(watch->path);
 	g_free(watch);
 }

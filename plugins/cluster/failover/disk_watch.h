@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * disk_watch.h - measures this node's disk, for the detection of slow disks (speed.h)
+ * disk_watch.h - measures this node's disk, to tell whether it is slow (speed.h) or has room
  *
  * The *agent* (agent.h) makes this node's failover decisions. This module tells it when writes have
- * to wait. At the agent's request it runs a *probe*, a timed test write.
+ * to wait. At the agent's request it runs a *probe*, a timed test write, or measures the free space.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -39,5 +39,8 @@ void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 /* Starts a probe on a background thread. This implements AgentOps.probe_disk. */
 void disk_watch_probe(DiskWatch *watch);
 
-/* Reports waiting writes and a finished probe to the agent. Call it before each agent_tick(). */
-void disk_watch_tick(DiskWatch *watch, Agent *agent);
+/*
+ * Reports waiting writes, a finished probe and the space. Call it before each agent_tick().
+ * `do_messages_wait` says that a peer has to keep messages for which the journal has no room.
+ */
+void disk_watch_tick(DiskWatch *watch, Agent *agent, bool do_messages_wait);

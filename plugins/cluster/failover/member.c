@@ -183,7 +183,8 @@ on_timer(void *data)
 	if (may_lack_nodes(member->agent))
 		seeds_hurry(member->cluster->seeds);
 	agent_set_disk_hung(member->agent, vmq_disk_is_hung());
-	disk_watch_tick(member->disk_watch, member->agent);
+	disk_watch_tick(member->disk_watch, member->agent,
+	                vmq_now_ms() < member->cluster->no_moves_until_ms);
 	backlogs_tick(member->backlogs, member->agent, member->old_node);
 	agent_tick(member->agent, vmq_now_ms());
 	if (is_deposed(member))

@@ -117,6 +117,7 @@ get_awaited(AgentHold hold)
 		[HOLD_CUT] = "links with all members",
 		[HOLD_ISOLATED] = "links with the members that serve",
 		[HOLD_DISK_HUNG] = "its disk",
+		[HOLD_DISK_FULL] = "room on its disk",
 		[HOLD_STOPPING] = NULL,
 	};
 
@@ -216,7 +217,8 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	    hold != HOLD_STOPPING)
 		vmq_counter_add(cluster->counters.copy_behind, 1);
 
-	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG;
+	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG ||
+	                hold == HOLD_DISK_FULL;
 
 	/* A fenced node admits its clients again only when no hold at all is left. */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {

@@ -20,7 +20,7 @@ libagent_la_SOURCES = \
 	plugins/cluster/agent/standing.c plugins/cluster/agent/standing.h \
 	plugins/cluster/agent/agent_journals.c plugins/cluster/agent/agent_priv.h \
 	plugins/cluster/agent/speed.c plugins/cluster/agent/speed.h \
-	plugins/cluster/agent/agent_state.c \
+	plugins/cluster/agent/agent_room.c plugins/cluster/agent/agent_state.c \
 	plugins/cluster/agent/agent_status.c \
 	plugins/cluster/agent/agent_store.c \
 	plugins/cluster/agent/placement.c plugins/cluster/agent/placement.h \
@@ -94,6 +94,11 @@ tests_sim_test_fitness_SOURCES = tests/sim/test-fitness.c tests/sim/steps.h
 tests_sim_test_fitness_LDADD = $(SIM_LIBS)
 tests_sim_test_fitness_LDFLAGS = $(SIM_LINKING)
 tests_sim_test_fitness_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/sim/test-room
+tests_sim_test_room_SOURCES = tests/sim/test-room.c tests/sim/steps.h
+tests_sim_test_room_LDADD = $(SIM_LIBS)
+tests_sim_test_room_LDFLAGS = $(SIM_LINKING)
+tests_sim_test_room_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_sim_test_life_SOURCES = tests/sim/test-life.c tests/sim/steps.h
 tests_sim_test_life_LDADD = $(SIM_LIBS)
 tests_sim_test_life_LDFLAGS = $(SIM_LINKING)
