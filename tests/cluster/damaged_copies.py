@@ -318,7 +318,8 @@ def a_journal_that_was_compacted_alone_enters_another_cluster(nodes):
     await_whole([holder, third])
     writer.options["seeds"] = holder.options["seeds"]
     writer.spawn()
-    wait_until(lambda: writer.logged("a node of another cluster"), 60, writer.brief_log)    # its state names the old one
+    # The node's state, which is beside the journal, still belongs to the old cluster.
+    wait_until(lambda: writer.logged("a node of another cluster"), 60, writer.brief_log)
     writer.kill()
     forget_state(writer)
     writer.start()
