@@ -128,3 +128,16 @@ vmq_answer_error(VmqAnswer *answer, const char *format, ...)
 	vmq_answer_line(answer, "error");
 	vmq_answer_text(answer, "error", placed != NULL ? placed : text);
 }
+
+void
+answer_warn(VmqAnswer *answer, const char *format, ...)
+{
+	g_autofree char *text = NULL;
+	va_list          arguments;
+
+	va_start(arguments, format);
+	text = g_strdup_vprintf(format, arguments);
+	va_end(arguments);
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning", text);
+}

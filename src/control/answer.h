@@ -25,5 +25,8 @@ void answer_begin(VmqAnswer *answer, const char *node);
 VmqBytes answer_end(VmqAnswer *answer);
 void     answer_clear(VmqAnswer *answer);
 
+/* Adds a line of the type "warning". Further members may follow. */
+void answer_warn(VmqAnswer *answer, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
 /* The error in a part of one node's answer, which can only be its last line; empty: none. */
 VmqBytes answer_find_error(VmqBytes lines);

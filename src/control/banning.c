@@ -3,6 +3,7 @@
 #include "control/banning.h"
 
 #include "base/clock.h"
+#include "control/answer.h"
 #include "net/bans.h"
 #include "net/subnet.h"
 
@@ -171,9 +172,7 @@ warn_if_odd(const char *name, VmqAnswer *answer)
 {
 	if (strchr(name, '*') == NULL)
 		return;
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning",
-	                "only exactly this name is banned: * is no wildcard here");
+	answer_warn(answer, "only exactly this name is banned: * is no wildcard here");
 }
 
 static VmqAnswerState

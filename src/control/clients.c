@@ -557,9 +557,7 @@ put_refusal(const char *client_id, const RecentEnd *end, void *data)
 	    !paging_matches(end->address, found->text))
 		return true;
 	if (++found->n > REFUSALS_MOST) {
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(answer, "warning",
-		                "older refusals are left out; search for a text");
+		answer_warn(answer, "older refusals are left out; search for a text");
 		return false;
 	}
 	vmq_answer_line(answer, "refused");

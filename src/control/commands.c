@@ -329,10 +329,8 @@ request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer)
 
 		g_autofree char *doubt = text_doubt_argument(at->name, at->value, value);
 
-		if (doubt != NULL) {
-			vmq_answer_line(answer, "warning");
-			vmq_answer_text(answer, "warning", doubt);
-		}
+		if (doubt != NULL)
+			answer_warn(answer, "%s", doubt);
 	}
 }
 

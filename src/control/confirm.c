@@ -58,13 +58,6 @@ confirm_await_journal(VmqSaving *wait, VmqAnswer *answer)
 	                                    : "check the disks of this node and of its replicas");
 }
 
-static void
-put_warning(VmqAnswer *answer, const char *text)
-{
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning", text);
-}
-
 VmqAnswerState
 vmq_registry_confirm(VmqSaving *saving, VmqAnswer *answer, const char *what, const char *name,
                      const char *change)
@@ -78,7 +71,7 @@ vmq_registry_confirm(VmqSaving *saving, VmqAnswer *answer, const char *what, con
 	vmq_answer_text(answer, "name", name);
 	vmq_answer_text(answer, "change", change);
 	if (!journal_outlives_broker())
-		put_warning(answer, "the change is only in memory: add the plugin persist, so that "
+		answer_warn(answer, "the change is only in memory: add the plugin persist, so that "
 		                    "it survives a restart");
 
 	g_autofree char *nodes = registry_name_unreached();
@@ -88,6 +81,6 @@ vmq_registry_confirm(VmqSaving *saving, VmqAnswer *answer, const char *what, con
 		nodes, NULL);
 
 	if (nodes != NULL)
-		put_warning(answer, text);
+		answer_warn(answer, "%s", text);
 	return VMQ_ANSWER_DONE;
 }

@@ -2,6 +2,7 @@
 /* groups.c - the command groups. Each worker tells its part of a group; whoever asks adds them up. */
 #include "control/groups.h"
 
+#include "control/answer.h"
 #include "core/core.h"
 #include "route/router.h"
 #include "session/consumer.h"
@@ -186,12 +187,10 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	progress->has_seen_members = true;
 	if (!put_letters(answer, progress, vmq_request_get(request, "group"), most))
 		return VMQ_ANSWER_MORE;
-	if (progress->n_groups > most || progress->n_members > most) {
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(
-			answer, "warning",
+	if (progress->n_groups > most || progress->n_members > most)
+		answer_warn(
+			answer,
 			"some groups or members are left out; vibemqctl groups --all lists all");
-	}
 	return VMQ_ANSWER_DONE;
 }
 

@@ -423,15 +423,9 @@ take_other_verdict(VmqHealth *health, JsonObject *status)
 static void
 warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 {
-	if (!json_object_has_member(line, "error"))
-		return;
-
-	g_autofree char *text =
-		g_strdup_printf("%s has not told its own verdict: %s",
-	                        survey_get_text(line, "node"), survey_get_text(line, "error"));
-
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning", text);
+	if (json_object_has_member(line, "error"))
+		answer_warn(answer, "%s has not told its own verdict: %s",
+		            survey_get_text(line, "node"), survey_get_text(line, "error"));
 }
 
 static void

@@ -181,30 +181,23 @@ clear_query(void *data)
 }
 
 static void
-warn(VmqAnswer *answer, char *text)
-{
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning", text);
-	g_free(text);
-}
-
-static void
 put_missing_events(void *node, void *why, void *answer)
 {
 	const char *except = why != too_old ? ", except the losses, dead letters and verdicts that "
 	                                      "it has sent to other nodes"
 	                                    : "";
 
-	warn(answer, g_strdup_printf("the history of %s is missing%s: %s", (char *) node, except,
-	                             (char *) why));
+	answer_warn(answer, "the history of %s is missing%s: %s", (char *) node, except,
+	            (char *) why);
 }
 
 static void
 put_missing_steps(void *node, void *why, void *answer)
 {
-	warn(answer, g_strdup_printf("the share of %s in the charts is missing, except for the "
-	                             "clients that other nodes have counted: %s",
-	                             (char *) node, (char *) why));
+	answer_warn(answer,
+	            "the share of %s in the charts is missing, except for the "
+	            "clients that other nodes have counted: %s",
+	            (char *) node, (char *) why);
 }
 
 /* ---- timeline ---- */
@@ -491,9 +484,7 @@ run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *a
 		vmq_answer_text(answer, "nodes", *nodes != '\0' ? nodes : NULL);
 	}
 	if (rows->len > filter.count) {
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(answer, "warning",
-		                "there are older events: use --until, --kind or --count");
+		answer_warn(answer, "there are older events: use --until, --kind or --count");
 		vmq_answer_text(answer, "code", "more");
 	}
 	g_hash_table_foreach(query->missing, put_missing_events, answer);

@@ -163,13 +163,10 @@ find_queue(const VmqRequest *request, VmqAnswer *answer)
 	const char *mount = given == NULL ? find_kind(name)->mount : *given != '\0' ? given : NULL;
 	Session    *session = session_named(name, mount);
 
-	if (session == NULL && given == NULL && sessions_next_of(name, &(uint64_t){0}) != NULL) {
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(
-			answer, "warning",
-			"a queue of this name was left out, because it has to be chosen with "
-			"--mount-point; \"queues\" shows its mount point");
-	}
+	if (session == NULL && given == NULL && sessions_next_of(name, &(uint64_t){0}) != NULL)
+		answer_warn(answer,
+		            "a queue of this name was left out, because it has to be chosen with "
+		            "--mount-point; \"queues\" shows its mount point");
 	return session;
 }
 

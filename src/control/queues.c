@@ -288,17 +288,11 @@ put_sorted(Merge *merge, const GPtrArray *lines, VmqAnswer *answer)
 			return VMQ_ANSWER_MORE;
 	}
 	put_totals(answer, lines);
-	for (unsigned i = 0; i < lines->len; i++) {
-		if (!has_type(lines->pdata[i], "error"))
-			continue;
-
-		g_autofree char *text = g_strdup_printf("the queues of %s are missing: %s",
-		                                        survey_get_text(lines->pdata[i], "node"),
-		                                        survey_get_text(lines->pdata[i], "error"));
-
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(answer, "warning", text);
-	}
+	for (unsigned i = 0; i < lines->len; i++)
+		if (has_type(lines->pdata[i], "error"))
+			answer_warn(answer, "the queues of %s are missing: %s",
+			            survey_get_text(lines->pdata[i], "node"),
+			            survey_get_text(lines->pdata[i], "error"));
 	return VMQ_ANSWER_DONE;
 }
 
