@@ -2,23 +2,12 @@
 /*
  * agent.h - makes this node's decisions about membership, replication and failover
  *
- * These terms are used throughout this folder and failover:
+ * The *agent* is the state machine that makes these decisions. store/map.h defines the cluster
+ * map, a journal and the terms around them. This folder and failover also use these:
  *
- *   journal    a broker's write-ahead log of sessions and messages. One process, its *writer*,
- *              appends to it, and streams it to *replicas* on other nodes.
- *   unit       a group of journal records that is committed atomically
- *   position   a count of the bytes that have been appended to a journal
- *   map        the agreed list of the *members* (nodes) and the journals (store/map.h). The
- *              *saved* map is the version that this node has on its disk.
- *   store      where the map is changed, by compare-and-swap: etcd, Kubernetes, or the built-in
- *              store, in which some members vote
- *   listed     in a journal's in-sync set in the map. Only a listed copy may take over.
- *   epoch      a number that rises with each change of a journal's entry in the map
- *   active     said of a journal that takes new sessions. After a stop or a failover it
- *              *drains*: it gives its sessions away. Then it *retires* from the map.
- *   process    the random ID of one run of a node
- *   disk       the random ID of a node's stored state, which survives restarts
- *   heard      said of a node whose heartbeats arrive
+ *   saved map  the version of the map that this node has on its disk
+ *   hello      the heartbeat between agents. A node is *heard* while its hellos arrive.
+ *   swap       a proposal to replace the map, by compare-and-swap
  *   segment    a file with a part of a long queue, which is replicated separately
  *   host       the code that does the agent's I/O: failover/member.c, or tests/sim
  *
@@ -168,7 +157,7 @@ typedef struct {
 	/* Returns how much of that copy is known to be acknowledged. This callback may be NULL. */
 	ReplicaExtent (*get_acknowledged)(void *data, uint64_t journal);
 
-	/* Reports damage that has cost data, for the verdict. This callback may be NULL. */
+	/* Reports a loss of data, for `vibemqctl health`. This callback may be NULL. */
 	void (*on_damage)(void *data, const char *text);
 
 	/* Reports a newer map, before it is saved and takes effect. This callback may be NULL. */
@@ -195,7 +184,7 @@ typedef struct {
 	void (*probe_disk)(void *data);
 } AgentOps;
 
-/* This describes the cluster in whose map a journal has been. */
+/* This describes the cluster to which a journal on this disk has belonged before. */
 typedef struct {
 	bool     exists; /* This is false for a journal that was written without a map. */
 	uint64_t id;     /* This is 0 if it is not known. */
@@ -245,7 +234,7 @@ typedef struct {
 	 */
 	uint64_t disk, old_journal;
 
-	/* A node without a map does not carry its journal into this cluster again. */
+	/* A node that has lost its state must not add its journal to this cluster again. */
 	FormerCluster former;
 
 	uint64_t damaged_disk; /* This was the disk's ID until it was found damaged; or 0. */
@@ -281,7 +270,7 @@ void agent_continue(Agent *agent, uint64_t process);
 bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms);
 
 typedef struct {
-	const char *address; /* for operators: the port whose answer is awaited */
+	const char *address; /* This names the address and port, for messages to operators. */
 	uint64_t    process; /* This process answers at the address; 0 if none does. */
 	bool        is_old;  /* The node at the address runs without an agent and a map. */
 	bool        is_twin; /* The node at the address wrongly advertises this node's address. */
@@ -339,7 +328,7 @@ void agent_repair_replica(Agent *agent, uint64_t journal);
  */
 void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t now_ms);
 
-/* A node gives up its journal when its disk has been full for so long, but at most so often. */
+/* A node gives up its journal when its disk has been full for 20 s, but at most once an hour. */
 #define AGENT_FULL_FOR_MS      20000
 #define AGENT_GIVE_UP_EVERY_MS 3600000
 
@@ -353,11 +342,11 @@ typedef struct {
 	/* To take this node's data, each other member must have more free bytes than this. */
 	uint64_t needed_by_peers;
 
-	/* If the node gave up its journal now, it would take the next one with so many free bytes. */
+	/* After giving up its journal now, the node would need this many free bytes to return. */
 	uint64_t needed_to_return;
 } AgentSpace;
 
-/* Feeds the handling of a full disk (agent_room.c); call it before each agent_tick(). */
+/* Reports the disk's free space, for agent_room.c. Call it before each agent_tick(). */
 void agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms);
 
 /* Returns whether this node or another one needs to know AgentSpace.free. */
@@ -483,7 +472,7 @@ typedef enum {
  */
 AgentRemoval agent_remove(Agent *agent, const char *name, bool force);
 
-/* What agent_remove() would return. Changes nothing. */
+/* Returns what agent_remove() would return, without changing anything. */
 AgentRemoval agent_check_removal(const Agent *agent, const char *name, bool force);
 
 typedef enum {

@@ -2,13 +2,7 @@
 /*
  * agent_priv.h - the state and the functions that the agent's source files share
  *
- * The *agent* (agent.h) makes this node's failover decisions. The *cluster map* (store/map.h) is
- * the agreed list of the member nodes, and of the writer and the replicas of each *journal*, a
- * broker's write-ahead log. The *store* keeps the map: it is etcd, Kubernetes, or the built-in one,
- * in which members vote. A *swap* is a proposal to replace the map by compare-and-swap. A *hello*
- * is the heartbeat message between nodes, and a node is *heard* while its hellos arrive. A
- * `process` is the random ID of one run of a node, and a `disk` the ID of its stored state. agent.h
- * defines the other terms.
+ * agent.h and store/map.h define the terms.
  *
  * Each file calls only those before it, in the order of the sections below: report, queries, log,
  * hello, damage, compare, journals, room, status, state, store. agent.c is last.
@@ -20,18 +14,18 @@
 #include "agent/standing.h"
 #include "store/builtin.h"
 
-/* What the agent knows of a full disk. */
+/* This is the agent's state for handling a full disk (agent_room.c). */
 typedef struct {
 	AgentSpace space;
 	int64_t    full_ms; /* The node has served with a full disk since this time. */
 
-	/* The node asks the others to take over; it has asked since it got its journal. */
+	/* `asks`: the node wants a takeover now. `has_asked`: it has asked for this journal. */
 	bool asks, has_asked;
 
 	/* These three are saved with the map. */
-	uint64_t gave_up_ms;    /* It last gave up its journal then (ms since 1970), or 0. */
-	uint64_t journal;       /* This is that journal; 0 once the node may take a new one. */
-	uint64_t awaited_bytes; /* So many must be free for that. */
+	uint64_t gave_up_ms;    /* when it last gave up a journal (ms since 1970), or 0 */
+	uint64_t journal;       /* the journal given up; 0 once the node may take a new one */
+	uint64_t awaited_bytes; /* the free bytes that it needs for a new journal */
 } Room;
 
 struct Agent {
@@ -57,16 +51,13 @@ struct Agent {
 	 */
 	Map *latest;
 
-	/*
-	 * This is the last version of the map for which this node proposed to add an in-sync
-	 * replica.
-	 */
+	/* This node last proposed to list a new replica in this version of the map. */
 	uint64_t adding_in;
 
 	/* This is the node's own journal until it enters this cluster's map; else its ID is 0. */
 	MapJournal carried;
 
-	FormerCluster former;              /* `carried` must not enter this cluster. */
+	FormerCluster former;              /* `carried` must not re-enter this cluster. */
 	uint64_t      damaged_disk;        /* This is AgentSetup.damaged_disk. */
 	uint64_t      stopped_journal;     /* This is AgentSetup.stopped_journal. */
 	int64_t       tells_loss_until_ms; /* Hellos have HELLO_FOUND_LOSS until this time. */
@@ -122,10 +113,7 @@ struct Agent {
 	bool        has_segments;
 	GHashTable *failovers; /* These are the failovers in progress, by journal, for the log. */
 
-	/*
-	 * This node asks the others to take its journal over, as it cannot reach some writer
-	 * (plan.h), or as its disk is full.
-	 */
+	/* This node asks the others to take its journal over; see HELLO_GIVES_WAY. */
 	bool gives_way;
 
 	/* This node has proposed itself as a member, and does not serve yet. */
@@ -166,7 +154,7 @@ void agent_put_extents(const Agent *agent, GByteArray *out);
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
 
-/* Returns the free bytes that another node has told behind its extents, or 0. */
+/* Returns the free bytes that another node has reported in its last hello, or 0. */
 uint64_t agent_find_free_bytes(const Contact *contact);
 
 /* ---- agent_log.c: logging changes of the map ---- */
@@ -184,7 +172,7 @@ void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
-/* Stops carrying the node's journal if `map`, which it is about to learn, is of its former cluster. */
+/* Keeps the node's old journal out of `map`, a newly received one, if it was in that cluster. */
 void agent_check_former(Agent *agent, const Map *map);
 
 /* Chooses who takes over from an unreadable copy, and notes that in `holding->comparison`. */
@@ -193,7 +181,7 @@ void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding 
 /* Returns whether a writer has skipped this copy, and has opened a shorter one. */
 bool agent_has_surplus(const Agent *agent, const Holding *holding);
 
-/* Logs that such a copy is set aside. If its surplus was acknowledged, all nodes report damage. */
+/* Logs that a longer, skipped copy is set aside. If that loses acknowledged data, reports it. */
 void agent_report_surplus(Agent *agent, const Holding *holding);
 
 /* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
@@ -223,7 +211,7 @@ bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 
 /* ---- agent_room.c: giving up the journal for a full disk ---- */
 
-/* Notes whether `latest`, which is new and not yet saved, has taken the journal as asked. */
+/* Call this when `latest` is new. If it has moved the journal as asked, the node awaits room. */
 void agent_note_giving_up(Agent *agent);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */

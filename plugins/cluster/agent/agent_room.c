@@ -4,8 +4,8 @@
  *
  * It asks the others to take over (HELLO_GIVES_WAY), and serves until one has done so. Unlike a
  * node with a hung disk it stays a member that is heard, so the cluster keeps its vote and its
- * segments. The map in which it has lost its journal is saved together with the time of that, so
- * no restart can come between the two.
+ * segments. The time of the takeover is saved together with the map that shows it, so a restart
+ * cannot forget it.
  */
 #include "agent/agent_priv.h"
 
@@ -15,7 +15,7 @@ get_wall_ms(const Agent *agent)
 	return agent->started_wall_ms + (uint64_t) (agent->roster.now_ms - agent->started_ms);
 }
 
-/* The clock may have been set back. */
+/* Compares in both directions, as the clock may have been set back. */
 static bool
 has_given_up_lately(const Agent *agent)
 {
@@ -59,7 +59,7 @@ can_others_take_over(const Agent *agent)
 	return true;
 }
 
-/* A node with a full disk is better than none. */
+/* Returns whether no other live member serves. A node with a full disk is then better than none. */
 static bool
 is_needed(const Agent *agent)
 {
@@ -89,7 +89,7 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 		          "sessions: free some space, and it returns by itself");
 	room->has_asked |= room->asks;
 
-	/* A listed copy would have to become a replica first, for which there may be no space. */
+	/* Return only once the old journal is unlisted, as keeping it as a replica needs space. */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {
 		room->journal = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_status.c - the phase of a node, the one reason why it holds acknowledgements, and slow disks */
+/* agent_status.c - the node's phase, the reason why acknowledgements wait, and slow disks */
 #include "agent/agent_priv.h"
 
 #define BIT(n) (1u << (n))
@@ -180,7 +180,7 @@ has_lasted(const Agent *agent, int64_t since_ms)
 	return agent->roster.now_ms - since_ms >= agent->roster.ack_timeout_ms;
 }
 
-/* A listed copy that is not heard counts before anything has been written. */
+/* Returns a listed disk that is unheard or holds up acknowledgements, or 0 if there is none. */
 static uint64_t
 find_obstacle(const Agent *agent, const Holding *own)
 {
@@ -252,7 +252,7 @@ set_hold(Agent *agent, AgentHold next)
 		agent->ops->on_changed(agent->data);
 }
 
-/* Every start passes through some holds, which ask nothing of the operator unless they last. */
+/* Logs a change of the hold, except in the first ack_timeout, when holds are normal. */
 static void
 log_hold(Agent *agent)
 {
@@ -288,7 +288,7 @@ check_way(Agent *agent)
 
 	agent->gives_way = apart != NULL || agent->room.asks;
 
-	/* At once, or the others would take its next journal, too. */
+	/* Withdraw the request at once, or the others would take over the next journal, too. */
 	if (gave_way && !agent->gives_way)
 		agent_greet(agent, 0);
 }
@@ -336,7 +336,7 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* Founding a cluster is no remedy while a seed gossips: that node runs, and may found another. */
+/* Advises `cluster found` only if no silent seed gossips, as such a node may found a cluster. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {
@@ -392,7 +392,7 @@ explain_founding(const Agent *agent, GString *text)
 	                      "`vibemqctl cluster found`");
 }
 
-/* A node that has just started has heard nobody, and only dead members can be removed. */
+/* Advises `cluster remove` only if the missing voters are dead, not merely unheard so far. */
 static void
 explain_majority(const Agent *agent, GString *text)
 {

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_store.c - the agent learns maps from the store and from other nodes, and proposes the next */
+/* agent_store.c - learns maps from the store and from other nodes, and proposes the next one */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
 
-/* The pause after a swap. It is doubled so many times while no new map comes, and is partly random. */
+/* A swap is retried after RETRY_MS plus jitter, which doubles up to DOUBLINGS times. */
 #define RETRY_MS  200
 #define DOUBLINGS 4
 
-/* The same if a slow disk has to vote. Its answer to a ballot is void when the next one has begun. */
+/* The pause doubles more often if a slow disk must vote, as a new ballot voids its late answer. */
 #define SLOW_DOUBLINGS 9
 
-/* So many saves may lie between two steps of a ballot. */
+/* One step of a Paxos ballot may take as long as this many saves of the state. */
 #define SAVES_PER_STEP 4
 
-/* Other nodes tell of new maps, so an external store is read only once in so many ack_timeout. */
+/* An external store is polled only once in this many ack_timeouts, as peers send new maps. */
 #define READ_EVERY 3
 
 /* ---- other nodes ---- */
@@ -42,7 +42,7 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 
 	FoundingCluster other = contact->hello.cluster;
 
-	/* There may be a quorum now. */
+	/* A newly heard node may complete a quorum, so retry a swap soon. */
 	if (!was_heard)
 		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
 	if (own.id == 0)
@@ -87,7 +87,7 @@ learn(Agent *agent, const Map *map)
 {
 	agent_check_former(agent, map);
 
-	/* Only now is it certain that the journal does not have to be entered again. */
+	/* Once a map has the node's journal, it need not be proposed any more. */
 	if (agent->carried.id != 0 && map_find_journal(map, agent->carried.id) != NULL)
 		agent->carried.id = 0;
 	roster_note_writers(&agent->roster, agent->latest, map);
@@ -106,7 +106,7 @@ learn(Agent *agent, const Map *map)
 		agent->ops->on_learned(agent->data, map);
 }
 
-/* Epochs go back only if the map has got a second history. */
+/* Returns whether `map` cannot descend from `known`, for example because an epoch went back. */
 static bool
 contradicts(const Map *map, const Map *known)
 {
@@ -121,7 +121,7 @@ contradicts(const Map *map, const Map *known)
 	return map_is_of_other_history(map, known);
 }
 
-/* A journal that such a map lacks has not retired, so its copies must stay. */
+/* Refuses a map from another history. Copies of journals that it lacks must not be deleted. */
 static bool
 check_history(Agent *agent, const Map *map)
 {
@@ -146,8 +146,9 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * A second member may have been chosen, unless the first one has gone over already. If that is
-	 * dead, nobody can tell, and waiting gains nothing beside a cluster that would not give way.
+	 * This node has voted for a map that may have added a second member. So it switches only
+	 * after the first member has, or if that is dead and the other cluster would never join
+	 * this one.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -201,7 +202,7 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 {
 	Agent *agent = data;
 
-	/* Only answers that bring no news count, so not that to the call itself. */
+	/* A roll call counts only reads of an unchanged map, so not the answer to its own swap. */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
 	if (error != NULL) {
@@ -245,7 +246,7 @@ count_doublings(const Agent *agent)
 	return agent_needs_slow_voter(agent) ? SLOW_DOUBLINGS : DOUBLINGS;
 }
 
-/* A ballot is under way. On slow disks it outlasts RETRY_MS, and proposers would keep ending each other's. */
+/* Postpones this node's swap while a ballot runs, or slow proposers would keep interrupting. */
 static void
 on_vote_changed(void *data)
 {
@@ -376,7 +377,7 @@ try_founding(Agent *agent)
 
 	agent->founding = founding_decide(&view);
 
-	/* A former member may have no seeds, so it gives its cluster the time to find it. */
+	/* A former member may have no seeds, so its cluster gets join_timeout to find it. */
 	if (agent->founding == FOUNDING_NOW && agent->former.exists && !view.is_late)
 		agent->founding = FOUNDING_WAITS_FOR_FOUNDER;
 	if (agent->phase >= AGENT_STOPPING || view.is_cluster_known ||
@@ -398,7 +399,7 @@ try_founding(Agent *agent)
 		agent_post_swap(agent, first);
 }
 
-/* The writers wait for new copies from now on, and a later process learns that it must ask. */
+/* Makes the writers wait for the replicas that `next` adds, and records that for a restart. */
 static void
 expect_copies(Agent *agent, const Map *next)
 {
@@ -421,7 +422,7 @@ expect_copies(Agent *agent, const Map *next)
 	}
 }
 
-/* On a store that has gone back, a swap would begin a second history. */
+/* Returns whether the store may have been rolled back, so that a swap would fork the map. */
 static bool
 should_not_swap(const Agent *agent)
 {

@@ -13,7 +13,7 @@
  * - If another listed copy is more complete than a new writer's own, the writer passes the journal
  *   to the node with that copy. The journal then drains.
  * - A writer that cannot read its copy does the same, and unlists that copy.
- * - A new writer records the listed copies that it could not compare. Their nodes remove the records.
+ * - A new writer records the listed copies that it could not compare; their nodes clear that.
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
  * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.

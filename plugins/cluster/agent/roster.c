@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* roster.c - the other processes, and guesses about which of them are dead */
+/* roster.c - the failure detector: tracks the other nodes, and guesses which are dead */
 #include "agent/roster.h"
 
-/* A hello names at most so many processes that are heard, and as many that have ended. */
+/* A hello names at most this many processes as heard, and as many as ended. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
-/* A process is slow for so many ack_timeout from the beginning, and from the end, of a pause. */
+/* A process counts as slow for this many ack_timeouts after its hellos pause or resume. */
 #define SLOW_FOR 5
 
 static void
@@ -59,7 +59,7 @@ roster_find(const Roster *roster, uint64_t process)
 	return g_hash_table_lookup(roster->by_process, &process);
 }
 
-/* After a contact has gone, or has got another disk. */
+/* Rebuilds `by_disk`. Call it when a contact is removed, or reports another disk ID. */
 static void
 index_disks(Roster *roster)
 {

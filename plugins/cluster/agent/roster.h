@@ -2,13 +2,9 @@
 /*
  * roster.h - the failure detector: tracks the other nodes, and guesses which are dead
  *
- * A `process` is the random ID of one run of a node, and a `disk` the ID of its stored state. The
- * *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log.
- *
  * Processes send each other a heartbeat, the *hello*, several times per ack_timeout. A hello also
  * names the processes that its sender hears, so one broken link makes nobody dead. The guesses only
- * decide when a node proposes a change of the map. A process is:
+ * decide when a node proposes a change of the map (store/map.h). A process is:
  *
  *   heard   if its own hello has arrived within ack_timeout
  *   slow    if its hellos have recently paused for longer, as on an overloaded machine
@@ -54,7 +50,7 @@ typedef enum {
 	/* The sender has just set aside a copy with acknowledged units that the cluster lacks. */
 	HELLO_FOUND_LOSS = 256,
 
-	/* The sender's disk is full, so it asks the others to tell their free bytes (agent_room.c). */
+	/* The sender's disk is full, so the others are to report their free bytes. */
 	HELLO_ASKS_FOR_ROOM = 512,
 
 	HELLO_AWAITS_ROOM = 1024, /* The sender has given up its journal, and takes no replicas. */
@@ -84,10 +80,7 @@ typedef struct Contact {
 	/* This is the last hello from the process, or all zeros before the first. */
 	Hello hello;
 
-	/*
-	 * This part of the last hello says how much the process has of each journal
-	 * (agent_compare.c), and how much room. It may be NULL.
-	 */
+	/* The end of the last hello: how far its copies reach, and its free bytes; or NULL. */
 	GBytes *extents;
 
 	bool    is_linked;
@@ -116,7 +109,7 @@ typedef struct Contact {
 	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
 } Contact;
 
-/* Only the roster changes these fields, but for `shunned_ms` and `is_loss_reported`. */
+/* Only roster.c changes these fields, except a Contact's `shunned_ms` and `is_loss_reported`. */
 typedef struct {
 	int64_t     ack_timeout_ms, takeover_after_ms;
 	int64_t     now_ms;

@@ -25,8 +25,8 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray *answered, *lenders; /* the processes that answered; those with a copy */
-	int64_t due_ms;             /* when the wait for answers ends; 0: not set */
+	GArray              *answered, *lenders; /* who has answered, and who has a copy */
+	int64_t              due_ms;             /* when the wait for answers ends; 0: not set */
 
 	/* These describe the newest state of the journal that another node has offered. */
 	VmqJournalCopy *copy;

@@ -6,23 +6,23 @@
 
 #include <vibemq/log.h>
 
-/* No more parts of journals are given to a link while so much of them waits there. */
+/* A link accepts no more journal data while this much of it is unsent. */
 #define BULK_BYTES ((size_t) 256 * 1024)
 
 #define REDIAL_MS 300
 
-/* A dial is given up after this time, which is doubled so many times: the other node may be busy. */
+/* A dial times out after DIAL_MS. That doubles with each failure, up to DIAL_DOUBLINGS times. */
 #define DIAL_MS        1500
 #define DIAL_DOUBLINGS 2
 
-/* A process that nobody needs is forgotten after so many dials in vain. */
+/* A process that is not in the map is forgotten after this many failed dials. */
 #define MAX_FAILED 3
 
-/* A link is replaced when nothing has come for so many ack_timeout. */
+/* A link is replaced when it has been silent for this many ack_timeouts. */
 #define SILENT_FOR 3
 
 #define CAP_ADDRESS "at"
-#define CAP_TIME    "now" /* in seconds since 1970; only in the answer */
+#define CAP_TIME    "now" /* the accepting node's clock, in seconds since 1970 */
 
 #define CLOCK_DIFFERENCE_S 5
 
@@ -30,12 +30,12 @@ typedef struct {
 	Contacts *all;
 	uint64_t  process;
 	char     *name, *address;
-	Link     *dialling, *dialled, *accepted; /* the last two are up */
-	Link     *best;                          /* of these two, the newer one */
+	Link     *dialling, *dialled, *accepted; /* `dialled` and `accepted` are up */
+	Link     *best;                          /* the newer link that is up, or NULL */
 	int64_t   heard_ms, dial_ms;
 	unsigned  n_failed;
 
-	/* The parts of journals since `best` had last sent them all, and where they end in its stream. */
+	/* These are the size of the current burst of journal data, and its end offset on `best`. */
 	uint64_t bulk_bytes, bulk_end;
 } Contact;
 
@@ -47,7 +47,7 @@ struct Contacts {
 	void                 *data;
 	LinkConfig            config;
 	GPtrArray            *contacts;
-	GHashTable           *by_process; /* the same */
+	GHashTable           *by_process; /* an index of `contacts` */
 	GByteArray           *frame;
 };
 
@@ -91,7 +91,7 @@ free_contact(void *data)
 	g_free(contact);
 }
 
-/* The address of this node may change. */
+/* Builds the configuration anew for each link, as this node's address may change. */
 static const LinkConfig *
 get_config(Contacts *all)
 {
@@ -165,7 +165,7 @@ on_drained(Link *link, void *data)
 static const LinkEvents up_events = {
 	.on_frame = on_frame, .on_drained = on_drained, .on_down = on_down};
 
-/* Frees the link if there is no other agent at its end. */
+/* Starts to use a link that is up. Frees it unless it leads to another, authenticated agent. */
 static void
 use_link(Contacts *all, Link *link, bool is_dialled)
 {
@@ -200,7 +200,7 @@ on_accepted_up(Link *link, void *all)
 	use_link(all, link, false);
 }
 
-/* on_up follows on_hello at once. */
+/* An accepted link needs no other callback, as on_up follows on_hello at once. */
 static const LinkEvents accepting_events = {.on_up = on_accepted_up};
 
 void
@@ -222,7 +222,7 @@ note_failure(Contact *contact, bool has_ended)
 		contact->all->events->on_down(contact->all->data, contact->process, has_ended);
 }
 
-/* The times in journals, and in sessions that move, are those of the node that has written them. */
+/* Warns if the peer's clock differs, as expiry times move between nodes without conversion. */
 static void
 check_clock(const Link *link)
 {
@@ -351,7 +351,7 @@ contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 	if (link_get_sent(contact->best) >= contact->bulk_end)
 		contact->bulk_bytes = 0;
 
-	/* Pieces of segments may keep a link busy for minutes, and must not shut replicas out. */
+	/* Only journal data counts as bulk, or segment transfers could block it for minutes. */
 	size_t unsent = link_get_unsent(contact->best);
 
 	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||
@@ -375,7 +375,7 @@ contacts_get_address(const Contacts *all, uint64_t process)
 	return contact != NULL && contact->best != NULL ? contact->address : NULL;
 }
 
-/* ---- life ---- */
+/* ---- start and end ---- */
 
 Contacts *
 contacts_new(Cluster *cluster, uint64_t process, int64_t ack_timeout_ms,

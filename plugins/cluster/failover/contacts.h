@@ -5,7 +5,7 @@
  * These links are separate from those for MQTT messages, so that votes, heartbeats and replication
  * never wait behind such messages, and work before a node serves clients. One link between two
  * nodes is enough, whichever has dialled it. Agents send heartbeats all the time, so a silent link
- * is replaced. A `process` is the random ID of one run of a node.
+ * is replaced.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */

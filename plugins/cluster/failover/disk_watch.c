@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* disk_watch.c - tells the agent when work waits for this node's disk, and measures it */
+/* disk_watch.c - tells the agent when writes wait, and measures the disk's speed and space */
 #include "failover/disk_watch.h"
 
 #include <fcntl.h>
@@ -11,10 +11,10 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* With `sync: 1s`, the journal is written so much later. */
+/* With `sync: 1s`, a commit may reach the disk this much later without being slow. */
 #define LAG_MS 1000
 
-/* Enough to tell a disk that writes few bytes a second, and not only one whose syncs are slow. */
+/* A probe is large enough to reveal low throughput, and not only slow syncs. */
 #define PROBE_BYTES ((size_t) 384 * 1024)
 #define PROBE_FILE  "disk-probe"
 
@@ -23,31 +23,31 @@
 /* With fewer free inodes a disk has no room, whatever its free bytes. */
 #define LEAST_INODES 64
 
-/* A peer may get the data into its own journal, and into replicas of that and of the old one. */
+/* To take over, a peer needs this multiple of the journal's size: for the data and its replicas. */
 #define PEER_FACTOR 2
 
-/* A disk has room when this part of it is free, or so many bytes. */
+/* A disk has room again when 1/ENOUGH_DIVISOR of it is free, or ENOUGH_BYTES. */
 #define ENOUGH_DIVISOR 8
 #define ENOUGH_BYTES   (UINT64_C(64) * 1024 * 1024)
 
-/* The journal has filled the disk itself if its files take this part. */
+/* The journal counts as the cause of a full disk if its files take 1/BLAME_DIVISOR of it. */
 #define BLAME_DIVISOR 3
 
-/* Retained messages take up to four times their size there, so with this part they take half. */
+/* Retained messages take up to 4 times their size in the files, so at 1/8 they can be half. */
 #define RETAINED_DIVISOR 8
 
 typedef struct {
 	unsigned n_open;
-	int64_t  moved_ms; /* when one ended, or the first began */
+	int64_t  moved_ms; /* when a write last ended, or the first open one began */
 } Requests;
 
 struct DiskWatch {
 	VmqHost        *host;
 	Requests        requests[N_DISK_WORKS];
-	uint64_t        commit_end;    /* of the one commit that is watched */
-	char           *folder, *path; /* of the journal; of the probe */
+	uint64_t        commit_end;    /* the end of the one commit that is being timed */
+	char           *folder, *path; /* the journal's folder, and the probe's file */
 	VmqSerial      *thread;        /* NULL until it is first needed */
-	_Atomic int64_t took_ms;       /* until the agent is told; then AGENT_NO_PROBE */
+	_Atomic int64_t took_ms;       /* the probe's result, until the agent has taken it */
 	VmqCounter      is_slow;
 
 	_Atomic uint64_t all_bytes, free_bytes; /* of the disk; 0 while nobody needs them */
@@ -80,7 +80,7 @@ disk_watch_note_commit(DiskWatch *watch, uint64_t end)
 		(Requests){1, vmq_now_ms() + (vmq_journal_disk_lags(watch->host) ? LAG_MS : 0)};
 }
 
-/* On the thread. The file has no name while it is written, so a crash leaves no bytes behind. */
+/* Runs on the probe's thread. The file is unlinked first, so that a crash leaves no data behind. */
 static void
 run_probe(void *data)
 {
@@ -116,7 +116,7 @@ run_on_thread(DiskWatch *watch, VmqInvokeFunc func)
 void
 disk_watch_probe(DiskWatch *watch)
 {
-	/* The journal may need the last bytes of the disk. */
+	/* Do not probe without a folder, or if the disk is full: the journal needs the space. */
 	if (vmq_shelf_get_parent() == NULL || vmq_journal_is_full()) {
 		watch->took_ms = 0;
 		return;
@@ -124,7 +124,7 @@ disk_watch_probe(DiskWatch *watch)
 	run_on_thread(watch, run_probe);
 }
 
-/* On the thread. */
+/* Measures the disk's size and free space. This runs on the watch's thread. */
 static void
 measure(void *data)
 {
@@ -141,8 +141,8 @@ measure(void *data)
 }
 
 /*
- * Only a new journal frees the files of the old one. So if that has filled the disk, the node must
- * not wait for room, unless the data would come back, as retained messages do.
+ * Returns whether the journal itself has filled the disk, and not with retained messages, which
+ * would come back. The node must not wait for room then, as only a new journal frees the old files.
  */
 static bool
 does_new_journal_help(uint64_t all_bytes, uint64_t file_bytes)
@@ -166,7 +166,7 @@ tell_space(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 	uint64_t files = vmq_journal_get_file_bytes();
 	uint64_t enough = MIN(all / ENOUGH_DIVISOR, ENOUGH_BYTES);
 
-	/* The journal may still take small messages, but all of a peer wait behind a larger one. */
+	/* A nearly full disk counts, too, if a message that does not fit blocks a peer's queue. */
 	AgentSpace space = {.is_full = vmq_journal_is_full() || (do_messages_wait && free < enough),
 	                    .may_give_up = vmq_hides_outages(),
 	                    .free = free,

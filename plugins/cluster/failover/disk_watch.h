@@ -2,8 +2,8 @@
 /*
  * disk_watch.h - measures this node's disk, to tell whether it is slow (speed.h) or has room
  *
- * The *agent* (agent.h) makes this node's failover decisions. This module tells it when writes have
- * to wait. At the agent's request it runs a *probe*, a timed test write, or measures the free space.
+ * This module tells the agent when writes have to wait. At the agent's request it runs a *probe*, a
+ * timed test write, or measures the free space.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -31,8 +31,8 @@ void disk_watch_begin(DiskWatch *watch, DiskWork work);
 void disk_watch_end(DiskWatch *watch, DiskWork work);
 
 /*
- * Notes that the broker is about to write its journal (write-ahead log) up to the position `end`.
- * The watch finds out by itself when that is on disk.
+ * Notes that the broker is about to write its journal up to the position `end`. The watch finds out
+ * by itself when that is on disk.
  */
 void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 

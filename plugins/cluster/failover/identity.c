@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* identity.c - decides at the start whether this node's disk is still the one that the map knows */
+/* identity.c - decides at the start whether this node's disk may keep its ID */
 #include "failover/identity.h"
 
 #include "relay/directory.h"
@@ -52,8 +52,8 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The state may know an ID that the journal lacks: damage may have destroyed it, or the map has
-	 * accepted a journal from before the map, which stores its ID only when it is opened.
+	 * Use the ID in the saved state if the journal lacks its own: damage may have destroyed it,
+	 * or the journal is older than the map, and has not been opened since it was added.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
@@ -97,8 +97,8 @@ identity_decide(const DiskFacts *facts)
 }
 
 /*
- * Damage may have destroyed the stored ID of the journal or of its cluster. So either one shows that
- * the journal was in a map, and so does a random ID.
+ * A journal was in a map if it stores its own ID or its cluster's, or has a random ID. Any one of
+ * these is enough, as damage may have destroyed the others.
  */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)

@@ -4,8 +4,8 @@
  *
  * The cluster map (store/map.h) names disks by random IDs, and relies on each to have all
  * acknowledged data of certain journals. If the node's state or its own journal is missing or
- * damaged, the node must join with a new disk ID. It keeps that journal even then, for the case that
- * no other node has a better copy. A damaged replica stays until its writer replaces it.
+ * damaged, the node must join with a new disk ID. It keeps that journal even then, in case no other
+ * node has a better copy. A damaged replica stays until its writer replaces it.
  *
  * Threads: the control (main) thread, while the broker waits to restore its journal.
  */
@@ -31,7 +31,7 @@ typedef struct {
 	bool     is_marked, is_damaged; /* These describe the found journal. */
 	unsigned n_listed;              /* the copies of the found journal that the map lists */
 
-	/* After a failover, the node turns its former journal into a replica. */
+	/* The keeper has a replica of the expected or the found journal, as after a failover. */
 	bool is_expected_replica, is_found_replica;
 } DiskFacts;
 
@@ -45,7 +45,7 @@ typedef enum {
 	DISK_JOURNAL_DAMAGED,
 } DiskDecision;
 
-/* Has no side effects. */
+/* Decides whether the disk keeps its ID, or why not. It has no side effects. */
 DiskDecision identity_decide(const DiskFacts *facts);
 
 /* Returns a random ID, outside the range reserved for journals that are known by a node's name. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member.c - this node as a member of the cluster map: gives the agent links, a disk and journals */
+/* member.c - runs this node as a member of the cluster map, and does the I/O of its agent */
 #include "failover/member.h"
 
 #include "failover/absent.h"
@@ -21,19 +21,19 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
-/* Of drain_timeout. The broker may end the moves after half of it. */
+/* Overtime is considered from this share of drain_timeout on; at half, moves may be cut off. */
 #define OVERTIME_FROM_PERCENT 40
 
 struct Member {
 	Cluster       *cluster;
 	MemberConfig   config;
 	uint64_t       process;
-	uint64_t       version; /* of the journal that the broker has read */
+	uint64_t       version; /* the version of the journal that the broker found on disk */
 	Introductions *introductions;
 	Backlogs      *backlogs;
 	DiskWatch     *disk_watch;
 
-	/* NULL until the broker has read its journal. */
+	/* These are NULL until the broker has read its journal. */
 	Keeper     *keeper;
 	Agent      *agent;
 	Contacts   *contacts; /* NULL again when the agent has ended */
@@ -44,7 +44,7 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	int64_t     overtime_from_ms; /* 0: it does not stop, or has no overtime left */
+	int64_t     overtime_from_ms; /* 0 before a stop, and once overtime is granted */
 	bool        is_stale;         /* the directory or the hold may have changed */
 	bool        is_tending;
 	const char *old_node; /* interned */
@@ -64,7 +64,7 @@ is_deposed(const Member *member)
 	return own_journal_get_state(member->own) >= OWN_DEPOSED;
 }
 
-/* The next tick comes at once, so that a change of the map is answered without delay. */
+/* Schedules the next tick at once, so that the node reacts to a change without delay. */
 static void
 hurry(Member *member)
 {
@@ -106,7 +106,7 @@ tend(Member *member)
 	member->is_tending = false;
 }
 
-/* For the others this is a crash. The journal that it has written must not be opened here again. */
+/* Ends this run after another node has taken over its journal. The others see a crash. */
 static void
 give_up(Member *member)
 {
@@ -119,8 +119,8 @@ give_up(Member *member)
 }
 
 /*
- * A process that has stood still may have been deposed, and then it ends as soon as it hears that. So a
- * silent peer is no reason yet to let a client in, which would get a part of what is published again.
+ * Detects that this process was frozen for long enough to be replaced. For a while, it then admits
+ * no client just because a peer is silent: that client could get messages twice.
  */
 static void
 note_standstill(Member *member)
@@ -151,7 +151,7 @@ is_leaving(const Member *member)
 	return member->agent != NULL && agent_get_phase(member->agent) == AGENT_LEAVING;
 }
 
-/* A failover finishes a stop that is cut short, but only with a copy of each journal and a majority. */
+/* Extends a stop while the remaining nodes lack the copies or votes to finish it by failover. */
 static void
 consider_overtime(Member *member)
 {
@@ -271,7 +271,7 @@ on_send(void *data, uint64_t process, VmqBytes message, bool is_bulk)
 	return is_running(member) && contacts_send(member->contacts, process, message, is_bulk);
 }
 
-/* ---- its disk ---- */
+/* ---- the agent's disk ---- */
 
 static void
 on_saved(void *data)
@@ -374,7 +374,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* The disk of a deposed process stays as it is: its next start decides. */
+/* After a takeover by another node, nothing is deleted; the next start decides on that. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -385,7 +385,7 @@ on_discard(void *data, uint64_t journal, bool sets_aside)
 		own_journal_discard(member->own, journal, sets_aside);
 }
 
-/* ---- its journals ---- */
+/* ---- the agent's journals ---- */
 
 static bool
 is_own(const Member *member, uint64_t journal)
@@ -460,7 +460,10 @@ on_random(void *data)
 	return identity_draw();
 }
 
-/* Nodes without a map know a journal only by the name of its node, if no other one has that. */
+/*
+ * Returns a new journal's ID. Nodes without a map know journals by node name, which a 32-bit ID
+ * stands for. So it returns one while such nodes exist, unless another journal has this name.
+ */
 static uint64_t
 on_draw_journal(void *data)
 {
@@ -581,7 +584,7 @@ begin(Member *member, GError **error)
 	return true;
 }
 
-/* Not in on_fetch(): there vmq_now_ms() is still the time before the disk was read. */
+/* Starts the agent. In on_fetch(), vmq_now_ms() would still be from before the disk was read. */
 static void
 on_first_turn(void *data)
 {
@@ -649,7 +652,7 @@ member_get_old_node(const Member *member)
 	return member->old_node;
 }
 
-/* A stand-in could neither get the messages that such a node has kept, nor deliver to it. */
+/* Turns failover off while a node has no map, as it cannot exchange messages with a stand-in. */
 static void
 check_old_nodes(Member *member)
 {

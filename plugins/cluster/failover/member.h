@@ -2,10 +2,8 @@
 /*
  * member.h - runs this node as a member of the cluster map
  *
- * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
- * replicas of each *journal*, a broker's write-ahead log. The *agent* (agent.h) makes this node's
- * failover decisions. The Member does its I/O, and passes its decisions on to the broker and the
- * message links (relay/directory.h). It owns these parts:
+ * The Member does the I/O of the agent (agent/agent.h), and passes its decisions on to the broker
+ * and the message links (relay/directory.h). It owns these parts:
  *
  *   contacts.h        the links between agents
  *   introductions.h   the nodes that gossip has discovered

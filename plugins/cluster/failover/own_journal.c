@@ -20,7 +20,7 @@
 
 #define VACATE_AGAIN_MS 2000
 
-/* While the found journal is vacated, at most memory_limit / this may wait for the disk. */
+/* While the found journal is vacated, unwritten data may take 1/16 of the memory limit. */
 #define UNWRITTEN_DIVISOR 16
 
 #define BIT(n) (1u << (n))
@@ -328,8 +328,8 @@ own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
 }
 
 /*
- * Makes the next start expect this journal, but only when its identity is on the local disk. To be
- * safe is not enough, because safe data may be on the replicas only.
+ * Makes the next start expect this journal, once its identity is on the local disk. Being safe
+ * (acknowledgeable) is not enough, as such data may be only on the replicas.
  */
 static void
 note_identity(OwnJournal *own)
@@ -435,7 +435,7 @@ own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end)
 	tap_append(&own->tap, units, end);
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
 OwnJournal *
 own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, const Identity *identity)

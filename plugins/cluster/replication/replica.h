@@ -42,7 +42,7 @@ replica_reaches_further(ReplicaExtent a, ReplicaExtent b)
 }
 
 typedef enum {
-	REPLICA_UNREADABLE, /* the units are malformed or of a later version; the host has logged that */
+	REPLICA_UNREADABLE, /* The units are malformed or too new; the host has logged that. */
 	REPLICA_INCOMPLETE,
 	REPLICA_COMPLETE, /* the copy has a whole snapshot: vmq_journal_copy_is_complete() */
 } ReplicaProgress;
