@@ -25,6 +25,13 @@ ignore_unknown_id(VmqReason reason)
 	return reason == VMQ_REASON_PACKET_ID_NOT_FOUND ? VMQ_REASON_SUCCESS : reason;
 }
 
+/* A step of QoS 2 whose answer an outage has lost comes again. MQTT.js never recovers from the code. */
+static VmqReason
+hide_unknown_id(const Conn *conn, VmqReason reason)
+{
+	return conn_is_patient(conn) ? ignore_unknown_id(reason) : reason;
+}
+
 static VmqReason
 on_puback(Conn *conn, const MqttPacket *packet)
 {
@@ -41,7 +48,8 @@ on_pubrec(Conn *conn, const MqttPacket *packet)
 		return reason;
 	/* A PUBREC with a failure ends the exchange [MQTT-4.3.3-4]. */
 	if (!vmq_reason_is_failure(packet->ack.reason))
-		conn_send_step(conn, MQTT_PUBREL, packet->ack.packet_id, reason);
+		conn_send_step(conn, MQTT_PUBREL, packet->ack.packet_id,
+		               hide_unknown_id(conn, reason));
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -50,7 +58,8 @@ on_pubrel(Conn *conn, const MqttPacket *packet)
 {
 	VmqReason reason = session_recv_pubrel(conn->session, packet->ack.packet_id);
 
-	conn_send_step(conn, MQTT_PUBCOMP, packet->ack.packet_id, reason); /* [MQTT-4.3.3-11] */
+	/* [MQTT-4.3.3-11] */
+	conn_send_step(conn, MQTT_PUBCOMP, packet->ack.packet_id, hide_unknown_id(conn, reason));
 	return VMQ_REASON_SUCCESS;
 }
 

@@ -9,7 +9,7 @@ from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.mqtt import Closed
 from lib.tap import config, run, test, versions, within
-from lib.users import PASSWORD, login, write_users
+from lib.users import PASSWORD, login, resume, write_users
 from lib.wait import wait_until
 
 UNSPECIFIED, BAD_PASSWORD, NOT_AUTHORIZED, UNAVAILABLE = 0x80, 0x86, 0x87, 0x88
@@ -78,6 +78,16 @@ def a_stop_with_a_server_reference_keeps_its_code(broker):
     ann = login(broker, "ann")
     broker.stop()
     assert ann.expect_closed(USE_ANOTHER_SERVER).properties["server_reference"] == "other.example"
+
+
+@test
+def a_step_of_qos_2_that_is_repeated_after_a_reconnect_gets_no_error(broker):
+    resume(broker, "ann", 0).published("a", b"", 2, id=7)
+    ann = resume(broker, "ann", 1)
+    ann.ack(p.PUBREL, 7)
+    ann.expect(p.PUBCOMP, id=7, reason=0)
+    ann.ack(p.PUBREC, 8)
+    ann.expect(p.PUBREL, id=8, reason=0)
 
 
 @test
