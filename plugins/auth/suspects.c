@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "suspects.h"
 
-/* So many failures after a passed control convict. */
+/* A suspect is convicted after this many failures, each following a control that passed. */
 #define STRIKES 4
 
 /* The shortest time between two controls, so that they add no load to a service that is down. */
@@ -12,7 +12,7 @@
 
 typedef struct {
 	unsigned n_strikes;
-	unsigned n_passed; /* controls, at its last failure */
+	unsigned n_passed; /* Suspects.n_passed when this question last failed */
 } Suspect;
 
 void

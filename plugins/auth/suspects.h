@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * suspects.h - tells a topic for which the HTTP service fails from a service that is down
+ * suspects.h - decides whether the HTTP service is down, or fails only for one topic
  *
  * A question that has failed is a *suspect*. When it fails again, the caller sends a *control*: another
  * question, which a working service answers. A suspect is *convicted* when it has failed several times,
  * each time after a control that passed. A control that fails clears all suspects.
  *
- * A wrong conviction can cost a message, and a late one only time. So a service that fails at random must
- * hardly ever convict.
+ * A wrong conviction can cost a message, and a late one only time. So random failures must almost
+ * never lead to a conviction.
  *
  * Threads: one. The caller passes the time.
  */

@@ -105,7 +105,10 @@ journal_identity_detach(void)
 		journal_identity_close();
 		return;
 	}
-	/* With an ID but no cluster, every older cluster would take it for a retired journal of its own. */
+	/*
+	 * Drop the ID if the cluster is unknown. Otherwise any cluster that was founded before this
+	 * journal was written would set it aside as a retired one of its own.
+	 */
 	vmq_journal_identity_add((JournalIdentity){
 		.id = old.cluster != 0 ? old.id : 0, .cluster = old.cluster, .was_alone = true});
 }

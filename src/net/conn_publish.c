@@ -5,9 +5,9 @@
  * In a hidden outage (outage.h) a message of MQTT 5 with QoS 1 or 2 is not refused. It waits for the
  * rights service (conn_rights.c) or for the disk (disk_wait.h).
  *
- * If the client leaves meanwhile, the rest of its packets is read, since they may end with DISCONNECT.
- * That message and all later ones with QoS 1 and 2 are skipped without an answer, so that the client
- * sends them again in their order.
+ * If the client leaves meanwhile, the rest of its packets is read, since they may end with
+ * DISCONNECT. The waiting message and all later ones with QoS 1 and 2 are skipped without an
+ * answer, so that the client sends them again in their order.
  */
 #include "net/conn_priv.h"
 
@@ -220,7 +220,10 @@ answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is
 	return VMQ_REASON_SUCCESS;
 }
 
-/* Returns as a Handler, or VMQ_REASON_SERVER_BUSY if the message has to wait for the disk. */
+/*
+ * Returns VMQ_REASON_SERVER_BUSY if the message has to wait for the disk. Any other failure is the
+ * reason to close the connection.
+ */
 static VmqReason
 handle_refusal(Conn *conn, const VmqDraft *draft, const MqttPublish *publish, VmqReason reason)
 {
@@ -242,7 +245,7 @@ handle_refusal(Conn *conn, const VmqDraft *draft, const MqttPublish *publish, Vm
 	}
 	if (reason == VMQ_REASON_SERVER_BUSY)
 		return reason;
-	/* To a client of MQTT 3 an acknowledgement would mean success. */
+	/* Close instead, if the outage is hidden, or if MQTT 3 would take an answer for success. */
 	if (was_waiting ||
 	    (conn->client.protocol != MQTT_V5 &&
 	     (reason == VMQ_REASON_UNSPECIFIED || reason == VMQ_REASON_QUOTA_EXCEEDED))) {

@@ -24,7 +24,7 @@ typedef struct {
 	uint8_t bytes[];
 } DiskWait;
 
-/* Calls check(owner) several times a second, which may free it. */
+/* Copies the message, and calls check(owner) every 250 ms. check() may free the DiskWait. */
 DiskWait *disk_wait_new(const VmqDraft *draft, const MqttPublish *publish,
                         void (*check)(void *owner), void         *owner);
 void      disk_wait_free(DiskWait *wait);

@@ -22,7 +22,7 @@ static const struct {
 	[OUTAGE_MEMORY] = {.text = "this node lacks memory"},
 };
 
-/* Exports and bridges inside the broker act on the codes. */
+/* Exports and bridges inside the broker need the reason code, and so does a Server Reference. */
 static bool
 can_hide(OutageCause cause, const VmqClient *client)
 {

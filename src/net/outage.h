@@ -2,12 +2,12 @@
 /*
  * outage.h - the faults of the broker that will pass, and whether a client is told of them
  *
- * Client libraries reconnect and resend when a connection only closes, but many take a reason code as
- * final. So with limits.hide_outages an *outage* is *hidden*: the last packet of a connection is left
- * out, a SUBACK or UNSUBACK becomes a close, and a PUBLISH waits (conn_publish.c).
+ * Client libraries reconnect and resend when a connection only closes, but many take a reason code
+ * as final. So with limits.hide_outages an *outage* is *hidden*: the connection closes without
+ * DISCONNECT or a refusing CONNACK, SUBACK or UNSUBACK, and a PUBLISH waits (conn_publish.c).
  *
- * The cause decides, not the code: "Quota exceeded" for a full disk is hidden, but not for a limit of
- * the client. The code that finds a cause names it here; all that is not listed is about the client.
+ * The cause decides, not the reason code: "Quota exceeded" is hidden for a full disk, but not for a
+ * limit of the client. Whoever refuses passes an OutageCause, and OUTAGE_NONE is never hidden.
  *
  * Threads: any worker.
  */
@@ -30,8 +30,14 @@ typedef enum {
 
 bool outage_is_hidden(OutageCause cause, const VmqClient *client);
 
-/* A login or a message is refused with a code. Logs once if limits.hide_outages would avoid that. */
+/*
+ * Call it when refusing a login or a message with a reason code. Logs once in the life of the
+ * broker that limits.hide_outages would avoid that.
+ */
 void outage_suggest_option(OutageCause cause, const VmqClient *client);
 
-/* A plugin tells its cause only by the code of its refusal. Returns `cause`, or OUTAGE_NONE. */
+/*
+ * Translates a plugin's refusal. Returns `cause` for "Server unavailable" and "Server busy",
+ * OUTAGE_STOP for "Server shutting down", and otherwise OUTAGE_NONE.
+ */
 OutageCause outage_from_plugin(VmqReason reason, OutageCause cause);
