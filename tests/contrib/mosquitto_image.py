@@ -20,6 +20,7 @@ from lib.tap import run, skip, test
 from lib.wait import wait_until
 
 PASSWORDS = "password_file {root}/passwd"
+SERVER_SHUTTING_DOWN = 0x8B
 
 
 def with_alice(box, *lines):
@@ -54,6 +55,21 @@ def without_a_listener_local_clients_are_served_at_the_port_of_the_command_line(
     box.configure(has_listener=False).start("-p", str(box.port))
     assert box.admits() and "only clients in this container" in box.log()
     assert "listening on 0.0.0.0" not in box.log() and "listening on [::]" not in box.log()
+
+
+@test
+def a_stop_only_closes_connections_unless_a_variable_or_a_file_turns_hide_outages_off(box):
+    def stop(**variables):
+        client = box.start(**variables).open(5).connected("c")
+        box.process.terminate()
+        assert box.process.wait() == 0, box.log()
+        return client
+
+    box.configure("allow_anonymous true")
+    assert stop().expect_closed() is None
+    stop(VIBEMQ__LIMITS__HIDE_OUTAGES="false").expect_closed(SERVER_SHUTTING_DOWN)
+    box.write("etc/vibemq/conf.d/codes.yaml", "limits: {hide_outages: false}\n")
+    stop().expect_closed(SERVER_SHUTTING_DOWN)
 
 
 @test
