@@ -2,10 +2,16 @@
 EXTRA_DIST += tests/clients/browser/mqtt.js
 EXTRA_DIST += tests/clients/browser/page.html
 EXTRA_DIST += tests/clients/browser/page.js
+EXTRA_DIST += tests/clients/numbers-mosquitto.c
+EXTRA_DIST += tests/clients/numbers-node.js
+EXTRA_DIST += tests/clients/numbers-paho.c
+EXTRA_DIST += tests/clients/numbers-python.py
+EXTRA_DIST += tests/clients/numbers.h
 EXTRA_DIST += tests/clients/paho-python.py
 
 dist_check_SCRIPTS += tests/clients/mosquitto_bridge.py
 dist_check_SCRIPTS += tests/clients/mosquitto_files.py
+dist_check_SCRIPTS += tests/clients/outages.py
 dist_check_SCRIPTS += tests/clients/paho_websocket.py
 dist_check_SCRIPTS += tests/clients/with_browser.py
 dist_check_SCRIPTS += tests/clients/with_mosquitto.py

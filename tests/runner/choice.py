@@ -19,9 +19,10 @@ from runner.schedule import Rank
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 # A program is slow if it has taken more than this share of all programs' CPU time, or if its source uses a server,
-# a browser or cargo. `./dev test` does not install those.
+# a browser, Node.js or cargo. `./dev test` does not install those.
 SLOW_SHARE = 0.01
-NAMES_OTHER_PROGRAM = r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|postgres|promtool|victoria-metrics)"|[{[]"etcd",'
+NAMES_OTHER_PROGRAM = (r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|nodejs|postgres|promtool|victoria-metrics)"|'
+                       r'[{[]"etcd",')
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
                                  r"Victoria|\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
 
@@ -48,7 +49,7 @@ NOT_QUICK = (
 
 # They wait most of the time, so they begin first, and compilers and other tests use the cores meanwhile.
 WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*", "tests/plugins/export*",
-           "tests/released/journals.py")
+           "tests/clients/outages.py", "tests/released/journals.py")
 
 
 def matches(name, patterns):

@@ -298,7 +298,8 @@ def main_and_slow_run_each_program_once(folder):
     every = all_programs()
     main, slow = (choice.choose(part, every, folder) for part in ("main", "slow"))
     assert sorted(main + slow) == sorted(every)
-    assert {"tests/cost/table.py", "tests/plugins/export_postgresql.py", "tests/unit/test-remote"} <= set(slow)
+    assert {"tests/clients/outages.py", "tests/cost/table.py", "tests/plugins/export_postgresql.py",
+            "tests/unit/test-remote"} <= set(slow)
     assert {"tests/cluster/scenarios.py", "tests/wire/will.py"} <= set(main)
 
 
