@@ -5,7 +5,7 @@
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* It also sends them within this time, as other nodes may have a shorter ack_timeout. */
+/* If ack_timeout is longer, this time is used instead, as other nodes may have a shorter one. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -24,7 +24,6 @@ check_name(const char *what, const char *name, GError **error)
 	return false;
 }
 
-/* Reads the saved state, if there is one, and opens the store. */
 static bool
 load(Agent *agent, const AgentSetup *setup, GError **error)
 {
@@ -77,7 +76,7 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 	agent->founding = FOUNDING_WAITS_FOR_NAMES;
 	agent->hold = HOLD_MAP;
 
-	/* Force a first save. It proves that the disk works, and its completion starts the rest. */
+	/* Force a first save, which tests the disk. No journal is opened until it has finished. */
 	agent->n_changes = 1;
 	if (!load(agent, setup, error)) {
 		agent_free(agent);
@@ -156,7 +155,7 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 	roster_set_link(&agent->roster, process, false, has_ended);
 }
 
-/* Returns false if either side runs on a copy of a live member's folder, and would vote twice. */
+/* Returns false if this node or `process` runs on a copied folder, whose original votes, too. */
 static bool
 may_vote_with(const Agent *agent, uint64_t process)
 {
@@ -259,7 +258,7 @@ agent_find_process(const Agent *agent, uint64_t disk)
 
 	const Contact *contact = roster_find_last(&agent->roster, disk);
 
-	/* While the member's process is heard, ignore a second one with a copy of its folder. */
+	/* A copied folder gives two processes one disk ID. Prefer the map's while it is heard. */
 	if (contact == NULL ||
 	    roster_is_heard(&agent->roster, roster_find(&agent->roster, member->process)))
 		return member->process;
@@ -286,7 +285,7 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 	agent->has_segments = has_segments;
 }
 
-/* After a hang, the other nodes' timeouts restart, as they may use the same storage server. */
+/* When a hang ends, the others get new timeouts: their disks may be on the same hung server. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {

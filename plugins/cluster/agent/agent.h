@@ -19,8 +19,8 @@
  * - It writes a journal only while the map names its process, so a restart needs a new epoch. The
  *   exception is a journal for which the saved map lists only this disk, while no proposal to add a
  *   copy is open.
- * - It opens a copy that it has found at its start only if no listed copy has more, since the
- *   folder may be an old one (agent_compare.c).
+ * - It opens a copy that was on disk at its start only if no listed copy is longer, since the
+ *   data folder may have been restored from a backup (agent_compare.c).
  * - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
  *
  * A node whose disk hangs, or which cannot reach the serving members, is not ready for clients,
@@ -64,7 +64,7 @@ typedef enum {
 	HOLD_FOUNDING,    /* The node knows no cluster, and may not create one yet. */
 	HOLD_NAME_IN_USE, /* Another process with this node's name or folder may be alive. */
 	HOLD_DISK,        /* Saving the agent's state takes long. */
-	HOLD_REPLICA,     /* A listed copy is being compared, sent anew or replaced. */
+	HOLD_REPLICA,     /* A listed replica is being compared, sent anew or replaced. */
 	HOLD_MAP,         /* The map has to change, and the store does not answer. */
 
 	/*
@@ -108,11 +108,11 @@ typedef struct {
 	uint64_t (*draw_journal)(void *data);
 
 	/*
-	 * Makes this node the writer of a journal. The host loads it from the local copy if
-	 * `has_copy`, or else starts it empty, and deletes any partly received copy. It passes all
-	 * new units to agent_append(), with positions from 0. It writes one unit at once, and
-	 * answers nothing about the older content until that is released. If the journal is
-	 * draining, drain() is called next.
+	 * Makes this node the writer of a journal. The host loads the journal from the local copy
+	 * if `has_copy`, or else starts it empty, and deletes any partly received copy. It passes
+	 * all new units to agent_append(), with positions from 0. It appends a first unit
+	 * immediately, and answers nothing about the loaded content until release() has covered
+	 * that unit. If the journal is draining, drain() is called next.
 	 */
 	void (*open)(void *data, const MapJournal *entry, bool has_copy);
 
@@ -123,8 +123,8 @@ typedef struct {
 	void (*drain)(void *data, uint64_t journal);
 
 	/*
-	 * Tells the host to stop writing a journal, as another node has taken it over or it has
-	 * retired. What was written remains as this node's copy.
+	 * Tells the host to stop writing a journal that has retired, or that another node has taken
+	 * over. What was written remains as this node's copy.
 	 */
 	void (*close)(void *data, uint64_t journal);
 
@@ -149,12 +149,12 @@ typedef struct {
 	ReplicaDiskOps copies;
 
 	/*
-	 * Returns how far this node's copy of a closed journal reaches. A new copy that is still
-	 * being received does not count. This callback may be NULL.
+	 * Returns how far the local copy reaches, for a journal that this node does not write. A
+	 * new copy that is still being received does not count. This callback may be NULL.
 	 */
 	ReplicaExtent (*get_extent)(void *data, uint64_t journal);
 
-	/* Returns how much of that copy is known to be acknowledged. This callback may be NULL. */
+	/* Returns how far the local copy is known to be acknowledged. This callback may be NULL. */
 	ReplicaExtent (*get_acknowledged)(void *data, uint64_t journal);
 
 	/* Reports a loss of data, for `vibemqctl health`. This callback may be NULL. */
@@ -169,14 +169,14 @@ typedef struct {
 	void (*log)(void *data, AgentLevel level, const char *text);
 
 	/*
-	 * Reports a step in the failover of `node`, for the history of events. All nodes use the
-	 * same text for it. This callback may be NULL.
+	 * Reports a step in the failover of `node`, for the history of events. Every node reports
+	 * the same `text` for the same step. This callback may be NULL.
 	 */
 	void (*on_failover)(void *data, AgentLevel level, const char *node, const char *text);
 
 	/*
-	 * Returns whether a dead member, or this one while it leaves, must stay in the map because
-	 * its segments are still needed. This callback may be NULL.
+	 * Returns whether `member` must stay in the map because its segments are still needed. The
+	 * member is either dead, or is this node while it leaves. This callback may be NULL.
 	 */
 	bool (*needs_member)(void *data, const MapMember *member);
 
@@ -184,12 +184,12 @@ typedef struct {
 	void (*probe_disk)(void *data);
 } AgentOps;
 
-/* This describes the cluster to which a journal on this disk has belonged before. */
+/* This identifies the cluster that a journal on this disk was in before the state was lost. */
 typedef struct {
-	bool     exists; /* This is false for a journal that was written without a map. */
-	uint64_t id;     /* This is 0 if it is not known. */
+	bool     exists; /* This is false if the journal has never been in a cluster map. */
+	uint64_t id;     /* This is the cluster's ID, or 0 if that is not known. */
 
-	/* Without an ID, it may be any cluster that was founded by this time (ms since 1970). */
+	/* If `id` is 0, any cluster founded by this time (ms since 1970) is taken to be it. */
 	uint64_t written_ms;
 } FormerCluster;
 
@@ -198,19 +198,19 @@ typedef struct {
 	const char *zone; /* This is the failure zone. If it is NULL, `name` is used. */
 	bool        has_disk;
 
-	/* The node syncs its own journal late, so a crash may lose acknowledged units there. */
+	/* With `sync: 1s`, a crash may lose acknowledged units from the node's own journal. */
 	bool disk_lags;
 
 	bool takes_over;
 
-	/* A `state` that was saved under another node name is accepted. */
+	/* If this is set, agent_new() accepts a `state` that was saved under another node name. */
 	bool may_be_renamed;
 
 	unsigned n_replicas;
 	int64_t  ack_timeout_ms; /* This must be at least 4 * AGENT_TICK_MS. */
 	int64_t  takeover_after_ms, join_timeout_ms;
 
-	/* A replica that lags by more than this many bytes starts anew. 0 means no limit. */
+	/* A replica that lags by more than this many bytes is sent anew. 0 means no limit. */
 	uint64_t max_backlog;
 
 	/*
@@ -223,23 +223,23 @@ typedef struct {
 	uint64_t wall_ms; /* This is the current time, in milliseconds since 1970. */
 	GBytes  *state;   /* This is what AgentOps.save stored last, or NULL for a new disk. */
 
-	/* The disk has the original or a complete copy of the journals with these IDs. */
+	/* These are the IDs of the journals of which the disk has the original or a full copy. */
 	const uint64_t *copies;
 
 	unsigned n_copies;
 
 	/*
-	 * These are used only if `state` is NULL: the ID for the new disk, and the ID of a journal
-	 * that is on it already, or 0.
+	 * Both are used only if `state` is NULL. `disk` is the ID for the new disk. `old_journal`
+	 * is the ID of a journal that is in the data folder already, or 0.
 	 */
 	uint64_t disk, old_journal;
 
-	/* A node that has lost its state must not add its journal to this cluster again. */
+	/* If the state was lost, `old_journal` must not be added to this cluster a second time. */
 	FormerCluster former;
 
-	uint64_t damaged_disk; /* This was the disk's ID until it was found damaged; or 0. */
+	uint64_t damaged_disk; /* If damage has forced a new disk ID, this is the old one; or 0. */
 
-	uint64_t stopped_journal; /* The node wrote this journal until a clean stop; or 0. */
+	uint64_t stopped_journal; /* If the last run stopped cleanly, this is its journal; or 0. */
 } AgentSetup;
 
 /*
@@ -258,9 +258,9 @@ void agent_tick(Agent *agent, int64_t now_ms);
 /* ---- links ---- */
 
 /*
- * These report that the link to another process is up or down, or has room again. Set `has_ended`
- * if its port refuses connections or another process answers there; it is then declared dead
- * sooner.
+ * These report that the link to another process is up, is down, or is no longer congested. Set
+ * `has_ended` if the process's port refuses connections or a different process answers there. The
+ * process is then declared dead sooner.
  */
 void agent_link_up(Agent *agent, uint64_t process, int64_t now_ms);
 void agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms);
@@ -286,14 +286,14 @@ void agent_set_seeds(Agent *agent, bool are_resolved, const AgentSeed *seeds, un
 uint64_t agent_find_process(const Agent *agent, uint64_t disk);
 
 /*
- * Returns the process of a member of the saved map if it is heard or is this node, and else 0. Sets
- * `*is_stopping` to whether it is shutting down.
+ * Returns the process of `member`, which is in the saved map. Returns 0 if the member is another
+ * node that is not heard. Sets `*is_stopping` to whether the member is shutting down.
  */
 uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_stopping);
 
 /*
- * Tells the agent whether the cluster has segments. It records that in the map, which keeps out
- * nodes that are too old to read them.
+ * Tells the agent whether the cluster has segments. The agent records that in the map, so that
+ * nodes of versions that cannot read segments do not join.
  */
 void agent_set_has_segments(Agent *agent, bool has_segments);
 
@@ -306,15 +306,12 @@ void agent_set_disk_hung(Agent *agent, bool is_hung);
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
 
-/*
- * Reports that a local replica could not be synced. It takes no more units until its writer sends
- * it anew.
- */
+/* Reports that a local replica could not be synced. It takes no units until it is sent anew. */
 void agent_sync_failed(Agent *agent, uint64_t journal);
 
 /*
- * Has a damaged local replica written anew, from its writer's memory. The host repeats the call
- * while the damage lasts.
+ * Asks a journal's writer to send a new snapshot, which replaces the damaged local replica. The
+ * host repeats the call while the damage lasts.
  */
 void agent_repair_replica(Agent *agent, uint64_t journal);
 
@@ -334,15 +331,15 @@ void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t no
 
 typedef struct {
 	bool is_full;     /* The node's own journal has no room for new messages. */
-	bool may_give_up; /* This is the option hide_outages. */
+	bool may_give_up; /* The option hide_outages is on, so the journal may be given up. */
 
-	/* The free bytes of the disk. They may be given as 0 unless agent_needs_space(). */
+	/* This is the disk's free space. The host may pass 0 while agent_needs_space() is false. */
 	uint64_t free;
 
 	/* To take this node's data, each other member must have more free bytes than this. */
 	uint64_t needed_by_peers;
 
-	/* After giving up its journal now, the node would need this many free bytes to return. */
+	/* If the node gives up its journal now, it needs this many free bytes to serve again. */
 	uint64_t needed_to_return;
 } AgentSpace;
 
@@ -363,13 +360,13 @@ bool agent_awaits_room(const Agent *agent, uint64_t disk);
 void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms);
 
 /*
- * Reports that the host cannot read its copy of a journal that it is to drain. That holds until the
- * next agent_append(). The agent hands the journal to another listed disk, as soon as one answers.
- * If agent_count_listed() is 1, none is left, and the host should go on with what it can read.
+ * Reports that the host cannot read its copy of a journal that it is to drain. The next
+ * agent_append() cancels the report. The agent hands the journal to another listed disk as soon as
+ * one answers. If agent_count_listed() is 1, there is no other, and the host uses what it can read.
  */
 void agent_note_unreadable(Agent *agent, uint64_t journal);
 
-/* Returns the ID of this node's cluster, or 0 if the node's own journal has yet to enter it. */
+/* Returns the cluster's ID, or 0 if there is no map or `journal` still waits to be added to it. */
 uint64_t agent_get_cluster_of(const Agent *agent, uint64_t journal);
 
 /* Sends all replicas anew. The host calls it after reloading the journal from its local copy. */
@@ -377,14 +374,14 @@ void agent_renew(Agent *agent, uint64_t journal);
 
 /*
  * Returns by how many bytes the slowest responding replica lags, so that the host can pace a
- * snapshot. While any replica is getting a new copy, only such replicas count.
+ * snapshot. If some replicas are receiving a whole new copy, the others are ignored.
  */
 uint64_t agent_get_lag(const Agent *agent, uint64_t journal);
 
 /* Counts the replicas of a journal written here that have a complete copy and respond. */
 unsigned agent_count_replicas(const Agent *agent, uint64_t journal);
 
-/* Returns how many copies of a journal the latest map lists, or 0 if this node's is not listed. */
+/* Counts the listed copies of a journal in the latest map. Returns 0 if ours is not among them. */
 unsigned agent_count_listed(const Agent *agent, uint64_t journal);
 
 /*
@@ -395,14 +392,14 @@ unsigned agent_count_listed(const Agent *agent, uint64_t journal);
 bool agent_end_stream(Agent *agent, uint64_t journal);
 
 /*
- * Adopts a journal of which the host has a copy, but which is not in the map. The agent proposes to
- * add it, for this node to drain, until the map has it; another node may be first. Only one
- * adoption may run at a time. Returns false if the journal is known already.
+ * Adopts a journal of which the host has a copy, but which is not in the map. The agent keeps
+ * proposing to add the journal, for this node to drain, until this node or another has added it.
+ * Only one adoption may run at a time. Returns false if the journal is known already.
  */
 bool agent_adopt(Agent *agent, uint64_t journal, const char *origin);
 bool agent_is_adopting(const Agent *agent);
 
-/* Returns whether this node has become the writer of the journal of the last agent_adopt(). */
+/* Returns whether this node has become the writer of the journal last passed to agent_adopt(). */
 bool agent_has_adopted(const Agent *agent);
 
 /* Logs how many sessions the host has found in a journal that it is about to drain. */
@@ -429,9 +426,9 @@ bool agent_has_applied(const Agent *agent);
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
 /*
- * Prepares a stop of the whole cluster, or cancels that. While it is prepared, this node proposes
- * no change of members or journals, and stops without a handover, so votes and copies stay where
- * they are. Returns false if the node is joining or stopping, which it has to finish.
+ * Prepares a stop of the whole cluster, or cancels that. While the stop is prepared, this node
+ * proposes no change of members or journals, and stops without a handover, so votes and copies stay
+ * where they are. Preparing fails, and returns false, unless the phase is AGENT_SERVING.
  */
 bool agent_prepare_stop(Agent *agent, bool is_prepared);
 bool agent_is_stop_prepared(const Agent *agent);
@@ -467,8 +464,8 @@ typedef enum {
 } AgentRemoval;
 
 /*
- * Removes a member that is gone for good. If the majority is lost, all dead members must be removed
- * through the same node.
+ * Removes a member that is gone for good. If most voters are dead, the operator must remove all
+ * dead members through the same node, as the map cannot change before that.
  */
 AgentRemoval agent_remove(Agent *agent, const char *name, bool force);
 
@@ -493,10 +490,10 @@ AgentRestore agent_restore_store(Agent *agent, bool force);
 
 typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGuess;
 
-/* Returns whether a member of the saved map seems up, silent or dead, by its heartbeats. */
+/* Returns whether a member of the saved map seems up, silent or dead, by its hellos. */
 AgentGuess agent_guess(const Agent *agent, const MapMember *member);
 
-/* Returns whether a disk is slow. It may be this node's, or that of a member of the saved map. */
+/* Returns whether a disk is slow. `disk` is this node's, or that of a member of the saved map. */
 SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk);
 
 /*
@@ -505,10 +502,7 @@ SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk);
  */
 bool agent_should_list_replica(const Agent *agent);
 
-/*
- * Returns whether some journal has only one live copy left, on another member, and is expected to
- * get a new replica.
- */
+/* Returns whether a journal has only one live copy, on another member, and awaits a new replica. */
 bool agent_awaits_repair(const Agent *agent);
 
 /* Returns why the store cannot be used, or NULL if no problem is known. */
@@ -517,7 +511,7 @@ const char *agent_get_store_problem(const Agent *agent);
 /*
  * Returns the newest known version of the map that has the same members and writers as the saved
  * map, which must exist. A link between nodes pauses until the receiver has the sender's version.
- * Using this one spares it the wait for a slow save when only replicas or votes have changed.
+ * With this result it need not wait for the save of a map that changes only replicas or votes.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 

@@ -14,7 +14,10 @@
  */
 #include "agent/agent_priv.h"
 
-/* A node with a newer map does not count: it may be the writer by now, and report no extent. */
+/*
+ * Returns whether a node has reported its extent for this comparison. A node with a newer map than
+ * ours does not count: it may be the writer by now, and writers report no extent.
+ */
 static bool
 has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)
 {
@@ -58,7 +61,7 @@ may_lag(const Agent *agent, const MapJournal *entry)
 	       (entry->state == MAP_ACTIVE || g_str_equal(entry->origin, agent->self.name));
 }
 
-/* Returns the listed disks that have not answered, unless the map has recorded that already. */
+/* Returns the listed disks that have not answered, unless the map has them as skipped already. */
 static MapCopies
 find_skipped(const Agent *agent, const MapJournal *entry, const Comparison *comparison)
 {
@@ -86,7 +89,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
 
-	/* Keep a chosen successor, as an unanswered proposal to hand over may still succeed. */
+	/* Never change the chosen next writer, as our proposal to hand over may still succeed. */
 	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)

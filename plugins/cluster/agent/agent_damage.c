@@ -2,7 +2,7 @@
 /*
  * agent_damage.c - what the agent does when a disk has lost data
  *
- * - A node that joins as a new disk does not add its journal to the same cluster a second time.
+ * - A node that has lost its state does not add its old journal to the same cluster again.
  * - A writer that cannot read its copy hands the journal to another listed disk.
  * - A copy that a writer had to skip (agent_compare.c) is compared when its node returns. If it has
  *   a *surplus*, units beyond the copy that the writer opened, it is set aside instead of deleted.
@@ -66,9 +66,9 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how much of this copy must not be lost: normally what is known to be acknowledged. If it
- * is unreadable, all of it counts with `sync: 1s`, as the writer's disk may lack acknowledged
- * units.
+ * Returns how much of the local copy must not be lost: normally what is known to be acknowledged.
+ * With `sync: 1s`, all of an unreadable copy counts, as the former writer's disk may lack
+ * acknowledged units.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -107,7 +107,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 		comparison->successor = member->process;
 	}
 
-	/* A copy that lacks needed units is chosen only if all answered and it is not empty. */
+	/* Accept a copy with less than get_needed() only if all answered and it is not empty. */
 	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
 	    (comparison->awaited != 0 || comparison->extent.round == 0))
 		comparison->successor = comparison->further = 0;
@@ -117,7 +117,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a writer has skipped this node's copy, and has opened less than `extent`. */
+/* Returns whether a writer has skipped this node's copy, and opened one shorter than `extent`. */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {
@@ -130,7 +130,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* After a clean stop only acknowledged units count, as no replica gets the last writes. */
+	/* A clean stop writes last units that no replica gets, so count only acknowledged ones. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

@@ -2,7 +2,7 @@
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
 #include "agent/agent_priv.h"
 
-/* A live node that leaves a writer unanswered gets no new replica for this many ack_timeouts. */
+/* A node that is heard, but sends no receipts, gets no new replica for this many ack_timeouts. */
 #define SHUNNED_FOR 5
 
 static Holding *
@@ -106,7 +106,7 @@ agent_init_journals(Agent *agent, const AgentSetup *setup)
 	if (setup->state == NULL && setup->old_journal != 0)
 		add_holding(agent, setup->old_journal, true, 0);
 
-	/* Each copy gets the saved map's epoch, which is the latest that it can be from. */
+	/* The epoch of a copy is unknown. Assume the highest possible: that in the saved map. */
 	for (unsigned i = 0; i < setup->n_copies; i++) {
 		const MapJournal *entry =
 			agent->latest != NULL ? map_find_journal(agent->latest, setup->copies[i])
@@ -125,10 +125,11 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 		return true;
 
 	/*
-	 * If only this disk is listed, nobody else can take over, so a restarted writer need not
-	 * ask the store. It first listens for a newer map, in case an operator has removed it. It
-	 * does ask if the journal drains, and may have retired, or if a replica could be listed,
-	 * which an old folder would not know.
+	 * The map names another process. If that was an earlier run on this disk, and no other disk
+	 * is listed, nobody can take over, so this run may write without a new epoch. It first
+	 * listens for a newer map, in case an operator has removed this node. It does need a new
+	 * epoch if the journal drains, as it may have retired, or if the cluster can list replicas,
+	 * as the map in a restored folder may lack one.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -243,7 +244,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/* Returns whether the copy may be deleted. An unlisted one stays while it could be the last. */
+/* Returns whether a copy may be deleted. Even an unlisted one stays while its writer is silent. */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -259,7 +260,7 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
 
-	/* A copy with a surplus accepts no data, so once unlisted it need not wait for any. */
+	/* A copy with a surplus (agent_damage.c) takes no data, so it is stray once unlisted. */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }
@@ -291,8 +292,8 @@ agent_tend_journals(Agent *agent)
 /* ---- events ---- */
 
 /*
- * Returns whether the saved map names this process, and so is newer than this start. A map that was
- * found on disk may be too old to fence a replaced writer.
+ * Returns whether the saved map names this process, which proves that the map was made after this
+ * process started. An older map may still name a writer that has been replaced.
  */
 static bool
 has_recent_map(const Agent *agent)

@@ -14,15 +14,15 @@
 #include "agent/standing.h"
 #include "store/builtin.h"
 
-/* This is the agent's state for handling a full disk (agent_room.c). */
+/* This is the agent's state for giving up its journal when the disk is full (agent_room.c). */
 typedef struct {
 	AgentSpace space;
 	int64_t    full_ms; /* The node has served with a full disk since this time. */
 
-	/* `asks`: the node wants a takeover now. `has_asked`: it has asked for this journal. */
+	/* `asks`: the node requests a takeover now. `has_asked`: it has, for this journal. */
 	bool asks, has_asked;
 
-	/* These three are saved with the map. */
+	/* The next three fields are saved to disk, together with the map. */
 	uint64_t gave_up_ms;    /* when it last gave up a journal (ms since 1970), or 0 */
 	uint64_t journal;       /* the journal given up; 0 once the node may take a new one */
 	uint64_t awaited_bytes; /* the free bytes that it needs for a new journal */
@@ -37,7 +37,7 @@ struct Agent {
 	ReplicaHost     replica_host;
 	GPtrArray      *holdings;
 	GHashTable     *by_journal; /* This indexes `holdings` by the journal's ID. */
-	GByteArray     *out;        /* This is the buffer for the message that is being sent. */
+	GByteArray     *out;        /* This is the buffer for the outgoing message. */
 	int64_t         started_ms, greeted_ms;
 	uint64_t        started_wall_ms;
 	bool            may_be_renamed, disk_lags;
@@ -46,15 +46,15 @@ struct Agent {
 	bool is_settled;
 
 	/*
-	 * This is the newest known map. It is saved to disk together with the next two fields, the
-	 * node's name and disk ID, and its vote in the built-in store.
+	 * This is the newest known map. It is saved to disk together with `adding_in`, `carried`,
+	 * the node's name and disk ID, and the node's vote in the built-in store.
 	 */
 	Map *latest;
 
-	/* This node last proposed to list a new replica in this version of the map. */
+	/* This is the version of the last map in which this node proposed to list a new replica. */
 	uint64_t adding_in;
 
-	/* This is the node's own journal until it enters this cluster's map; else its ID is 0. */
+	/* This is a journal that the node had before it joined, until the map has it; or ID 0. */
 	MapJournal carried;
 
 	FormerCluster former;              /* `carried` must not re-enter this cluster. */
@@ -68,9 +68,9 @@ struct Agent {
 	bool has_adopted;
 
 	/*
-	 * These count the changes of the saved fields: all so far, up to the running save, and up
-	 * to the last finished one. Votes and swaps wait in `outbox` until the changes before them
-	 * are saved.
+	 * `n_changes` counts the changes of the saved fields. The running save covers `n_saving` of
+	 * them, and the last finished save `n_saved`. Votes and swaps wait in `outbox` until the
+	 * changes before them are saved.
 	 */
 	uint64_t n_changes, n_saving, n_saved;
 	int64_t  saving_ms;
@@ -79,8 +79,8 @@ struct Agent {
 	Map     *map; /* This is the newest map that is on disk. The agent acts only on it. */
 
 	/*
-	 * This is the last version that was seen to have the same members and writers as `map`. It
-	 * may be older than `map`; agent_get_peers_version() returns the higher one.
+	 * This is the version of the newest map that was seen to have the same members and writers
+	 * as `map`. It may be below `map->version` (see agent_get_peers_version()).
 	 */
 	uint64_t alike_version;
 
@@ -92,13 +92,13 @@ struct Agent {
 	int64_t  read_ms, swap_ms; /* The next read and the next swap are due at these times. */
 	bool     is_store_behind, is_store_empty;
 	unsigned n_swaps;   /* This many swaps were tried since the last new map. */
-	int64_t  asking_ms; /* The first of those swaps was tried at this time. */
+	int64_t  asking_ms; /* The first swap since the last new map was tried at this time. */
 	uint64_t fresh_id;
 
-	/* An operator removes these disks; those in `forced` with `--force`. */
+	/* An operator removes the disks in `removed`. Those with `--force` are in `forced`, too. */
 	GArray *removed, *forced;
 
-	/* This is the last foreign cluster that was logged, to avoid repeating that. */
+	/* This is the ID of the last other cluster that was logged, so that it is logged once. */
 	uint64_t foreign;
 
 	GArray  *seeds; /* This is an array of AgentSeed, which owns the address strings. */
@@ -125,7 +125,7 @@ struct Agent {
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
 
-	/* agent_stop() has allowed this much time; 0 before that call. */
+	/* This is the `within_ms` of agent_stop(), or 0 before that call. */
 	int64_t stop_within_ms;
 
 	/* Until this time, a stopping node only waits to learn which others stop, too. */
@@ -144,13 +144,12 @@ void agent_report_damage(const Agent *agent, const char *format, ...) G_GNUC_PRI
 
 /* ---- agent_queries.c: the saved map, and how far the copies of a journal reach ---- */
 
-/* Returns the entry of a journal in the saved map, or NULL. */
 const MapJournal *agent_find_entry(const Agent *agent, uint64_t journal);
 
 bool agent_has_orphan(const Agent *agent);
 void agent_put_extents(const Agent *agent, GByteArray *out);
 
-/* These return how far this node's copy reaches, and what another node has said of its copy. */
+/* The first returns the extent of this node's copy, the second that in a contact's last hello. */
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
 
@@ -166,22 +165,22 @@ void        agent_log_changes(const Agent *agent, const Map *old, const Map *map
 
 void agent_send_to_all(Agent *agent, VmqBytes message);
 
-/* These send the buffer `out`, or a hello, to one process, or to all if `process` is 0. */
+/* agent_send_out() sends `agent->out`, agent_greet() a hello. `process` 0 means all nodes. */
 void agent_send_out(Agent *agent, uint64_t process);
 void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
-/* Keeps the node's old journal out of `map`, a newly received one, if it was in that cluster. */
+/* Call this with each new map. If `carried` was in that cluster before, it is not added again. */
 void agent_check_former(Agent *agent, const Map *map);
 
-/* Chooses who takes over from an unreadable copy, and notes that in `holding->comparison`. */
+/* For an unreadable local copy, chooses the next writer and notes it in `holding->comparison`. */
 void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding);
 
-/* Returns whether a writer has skipped this copy, and has opened a shorter one. */
+/* Returns whether a writer went on without this copy, from a shorter one (agent_damage.c). */
 bool agent_has_surplus(const Agent *agent, const Holding *holding);
 
-/* Logs that a longer, skipped copy is set aside. If that loses acknowledged data, reports it. */
+/* Logs that a copy with a surplus is set aside. Reports damage if the surplus was acknowledged. */
 void agent_report_surplus(Agent *agent, const Holding *holding);
 
 /* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
@@ -190,9 +189,9 @@ void agent_hear_of_loss(const Agent *agent, Contact *contact);
 /* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
 
 /*
- * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
- * opened, and false while an answer is missing, another copy has more, or the map has yet to
- * record a skipped copy.
+ * Compares the local copy of a journal with the other listed copies. Returns true if it may be
+ * opened. Returns false while a node has not answered, another copy is longer, or the map has yet
+ * to record that a silent node's copy is skipped.
  */
 bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
 
@@ -211,7 +210,7 @@ bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 
 /* ---- agent_room.c: giving up the journal for a full disk ---- */
 
-/* Call this when `latest` is new. If it has moved the journal as asked, the node awaits room. */
+/* Call this when `latest` is new. If the requested takeover is in it, the node awaits room. */
 void agent_note_giving_up(Agent *agent);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
@@ -219,7 +218,7 @@ void agent_note_giving_up(Agent *agent);
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 
-/* Returns whether the voters that are heard are a majority only with one whose disk is slow. */
+/* Returns whether the heard voters are a majority, but would not be without the slow disks. */
 bool agent_needs_slow_voter(const Agent *agent);
 
 /* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */

@@ -2,10 +2,10 @@
 /*
  * agent_room.c - a node whose disk stays full gives up its journal, and waits for room
  *
- * It asks the others to take over (HELLO_GIVES_WAY), and serves until one has done so. Unlike a
- * node with a hung disk it stays a member that is heard, so the cluster keeps its vote and its
- * segments. The time of the takeover is saved together with the map that shows it, so a restart
- * cannot forget it.
+ * The node asks the others to take over (HELLO_GIVES_WAY), and serves until one has done so. Unlike
+ * a node with a hung disk it stays a member that is heard, so the cluster keeps its vote and its
+ * segments. It gives up a journal at most once an hour. So that a restart cannot reset that limit,
+ * the time of the takeover is saved together with the map that shows the takeover.
  */
 #include "agent/agent_priv.h"
 
@@ -15,7 +15,7 @@ get_wall_ms(const Agent *agent)
 	return agent->started_wall_ms + (uint64_t) (agent->roster.now_ms - agent->started_ms);
 }
 
-/* Compares in both directions, as the clock may have been set back. */
+/* Uses the absolute difference of the times, as the wall clock may have been set back. */
 static bool
 has_given_up_lately(const Agent *agent)
 {
@@ -33,7 +33,7 @@ serves(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* Any member may get all the sessions, or a replica of them, so each must have room for that. */
+/* Every other member must have room for this node's data, as any may get it or a replica of it. */
 static bool
 can_others_take_over(const Agent *agent)
 {
@@ -89,7 +89,7 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 		          "sessions: free some space, and it returns by itself");
 	room->has_asked |= room->asks;
 
-	/* Return only once the old journal is unlisted, as keeping it as a replica needs space. */
+	/* Serve again only once our copy of the old journal is unlisted, as it needs space. */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {
 		room->journal = 0;

@@ -2,8 +2,8 @@
 /*
  * agent_state.c - saves the agent's state, and holds back votes and swaps until it is on disk
  *
- * The state consists of "VMQN", the format (one byte: 1), the disk ID, adding_in, the carried
- * journal and its epoch, the node's name, the latest map, the vote, and a checksum (store/wire.h).
+ * The state consists of "VMQN", the format (one byte: 1), the disk ID, Agent.adding_in, the ID and
+ * epoch of Agent.carried, the node's name, the latest map, the vote, and a checksum (store/wire.h).
  * A node that has given up a journal for a full disk adds the saved fields of Room behind the
  * vote, where versions up to 0.5.0 ignore them.
  */

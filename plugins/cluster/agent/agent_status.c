@@ -180,7 +180,7 @@ has_lasted(const Agent *agent, int64_t since_ms)
 	return agent->roster.now_ms - since_ms >= agent->roster.ack_timeout_ms;
 }
 
-/* Returns a listed disk that is unheard or holds up acknowledgements, or 0 if there is none. */
+/* Returns a listed disk that is not heard or holds up acknowledgements, or 0 if there is none. */
 static uint64_t
 find_obstacle(const Agent *agent, const Holding *own)
 {
@@ -288,7 +288,7 @@ check_way(Agent *agent)
 
 	agent->gives_way = apart != NULL || agent->room.asks;
 
-	/* Withdraw the request at once, or the others would take over the next journal, too. */
+	/* Withdraw HELLO_GIVES_WAY at once, or the others would take our next journal, too. */
 	if (gave_way && !agent->gives_way)
 		agent_greet(agent, 0);
 }
@@ -336,7 +336,7 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* Advises `cluster found` only if no silent seed gossips, as such a node may found a cluster. */
+/* Omits the advice `cluster found` if a silent seed gossips, as that node may found a cluster. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {

@@ -3,14 +3,14 @@
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
 
-/* A swap is retried after RETRY_MS plus jitter, which doubles up to DOUBLINGS times. */
+/* The pause before a swap is retried is RETRY_MS plus jitter, and doubles up to DOUBLINGS times. */
 #define RETRY_MS  200
 #define DOUBLINGS 4
 
-/* The pause doubles more often if a slow disk must vote, as a new ballot voids its late answer. */
+/* This limit applies if a slow disk's vote is needed, as each retry voids a vote that is late. */
 #define SLOW_DOUBLINGS 9
 
-/* One step of a Paxos ballot may take as long as this many saves of the state. */
+/* One step of a Paxos ballot (store/builtin.h) may take as long as this many saves of the state. */
 #define SAVES_PER_STEP 4
 
 /* An external store is polled only once in this many ack_timeouts, as peers send new maps. */
@@ -121,7 +121,10 @@ contradicts(const Map *map, const Map *known)
 	return map_is_of_other_history(map, known);
 }
 
-/* Refuses a map from another history. Copies of journals that it lacks must not be deleted. */
+/*
+ * Returns false if `map` contradicts the latest known map, as after a restore. Accepting it would
+ * delete our copies of the journals that it lacks.
+ */
 static bool
 check_history(Agent *agent, const Map *map)
 {
@@ -146,9 +149,9 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * This node has voted for a map that may have added a second member. So it switches only
-	 * after the first member has, or if that is dead and the other cluster would never join
-	 * this one.
+	 * This node has voted for a map that may have given its cluster a second member. So it
+	 * changes to `other` only after the first member of its own cluster has done so, or if that
+	 * member is dead and `other` is shared, and so would never join this cluster.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -202,7 +205,10 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 {
 	Agent *agent = data;
 
-	/* A roll call counts only reads of an unchanged map, so not the answer to its own swap. */
+	/*
+	 * For the roll call (standing.h), report errors and reads that found the map unchanged. A
+	 * new version, such as the result of our own swap, does not count.
+	 */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
 	if (error != NULL) {
@@ -246,7 +252,7 @@ count_doublings(const Agent *agent)
 	return agent_needs_slow_voter(agent) ? SLOW_DOUBLINGS : DOUBLINGS;
 }
 
-/* Postpones this node's swap while a ballot runs, or slow proposers would keep interrupting. */
+/* Postpones this node's swap during a ballot, or slow nodes would keep aborting each other's. */
 static void
 on_vote_changed(void *data)
 {
@@ -377,7 +383,7 @@ try_founding(Agent *agent)
 
 	agent->founding = founding_decide(&view);
 
-	/* A former member may have no seeds, so its cluster gets join_timeout to find it. */
+	/* A former member may have no seeds, so give its old cluster join_timeout to find it. */
 	if (agent->founding == FOUNDING_NOW && agent->former.exists && !view.is_late)
 		agent->founding = FOUNDING_WAITS_FOR_FOUNDER;
 	if (agent->phase >= AGENT_STOPPING || view.is_cluster_known ||
@@ -399,7 +405,7 @@ try_founding(Agent *agent)
 		agent_post_swap(agent, first);
 }
 
-/* Makes the writers wait for the replicas that `next` adds, and records that for a restart. */
+/* Makes local writers wait for the replicas that `next` lists. `adding_in` saves that to disk. */
 static void
 expect_copies(Agent *agent, const Map *next)
 {
@@ -422,7 +428,7 @@ expect_copies(Agent *agent, const Map *next)
 	}
 }
 
-/* Returns whether the store may have been rolled back, so that a swap would fork the map. */
+/* Returns whether the external store may have been rolled back. A swap would then fork the map. */
 static bool
 should_not_swap(const Agent *agent)
 {

@@ -13,7 +13,7 @@ writes_journal(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* Counts the voters, except a third that only stays until the others unlist replicas (plan.c). */
+/* Counts the voters, without a leaving third that writes nothing (postpone_leaving() in plan.c). */
 static unsigned
 count_voters(const Map *map)
 {
@@ -31,7 +31,7 @@ can_spare(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t dis
 	return !self->is_builtin || voters_can_spare(map, n_voters, disk);
 }
 
-/* Returns whether the map could still change if `disk` died. A stopping node does not care. */
+/* Returns whether the map could still change if `disk` died. Always true while this node stops. */
 static bool
 can_do_without(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
 {
@@ -96,7 +96,6 @@ placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk)
 	return is_one_joining(roster, map) ? SUCCESSOR_AWAITED : best;
 }
 
-/* Returns the member with this disk if it is known to be stopping, or NULL. */
 static const MapMember *
 find_stopping(const Viewpoint *self, const Map *map, uint64_t disk)
 {
@@ -148,7 +147,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may have a replica. `keeps_copies`: it stays a member if it stops. */
+/* Returns whether `member` may have a replica. Set `keeps_copies` if a stop leaves it a member. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -206,9 +205,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica: normally `best`, the best that answers now. If that is 0
- * or slow, a slow member may be chosen, preferably one that is being sent a copy. Otherwise, with
- * all nodes overloaded, each missed ack_timeout would restart the copy or leave the writer alone.
+ * Returns the disk for the first replica: normally `best`, the best of the members that answer now.
+ * If `best` is 0 or its hellos are late (roster_is_slow()), another such member may be chosen,
+ * preferably one that is being sent a copy. Otherwise, with all nodes overloaded, each missed
+ * ack_timeout would restart the copy or leave the writer without a replica.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
@@ -275,7 +275,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 	return chosen;
 }
 
-/* Returns whether the writer should unlist this replica even if it has no other. */
+/* Returns whether the writer should unlist the replica on `disk`, even if that is the last one. */
 static bool
 is_given_up(const Viewpoint *self, const Map *map, const Writer *writer, uint64_t disk)
 {

@@ -79,7 +79,7 @@ MapCopies placement_list(const Viewpoint *self, const Map *map, const MapJournal
 int placement_get_turn(const Viewpoint *self, const Map *map, const MapJournal *entry);
 
 /*
- * Returns whether a stopping node's journal exists only in memory, while another stopping node has
- * a disk for it. A stop of the whole cluster waits for that copy.
+ * Returns whether some stopping node's journal exists only in memory, while another stopping node
+ * has a disk. A stop of the whole cluster then waits until the journal is copied to a disk.
  */
 bool placement_seeks_refuge(const Viewpoint *self, const Map *map);

@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* The map normally has this node's last run. If that is heard, the folder was copied. */
+	/* Another process with our disk is our last run or, if it is heard, has a copied folder. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -75,7 +75,7 @@ plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t 
 	return NULL;
 }
 
-/* Works like plan_find_dependent(), but ignores the members marked in `goes`, if not NULL. */
+/* Works like plan_find_dependent(), without the members marked in `goes`, which may be NULL. */
 static const MapJournal *
 find_dependent(const Map *map, uint64_t disk, const bool *goes)
 {
@@ -159,7 +159,7 @@ is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
-/* Returns whether this node has a copy that it can soon delete, and should not leave before. */
+/* Returns whether this node will soon delete one of its copies. It does not leave before that. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
@@ -223,8 +223,8 @@ is_stopping(const Plan *plan, const MapMember *member)
 
 /*
  * Marks stopping members as leaving in `view`, from which the voters are chosen, so that they get
- * no vote. A stopping voter is marked only if some member already leaves and has a successor. All
- * votes then move in one version, as a stop may not leave time for several.
+ * no vote. A stopping voter is marked only if some member already leaves and has a successor. Then
+ * the votes of all stopping nodes move in one new map, as a stop may be too short for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -264,9 +264,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Keeps a leaving voter as the third if only two would remain, as two can neither fail over nor
- * drop a replica. It votes until its journal has retired and theirs list no replicas. Both must be
- * heard, because they have to be a majority whenever it exits.
+ * Lets a leaving voter keep its vote if only two voters would remain, as two can neither fail over
+ * nor drop a replica. It votes until its journal has retired and the other two list no replicas.
+ * Those two must be heard, because they have to be a majority whenever the leaving node exits.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -326,8 +326,8 @@ choose_voters(Plan *plan)
 /* ---- journals ---- */
 
 /*
- * Returns whether a leaving writer must list a replica before it drains. Without one, an
- * interrupted stop cannot fail over, and moving sessions would delay the listing.
+ * Returns whether a leaving writer must list a replica before it drains. Without a listed replica
+ * the journal cannot fail over if the node is killed, and a drain would delay the listing.
  */
 static bool
 awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
@@ -338,7 +338,7 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 		if (map_copies_has(next, wanted->disks[i]))
 			return false;
 
-	/* Its own vote may prevent the listing, so it waits until it is marked as leaving. */
+	/* Our vote may be what forbids a listed replica, so wait until the map has us leaving. */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
 }
@@ -398,7 +398,10 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 	if (holding == NULL || holding->writer == NULL)
 		return false;
 
-	/* Forget the skip if our copy is unreadable, or that disk (up to 0.4.0) has a new copy. */
+	/*
+	 * Drop the record if our copy is unreadable, or if the skipped disk has a new copy already.
+	 * Only nodes up to 0.4.0 accept a new copy while they are skipped.
+	 */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }
 
@@ -410,7 +413,7 @@ forget_skipped(Plan *plan)
 			map_remove_skipped(edit(plan), i);
 }
 
-/* Hands the journal of an unreadable copy over. If no other copy is usable, lists only this one. */
+/* Hands over a journal whose local copy is unreadable. If no copy is better, lists only ours. */
 static void
 plan_unreadable(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
@@ -457,8 +460,9 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * Returns whether this node should become the writer. It replaces a live writer only with a copy
- * that this process has received. Any other is compared first, and might be handed back each time.
+ * Returns whether this node should become the writer. To replace a live writer, it needs a copy
+ * that this process has received. A copy found on disk is compared first (agent_compare.c), which
+ * might hand the journal back each time.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
@@ -572,7 +576,7 @@ adopt(Plan *plan, const MapJournal *adopted)
 	entry->in_sync = (MapCopies){1, {plan->self->disk}};
 }
 
-/* Records that segments exist. Older versions refuse such a map, so none may be a member. */
+/* Records whether segments exist, but not while a member's version would refuse such a map. */
 static void
 tell_of_segments(Plan *plan)
 {

@@ -13,7 +13,8 @@
  * - If another listed copy is more complete than a new writer's own, the writer passes the journal
  *   to the node with that copy. The journal then drains.
  * - A writer that cannot read its copy does the same, and unlists that copy.
- * - A new writer records the listed copies that it could not compare; their nodes clear that.
+ * - A new writer records the listed copies that it could not compare with its own as *skipped*.
+ *   The node of such a copy removes that record (agent_damage.c).
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
  * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.
@@ -24,8 +25,8 @@
  *
  * Sessions can move only while all writers reach each other. If two writers cannot reach each other
  * for takeover_after, although other nodes reach both, the one with the higher disk ID *gives way*:
- * its journal fails over. A node may take it only if its running process has received or written
- * the copy, as a copy that was found on disk may be old (replica_is_witnessed()). A member gets a
+ * its journal fails over. Another node may take it only with a copy that its running process has
+ * received or written, as one found on disk may be old (replica_is_witnessed()). A member gets a
  * new journal only while it reaches all writers that others reach. A node with a full disk gives
  * way, too (agent_room.c).
  *
@@ -38,25 +39,25 @@
 
 /*
  * Before a new writer opens a copy that it has found on its disk, it asks whether another listed
- * copy has more (agent_compare.c). A Comparison is the state of that check.
+ * copy is longer (agent_compare.c). A Comparison is the state of that check.
  */
 typedef struct {
 	uint64_t version; /* The check began with this version of the map; 0 if none is running. */
-	uint64_t awaited; /* The check waits for this disk, which has not answered or has more. */
-	uint64_t further; /* This disk has more of the journal; 0 if none is known to. */
-	uint64_t successor; /* This process, which has that disk, is to take over; 0 if none yet. */
+	uint64_t awaited; /* The check waits for this disk to answer, or to take over; or 0. */
+	uint64_t further; /* This disk has a longer copy than ours; 0 if none is known to. */
+	uint64_t successor; /* This process, on `further`, is to take over; 0 if none yet. */
 	int64_t  waited_ms, looked_ms;
 
-	/* The map has yet to record that a copy of this extent is opened without these disks. */
+	/* The map has yet to record the `skipped` disks, and the `extent` of the chosen copy. */
 	MapCopies     skipped;
 	ReplicaExtent extent;
 } Comparison;
 
 /* This says whether the host has read the copy of a journal that this node has taken over. */
 typedef enum {
-	LOAD_DONE,    /* It has written a unit since, or there is nothing to read. */
+	LOAD_DONE,    /* The host has appended a unit, or there is nothing to read. */
 	LOAD_PENDING, /* The copy may turn out to be damaged, so the other copies stay listed. */
-	LOAD_FAILED,  /* The Holding's `comparison` names a listed disk that is to take over. */
+	LOAD_FAILED,  /* The copy is unreadable. Holding.comparison names the next writer. */
 } LoadState;
 
 /* A Holding is this node's state for a journal that it writes or has a copy of. */
@@ -71,15 +72,15 @@ typedef struct {
 	MapCopies  wanted;
 	Comparison comparison;
 	LoadState  load;
-	bool       has_surplus; /* A writer has skipped this copy, and has opened a shorter one. */
+	bool       has_surplus; /* A writer went on from a shorter copy (agent_damage.c). */
 	bool       is_empty;    /* The journal has finished draining. */
 
-	bool was_unreadable; /* `load` has been LOAD_FAILED. */
+	bool was_unreadable; /* `load` is LOAD_FAILED, or was at some earlier time. */
 
 	/*
-	 * No other node may have taken the sessions of this copy, so AgentOps.discard must keep it
-	 * for the operator. It is the only listed copy of an active journal, and no other is
-	 * proposed; or the node has joined as a new disk, and does not know the journal's fate.
+	 * If this is set, AgentOps.discard keeps the copy for the operator, as its sessions may
+	 * exist nowhere else. Either it is the only listed copy of an active journal, and no other
+	 * is proposed; or the node has lost its state, and finds the journal gone from the map.
 	 */
 	bool is_only;
 
@@ -109,7 +110,7 @@ typedef struct {
 	/* This is the node's existing journal if it has yet to enter the map, or NULL. */
 	const MapJournal *carried;
 
-	/* This journal of another node should enter the map to drain (adoption.h), if not NULL. */
+	/* Another node's journal to add to the map and drain (failover/adoption.h), or NULL. */
 	const MapJournal *adopted;
 
 	/* These are the disks of the members that an operator removes. */
@@ -136,11 +137,11 @@ Map *plan_first(const PlanInput *input);
 const MapMember *plan_find_rival(const Viewpoint *self, const Map *map);
 
 /*
- * Returns a writer that only other nodes have been able to reach for at least `for_ms`, or NULL.
- * Only writers whose disk ID is less than `below_disk` count.
+ * Returns a writer that other nodes have heard for at least `for_ms` while this node has not, or
+ * NULL. Only writers whose disk ID is less than `below_disk` count.
  */
 const MapMember *plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms,
                                  uint64_t below_disk);
 
-/* Returns a journal whose last listed copy among the members is on `disk`, or NULL. */
+/* Returns a journal of which no member but `disk` has a listed copy, or NULL. */
 const MapJournal *plan_find_dependent(const Map *map, uint64_t disk);

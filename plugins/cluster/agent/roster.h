@@ -24,7 +24,7 @@
 typedef enum {
 	HELLO_STOPPING = 1,
 
-	/* The sender has a copy of a journal whose in-sync disks have all left the cluster. */
+	/* The sender has an unlisted copy of a journal whose listed disks have all left the map. */
 	HELLO_HAS_ORPHAN = 2,
 
 	/* The sender knows a newer map than the external store (etcd or Kubernetes) has. */
@@ -39,8 +39,8 @@ typedef enum {
 	HELLO_HAS_RIVAL = 16, /* The sender cannot join, as it hears a member with its name. */
 
 	/*
-	 * The sender asks the others to time a test write, to compare their disks with its own. The
-	 * next two flags tell its conclusion (speed.h).
+	 * The sender asks the others to time a test write, to compare their disks with its own. It
+	 * reports the result with HELLO_DISK_IS_SLOW and HELLO_DISK_STAYS_SLOW (speed.h).
 	 */
 	HELLO_ASKS_FOR_PROBE = 32,
 
@@ -62,7 +62,7 @@ typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
 
-	/* These are the newest map versions that the sender knows, and that it has on disk. */
+	/* The sender knows the map of `version`, and has that of `saved_version` on its disk. */
 	uint64_t version, saved_version;
 
 	uint64_t flags;
@@ -80,7 +80,7 @@ typedef struct Contact {
 	/* This is the last hello from the process, or all zeros before the first. */
 	Hello hello;
 
-	/* The end of the last hello: how far its copies reach, and its free bytes; or NULL. */
+	/* This is the last hello's tail, with extents and free bytes (agent_queries.c), or NULL. */
 	GBytes *extents;
 
 	bool    is_linked;
@@ -89,13 +89,13 @@ typedef struct Contact {
 	int64_t resumed_ms; /* Its hellos last resumed after a pause at this time; 0 if never. */
 
 	/*
-	 * This is the time of its last sign of life: any node heard it, it was added to the roster,
-	 * or it became a journal's writer.
+	 * This is the time of the process's last sign of life: some node heard it, it was added to
+	 * the roster, or it became a journal's writer.
 	 */
 	int64_t sign_ms;
 
 	int64_t vouched_ms; /* Another node last reported hearing it at this time; 0 if never. */
-	int64_t apart_ms;   /* Since this time only other nodes have heard it; otherwise 0. */
+	int64_t apart_ms;   /* Since this time other nodes hear it, but this one does not; or 0. */
 
 	/*
 	 * This node places no new replica on the process until this time, because the process left
@@ -103,7 +103,7 @@ typedef struct Contact {
 	 */
 	int64_t shunned_ms;
 
-	bool is_loss_reported; /* This node has acted on its HELLO_FOUND_LOSS. */
+	bool is_loss_reported; /* The process's HELLO_FOUND_LOSS has been reported as damage. */
 
 	bool            is_in_map;    /* This is a temporary mark of roster_update(). */
 	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
@@ -124,10 +124,7 @@ void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,
                  int64_t takeover_after_ms, int64_t now_ms);
 void roster_clear(Roster *roster);
 
-/*
- * Sets the current time. If this process was frozen, that pause does not count as silence of the
- * others.
- */
+/* Sets the current time. A freeze of this process does not count as silence of the others. */
 void roster_set_time(Roster *roster, int64_t now_ms);
 
 /* Restarts the timeouts after which the other processes count as dead. */
@@ -137,15 +134,14 @@ void roster_forgive(Roster *roster);
 void roster_update(Roster *roster, const Map *map);
 
 /*
- * Counts it as a sign of life if a process has become a writer between the maps `old`, which may be
- * NULL, and `map`. Otherwise two nodes that can change the map, but not reach each other, would
+ * Notes a sign of life for each process that has become a writer between the maps `old`, which may
+ * be NULL, and `map`. Otherwise two nodes that can change the map, but not reach each other, would
  * take a journal from each other without a pause.
  */
 void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 
 void roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ended);
 
-/* Appends this node's encoded hello to `out`. */
 void roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out);
 
 /*
@@ -157,7 +153,6 @@ const Contact *roster_take_hello(Roster *roster, uint64_t process, Reader *in);
 bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts NULL */
 bool roster_is_slow(const Roster *roster, const Contact *contact);  /* accepts NULL */
 
-/* Returns the contact of a process, or NULL. */
 Contact *roster_find(const Roster *roster, uint64_t process);
 
 /* Returns the process that has this disk in this cluster and is heard, or NULL. */

@@ -5,7 +5,7 @@
 /* A probe that takes less than this counts as quick, however fast the other disks are. */
 #define QUICK_MS 100
 
-/* A disk is slow if its probe takes SLOW_MS, and SLOW_FACTOR times as long as most others. */
+/* A disk is slow if its probe takes at least SLOW_MS, and SLOW_FACTOR times that of most others. */
 #define SLOW_MS     300
 #define SLOW_FACTOR 8
 
@@ -15,19 +15,19 @@
 /* After its own probe, a node waits this long for the results of the others. */
 #define COMPARE_MS 1000
 
-/* These bound the pause between probes. A result that others ask for expires after the longer. */
+/* These bound the pause between probes. A result for other nodes is renewed after MOST_PAUSE_MS. */
 #define LEAST_PAUSE_MS 1000
 #define MOST_PAUSE_MS  10000
 
-/* The pause is this multiple of the probe's duration, so that probes add little load. */
+/* The pause after a probe is this multiple of its duration, so that probes add little load. */
 #define PAUSE_FACTOR 8
 
 /* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* To recover, a disk must be quick for as long as it was slow, up to this; relapses double that. */
+/* To recover, a disk must stay quick for as long as it was slow, but at most for this time. */
 #define PROBATION_MS  5000
-#define MAX_DOUBLINGS 6
+#define MAX_DOUBLINGS 6 /* Each relapse doubles the time to recover, up to this many times. */
 
 /* It is a *relapse* if a disk is slow again within this time after it has recovered. */
 #define RELAPSE_MS 600000
@@ -35,7 +35,7 @@
 /* This counts the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	/* These count the disks that are QUICK_FACTOR and SLOW_FACTOR times as fast as this one. */
+	/* A quicker disk is QUICK_FACTOR times as fast as ours, a much quicker SLOW_FACTOR. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 

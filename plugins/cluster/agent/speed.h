@@ -36,13 +36,13 @@ typedef struct {
 	SpeedVerdict verdict;
 	SpeedStep    step;
 
-	/* SPEED_COMPARING ends at this time, and SPEED_RESTING not before it. */
+	/* SPEED_COMPARING ends at this time. SPEED_RESTING lasts at least until this time. */
 	int64_t next_ms;
 
 	/* The next four fields describe the latest probe. */
 	bool    is_probing;
 	int64_t began_ms, ended_ms;
-	int64_t took_ms; /* This is its duration so far. After its end, 0 means that it failed. */
+	int64_t took_ms; /* This is the probe's duration so far, or 0 if it has failed. */
 
 	int64_t asked_ms;   /* Another node has been asking for a probe since this time; else 0. */
 	int64_t changed_ms; /* The verdict last changed to or from SPEED_NORMAL at this time. */
@@ -59,7 +59,7 @@ typedef struct {
  */
 bool speed_update(Speed *speed, const Roster *roster, const Map *map, bool is_waiting);
 
-/* The probe has ended. `took_ms` is 0 if it has failed. */
+/* Reports the end of a probe. `took_ms` is 0 if the probe has failed. */
 void speed_note_probe(Speed *speed, int64_t took_ms, int64_t now_ms);
 
 /* These return the HelloFlags and the `probe_ms` for this node's next hello. */

@@ -2,7 +2,7 @@
 /* standing.c - decides whether a node that reaches too few others is isolated, or the survivor */
 #include "agent/standing.h"
 
-/* A caller answers its own roll call after this many ack_timeouts and reads of the store. */
+/* A node answers its own roll call after OPEN_FOR ack_timeouts and OPEN_FOR_READS store reads. */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3
 

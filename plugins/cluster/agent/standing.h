@@ -23,20 +23,20 @@ typedef enum {
 	STANDING_MAJORITY,
 
 	STANDING_ASKING,
-	STANDING_ISOLATED, /* An unreachable node has answered, so this one keeps calling. */
-	STANDING_SURVIVOR, /* The node has answered the call itself, or reaches the one that has. */
+	STANDING_ISOLATED, /* A node that this one cannot reach has answered the roll call. */
+	STANDING_SURVIVOR, /* This node, or one that it hears, has answered the roll call. */
 } StandingState;
 
 /* This is the node's state in roll calls. It starts with all fields 0. */
 typedef struct {
 	StandingState state;
 
-	/* The node awaits the answer to the call made in this map version, or 0. */
+	/* This is the map version of the roll call whose answer the node awaits, or 0. */
 	uint64_t call;
 
 	uint64_t answerer; /* This process has answered the node's last call. */
 	int64_t  call_ms;  /* The node may call again at this time. */
-	int64_t  open_ms;  /* The others have had the chance to answer since this time. */
+	int64_t  open_ms;  /* The wait for an answer to `call` began or restarted at this time. */
 	unsigned n_reads;  /* The store was read successfully this often since `open_ms`. */
 } Standing;
 
