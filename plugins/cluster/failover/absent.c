@@ -12,12 +12,12 @@
 
 #define READ_BYTES ((size_t) 256 * 1024)
 
-/* One journal is read at a time. This is reference-counted, as collect() may outlive the owner. */
+/* This is reference-counted, as collect() may still run after absent_free(). */
 struct Absent {
 	Cluster    *cluster; /* NULL after absent_free() */
 	Keeper     *keeper;
 	Agent      *agent;
-	uint64_t    journal; /* 0: none is being read */
+	uint64_t    journal; /* the one journal that is being read, or 0 */
 	bool        is_void; /* The journal's writer has returned, so the result is outdated. */
 	int         fd;
 	GHashTable *ids; /* the client IDs that collect() has found, or NULL */
@@ -29,7 +29,7 @@ on_session(const char *client_id, const char *mount, void *ids)
 	g_hash_table_add(ids, g_strconcat(client_id, "\n", mount, NULL));
 }
 
-/* Collects the client IDs of the replica's sessions. This runs on a background thread. */
+/* Reads the client IDs of the replica's sessions into `ids`. Runs on a background thread. */
 static void
 collect(void *data)
 {

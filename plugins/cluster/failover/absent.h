@@ -3,7 +3,7 @@
  * absent.h - admits new clients while the sessions of a dead node cannot fail over
  *
  * With two nodes, or without the option `takeover`, a dead node's journal (store/map.h) waits for
- * that node's return. If this node has a complete replica of it, it reads from that which clients
+ * that node's return. If this node has a complete replica of the journal, it looks up which clients
  * have a session there. Only those must wait, and all others may connect. If the other node is
  * merely unreachable, a new client can get a session on both sides; these are merged later.
  *
@@ -24,7 +24,7 @@ Absent *absent_new(Cluster *cluster, Keeper *keeper, Agent *agent);
 void absent_free(Absent *absent);
 
 /*
- * Looks for such a journal, and starts to read its replica. Call it periodically, after
- * roll_publish() has updated the list of journals.
+ * Starts to read the replica of a dead node's journal that cannot fail over, if there is one. Call
+ * it periodically, after roll_publish() has updated the list of journals.
  */
 void absent_tend(Absent *absent);

@@ -11,7 +11,7 @@
 
 #define PART_BYTES ((size_t) 128 * 1024)
 
-/* A recalled journal is adopted after all when its node has had no link for this long. */
+/* If a node recalls its journal, but then has no link for this long, the journal is adopted. */
 #define LENT_MS 60000
 
 typedef enum {
@@ -25,7 +25,7 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray              *answered, *lenders; /* who has answered, and who has a copy */
+	GArray              *answered, *lenders; /* process IDs; `lenders` have offered a copy */
 	int64_t              due_ms;             /* when the wait for answers ends; 0: not set */
 
 	/* These describe the newest state of the journal that another node has offered. */
@@ -39,9 +39,9 @@ typedef struct {
 	char       *name;
 	GBytes     *units;
 	OrphanState state;
-	uint64_t    journal; /* its ID, which is set in ORPHAN_WRITING */
+	uint64_t    journal; /* the journal's ID, set in ORPHAN_WRITING */
 	uint64_t    version;
-	uint64_t    borrower; /* the process that has recalled it; 0: none */
+	uint64_t    borrower; /* the process that has recalled the journal; 0: none */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */
 } Orphan;
 
@@ -89,9 +89,9 @@ on_written(void *data, uint64_t journal, bool has_failed)
 }
 
 /*
- * Stores the journal as a replica. Its ID is derived from its node's name, under which the peers
- * have queued messages. If that node is back, or the ID is taken or was tried, it gets a random
- * one.
+ * Stores the orphan as a replica. Its ID is a hash of its node's name, since peers have queued
+ * messages under that name. The ID is random if that node is back, or the hash is taken or was
+ * tried.
  */
 static void
 write_replica(Adoption *adoption, Orphan *orphan)
@@ -163,7 +163,7 @@ send_message(const Adoption *adoption, uint64_t process, RecallMessage message)
 	return contacts_send(adoption->contacts, process, wire_view_array(out), is_bulk);
 }
 
-/* Returns the journal left for the node `name`, or NULL if there is none or its adoption runs. */
+/* Returns the journal left for node `name`, or NULL if there is none or its adoption has begun. */
 static Orphan *
 find_orphan(const Adoption *adoption, VmqBytes name)
 {
@@ -269,7 +269,7 @@ take_part(Adoption *adoption, uint64_t process, const RecallMessage *part)
 		ask_for(adoption, process, recall->received);
 }
 
-/* Returns whether an answer is missing, and asks for it again if `asks`. */
+/* Returns whether some node has yet to answer the recall in full. With `asks`, asks it again. */
 static bool
 lacks_answers(const Adoption *adoption, bool asks)
 {
@@ -328,7 +328,10 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 	return true;
 }
 
-/* The lenders keep their copies until a listed replica proves that the journal is fully written. */
+/*
+ * Advances the recall. The nodes that have offered a copy (`lenders`) may delete it only when the
+ * map lists a replica of this node's journal, which proves that the journal is fully written.
+ */
 static void
 tend_recall(Adoption *adoption)
 {

@@ -30,12 +30,12 @@ Adoption *adoption_new(Cluster *cluster, Keeper *keeper, Agent *agent, Contacts 
 /* Accepts NULL. Free the Keeper first, as a pending write of a replica would call back. */
 void adoption_free(Adoption *adoption);
 
-/* Starts the recall of this node's journal. `version` is that of the state on this node's disk. */
+/* Starts the recall of this node's journal, whose state on the local disk has `version`. */
 void adoption_recall(Adoption *adoption, const Introductions *introductions, uint64_t version);
 
 /*
- * Returns false while the broker's start must wait for the recall. It stops waiting after
- * join_timeout without progress. Call own_journal_tend() only after true.
+ * Returns false while the broker's start must wait for the recall, which is given up after
+ * join_timeout without progress. Call own_journal_tend() only if this returns true.
  */
 bool adoption_lets_start(Adoption *adoption, OwnJournal *own);
 

@@ -17,7 +17,7 @@ struct Backlogs {
 	VmqTimer        *timer;
 	GHashTable      *calls; /* the set of Calls that the broker has not answered yet */
 	bool             is_starting;
-	const char      *old_node; /* No segments are written because of this node; interned. */
+	const char      *old_node; /* the node that prevents new segments, or NULL; interned */
 	VmqCounter       n_short, n_away, n_repaired, n_late;
 };
 
@@ -76,7 +76,10 @@ on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
 	vmq_shelf_remove(name);
 }
 
-/* Answers OK only if all used segments are known. After a start, old replicas may name more. */
+/*
+ * Answers ReplicatorOps.sync, with OK only if all used segments are known. During a start, old
+ * replicas may name more segments, and so may the records of a moved session in a spool.
+ */
 static void
 on_synced(void *data)
 {
@@ -109,7 +112,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 	const Agent *agent = ((const Backlogs *) data)->agent;
 	uint64_t     process = agent_find_heard(agent, member, is_stopping);
 
-	/* In a stop of the whole cluster no member leaves, so stopping ones count as usual. */
+	/* After `cluster freeze`, stopping members stay in the map, so treat them as running. */
 	*is_stopping &= !agent_is_stop_prepared(agent);
 	return process;
 }
@@ -212,7 +215,6 @@ on_unused(void *repl, const VmqSegmentName *name, bool is_private)
 
 static const VmqSegmentOps segment_ops = {on_put, on_read, on_used, on_unused};
 
-/* If sessions never move, the broker handles its segments as it does without a cluster. */
 void
 backlogs_do_without_member(const Cluster *cluster)
 {

@@ -21,7 +21,7 @@ struct Channel {
 	VmqStream           *stream; /* NULL after channel_free() */
 	const ChannelEvents *events;
 	void                *data;
-	GQueue               unsent; /* GBytes wait here, as the stream's buffer never shrinks. */
+	GQueue               unsent; /* GBytes; the stream's buffer would never shrink again */
 };
 
 static size_t

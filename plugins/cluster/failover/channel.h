@@ -29,7 +29,7 @@ typedef enum {
 
 	CHANNEL_RELEASE, /* All copies have the journal up to the position `number`. */
 
-	/* The slowest copy is at the position `number`. A snapshot must not run far ahead. */
+	/* The slowest replica is at the position `number` (see tap_get_pace()). */
 	CHANNEL_PACE,
 
 	CHANNEL_SNAPSHOT,
@@ -44,8 +44,8 @@ typedef enum {
 	CHANNEL_SESSIONS, /* The stand-in has restored `number` sessions. */
 
 	/*
-	 * This asks for data of the segment (a file of a long queue) that `bytes` names, from the
-	 * offset `number` on. Only one read may be open.
+	 * Asks for data of the segment (a file of a long queue) that `bytes` names, from the offset
+	 * `number` on. The stand-in waits for the answer before it asks again.
 	 */
 	CHANNEL_READ,
 

@@ -11,7 +11,7 @@
 
 #define REDIAL_MS 300
 
-/* A dial times out after DIAL_MS. That doubles with each failure, up to DIAL_DOUBLINGS times. */
+/* A dial's timeout begins at DIAL_MS, and doubles per failure, at most DIAL_DOUBLINGS times. */
 #define DIAL_MS        1500
 #define DIAL_DOUBLINGS 2
 
@@ -35,7 +35,10 @@ typedef struct {
 	int64_t   heard_ms, dial_ms;
 	unsigned  n_failed;
 
-	/* These are the size of the current burst of journal data, and its end offset on `best`. */
+	/*
+	 * These count the journal data that was queued on `best` since it last had none unsent:
+	 * `bulk_bytes` is its size, and `bulk_end` the link's byte count at its end.
+	 */
 	uint64_t bulk_bytes, bulk_end;
 } Contact;
 
@@ -200,7 +203,7 @@ on_accepted_up(Link *link, void *all)
 	use_link(all, link, false);
 }
 
-/* An accepted link needs no other callback, as on_up follows on_hello at once. */
+/* Only on_up is needed: it follows on_hello at once, and use_link() then sets `up_events`. */
 static const LinkEvents accepting_events = {.on_up = on_accepted_up};
 
 void
@@ -222,7 +225,7 @@ note_failure(Contact *contact, bool has_ended)
 		contact->all->events->on_down(contact->all->data, contact->process, has_ended);
 }
 
-/* Warns if the peer's clock differs, as expiry times move between nodes without conversion. */
+/* Warns if the peer's clock differs, since nodes exchange expiry times as absolute times. */
 static void
 check_clock(const Link *link)
 {
@@ -351,7 +354,7 @@ contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 	if (link_get_sent(contact->best) >= contact->bulk_end)
 		contact->bulk_bytes = 0;
 
-	/* Only journal data counts as bulk, or segment transfers could block it for minutes. */
+	/* BULK_BYTES counts only journal data, so that unsent segments cannot hold it up. */
 	size_t unsent = link_get_unsent(contact->best);
 
 	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||

@@ -20,9 +20,8 @@ typedef struct {
 	void (*on_up)(void *data, uint64_t process);
 
 	/*
-	 * Reports that the last link to a process has closed, or that a dial has failed.
-	 * `has_ended` says that its port refuses connections, or that another process answers
-	 * there.
+	 * Reports that the last link to a process has closed, or that a dial has failed. With
+	 * `has_ended`, the process is gone: its port is closed, or another process has it.
 	 */
 	void (*on_down)(void *data, uint64_t process, bool has_ended);
 

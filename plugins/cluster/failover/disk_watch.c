@@ -11,7 +11,7 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* With `sync: 1s`, a commit may reach the disk this much later without being slow. */
+/* With `sync: 1s`, a commit is synced up to this much later, which does not count as waiting. */
 #define LAG_MS 1000
 
 /* A probe is large enough to reveal low throughput, and not only slow syncs. */
@@ -20,20 +20,23 @@
 
 #define MEASURE_MS 1000
 
-/* With fewer free inodes a disk has no room, whatever its free bytes. */
+/* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* To take over, a peer needs this multiple of the journal's size: for the data and its replicas. */
+/* A peer needs this multiple of our journal's size free to take it over, replicas included. */
 #define PEER_FACTOR 2
 
-/* A disk has room again when 1/ENOUGH_DIVISOR of it is free, or ENOUGH_BYTES. */
+/* A full disk has room again when the lesser of size / ENOUGH_DIVISOR and ENOUGH_BYTES is free. */
 #define ENOUGH_DIVISOR 8
 #define ENOUGH_BYTES   (UINT64_C(64) * 1024 * 1024)
 
 /* The journal counts as the cause of a full disk if its files take 1/BLAME_DIVISOR of it. */
 #define BLAME_DIVISOR 3
 
-/* Retained messages take up to 4 times their size in the files, so at 1/8 they can be half. */
+/*
+ * Retained messages take up to 4 times their size in the journal's files. So if their size is below
+ * 1/RETAINED_DIVISOR of those files, they fill less than half of them.
+ */
 #define RETAINED_DIVISOR 8
 
 typedef struct {
@@ -44,13 +47,13 @@ typedef struct {
 struct DiskWatch {
 	VmqHost        *host;
 	Requests        requests[N_DISK_WORKS];
-	uint64_t        commit_end;    /* the end of the one commit that is being timed */
+	uint64_t        commit_end;    /* the end position of the commit that is being timed */
 	char           *folder, *path; /* the journal's folder, and the probe's file */
 	VmqSerial      *thread;        /* NULL until it is first needed */
 	_Atomic int64_t took_ms;       /* the probe's result, until the agent has taken it */
 	VmqCounter      is_slow;
 
-	_Atomic uint64_t all_bytes, free_bytes; /* of the disk; 0 while nobody needs them */
+	_Atomic uint64_t all_bytes, free_bytes; /* the disk's size and room; 0 if not needed */
 	_Atomic bool     is_measuring;
 	int64_t          measure_ms;
 };
@@ -124,7 +127,7 @@ disk_watch_probe(DiskWatch *watch)
 	run_on_thread(watch, run_probe);
 }
 
-/* Measures the disk's size and free space. This runs on the watch's thread. */
+/* Runs on the watch's thread, as statvfs() may block. */
 static void
 measure(void *data)
 {
@@ -141,8 +144,8 @@ measure(void *data)
 }
 
 /*
- * Returns whether the journal itself has filled the disk, and not with retained messages, which
- * would come back. The node must not wait for room then, as only a new journal frees the old files.
+ * Returns whether the journal's own files fill the disk, and not mainly with retained messages,
+ * which peers would send again. Then only a new journal frees space, so waiting for room is futile.
  */
 static bool
 does_new_journal_help(uint64_t all_bytes, uint64_t file_bytes)
@@ -166,7 +169,7 @@ tell_space(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 	uint64_t files = vmq_journal_get_file_bytes();
 	uint64_t enough = MIN(all / ENOUGH_DIVISOR, ENOUGH_BYTES);
 
-	/* A nearly full disk counts, too, if a message that does not fit blocks a peer's queue. */
+	/* A nearly full disk counts as full if a peer holds back messages that do not fit here. */
 	AgentSpace space = {.is_full = vmq_journal_is_full() || (do_messages_wait && free < enough),
 	                    .may_give_up = vmq_hides_outages(),
 	                    .free = free,

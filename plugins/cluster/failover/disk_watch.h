@@ -23,10 +23,7 @@ DiskWatch *disk_watch_new(VmqHost *host);
 /* Frees the watch. It blocks until a running probe has ended. */
 void disk_watch_free(DiskWatch *watch);
 
-/*
- * Call these when a write to the disk begins and ends. For DISK_JOURNAL, call
- * disk_watch_note_commit() instead.
- */
+/* Call these around each write, except for DISK_JOURNAL: see disk_watch_note_commit(). */
 void disk_watch_begin(DiskWatch *watch, DiskWork work);
 void disk_watch_end(DiskWatch *watch, DiskWork work);
 
@@ -40,7 +37,7 @@ void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 void disk_watch_probe(DiskWatch *watch);
 
 /*
- * Reports waiting writes, a finished probe and the space. Call it before each agent_tick().
- * `do_messages_wait` says that a peer has to keep messages for which the journal has no room.
+ * Tells the agent of waiting writes, a finished probe and the free space. Call it before each
+ * agent_tick(). Set `do_messages_wait` while a peer holds back messages as this journal lacks room.
  */
 void disk_watch_tick(DiskWatch *watch, Agent *agent, bool do_messages_wait);

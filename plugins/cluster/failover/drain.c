@@ -159,7 +159,10 @@ on_timer(void *data)
 	if (cluster->stage == CLUSTER_STARTED && drain->state != DRAIN_DELIVERING &&
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
-	/* A node forwards only after its moves: a stand-in would need them in the spools. */
+	/*
+	 * peers_forward() drops the records of moving sessions from the spools. So a stopping node
+	 * first finishes its moves: if it died, its stand-in would need those records.
+	 */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))
 		peers_forward(cluster);

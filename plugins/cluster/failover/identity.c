@@ -10,7 +10,7 @@
 #include <internal/damage.h>
 #include <vibemq/log.h>
 
-/* A compaction is named by a VmqStamp. Without these low bits, that is a time in milliseconds. */
+/* A snapshot's ID is a VmqStamp: a time in milliseconds, followed by this many counter bits. */
 #define STAMP_COUNTER_BITS 16
 
 static const char *const reason_texts[] = {
@@ -52,8 +52,8 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * Use the ID in the saved state if the journal lacks its own: damage may have destroyed it,
-	 * or the journal is older than the map, and has not been opened since it was added.
+	 * The journal stores no ID. Use the ID that the saved state expects if damage may have
+	 * erased it, or if the journal predates the map and was not opened since it entered it.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
@@ -97,8 +97,8 @@ identity_decide(const DiskFacts *facts)
 }
 
 /*
- * A journal was in a map if it stores its own ID or its cluster's, or has a random ID. Any one of
- * these is enough, as damage may have destroyed the others.
+ * Finds out whether the journal has been in a cluster map. It has if it stores its own ID or a
+ * cluster's, or if its ID is random. One sign is enough, as damage may have destroyed the others.
  */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)
@@ -111,7 +111,7 @@ find_former_cluster(VmqHost *host, const Identity *identity)
 	                       .written_ms = round != 0 ? round >> STAMP_COUNTER_BITS : UINT64_MAX};
 }
 
-/* Copies the IDs of the cluster and the disk from the old state, before that is set aside. */
+/* Copies the old state's cluster ID and disk ID into `setup`, before that state is set aside. */
 static void
 remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 {
@@ -122,7 +122,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* Reports the loss now: a single node founds a new cluster, whose map would not show it. */
+/* Reports the lost journal now, as a single node founds a new cluster that knows nothing of it. */
 static void
 report_missing(const char *name)
 {

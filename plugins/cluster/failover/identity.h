@@ -19,7 +19,7 @@
 /* Describes the *found* journal: the one that was on the disk when the broker started. */
 typedef struct {
 	uint64_t        found;     /* its ID; 0: there is none, or a replica has replaced it */
-	bool            is_marked; /* It stores its ID, so it was written with a map. */
+	bool            is_marked; /* The journal stores its ID, so it was written with a map. */
 	JournalIdentity stored;
 } Identity;
 
@@ -31,11 +31,11 @@ typedef struct {
 	bool     is_marked, is_damaged; /* These describe the found journal. */
 	unsigned n_listed;              /* the copies of the found journal that the map lists */
 
-	/* The keeper has a replica of the expected or the found journal, as after a failover. */
+	/* Whether the keeper has a replica of `expected`, and of `found`, as after a failover. */
 	bool is_expected_replica, is_found_replica;
 } DiskFacts;
 
-/* With any result but the first, the node joins as a new disk. */
+/* With any result but DISK_SAME, the node joins with a new disk ID. */
 typedef enum {
 	DISK_SAME,
 	DISK_WITHOUT_STATE,
@@ -45,10 +45,10 @@ typedef enum {
 	DISK_JOURNAL_DAMAGED,
 } DiskDecision;
 
-/* Decides whether the disk keeps its ID, or why not. It has no side effects. */
+/* Returns DISK_SAME, or the reason why the disk needs a new ID. It has no side effects. */
 DiskDecision identity_decide(const DiskFacts *facts);
 
-/* Returns a random ID, outside the range reserved for journals that are known by a node's name. */
+/* Returns a random ID of more than 32 bits. Smaller IDs mark journals known by a node's name. */
 uint64_t identity_draw(void);
 
 /*
@@ -59,7 +59,7 @@ uint64_t identity_of_old_journal(const char *name);
 
 /*
  * Examines the disk, fills in `identity` and the disk's fields of `setup`, and creates the agent.
- * Returns NULL if agent_new() fails. A saved state that it refuses is left unchanged.
+ * Returns NULL if agent_new() fails. If that refuses the saved state, the state is not changed.
  */
 Agent *identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
                            void *data, Identity *identity, GError **error);

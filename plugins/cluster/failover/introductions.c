@@ -6,8 +6,8 @@
 #include "relay/peer.h"
 
 /*
- * A node without other seeds waits this long before it founds a cluster. It may be a member that
- * has lost its disk, and then the other members are dialling it.
+ * A node that has no seed but itself waits this long before it founds a cluster. It may be a member
+ * that has lost its disk, and the other members need time to dial it.
  */
 #define LISTEN_MS 700
 
@@ -21,14 +21,14 @@ typedef enum {
 } SeedKind;
 
 typedef struct {
-	NodeAddress address, sender; /* the seed's address, and the one that its node advertises */
+	NodeAddress address, sender; /* `sender` is what the node at `address` advertises */
 	SeedKind    kind;
 } Seed;
 
 struct Introductions {
 	Cluster *cluster;
 	GArray  *seeds;
-	char   **unknown; /* NULL: the names have not been looked up yet */
+	char   **unknown; /* the seeds' unresolved host names; NULL before the first lookup */
 	int64_t  began_ms;
 };
 
@@ -42,8 +42,8 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 }
 
 /*
- * Returns whether a seed is this node. A loopback address with this node's port counts, unless this
- * node is bound to one: Debian resolves the host's name to 127.0.1.1, from which no answer comes.
+ * Returns whether a seed is this node. Debian resolves the host's name to 127.0.1.1, which does not
+ * answer. So loopback with this node's port counts, too, unless this node is bound to loopback.
  */
 static bool
 is_own_address(const Cluster *cluster, const NodeAddress *address)
@@ -55,7 +55,7 @@ is_own_address(const Cluster *cluster, const NodeAddress *address)
 	        !node_address_is_loopback(&bound));
 }
 
-/* Seeds of this node's IP version are preferred, as a host with both answers at only one. */
+/* Prefers seeds of this node's IP version, as a dual-stack node answers at only one address. */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                         char *const *unknown)
@@ -140,7 +140,7 @@ find_latest_at(const State *state, const NodeAddress *address)
 	return latest;
 }
 
-/* Names the port at which a seed must answer next: gossip (UDP) while `node` is NULL, then TCP. */
+/* Names the port of a seed that is awaited: UDP until gossip has found its `node`, then TCP. */
 static char *
 name_awaited_port(const Seed *seed, const Node *node)
 {
@@ -262,7 +262,7 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		/* An old stand-in has its node's name, and may outlast that node's upgrade. */
+		/* Only a name's newest process counts: an old stand-in may outlast an upgrade. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&

@@ -27,7 +27,7 @@ void introductions_set_seeds(Introductions *introductions, const NodeAddress *se
 
 /*
  * Notes that a gossip datagram came from the address `from`, and that its node advertises `sender`.
- * This reveals which node is behind a seed. `is_own` says that it is this node itself.
+ * This reveals which node is behind a seed. `is_own` says that this node has sent the datagram.
  */
 void introductions_note_sender(Introductions *introductions, const NodeAddress *from,
                                const NodeAddress *sender, bool is_own);

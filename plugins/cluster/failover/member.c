@@ -21,7 +21,7 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
-/* Overtime is considered from this share of drain_timeout on; at half, moves may be cut off. */
+/* A stop may be extended after this share of drain_timeout, before moves can be cut off at 50%. */
 #define OVERTIME_FROM_PERCENT 40
 
 struct Member {
@@ -44,8 +44,8 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	int64_t     overtime_from_ms; /* 0 before a stop, and once overtime is granted */
-	bool        is_stale;         /* the directory or the hold may have changed */
+	int64_t     overtime_from_ms; /* when a stop may be extended; 0: no stop, or done */
+	bool        is_stale;         /* The list of journals may need publishing. */
 	bool        is_tending;
 	const char *old_node; /* interned */
 	RollStatus  status;
@@ -106,7 +106,7 @@ tend(Member *member)
 	member->is_tending = false;
 }
 
-/* Ends this run after another node has taken over its journal. The others see a crash. */
+/* Stops or restarts after another node has taken this node's journal. Peers see it as a crash. */
 static void
 give_up(Member *member)
 {
@@ -119,8 +119,8 @@ give_up(Member *member)
 }
 
 /*
- * Detects that this process was frozen for long enough to be replaced. For a while, it then admits
- * no client just because a peer is silent: that client could get messages twice.
+ * Detects that this process was frozen for so long that its sessions may have failed over. For a
+ * while, clients then wait for peers' answers without a timeout, or they could get messages twice.
  */
 static void
 note_standstill(Member *member)
@@ -151,7 +151,7 @@ is_leaving(const Member *member)
 	return member->agent != NULL && agent_get_phase(member->agent) == AGENT_LEAVING;
 }
 
-/* Extends a stop while the remaining nodes lack the copies or votes to finish it by failover. */
+/* Extends the stop once, by stop_overtime, if the others still need this node's data or vote. */
 static void
 consider_overtime(Member *member)
 {
@@ -374,7 +374,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* After a takeover by another node, nothing is deleted; the next start decides on that. */
+/* Once this node's journal is taken over, no copy is deleted; the next start decides on them. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -461,8 +461,8 @@ on_random(void *data)
 }
 
 /*
- * Returns a new journal's ID. Nodes without a map know journals by node name, which a 32-bit ID
- * stands for. So it returns one while such nodes exist, unless another journal has this name.
+ * Returns a new journal's ID. A 32-bit ID marks a journal as known by its node's name, which nodes
+ * without a map need. It is used while such nodes exist, for at most one journal per name.
  */
 static uint64_t
 on_draw_journal(void *data)
@@ -584,7 +584,7 @@ begin(Member *member, GError **error)
 	return true;
 }
 
-/* Starts the agent. In on_fetch(), vmq_now_ms() would still be from before the disk was read. */
+/* Starts the agent, a turn after on_fetch(), where vmq_now_ms() is stale from reading the disk. */
 static void
 on_first_turn(void *data)
 {
@@ -652,7 +652,7 @@ member_get_old_node(const Member *member)
 	return member->old_node;
 }
 
-/* Turns failover off while a node has no map, as it cannot exchange messages with a stand-in. */
+/* Turns failover off while some node has no map, as such a node cannot talk to a stand-in. */
 static void
 check_old_nodes(Member *member)
 {

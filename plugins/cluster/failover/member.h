@@ -27,20 +27,14 @@ typedef struct {
 	const char *zone; /* This is the failure zone. If it is NULL, the node's name is used. */
 	bool        takes_over;
 
-	/*
-	 * The node's name is configured. Otherwise it is the host name, which may change with each
-	 * container.
-	 */
+	/* The node's name is configured, and not the host name, which a container may change. */
 	bool is_name_chosen;
 
 	unsigned n_replicas;
 	int64_t  ack_timeout_ms, takeover_after_ms, stop_overtime_ms;
 	uint64_t max_backlog;
 
-	/*
-	 * This is the external store of the map, or NULL for the built-in one. The caller closes it
-	 * before member_free().
-	 */
+	/* The map's external store, or NULL for the built-in one. Close it before member_free(). */
 	Store *store;
 
 	/* Returns whether the cluster would survive the loss of any one node, for a metric. */
@@ -54,7 +48,7 @@ typedef struct {
 Member *member_new(Cluster *cluster, const MemberConfig *config);
 void    member_free(Member *member); /* accepts NULL */
 
-/* Returns the agent, or NULL before it has started and after another node has taken over. */
+/* Returns the agent, or NULL before its start and after this node's journal was taken over. */
 Agent *member_get_agent(const Member *member);
 
 Introductions   *member_get_introductions(const Member *member);
@@ -89,11 +83,8 @@ void member_note_stop(Member *member);
 /* Returns whether replication works, so that what is written now can be acknowledged. */
 bool member_is_flowing(const Member *member);
 
-/*
- * Counts the segments that need copies elsewhere before this node can leave. Returns 0 unless the
- * node is leaving.
- */
+/* Counts the segments that a leaving node must still copy to others; 0 if it is not leaving. */
 unsigned member_count_owed_segments(const Member *member);
 
-/* As stand_ins_get_read_error(). The member must have an agent. */
+/* Returns why a taken-over journal's replica is unreadable, or NULL. The agent must exist. */
 const char *member_get_read_error(const Member *member, uint64_t journal);

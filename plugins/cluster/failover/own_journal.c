@@ -20,7 +20,7 @@
 
 #define VACATE_AGAIN_MS 2000
 
-/* While the found journal is vacated, unwritten data may take 1/16 of the memory limit. */
+/* While the found journal is turned into a replica, buffers may take 1/16 of the memory limit. */
 #define UNWRITTEN_DIVISOR 16
 
 #define BIT(n) (1u << (n))
@@ -32,9 +32,9 @@ struct OwnJournal {
 	Tap      tap;
 	uint64_t named_cluster; /* the cluster ID that the journal has stored; 0: none yet */
 
-	/* The three steps of note_identity(). Each is 0 or false until it is reached. */
-	uint64_t mark;     /* When this is safe, so is the journal's identity. */
-	uint64_t flushed;  /* When the local disk has reached this position, it has the identity. */
+	/* These are set one after the other by note_identity(), and are 0 or false before. */
+	uint64_t mark;     /* a vmq_journal_mark() from after the journal's ID was written */
+	uint64_t flushed;  /* the position that the local disk must reach to have that ID */
 	bool     is_noted; /* The keeper has been told the journal's ID. */
 
 	Identity at_start;
@@ -114,7 +114,10 @@ typedef struct {
 	uint64_t          n_unwritten;
 } Writing;
 
-/* Blocks for the disk, so that the journal is not in memory twice. There are no clients yet. */
+/*
+ * Adds a part of the found journal to its replica. It blocks for the disk now and then, so that the
+ * journal is not in memory twice. That is harmless, as there are no clients yet.
+ */
 static void
 write_part(VmqBytes part, void *data)
 {
@@ -166,7 +169,7 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 	keeper_sync(own->keeper, journal, on_vacated, own);
 }
 
-/* Retries after a failed write. If the new writer sends a copy, waits for that one instead. */
+/* Retries a failed vacating. If the journal's new writer sends a copy, waits for that instead. */
 static void
 vacate_again(OwnJournal *own)
 {
@@ -190,7 +193,7 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* A vacated journal has no watermarks, so those that were found at the start still count. */
+/* Vacating drops the watermarks (VmqWatermarks), so this falls back on what the start found. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
@@ -311,7 +314,7 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	/* Before the found journal is overwritten, the saved state must stop expecting it. */
+	/* A new journal overwrites the found one, so first the saved state must not expect that. */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->copy == NULL)
@@ -328,8 +331,8 @@ own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
 }
 
 /*
- * Makes the next start expect this journal, once its identity is on the local disk. Being safe
- * (acknowledgeable) is not enough, as such data may be only on the replicas.
+ * Saves the journal's ID in the keeper, so that the next start expects this journal. It first waits
+ * until the local disk has that ID: vmq_journal_is_safe() may mean that only replicas have it.
  */
 static void
 note_identity(OwnJournal *own)
@@ -347,7 +350,10 @@ note_identity(OwnJournal *own)
 		keeper_set_own(own->keeper, own->tap.journal);
 }
 
-/* Stores the cluster's ID, so that the journal cannot enter it twice if the state gets lost. */
+/*
+ * Writes the cluster's ID into the journal. If the node then loses its saved state, it still knows
+ * not to add this journal to the same cluster a second time.
+ */
 static void
 name_cluster(OwnJournal *own)
 {
@@ -404,7 +410,7 @@ own_journal_note_stop(OwnJournal *own)
 		vmq_journal_identity_add((JournalIdentity){.stopped_at = own->tap.released_extent});
 }
 
-/* A node without a disk first saves its copy if the map lists it, as the new writer may fail. */
+/* A diskless node first keeps its journal as a replica if it is listed: the new writer may fail. */
 void
 own_journal_begin_anew(OwnJournal *own)
 {

@@ -22,8 +22,8 @@ typedef enum {
 	OWN_NONE, /* The broker waits for the agent to assign it a journal. */
 
 	/*
-	 * A journal is assigned. The broker waits until it is in the map, and any other found
-	 * journal is out of the way.
+	 * A journal is assigned. The broker waits until the map has it. If the found journal is a
+	 * different one, it also waits until that is vacated or discarded.
 	 */
 	OWN_OPENED,
 
@@ -31,14 +31,10 @@ typedef enum {
 	OWN_RETIRED, /* The journal has given all its sessions away, and has left the map. */
 	OWN_DEPOSED, /* Another node has taken the journal over. */
 
-	/*
-	 * After OWN_DEPOSED, a node without a disk turns the journal into a replica, which survives
-	 * the restart of the program.
-	 */
+	/* A deposed node without a disk makes its journal a replica, which survives execve(). */
 	OWN_SAVING,
 } OwnState;
 
-/* `identity` describes the found journal. */
 OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent,
                             const Identity *identity);
 void        own_journal_free(OwnJournal *own); /* accepts NULL */
@@ -56,8 +52,8 @@ void own_journal_snapshot(OwnJournal *own);
 void own_journal_release(OwnJournal *own, uint64_t position);
 
 /*
- * If `journal` is the found one, turns it into a replica in the keeper. Call it before the keeper
- * is asked for any journal. `is_for_stream` says that its new writer is about to send a fresh copy.
+ * If `journal` is the found one, turns it into a replica in the keeper. Call it before using the
+ * keeper's copy of `journal`. `is_for_stream` says that its new writer will send a fresh copy.
  */
 void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 
@@ -68,8 +64,8 @@ ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
 ReplicaExtent own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal);
 
 /*
- * Deletes this node's copy of a journal, be it the found one or a replica. With `sets_aside`, or if
- * it was written without a map, it is kept elsewhere for the operator.
+ * Deletes this node's copy of a journal, be it the found one or a replica. The copy is set aside
+ * for the operator instead if `sets_aside` is true, or if it was written without a map.
  */
 void own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside);
 
@@ -84,16 +80,16 @@ void own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end);
 bool own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy);
 
 /*
- * Starts the broker as soon as it may, and tells it how far the replicas are. Call it after each
- * event that the agent has handled.
+ * Lets the broker restore its journal once that is possible, and later tells it how far the
+ * replicas are. Call it after each event that the agent has handled.
  */
 void own_journal_tend(OwnJournal *own);
 
 /*
- * Restarts the program after OWN_DEPOSED, at once or after OWN_SAVING. The agent must not be called
- * any more.
+ * Restarts the program; call it in OWN_DEPOSED. A node without a disk may first pass through
+ * OWN_SAVING, and the call then returns. The agent must not be called any more.
  */
 void own_journal_begin_anew(OwnJournal *own);
 
-/* Writes into the journal how this run ends. Call it once, as the last step of a stop. */
+/* Records in the journal that it has retired, or how much was released. Call it last in a stop. */
 void own_journal_note_stop(OwnJournal *own);

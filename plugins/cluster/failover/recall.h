@@ -10,14 +10,11 @@
 #include "store/wire.h"
 
 typedef enum {
-	/*
-	 * This asks for the sender's journal from `offset` on, if the receiver has a state newer
-	 * than `version`.
-	 */
+	/* Asks for the sender's journal from `offset` on, if a state after `version` exists. */
 	RECALL_ASK = 1,
 
-	RECALL_PART, /* This answers with a part of it, or with `version` 0 if there is none. */
-	RECALL_END,  /* The receiver may delete its state, unless that is newer than `version`. */
+	RECALL_PART, /* Answers with a part of that journal, or with `version` 0 for none. */
+	RECALL_END,  /* The receiver may delete its copy, unless it is newer than `version`. */
 } RecallType;
 
 typedef struct {
@@ -30,7 +27,7 @@ typedef struct {
 void recall_encode(GByteArray *out, const RecallMessage *message);
 
 /*
- * Decodes a message, which then points into `bytes`. Returns false if it is malformed. `type` is 0
- * if the bytes are no WIRE_RECALL message, and may be an unknown one from a newer node.
+ * Decodes `bytes` into `message`, which then points into them. Returns false if they are malformed.
+ * `type` is 0 if they are no WIRE_RECALL message. A newer node may send an unknown `type`.
  */
 bool recall_decode(VmqBytes bytes, RecallMessage *message);

@@ -7,12 +7,15 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
-/* A starting node waits this many join_timeouts for new replicas, which full disks may prevent. */
+/*
+ * A starting node waits at most this many join_timeouts for replicas that replace a dead node's.
+ * The wait needs a limit, as full disks may prevent new replicas.
+ */
 #define REPAIR_WITHIN 12
 
 /* ---- the directory ---- */
 
-/* Returns where this machine reaches this node. The advertised address may work only remotely. */
+/* Returns this node's link address for local stand-ins. The advertised one may not work here. */
 static const char *
 get_local_address(const Cluster *cluster)
 {
@@ -125,8 +128,8 @@ get_awaited(AgentHold hold)
 }
 
 /*
- * Returns what delays this node's readiness, or NULL. That includes missing replicas: a rolling
- * update stops the next node as soon as this one is ready, and that node may have the last copy.
+ * Returns a phrase for what delays this node's readiness, or NULL. Missing replicas delay it, too:
+ * once this node is ready, a rolling update stops the next, which may have a journal's last copy.
  */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
@@ -220,7 +223,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG ||
 	                hold == HOLD_DISK_FULL;
 
-	/* A fenced node admits its clients again only when no hold at all is left. */
+	/* An unfit node refuses clients (`is_fenced`), and goes on refusing until HOLD_NONE. */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);

@@ -13,17 +13,14 @@
 #include "failover/contacts.h"
 #include "replication/keeper.h"
 
-/*
- * A RollStatus remembers what was published last. The caller sets the first two fields, and zeroes
- * the rest.
- */
+/* What was published last. The caller sets the first two fields, and zeroes the rest. */
 typedef struct {
 	VmqCounter survives_gauge;
 	bool (*get_survives)(const Cluster *cluster);
 
 	AgentHold hold;
 
-	/* All in-sync copies of this journal are down; 0 if there is no such journal. */
+	/* The ID of a journal whose listed copies are all down, or 0. */
 	uint64_t stranded;
 
 	int64_t has_copy, n_copies, survives; /* These are the current values of three gauges. */

@@ -28,12 +28,12 @@
 #define BIT(n) (1u << (n))
 
 typedef enum {
-	PROCESS_WAITING,   /* until `start_ms`, and until the keeper has answered all requests */
+	PROCESS_WAITING,   /* waits for `start_ms`, and for the keeper's pending answer */
 	PROCESS_READING,   /* the keeper reads the replica */
 	PROCESS_SALVAGING, /* the keeper reads what is left of a damaged replica */
 	PROCESS_RUNNING,
 	PROCESS_GONE,   /* the stand-in has exited after emptying its journal */
-	PROCESS_CLOSED, /* freed when the keeper has answered */
+	PROCESS_CLOSED, /* the Process is freed once no keeper request is pending */
 } ProcessState;
 
 typedef struct {
@@ -53,7 +53,7 @@ typedef struct {
 	Channel   *channel;
 	char      *address; /* where the stand-in accepts links; NULL until it has said so */
 	GPtrArray *tunnels;
-	bool       is_whole; /* the new replica here has replaced the old one */
+	bool       is_whole; /* The stand-in's snapshot has replaced the old local replica. */
 	uint64_t   syncing, synced;
 	bool       is_syncing_whole, is_synced_whole;
 	uint64_t   told_release, told_pace;
@@ -241,7 +241,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* This finds the stand-in that asked for a segment again, as it may exit before the answer. */
+/* Identifies the stand-in that asked for a segment. It is no pointer, as the stand-in may exit. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -448,8 +448,8 @@ stand_ins_tend(StandIns *all)
 }
 
 /*
- * Replaces a stand-in that uses no CPU time. Even an idle one runs timers, so it must be frozen. A
- * heartbeat would not do, as it would also pause while the stand-in reads a large journal.
+ * Replaces a stand-in that uses no CPU time: it must be frozen, as even an idle one runs timers.
+ * Heartbeats would not work, as they would also pause while the stand-in reads a large journal.
  */
 static void
 check_progress(Process *process)
@@ -564,7 +564,7 @@ stand_ins_reload(const StandIns *all)
 	for (guint i = 0; i < all->processes->len; i++) {
 		const Process *process = all->processes->pdata[i];
 
-		if (process->address != NULL) /* by now it can handle SIGHUP */
+		if (process->address != NULL) /* Before it sends its address, SIGHUP may kill it. */
 			kill(process->pid, SIGHUP);
 	}
 }

@@ -37,8 +37,8 @@ void stand_ins_snapshot(StandIns *all, uint64_t journal);
 void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
 /*
- * These note that a local replica has received data from its writer, or was deleted. A later
- * stand-in is told when the last data arrived, so that it knows the age of the replica.
+ * Call these when a local replica has received data from its writer, and when it is deleted. They
+ * track the time of the last data, from which a later stand-in learns the replica's age.
  */
 void stand_ins_note_units(StandIns *all, uint64_t journal);
 void stand_ins_note_discard(StandIns *all, uint64_t journal);
@@ -55,7 +55,6 @@ void stand_ins_tick(StandIns *all);
 /* Sends cluster->directory, the list of journals, to all stand-ins. Call it after each change. */
 void stand_ins_tell_directory(StandIns *all);
 
-/* Makes all stand-ins reload the configuration. */
 void stand_ins_reload(const StandIns *all);
 
 /* Kills all stand-ins, and waits for their exit. They are not restarted. */

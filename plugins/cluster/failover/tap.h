@@ -21,29 +21,29 @@ typedef struct {
 	Agent   *agent;
 	uint64_t journal;
 	uint64_t given; /* This is the agent's position: the bytes passed to it so far. */
-	GQueue   ends;  /* This has both end positions of each append that is not released yet. */
+	GQueue   ends;  /* the agent's and the broker's end position of each unreleased append */
 
-	/* The journal is appended, and released, up to these positions of the broker. */
+	/* In the broker's positions: the `end` of the last append, and how much is `released`. */
 	uint64_t end, released;
 
-	/* The caller may set `extent` before tap_append(); the other is its value at `released`. */
+	/*
+	 * The caller may set `extent` to how far the journal reaches after the next tap_append().
+	 * `released_extent` is the `extent` of the last append that has been released.
+	 */
 	VmqJournalExtent extent, released_extent;
 } Tap;
 
 /* Forgets the broker's positions. Call it when the broker's process has ended. */
 void tap_clear(Tap *tap);
 
-/*
- * Passes whole units to the agent, split into parts that fit into network frames. `end` is the
- * broker's position after them.
- */
+/* Passes units to the agent, in frame-sized parts. `end` is the broker's position after them. */
 void tap_append(Tap *tap, VmqBytes units, uint64_t end);
 
-/* Takes a position that the agent has released, and updates `released` accordingly. */
+/* Advances `released`, given the agent's `position` up to which the journal is released. */
 void tap_release(Tap *tap, uint64_t position);
 
 /*
- * Returns the broker's position that the slowest replica has reached. The broker uses it to keep a
- * snapshot from running far ahead.
+ * Returns the broker's position that the slowest replica has reached. While the broker writes a
+ * snapshot, it pauses if it is far ahead of this position.
  */
 uint64_t tap_get_pace(const Tap *tap);

@@ -3,8 +3,8 @@
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
  * The requests for a journal become jobs on one of a few threads, its *lane*. Saves of the state
- * have another thread. Only keeper_set_own() orders the two: its save waits for all earlier jobs,
- * and later jobs that change or sync a replica wait for it. No job waits for a later one.
+ * have another thread. Only the save of keeper_set_own() is ordered with jobs: it waits for all
+ * earlier jobs, and later jobs that change or sync a replica wait for it. So no waits form a cycle.
  *
  * Units are buffered until another kind of request comes, so each sync is one commit. Their memory
  * is bounded: the writer limits what is unconfirmed, and STALE_BYTES limits what remains of earlier
@@ -45,10 +45,10 @@ typedef struct {
 	uint64_t    journal;
 	Lane       *lane;
 	unsigned    n_jobs;
-	size_t      n_queued; /* the bytes of units in those jobs */
+	size_t      n_queued; /* the bytes of units in the unfinished jobs */
 	bool        has_replica, has_new_copy, is_refused;
 	UnitsState  units;
-	GByteArray *pending; /* packed units that no job has yet */
+	GByteArray *pending; /* received units, with size prefixes, not yet handed to a job */
 	size_t      n_whole; /* the bytes of complete units in `pending` */
 
 	VmqJournalExtent extent, new_extent; /* of the replica, and of the new copy */
@@ -74,7 +74,7 @@ struct Keeper {
 	GBytes  *state; /* the latest state to be saved, or NULL */
 	uint64_t own;
 	Saves   *saves;
-	uint64_t own_save; /* the number of the save of the last keeper_set_own() */
+	uint64_t own_save; /* the number of the save that the last keeper_set_own() started */
 };
 
 /* ---- saves ---- */
@@ -137,7 +137,7 @@ typedef struct {
 	bool has_failed, has_replica; /* the results of the job */
 } Job;
 
-/* Splits the units into batches, as ops->add() allows a snapshot's start or end only at an edge. */
+/* Writes the job's units in batches, as a snapshot may only begin first or end last in a batch. */
 static bool
 add_units(const Job *job, GError **error)
 {
@@ -240,7 +240,7 @@ run_job(void *data)
 
 /* ---- the part of a job that runs on the control thread ---- */
 
-/* The journal must have no job left. This blocks only if the replica's file is open. */
+/* Frees `held`, which must have no job left. This blocks only if the replica's file is open. */
 static void
 held_free(Keeper *keeper, Held *held)
 {
@@ -340,7 +340,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 	held->lane->last_job = vmq_serial_add(held->lane->serial, run_job, on_job_done, job);
 }
 
-/* Drops the buffered bytes, because the next units will not continue them. */
+/* Ends the incoming stream. Drops its buffered bytes, which later units will not continue. */
 static void
 end_stream(Held *held)
 {
@@ -556,7 +556,7 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/* The state goes last: if a replica fails, the next program has no state, and joins as new. */
+/* The state is passed on last. So if a replica fails, the next program joins as a new disk. */
 void
 keeper_hand_over(Keeper *keeper)
 {
@@ -579,7 +579,7 @@ on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 	Keeper *keeper = data;
 
 	if (keeper->store != NULL)
-		return; /* the node has been given a disk meanwhile */
+		return; /* The restarted program has a disk, and uses what is on that. */
 	if (kind == KEEPER_STATE) {
 		g_clear_pointer(&keeper->found.state, g_bytes_unref);
 		keeper->found.state = g_bytes_new(content.data, content.size);
@@ -701,7 +701,7 @@ keeper_keep_damaged(Keeper *keeper)
 	}
 }
 
-/* If the old state cannot be set aside now, the first save does that. */
+/* A failure is only logged, as the first save tries again to set the old state aside. */
 void
 keeper_renew(Keeper *keeper)
 {

@@ -19,7 +19,10 @@
 
 typedef struct Keeper Keeper;
 
-/* Reads and checks all that the disk has, which blocks. Call it after VmqFollowerOps.fetch. */
+/*
+ * Reads and checks the saved state and all replicas, which blocks. Call it once the broker has
+ * called VmqFollowerOps.fetch.
+ */
 Keeper *keeper_new(VmqHost *host, GError **error);
 void    keeper_free(Keeper *keeper); /* accepts NULL */
 
@@ -34,12 +37,12 @@ const GArray *keeper_get_whole(const Keeper *keeper);
 const GArray *keeper_get_lost(const Keeper *keeper);
 
 /*
- * Counts the missing or damaged replicas on disk as intact, so that they stay until they are
- * replaced or salvaged. keeper_read() fails for them. Call it before any request.
+ * Moves the IDs of damaged or missing replicas on disk to keeper_get_whole(), so that their files
+ * stay until they are replaced or salvaged. keeper_read() fails for them. Call it before requests.
  */
 void keeper_keep_damaged(Keeper *keeper);
 
-uint64_t keeper_get_own(const Keeper *keeper); /* see keeper_set_own(); 0: none */
+uint64_t keeper_get_own(const Keeper *keeper); /* the ID from keeper_set_own(), or 0 */
 
 /* Sets the state and all replicas aside, to start as a new disk. Call it before any request. */
 void keeper_renew(Keeper *keeper);
@@ -59,14 +62,14 @@ ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
 
 /*
- * Calls func() when the earlier requests for this journal, and keeper_set_own(), are on disk. After
- * a failed write, which is logged, `has_failed` is true until the next keeper_begin().
+ * Calls func() when the earlier requests for this journal, and the last keeper_set_own(), are on
+ * disk. A failed write is logged, and makes `has_failed` true until the next keeper_begin().
  */
 typedef void (*KeeperSyncFunc)(void *data, uint64_t journal, bool has_failed);
 
 void keeper_sync(Keeper *keeper, uint64_t journal, KeeperSyncFunc func, void *data);
 
-/* Returns whether a replica exists once all requests have run. A new copy does not count. */
+/* Returns whether a replica will exist after the pending requests. A new copy does not count. */
 bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 
 /* Returns how far the replica of a journal reaches, or all zeros if there is none. */
@@ -89,13 +92,13 @@ void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *da
 /* Within a KeeperReadFunc that gets -1, returns why the replica could not be read. */
 const GError *keeper_get_read_error(const Keeper *keeper);
 
-/* A filter replaces ops->read() in later calls of keeper_read(). With NULL, they read all. */
+/* A filter reads a replica for keeper_read(), in place of ops->read(). NULL reads every unit. */
 typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
                              GError **error);
 
 void keeper_set_filter(Keeper *keeper, KeeperFilter filter);
 
-/* Blocks until the disk has the units that were passed to it, and their memory is free. */
+/* Blocks until all started writes have ended. Units that are still buffered are not written. */
 void keeper_wait(const Keeper *keeper);
 
 /*

@@ -188,7 +188,6 @@ const VmqReplicasOps keeper_memory_ops = {
 
 /* ---- files in memory ---- */
 
-/* Sets `error` from errno, and returns false. */
 static bool
 set_errno(GError **error)
 {
@@ -282,7 +281,7 @@ inherit_file(const char *fd_name, KeeperInheritFunc func, void *data, GError **e
 	return true;
 }
 
-/* Without /proc this finds nothing, and the node joins as a new disk. */
+/* Passes each bequest to func(), and closes it. Without /proc, the node joins as a new disk. */
 bool
 keeper_inherit(KeeperInheritFunc func, void *data, GError **error)
 {

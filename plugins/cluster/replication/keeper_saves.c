@@ -21,7 +21,7 @@ struct Saves {
 	VmqCounter            failures;
 	bool                  is_freed;
 
-	GBytes          *state; /* This and `own` are what the last save writes. */
+	GBytes          *state; /* `state` and `own` are those of the last save, for a retry. */
 	uint64_t         own;
 	VmqSerial       *serial;
 	uint64_t         last; /* the number of the last save, and of its job in `serial` */

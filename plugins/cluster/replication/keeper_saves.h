@@ -23,10 +23,10 @@ typedef struct {
 /* If `store` is NULL, each save succeeds without writing. `failures` counts the failed saves. */
 Saves *saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures);
 
-/* Frees the object. Pending callbacks of saves_notify() are not called. */
+/* Pending callbacks of saves_notify() are not called. */
 void saves_free(Saves *saves);
 
-/* Starts a save, and returns its number. `state` may be NULL. */
+/* Starts to save `state` (may be NULL) and the journal ID `own`. Returns the save's number. */
 uint64_t saves_start(Saves *saves, GBytes *state, uint64_t own, const SaveBarrier *after,
                      unsigned n_after);
 
@@ -36,8 +36,8 @@ void saves_notify(Saves *saves, VmqInvokeFunc func, void *data);
 /* Blocks until all saves so far have been tried. */
 void saves_wait_for_all(const Saves *saves);
 
-/* Blocks until this save has been tried. Any thread. */
+/* Blocks until the save `number` has succeeded or failed. Any thread may call it. */
 void saves_wait(const Saves *saves, uint64_t number);
 
-/* Returns whether this save, or a later one, has succeeded. Any thread. */
+/* Returns whether the save `number`, or a later one, has succeeded. Any thread may call it. */
 bool saves_is_safe(const Saves *saves, uint64_t number);

@@ -2,7 +2,7 @@
 /* replica.c - the receiving end of replication: this node's copy of one journal */
 #include "replication/replica.h"
 
-/* While a sync runs, another starts after this many bytes, so that the writer sees progress. */
+/* During a sync, the next one starts after this many new bytes, so the writer sees progress. */
 #define STEP_BYTES (UINT64_C(1) << 20)
 
 typedef enum { STREAM_NONE, STREAM_BUILDING, STREAM_WHOLE } StreamState;
@@ -19,7 +19,7 @@ struct Replica {
 	bool               has_copy, is_witnessed;
 	StreamState        state;
 	uint64_t           writer, stream, received;
-	GQueue             syncs; /* of Progress: those under way, the oldest first */
+	GQueue             syncs; /* a Progress for each pending sync, the oldest first */
 	Progress           synced;
 	bool               has_told_gap;
 	int64_t            fed_ms;
@@ -34,7 +34,7 @@ set_state(Replica *replica, StreamState next)
 	replica->is_witnessed = replica->is_witnessed || next == STREAM_WHOLE;
 }
 
-/* With a receipt, the replica promises to keep its copy until the map has a later epoch. */
+/* Sends a receipt. It promises the writer that the copy is kept until the map has a later epoch. */
 static void
 send_receipt(Replica *replica, const MapJournal *entry, bool has_gap)
 {

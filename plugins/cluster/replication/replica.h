@@ -48,8 +48,8 @@ typedef enum {
 } ReplicaProgress;
 
 /*
- * The host stores replicas with these. Requests for one journal take effect in order, also with
- * open, close and discard of AgentOps. They may be asynchronous; a crash may lose unsynced ones.
+ * The host stores replicas with these. For one journal, they and AgentOps.open, close and discard
+ * take effect in the order of the calls. They may be asynchronous; a crash may lose unsynced data.
  */
 typedef struct {
 	/* Begins an empty *new copy* beside the journal's copy. An earlier new copy is deleted. */
@@ -77,12 +77,12 @@ Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const Repl
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */
 
-/* These handle a part from `process`, and a finished sync. `entry` is from the saved map. */
+/* These handle a received part, and a finished sync. `entry` is the journal in the saved map. */
 void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process,
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* Ignores the rest of the stream, and returns true, if the stream is WHOLE and no sync runs. */
+/* If the stream is WHOLE and no sync runs, ignores its further parts and returns true. */
 bool replica_end_stream(Replica *replica);
 
 /* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */
@@ -94,7 +94,7 @@ void replica_fail(Replica *replica);
 /* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Returns whether this process has received or written the copy. Otherwise it may be outdated. */
+/* Returns whether the copy was filled in this run. One from an earlier run may be outdated. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);

@@ -5,12 +5,15 @@
 /* A replica has caught up when it lags by at most this much, a few milliseconds of traffic. */
 #define CAUGHT_UP_BYTES (256 * 1024)
 
-/* An unreachable replica is detached when a new replica's snapshot is this far ahead of it. */
+/*
+ * An unreachable replica keeps the writer from freeing the snapshot that a new replica receives. So
+ * its feed is detached once the new replica has confirmed this many bytes more.
+ */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 
 /*
- * A feed asks for a receipt this many times per ack_timeout: PROBES if it is stalled, as parts may
- * be lost, and IDLE_PROBES if it is idle, so that the replica keeps its copy.
+ * A feed without progress asks for a receipt PROBES times per ack_timeout, as parts may be lost. A
+ * feed that is owed no receipt asks IDLE_PROBES times, so that the replica keeps its copy.
  */
 #define PROBES      10
 #define IDLE_PROBES 2
@@ -26,9 +29,9 @@ typedef struct {
 typedef struct {
 	FeedState state;
 	uint64_t  disk, process;
-	uint64_t  proposed_for; /* the map version that was proposed to list this disk, or 0 */
+	uint64_t  proposed_for; /* the version of a proposed map that lists this disk, or 0 */
 	uint64_t  stream, start;
-	uint64_t  sent, confirmed; /* the positions that were sent, and confirmed as synced */
+	uint64_t  sent, confirmed; /* positions; the replica has synced up to `confirmed` */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
 	int64_t   moved_ms;        /* when the replica last made progress, or owed no receipt */
 	int64_t   probed_ms;
@@ -82,7 +85,7 @@ owes_receipt(const Writer *writer, const Feed *feed)
 	       feed->confirmed_in != writer->epoch;
 }
 
-/* Restarts the timeouts of the idle feeds. Call it before a change that they must confirm. */
+/* Restarts the timeouts of feeds that owe no receipt. Call it before they come to owe one. */
 static void
 start_clocks(Writer *writer, int64_t now_ms)
 {
@@ -273,7 +276,7 @@ writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 		if (process == 0 && is_overtaken(writer, feed))
 			set_state(feed, FEED_DETACHED);
 		if (process != 0 && (feed->state == FEED_DETACHED || process != feed->process)) {
-			/* Only a new process resets the timeout; overflows count as silence. */
+			/* A new stream to the same process keeps the running timeout. */
 			if (process != feed->process)
 				feed->moved_ms = now_ms;
 			set_state(feed, FEED_DETACHED);
@@ -315,7 +318,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 	for (unsigned i = 0; i < writer->feeds->len; i++) {
 		Feed *feed = get_feed(writer, i);
 
-		/* The new chunk does not count, so it may be larger than max_backlog. */
+		/* The lag excludes the new chunk, so one chunk may exceed max_backlog. */
 		if (feed->state != FEED_DETACHED && writer->config.max_backlog > 0 &&
 		    chunk->begin - feed->confirmed > writer->config.max_backlog) {
 			set_state(feed, FEED_DETACHED);
@@ -329,7 +332,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* This receipt is outdated or, with `has_gap`, the replica needs a new stream. */
+	/* `synced` has gone back: a late receipt or, with `has_gap`, a request for a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

@@ -52,10 +52,10 @@ Writer *writer_new(const MapJournal *entry, const WriterConfig *config, const Wr
                    void *data);
 void    writer_free(Writer *writer); /* accepts NULL */
 
-/* Passes on the journal's entry in a new `version` of the map. The writer must be unchanged. */
+/* Takes the journal's entry from a new `version` of the map. Its writer_disk must be the same. */
 void writer_set_entry(Writer *writer, const MapJournal *entry, uint64_t version, int64_t now_ms);
 
-/* Call this before proposing to list `copies` in map `version`. It makes them required. */
+/* Makes `copies` required. Call it before proposing the map `version` that lists them. */
 void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
@@ -80,7 +80,7 @@ void writer_renew(Writer *writer, int64_t now_ms);
 
 /*
  * Returns by how many bytes the slowest feed lags, ignoring silent ones. While any feed is COPYING,
- * only such feeds count, so that a replica that has just died does not slow its replacement.
+ * only COPYING feeds count, so that a replica that has just died does not slow its replacement.
  */
 uint64_t writer_get_lag(const Writer *writer, int64_t now_ms);
 
