@@ -125,7 +125,8 @@ def without_the_option_the_log_names_it_once(broker):
         connect(broker, "unlucky").expect_refused(UNAVAILABLE, 3)
     ann = login(broker, "ann")
     broker.service.is_down = True
-    assert ann.expect(p.PUBACK, id=ann.publish("a", b"", 1), reason=UNSPECIFIED).properties["reason_string"] == OUTAGE_TEXT
+    refusal = ann.expect(p.PUBACK, id=ann.publish("a", b"", 1), reason=UNSPECIFIED)
+    assert refusal.properties["reason_string"] == OUTAGE_TEXT
     broker.await_idle()
     assert broker.whole_log().count("set limits.hide_outages") == 1
 
