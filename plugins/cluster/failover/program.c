@@ -11,7 +11,7 @@
 
 #include <vibemq/broker.h>
 
-/* Returns the path of this program's file, or NULL if /proc does not tell. The caller frees it. */
+/* NULL: it is gone. */
 static char *
 program_find(void)
 {
@@ -39,6 +39,7 @@ program_get_arguments(const char *first)
 	return (char **) g_ptr_array_free(arguments, FALSE);
 }
 
+/* All other descriptors are closed by execve(). */
 int64_t
 program_get_cpu_ns(pid_t pid)
 {
@@ -50,7 +51,7 @@ program_get_cpu_ns(pid_t pid)
 	return (int64_t) used.tv_sec * 1000000000 + used.tv_nsec;
 }
 
-/* Returns an fd > `above` with the configuration, and sets VMQ_CONF_FD to it; or -1 with errno. */
+/* Returns a descriptor above `above`, and names it in the environment; or -1 with errno. */
 static int
 export_configuration(char ***environment, int above)
 {
@@ -97,7 +98,7 @@ program_spawn(const char *title, char **environment, int input, int other, int o
 	if (conf < 0)
 		return errno;
 	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, conf, conf); /* clears close-on-exec */
+	posix_spawn_file_actions_adddup2(&actions, conf, conf); /* it stays open */
 	posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
 	if (other >= 0)
 		posix_spawn_file_actions_adddup2(&actions, other, other_as);

@@ -29,10 +29,10 @@ struct StandIn {
 	Channel *channel;
 	bool     has_copy;
 	int64_t  fed_ms;
-	uint64_t end; /* the journal's position after the last units sent to the node */
+	uint64_t end; /* of the units that the node was sent */
 
 	VmqTimer *trim_timer;
-	GQueue    reads; /* of Read; only the first one has been sent to the node */
+	GQueue    reads; /* the node has been asked for the first one */
 };
 
 typedef struct {
@@ -54,7 +54,7 @@ read_copy(int64_t fed_ms)
 
 	while ((n = read(CHANNEL_COPY_FD, bytes, READ_BYTES)) > 0 &&
 	       vmq_journal_copy_add(copy, (VmqBytes){bytes, (size_t) n})) {
-		/* The file is in memory, and only for this process, so free what was read. */
+		/* The file is in memory, and the node makes a new one for each stand-in. */
 		if (fallocate(CHANNEL_COPY_FD, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, done, n) != 0)
 			vmq_debug("cluster", "the replica stays in memory: %s", g_strerror(errno));
 		done += n;
@@ -90,7 +90,7 @@ on_fetch(void *data, uint64_t version)
 	vmq_journal_restore(host, stand_in->has_copy ? read_copy(stand_in->fed_ms) : NULL);
 }
 
-/* Sends new units to the node in pieces, so that it needs no buffer for a whole commit. */
+/* In pieces, so that the node needs no buffer for a whole commit. */
 static void
 on_take(void *data, VmqBytes units, uint64_t end)
 {
@@ -105,7 +105,7 @@ on_take(void *data, VmqBytes units, uint64_t end)
 
 static const VmqFollowerOps follower_ops = {.take = on_take, .fetch = on_fetch};
 
-/* ---- segments: the parent node reads those of spools; sessions move without reading ---- */
+/* ---- segments: sessions take theirs along, but the node reads those of spools ---- */
 
 static void
 ask_for_blocks(StandIn *stand_in)
@@ -191,7 +191,7 @@ static const ChannelEvents channel_events = {on_message, on_closed};
 
 /* ---- life ---- */
 
-/* Makes the OOM killer choose this stand-in rather than its parent node, which has clients. */
+/* If memory does not suffice for both, the kernel must not end the node, which has clients. */
 static void
 prefer_as_victim(void)
 {
@@ -203,7 +203,7 @@ prefer_as_victim(void)
 		close(fd);
 }
 
-/* Returns freed memory to the system, as the parent node may need it for arriving sessions. */
+/* What this process has given away, its node may have got. */
 static void
 on_trim_timer(void *data)
 {
@@ -212,7 +212,7 @@ on_trim_timer(void *data)
 #ifdef HAVE_MALLOC_TRIM
 	malloc_trim(0);
 #endif
-	/* Pause for 20 times as long as the trim took, to limit its share of the CPU. */
+	/* It takes at most a twentieth of the time. */
 	vmq_timer_set(((const StandIn *) data)->trim_timer,
 	              TRIM_MS + (unsigned) ((g_get_monotonic_time() - begin_us) / 50));
 }

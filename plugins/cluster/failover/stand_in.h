@@ -2,10 +2,10 @@
 /*
  * stand_in.h - this process finishes the stop that a dead node could not do
  *
- * A stand-in is a child of the node that has taken over the dead node's journal (stand_ins.h). It
- * restores the journal, publishes the wills that are due, and drains (drain.h). It has no
- * listeners, gossip, agent or disk: its parent stores and replicates what it writes. So a stand-in
- * may be killed at any time, and it ends at once when its parent does.
+ * The node that has taken the journal over has started it (stand_ins.h). It restores the journal,
+ * publishes the wills that are due, and drains (drain.h). It has no listeners, no gossip, no agent and
+ * no disk: what it writes goes to that node, which keeps it and replicates it. So it may be killed at any
+ * time, and ends at once when that node does.
  *
  * Owner:   the cluster.        Threads: control.
  */
@@ -13,9 +13,9 @@
 
 #include "relay/shared.h"
 
-/* Call it in init() if STAND_IN_FOR is set. `address` is where this process accepts links. */
+/* In init(), if the environment has STAND_IN_FOR. `address` is where it accepts links. */
 StandIn *stand_in_new(Cluster *cluster, const char *address, GError **error);
 void     stand_in_free(StandIn *stand_in); /* accepts NULL */
 
-/* Tells the node how many sessions there are. Call it when the broker has restored the journal. */
+/* The broker has restored the journal. */
 void stand_in_note_start(const StandIn *stand_in);
