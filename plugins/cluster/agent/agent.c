@@ -5,7 +5,7 @@
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* If ack_timeout is longer, this time is used instead, as other nodes may have a shorter one. */
+/* Caps ack_timeout when hellos are timed, as other nodes may have a shorter ack_timeout. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -155,7 +155,10 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 	roster_set_link(&agent->roster, process, false, has_ended);
 }
 
-/* Returns false if this node or `process` runs on a copied folder, whose original votes, too. */
+/*
+ * A process started from a copy of a live member's folder must not vote: that disk would vote
+ * twice. Returns false if this node or `process` is such a process.
+ */
 static bool
 may_vote_with(const Agent *agent, uint64_t process)
 {
@@ -258,7 +261,7 @@ agent_find_process(const Agent *agent, uint64_t disk)
 
 	const Contact *contact = roster_find_last(&agent->roster, disk);
 
-	/* A copied folder gives two processes one disk ID. Prefer the map's while it is heard. */
+	/* Copied folders share a disk ID. Prefer the process in the map, as long as it is heard. */
 	if (contact == NULL ||
 	    roster_is_heard(&agent->roster, roster_find(&agent->roster, member->process)))
 		return member->process;
@@ -285,7 +288,7 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 	agent->has_segments = has_segments;
 }
 
-/* When a hang ends, the others get new timeouts: their disks may be on the same hung server. */
+/* After a hang, restart the timeouts of the other nodes, as their disks may have hung, too. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {

@@ -51,11 +51,11 @@
 typedef struct Agent Agent;
 
 typedef enum {
-	AGENT_JOINING,  /* The node has no active journal: it starts, or was taken for dead. */
+	AGENT_JOINING,  /* The node has no active journal yet, or lost it in a failover. */
 	AGENT_SERVING,  /* The node writes an active journal. */
-	AGENT_STOPPING, /* The node waits up to ack_timeout to learn which others stop, too. */
+	AGENT_STOPPING, /* The node waits up to ack_timeout to see if other nodes stop, too. */
 	AGENT_LEAVING,  /* The node hands its vote, its replicas and its sessions to others. */
-	AGENT_STOPPED,  /* The process may end. If nobody could take over, it remains a member. */
+	AGENT_STOPPED,  /* The process may end. The node stays a member if none took over. */
 } AgentPhase;
 
 /* A *hold* is the reason why acknowledgements wait, or clients are refused. */
@@ -63,8 +63,8 @@ typedef enum {
 	HOLD_NONE,
 	HOLD_FOUNDING,    /* The node knows no cluster, and may not create one yet. */
 	HOLD_NAME_IN_USE, /* Another process with this node's name or folder may be alive. */
-	HOLD_DISK,        /* Saving the agent's state takes long. */
-	HOLD_REPLICA,     /* A listed replica is being compared, sent anew or replaced. */
+	HOLD_DISK,        /* Saving the agent's state has taken ack_timeout or longer. */
+	HOLD_REPLICA,     /* Waiting to compare, resend or replace a listed replica. */
 	HOLD_MAP,         /* The map has to change, and the store does not answer. */
 
 	/*
@@ -73,7 +73,7 @@ typedef enum {
 	 */
 	HOLD_FENCED,
 
-	HOLD_CUT, /* The node gets no journal, as it cannot reach a member that others reach. */
+	HOLD_CUT,      /* The node may not serve, as it cannot reach a member that others reach. */
 	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (standing.h). */
 	HOLD_DISK_HUNG,
 	HOLD_DISK_FULL, /* The node has given up its journal, and waits for room. */
@@ -108,11 +108,11 @@ typedef struct {
 	uint64_t (*draw_journal)(void *data);
 
 	/*
-	 * Makes this node the writer of a journal. The host loads the journal from the local copy
-	 * if `has_copy`, or else starts it empty, and deletes any partly received copy. It passes
-	 * all new units to agent_append(), with positions from 0. It appends a first unit
-	 * immediately, and answers nothing about the loaded content until release() has covered
-	 * that unit. If the journal is draining, drain() is called next.
+	 * Makes this node the writer of a journal. The host loads the local copy if `has_copy`, or
+	 * else starts empty. It deletes any partly received copy. It passes all new units to
+	 * agent_append(), counting positions from 0, and appends one unit at once. Until release()
+	 * covers that unit, the host must not answer anyone from the loaded data. If the journal is
+	 * draining, drain() is called next.
 	 */
 	void (*open)(void *data, const MapJournal *entry, bool has_copy);
 
@@ -184,12 +184,15 @@ typedef struct {
 	void (*probe_disk)(void *data);
 } AgentOps;
 
-/* This identifies the cluster that a journal on this disk was in before the state was lost. */
+/* If the agent's state was lost, this says which cluster the journal on disk belonged to. */
 typedef struct {
 	bool     exists; /* This is false if the journal has never been in a cluster map. */
 	uint64_t id;     /* This is the cluster's ID, or 0 if that is not known. */
 
-	/* If `id` is 0, any cluster founded by this time (ms since 1970) is taken to be it. */
+	/*
+	 * When the journal was written (ms since 1970). If `id` is 0, any cluster that existed by
+	 * then is assumed to be the former one.
+	 */
 	uint64_t written_ms;
 } FormerCluster;
 
@@ -198,7 +201,7 @@ typedef struct {
 	const char *zone; /* This is the failure zone. If it is NULL, `name` is used. */
 	bool        has_disk;
 
-	/* With `sync: 1s`, a crash may lose acknowledged units from the node's own journal. */
+	/* True with `sync: 1s`: a crash may then lose acknowledged units of our own journal. */
 	bool disk_lags;
 
 	bool takes_over;
@@ -210,20 +213,17 @@ typedef struct {
 	int64_t  ack_timeout_ms; /* This must be at least 4 * AGENT_TICK_MS. */
 	int64_t  takeover_after_ms, join_timeout_ms;
 
-	/* A replica that lags by more than this many bytes is sent anew. 0 means no limit. */
+	/* A replica that lags by more bytes than this gets a new snapshot. 0 means no limit. */
 	uint64_t max_backlog;
 
-	/*
-	 * This is the external store, or NULL for the built-in one. It must not call back after
-	 * agent_free().
-	 */
+	/* The external store (NULL: the built-in one). It must not call back after agent_free(). */
 	Store *store;
 
 	uint64_t process;
 	uint64_t wall_ms; /* This is the current time, in milliseconds since 1970. */
 	GBytes  *state;   /* This is what AgentOps.save stored last, or NULL for a new disk. */
 
-	/* These are the IDs of the journals of which the disk has the original or a full copy. */
+	/* The IDs of the journals that are on this disk, as the original or a complete replica. */
 	const uint64_t *copies;
 
 	unsigned n_copies;
@@ -234,12 +234,12 @@ typedef struct {
 	 */
 	uint64_t disk, old_journal;
 
-	/* If the state was lost, `old_journal` must not be added to this cluster a second time. */
+	/* The cluster that `old_journal` was in, if any. It must not be added to that one again. */
 	FormerCluster former;
 
-	uint64_t damaged_disk; /* If damage has forced a new disk ID, this is the old one; or 0. */
+	uint64_t damaged_disk; /* The previous disk ID if damage has forced a new one, or 0. */
 
-	uint64_t stopped_journal; /* If the last run stopped cleanly, this is its journal; or 0. */
+	uint64_t stopped_journal; /* The journal of the last run if that stopped cleanly, or 0. */
 } AgentSetup;
 
 /*
@@ -250,7 +250,7 @@ typedef struct {
 Agent *agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_ms,
                  GError **error);
 
-/* Accepts NULL. It is safe at any time, since for the cluster it is the same as a crash. */
+/* Accepts NULL. It may be called at any time: to the other nodes it looks like a crash. */
 void agent_free(Agent *agent);
 
 void agent_tick(Agent *agent, int64_t now_ms);
@@ -270,10 +270,10 @@ void agent_continue(Agent *agent, uint64_t process);
 bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms);
 
 typedef struct {
-	const char *address; /* This names the address and port, for messages to operators. */
-	uint64_t    process; /* This process answers at the address; 0 if none does. */
+	const char *address; /* The seed's address and port, as shown to operators. */
+	uint64_t    process; /* The process that answers at the address, or 0 if none does. */
 	bool        is_old;  /* The node at the address runs without an agent and a map. */
-	bool        is_twin; /* The node at the address wrongly advertises this node's address. */
+	bool        is_twin; /* The seed is another node, but advertises our own address. */
 } AgentSeed;
 
 /*
@@ -286,8 +286,8 @@ void agent_set_seeds(Agent *agent, bool are_resolved, const AgentSeed *seeds, un
 uint64_t agent_find_process(const Agent *agent, uint64_t disk);
 
 /*
- * Returns the process of `member`, which is in the saved map. Returns 0 if the member is another
- * node that is not heard. Sets `*is_stopping` to whether the member is shutting down.
+ * Returns the process of `member`, which must be in the saved map, or 0 if its hellos do not
+ * arrive. This node always counts as heard. Sets `*is_stopping` if the member is shutting down.
  */
 uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_stopping);
 
@@ -297,7 +297,6 @@ uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_
  */
 void agent_set_has_segments(Agent *agent, bool has_segments);
 
-/* Turns automatic failover on or off, like AgentSetup.takes_over. */
 void agent_set_takes_over(Agent *agent, bool takes_over);
 
 /* ---- the disk and the journals; calls for a journal that is closed by now are ignored ---- */
@@ -306,7 +305,7 @@ void agent_set_disk_hung(Agent *agent, bool is_hung);
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
 
-/* Reports that a local replica could not be synced. It takes no units until it is sent anew. */
+/* Reports that a local replica could not be synced. It then needs a new snapshot. */
 void agent_sync_failed(Agent *agent, uint64_t journal);
 
 /*
@@ -319,9 +318,9 @@ void agent_repair_replica(Agent *agent, uint64_t journal);
 #define AGENT_NO_PROBE (-1)
 
 /*
- * Feeds the detection of slow disks; call it before each agent_tick(). `is_awaited` says that some
- * write has waited for AGENT_WAIT_MS. `probe_ms` is the duration of a probe that has just ended, or
- * AGENT_NO_PROBE.
+ * Supplies the data for detecting a slow disk. Call it before each agent_tick(). Set `is_awaited`
+ * if a write has been pending for AGENT_WAIT_MS. If a test write (AgentOps.probe_disk) has just
+ * ended, `probe_ms` is its duration; otherwise pass AGENT_NO_PROBE.
  */
 void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t now_ms);
 
@@ -336,7 +335,7 @@ typedef struct {
 	/* This is the disk's free space. The host may pass 0 while agent_needs_space() is false. */
 	uint64_t free;
 
-	/* To take this node's data, each other member must have more free bytes than this. */
+	/* The journal is given up only if every other member has more free bytes than this. */
 	uint64_t needed_by_peers;
 
 	/* If the node gives up its journal now, it needs this many free bytes to serve again. */
@@ -346,7 +345,7 @@ typedef struct {
 /* Reports the disk's free space, for agent_room.c. Call it before each agent_tick(). */
 void agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms);
 
-/* Returns whether this node or another one needs to know AgentSpace.free. */
+/* Returns whether the host must measure AgentSpace.free, as some node is short of room. */
 bool agent_needs_space(const Agent *agent);
 
 /* Returns whether a member of the saved map has given up its journal, and waits for room. */
@@ -360,21 +359,21 @@ bool agent_awaits_room(const Agent *agent, uint64_t disk);
 void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms);
 
 /*
- * Reports that the host cannot read its copy of a journal that it is to drain. The next
- * agent_append() cancels the report. The agent hands the journal to another listed disk as soon as
- * one answers. If agent_count_listed() is 1, there is no other, and the host uses what it can read.
+ * Reports that the host cannot read its copy of a journal that it should drain. The agent then
+ * hands the journal to another listed disk as soon as one answers. If there is no other
+ * (agent_count_listed() is 1), the host uses what it can read. agent_append() cancels the report.
  */
 void agent_note_unreadable(Agent *agent, uint64_t journal);
 
 /* Returns the cluster's ID, or 0 if there is no map or `journal` still waits to be added to it. */
 uint64_t agent_get_cluster_of(const Agent *agent, uint64_t journal);
 
-/* Sends all replicas anew. The host calls it after reloading the journal from its local copy. */
+/* Sends a new snapshot to all replicas. The host calls it after reloading the journal from disk. */
 void agent_renew(Agent *agent, uint64_t journal);
 
 /*
  * Returns by how many bytes the slowest responding replica lags, so that the host can pace a
- * snapshot. If some replicas are receiving a whole new copy, the others are ignored.
+ * snapshot. While any replicas are receiving a whole new copy, only those are considered.
  */
 uint64_t agent_get_lag(const Agent *agent, uint64_t journal);
 
@@ -385,16 +384,16 @@ unsigned agent_count_replicas(const Agent *agent, uint64_t journal);
 unsigned agent_count_listed(const Agent *agent, uint64_t journal);
 
 /*
- * Freezes the local replica of a journal, so that the host can read it. Its writer has to send it
- * anew afterwards. Returns false, and does nothing, unless the replica was complete and following
- * its writer.
+ * Stops updating the local replica of a journal, so that the host can read it. Afterwards the
+ * replica needs a new snapshot from its writer. Returns false, and does nothing, if the replica is
+ * incomplete or was not being updated.
  */
 bool agent_end_stream(Agent *agent, uint64_t journal);
 
 /*
- * Adopts a journal of which the host has a copy, but which is not in the map. The agent keeps
- * proposing to add the journal, for this node to drain, until this node or another has added it.
- * Only one adoption may run at a time. Returns false if the journal is known already.
+ * Adopts a journal that the host has a copy of, but that is not in the map, in order to drain it.
+ * The agent keeps proposing to add it to the map, until this node or another has done so. Only one
+ * adoption may run at a time. Returns false if the agent knows the journal already.
  */
 bool agent_adopt(Agent *agent, uint64_t journal, const char *origin);
 bool agent_is_adopting(const Agent *agent);
@@ -414,8 +413,8 @@ void agent_drained(Agent *agent, uint64_t journal);
 /* ---- operators ---- */
 
 /*
- * Returns whether this node has proposed itself as a new member, and does not serve yet. The others
- * may come to need its vote, so agent_stop() is postponed, and the host should not exit meanwhile.
+ * Returns whether this node has asked to become a member, but does not serve yet. Meanwhile
+ * agent_stop() is postponed and the host should not exit, as the others may soon need its vote.
  */
 bool agent_has_applied(const Agent *agent);
 
@@ -426,9 +425,9 @@ bool agent_has_applied(const Agent *agent);
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
 /*
- * Prepares a stop of the whole cluster, or cancels that. While the stop is prepared, this node
- * proposes no change of members or journals, and stops without a handover, so votes and copies stay
- * where they are. Preparing fails, and returns false, unless the phase is AGENT_SERVING.
+ * Prepares this node for a stop of the whole cluster, or cancels that. A prepared node proposes no
+ * change of members or journals, and hands nothing over when it stops. So votes and copies stay
+ * where they are. Returns false if asked to prepare in a phase other than AGENT_SERVING.
  */
 bool agent_prepare_stop(Agent *agent, bool is_prepared);
 bool agent_is_stop_prepared(const Agent *agent);
@@ -443,10 +442,7 @@ bool agent_is_stop_prepared(const Agent *agent);
  */
 bool agent_has_quorum(const Agent *agent);
 
-/*
- * Returns whether this node is leaving, and the remaining nodes would lose a journal or their
- * majority if it exited now.
- */
+/* Returns whether this node is leaving, and an exit now would lose a journal or the majority. */
 bool agent_is_indispensable(const Agent *agent);
 
 /*
@@ -456,16 +452,16 @@ bool agent_is_indispensable(const Agent *agent);
 bool agent_found(Agent *agent);
 
 typedef enum {
-	AGENT_REMOVING, /* The agent proposes the removal until the member has left the map. */
+	AGENT_REMOVING, /* Accepted. The agent keeps proposing the removal until it is done. */
 	AGENT_NO_SUCH_MEMBER,
 	AGENT_MEMBER_ANSWERS,
-	AGENT_HAS_LAST_COPY, /* This needs `force`, as acknowledged messages may be lost. */
-	AGENT_NO_MAJORITY, /* This needs `force`, as the cluster splits if the others still run. */
+	AGENT_HAS_LAST_COPY, /* Needs `force`, as acknowledged messages may be lost. */
+	AGENT_NO_MAJORITY, /* Needs `force`: if the silent voters still run, the cluster splits. */
 } AgentRemoval;
 
 /*
- * Removes a member that is gone for good. If most voters are dead, the operator must remove all
- * dead members through the same node, as the map cannot change before that.
+ * Removes a member that is gone for good. If most voters are dead, the map cannot change until the
+ * operator has removed every dead member, and all through the same node.
  */
 AgentRemoval agent_remove(Agent *agent, const char *name, bool force);
 
@@ -482,10 +478,7 @@ typedef enum {
 	AGENT_MEMBER_IS_SILENT, /* This needs `force`, as a silent member may know a newer map. */
 } AgentRestore;
 
-/*
- * Writes this node's map back into an external store that has lost it or has an older one. The
- * agent must have a map.
- */
+/* Writes our map, which must exist, to an external store that has lost it or has an older one. */
 AgentRestore agent_restore_store(Agent *agent, bool force);
 
 typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGuess;
@@ -497,21 +490,21 @@ AgentGuess agent_guess(const Agent *agent, const MapMember *member);
 SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk);
 
 /*
- * Returns whether the options and the saved map allow this node's journal to fail over, so that it
- * should have a listed replica. The agent must have a map.
+ * Returns whether this node's journal should have a listed replica. It should if the options and
+ * the saved map allow it to fail over. The agent must have a map.
  */
 bool agent_should_list_replica(const Agent *agent);
 
-/* Returns whether a journal has only one live copy, on another member, and awaits a new replica. */
+/* Returns whether a journal is down to one live copy, on another node, and needs a new replica. */
 bool agent_awaits_repair(const Agent *agent);
 
 /* Returns why the store cannot be used, or NULL if no problem is known. */
 const char *agent_get_store_problem(const Agent *agent);
 
 /*
- * Returns the newest known version of the map that has the same members and writers as the saved
- * map, which must exist. A link between nodes pauses until the receiver has the sender's version.
- * With this result it need not wait for the save of a map that changes only replicas or votes.
+ * Returns the newest known map version whose members and writers equal those of the saved map,
+ * which must exist. A link pauses until the receiver has the sender's map version. Using this
+ * version avoids that pause while a map is being saved that changes only replicas or votes.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 

@@ -15,8 +15,8 @@
 #include "agent/agent_priv.h"
 
 /*
- * Returns whether a node has reported its extent for this comparison. A node with a newer map than
- * ours does not count: it may be the writer by now, and writers report no extent.
+ * Returns whether a node has reported how far its copy reaches, for this comparison. A node whose
+ * map is newer than ours does not count: it may be the writer by now, and writers do not report.
  */
 static bool
 has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)
@@ -53,7 +53,10 @@ choose_successor(Agent *agent, const MapJournal *entry, Comparison *comparison,
 	comparison->successor = contact->process == best->process ? best->process : 0;
 }
 
-/* Returns whether `sync: 1s` may have cost this copy units. Replicas are always synced at once. */
+/*
+ * Returns whether a crash under `sync: 1s` may have cut this copy short. That can happen only to
+ * the node's own journal, as replicas are always synced at once.
+ */
 static bool
 may_lag(const Agent *agent, const MapJournal *entry)
 {
@@ -61,7 +64,7 @@ may_lag(const Agent *agent, const MapJournal *entry)
 	       (entry->state == MAP_ACTIVE || g_str_equal(entry->origin, agent->self.name));
 }
 
-/* Returns the listed disks that have not answered, unless the map has them as skipped already. */
+/* Returns the listed disks that have not answered, and that the map does not yet mark skipped. */
 static MapCopies
 find_skipped(const Agent *agent, const MapJournal *entry, const Comparison *comparison)
 {
@@ -85,11 +88,11 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	Comparison      *comparison = &holding->comparison;
 	const MapMember *best = NULL;
 
-	/* The copy is current if this process has received it, or has created the journal. */
+	/* A copy that this process has received or created itself cannot be outdated. */
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
 
-	/* Never change the chosen next writer, as our proposal to hand over may still succeed. */
+	/* Once a next writer is chosen, keep it: our proposal to hand over may still succeed. */
 	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)

@@ -9,7 +9,7 @@
  */
 #include "agent/agent_priv.h"
 
-/* A node tells the others of a loss for this long, so that one lost hello does not matter. */
+/* A node's hellos report a loss of data for this long, in case some of them do not arrive. */
 #define TELL_LOSS_MS 30000
 
 /* ---- the journal of a former member ---- */
@@ -66,9 +66,9 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how much of the local copy must not be lost: normally what is known to be acknowledged.
- * With `sync: 1s`, all of an unreadable copy counts, as the former writer's disk may lack
- * acknowledged units.
+ * Returns how far another copy must reach to replace ours without loss. Normally that is as far as
+ * ours is known to be acknowledged. If ours is unreadable and `sync: 1s` is set, it is our full
+ * length, as the former writer's disk may lack acknowledged units.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -107,7 +107,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 		comparison->successor = member->process;
 	}
 
-	/* Accept a copy with less than get_needed() only if all answered and it is not empty. */
+	/* If the best copy is too short, use it only if all disks answered and it is not empty. */
 	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
 	    (comparison->awaited != 0 || comparison->extent.round == 0))
 		comparison->successor = comparison->further = 0;
@@ -117,7 +117,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a writer has skipped this node's copy, and opened one shorter than `extent`. */
+/* Returns whether a writer skipped our copy, and went on from a copy shorter than `extent`. */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {
@@ -130,7 +130,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* A clean stop writes last units that no replica gets, so count only acknowledged ones. */
+	/* The last units of a clean stop are never replicated, so they are not a surplus. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

@@ -2,7 +2,7 @@
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
 #include "agent/agent_priv.h"
 
-/* A node that is heard, but sends no receipts, gets no new replica for this many ack_timeouts. */
+/* A node that is heard but confirms no data gets no new replica for this many ack_timeouts. */
 #define SHUNNED_FOR 5
 
 static Holding *
@@ -106,7 +106,7 @@ agent_init_journals(Agent *agent, const AgentSetup *setup)
 	if (setup->state == NULL && setup->old_journal != 0)
 		add_holding(agent, setup->old_journal, true, 0);
 
-	/* The epoch of a copy is unknown. Assume the highest possible: that in the saved map. */
+	/* A copy's epoch is not stored, so assume the highest possible one: the saved map's. */
 	for (unsigned i = 0; i < setup->n_copies; i++) {
 		const MapJournal *entry =
 			agent->latest != NULL ? map_find_journal(agent->latest, setup->copies[i])
@@ -126,10 +126,10 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 
 	/*
 	 * The map names another process. If that was an earlier run on this disk, and no other disk
-	 * is listed, nobody can take over, so this run may write without a new epoch. It first
-	 * listens for a newer map, in case an operator has removed this node. It does need a new
-	 * epoch if the journal drains, as it may have retired, or if the cluster can list replicas,
-	 * as the map in a restored folder may lack one.
+	 * is listed, nobody can take over. So this run may write without a new epoch, once it has
+	 * listened for a newer map (an operator may have removed this node). Two cases still need a
+	 * new epoch. A draining journal may have retired by now. And if failover is possible, our
+	 * map may come from a backup, and omit a replica that was listed later.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -244,7 +244,10 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/* Returns whether a copy may be deleted. Even an unlisted one stays while its writer is silent. */
+/*
+ * Returns whether our copy of a journal may be deleted. A copy that is no longer listed is still
+ * kept while the journal's writer is not heard.
+ */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -260,7 +263,7 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
 
-	/* A copy with a surplus (agent_damage.c) takes no data, so it is stray once unlisted. */
+	/* A copy with a surplus (agent_damage.c) is never updated, so it gets no grace period. */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }
