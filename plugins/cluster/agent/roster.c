@@ -2,10 +2,10 @@
 /* roster.c - the failure detector: tracks the other nodes, and guesses which are dead */
 #include "agent/roster.h"
 
-/* A hello names at most this many processes as heard, and as many as ended. */
+/* A hello lists the processes that are heard, and those that have ended. This limits each list. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
-/* A process counts as slow for this many ack_timeouts after its hellos pause or resume. */
+/* After a gap in its hellos, a process counts as slow for this many ack_timeouts. */
 #define SLOW_FOR 5
 
 static void

@@ -24,36 +24,37 @@
 typedef enum {
 	HELLO_STOPPING = 1,
 
-	/* The sender has an unlisted copy of a journal whose listed disks have all left the map. */
+	/* The sender has a copy of a journal whose in-sync copies have all left the cluster. */
 	HELLO_HAS_ORPHAN = 2,
 
 	/* The sender knows a newer map than the external store (etcd or Kubernetes) has. */
 	HELLO_STORE_IS_BEHIND = 4,
 
 	/*
-	 * The sender asks another node to take over its journal, as it cannot reach a writer that
-	 * other nodes reach (plan.h), or as its disk is full (agent_room.c).
+	 * The sender asks another node to take over its journal. Either its disk is full
+	 * (agent_room.c), or it cannot reach a journal's writer that the others reach (plan.h).
 	 */
 	HELLO_GIVES_WAY = 8,
 
-	HELLO_HAS_RIVAL = 16, /* The sender cannot join, as it hears a member with its name. */
+	HELLO_HAS_RIVAL = 16, /* The sender cannot join, as a live member has the same name. */
 
 	/*
-	 * The sender asks the others to time a test write, to compare their disks with its own. It
-	 * reports the result with HELLO_DISK_IS_SLOW and HELLO_DISK_STAYS_SLOW (speed.h).
+	 * The sender asks the others to time a test write. They answer in `probe_ms`. If the
+	 * sender's disk proves much slower, it sets the next two flags (speed.h).
 	 */
 	HELLO_ASKS_FOR_PROBE = 32,
 
 	HELLO_DISK_IS_SLOW = 64,
 	HELLO_DISK_STAYS_SLOW = 128,
 
-	/* The sender has just set aside a copy with acknowledged units that the cluster lacks. */
+	/* The sender has found in an old replica that the cluster has lost acknowledged data. */
 	HELLO_FOUND_LOSS = 256,
 
-	/* The sender's disk is full, so the others are to report their free bytes. */
+	/* The sender's disk is full. It asks the others how much free space they have. */
 	HELLO_ASKS_FOR_ROOM = 512,
 
-	HELLO_AWAITS_ROOM = 1024, /* The sender has given up its journal, and takes no replicas. */
+	/* The sender has given up its journal because its disk is full. It takes no replicas. */
+	HELLO_AWAITS_ROOM = 1024,
 } HelloFlags;
 
 #define HELLO_NOT_PROBED UINT32_MAX
@@ -62,7 +63,7 @@ typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
 
-	/* The sender knows the map of `version`, and has that of `saved_version` on its disk. */
+	/* These are the newest map version that the sender knows, and the one on its disk. */
 	uint64_t version, saved_version;
 
 	uint64_t flags;
@@ -77,10 +78,12 @@ typedef struct {
 typedef struct Contact {
 	uint64_t process;
 
-	/* This is the last hello from the process, or all zeros before the first. */
-	Hello hello;
+	Hello hello; /* This is the last hello from the process, or all zeros before the first. */
 
-	/* This is the last hello's tail, with extents and free bytes (agent_queries.c), or NULL. */
+	/*
+	 * The rest of the last hello, or NULL. It says how far the sender's replicas reach, and how
+	 * much disk space is free. agent_queries.c decodes it.
+	 */
 	GBytes *extents;
 
 	bool    is_linked;
@@ -89,8 +92,8 @@ typedef struct Contact {
 	int64_t resumed_ms; /* Its hellos last resumed after a pause at this time; 0 if never. */
 
 	/*
-	 * This is the time of the process's last sign of life: some node heard it, it was added to
-	 * the roster, or it became a journal's writer.
+	 * The timeout after which the process counts as dead runs from this time. It restarts when
+	 * any node hears the process, or when the process becomes a journal's writer.
 	 */
 	int64_t sign_ms;
 
@@ -98,14 +101,14 @@ typedef struct Contact {
 	int64_t apart_ms;   /* Since this time other nodes hear it, but this one does not; or 0. */
 
 	/*
-	 * This node places no new replica on the process until this time, because the process left
-	 * a writer on this node without an answer for ack_timeout.
+	 * Until this time, this node places no new replica on the process. It is set when the
+	 * process has not answered this node's replication messages for ack_timeout.
 	 */
 	int64_t shunned_ms;
 
-	bool is_loss_reported; /* The process's HELLO_FOUND_LOSS has been reported as damage. */
+	bool is_loss_reported; /* This node has already reported the process's HELLO_FOUND_LOSS. */
 
-	bool            is_in_map;    /* This is a temporary mark of roster_update(). */
+	bool            is_in_map;    /* Only roster_update() uses this, while it runs. */
 	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
 } Contact;
 
@@ -124,19 +127,19 @@ void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,
                  int64_t takeover_after_ms, int64_t now_ms);
 void roster_clear(Roster *roster);
 
-/* Sets the current time. A freeze of this process does not count as silence of the others. */
+/* Sets the current time. If this process was frozen, the gap is not held against the others. */
 void roster_set_time(Roster *roster, int64_t now_ms);
 
 /* Restarts the timeouts after which the other processes count as dead. */
 void roster_forgive(Roster *roster);
 
-/* Tracks the members of `map`, which may be NULL, and forgets dead processes outside it. */
+/* Adds contacts for the members of `map` (may be NULL), and removes long-dead non-members. */
 void roster_update(Roster *roster, const Map *map);
 
 /*
- * Notes a sign of life for each process that has become a writer between the maps `old`, which may
- * be NULL, and `map`. Otherwise two nodes that can change the map, but not reach each other, would
- * take a journal from each other without a pause.
+ * Restarts the timeout of each process that has become a journal's writer since the map `old`,
+ * which may be NULL. Without this, two nodes that reach the store but not each other would keep
+ * taking the same journal from each other.
  */
 void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 
@@ -144,10 +147,7 @@ void roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ende
 
 void roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out);
 
-/*
- * Reads a hello, whose type byte the caller has consumed, and updates the roster. Returns the
- * sender's contact, or NULL if the hello is malformed.
- */
+/* Reads a hello from after its type byte. Returns the sender's contact, or NULL if malformed. */
 const Contact *roster_take_hello(Roster *roster, uint64_t process, Reader *in);
 
 bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts NULL */
@@ -158,19 +158,16 @@ Contact *roster_find(const Roster *roster, uint64_t process);
 /* Returns the process that has this disk in this cluster and is heard, or NULL. */
 Contact *roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk);
 
-/*
- * Works like roster_find_disk(). If two processes have the same disk ID, as after a data folder was
- * copied, it prefers the one that the map names.
- */
+/* Like roster_find_disk(), but if two processes share the disk ID, prefers the one in the map. */
 Contact *roster_find_member(const Roster *roster, const Map *map, uint64_t disk);
 
 /*
- * Returns whether `process` duplicates a live member: the map gives `disk` to a different process,
- * which is heard or is this node.
+ * Returns whether `process` claims the disk ID of another live member. That is so if the map names
+ * a different process for `disk`, and that process is heard or is this node.
  */
 bool roster_is_double(const Roster *roster, const Map *map, uint64_t process, uint64_t disk);
 
-/* Returns the process with this disk that was heard last, however long ago, or NULL. */
+/* Returns the most recently heard process with this disk, even if it is now dead; or NULL. */
 Contact *roster_find_last(const Roster *roster, uint64_t disk);
 
 /* Returns whether, for at least `for_ms`, other nodes have heard a process and this one has not. */

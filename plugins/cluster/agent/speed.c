@@ -5,17 +5,23 @@
 /* A probe that takes less than this counts as quick, however fast the other disks are. */
 #define QUICK_MS 100
 
-/* A disk is slow if its probe takes at least SLOW_MS, and SLOW_FACTOR times that of most others. */
+/*
+ * A disk is slow if its probe takes at least SLOW_MS, and also at least SLOW_FACTOR times as long
+ * as the probes of most other nodes.
+ */
 #define SLOW_MS     300
 #define SLOW_FACTOR 8
 
-/* A slow disk recovers when its probe takes less than this multiple of the others' time. */
+/* A slow disk counts as quick again once it is less than this many times slower than others. */
 #define QUICK_FACTOR 4
 
 /* After its own probe, a node waits this long for the results of the others. */
 #define COMPARE_MS 1000
 
-/* These bound the pause between probes. A result for other nodes is renewed after MOST_PAUSE_MS. */
+/*
+ * The pause between probes stays within these limits. While another node keeps asking for a probe,
+ * this node repeats it every MOST_PAUSE_MS.
+ */
 #define LEAST_PAUSE_MS 1000
 #define MOST_PAUSE_MS  10000
 
@@ -25,17 +31,17 @@
 /* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* To recover, a disk must stay quick for as long as it was slow, but at most for this time. */
+/* To recover, a disk must stay quick for as long as it was slow. This is the limit of that time. */
 #define PROBATION_MS  5000
 #define MAX_DOUBLINGS 6 /* Each relapse doubles the time to recover, up to this many times. */
 
 /* It is a *relapse* if a disk is slow again within this time after it has recovered. */
 #define RELAPSE_MS 600000
 
-/* This counts the other members that are heard and can probe their disks. */
+/* These are counts of the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	/* A quicker disk is QUICK_FACTOR times as fast as ours, a much quicker SLOW_FACTOR. */
+	/* These count the disks at least QUICK_FACTOR and SLOW_FACTOR times as fast as ours. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 
@@ -102,7 +108,7 @@ note_quick(Speed *speed, int64_t now_ms)
 	speed->changed_ms = now_ms;
 }
 
-/* Schedules the next probe: soon if the disk has only just become slow, as that may pass. */
+/* Schedules the next probe. A disk that has just become slow is probed soon, as it may recover. */
 static void
 rest(Speed *speed, bool is_quick, int64_t now_ms)
 {

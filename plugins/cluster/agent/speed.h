@@ -2,9 +2,9 @@
 /*
  * speed.h - finds out whether this node's disk is much slower than those of the other nodes
  *
- * The time that real writes take depends on a node's load. So a write that waits only makes the
- * node *probe* its disk: it writes and syncs a file of a fixed size. If that takes long, the node
- * asks the others to probe theirs at that moment, and they report their times in their *hellos*
+ * Real writes are no fair measure, as their time depends on a node's load. So when one has to wait,
+ * the node *probes* its disk: it writes and syncs a file of a fixed size. If that takes long, it
+ * asks the others to probe their disks, too. They report their times in their *hellos*
  * (heartbeats). If all disks are equally slow or busy, none counts as slow. A healthy idle cluster
  * does not probe.
  *
@@ -31,27 +31,26 @@ typedef enum {
 	SPEED_COMPARING, /* The probe took long, and the node waits for the others' times. */
 } SpeedStep;
 
-/* This is the state of the detection. It starts with all fields 0. */
 typedef struct {
 	SpeedVerdict verdict;
 	SpeedStep    step;
 
-	/* SPEED_COMPARING ends at this time. SPEED_RESTING lasts at least until this time. */
+	/* The time when SPEED_COMPARING ends, or the earliest time when SPEED_RESTING may end. */
 	int64_t next_ms;
 
 	/* The next four fields describe the latest probe. */
 	bool    is_probing;
 	int64_t began_ms, ended_ms;
-	int64_t took_ms; /* This is the probe's duration so far, or 0 if it has failed. */
+	int64_t took_ms; /* Its duration, which grows while it runs; 0 if it has failed. */
 
 	int64_t asked_ms;   /* Another node has been asking for a probe since this time; else 0. */
 	int64_t changed_ms; /* The verdict last changed to or from SPEED_NORMAL at this time. */
 
-	/* All probes of a slow disk have been quick since this time; 0 if the last was slow. */
+	/* The time when a slow disk's probes became quick again; 0 if the last one was slow. */
 	int64_t recovered_ms;
 
 	unsigned n_relapses;
-} Speed;
+} Speed; /* All fields start as 0. */
 
 /*
  * Advances the detection; call it periodically. `is_waiting` says that some write waits for the

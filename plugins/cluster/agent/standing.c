@@ -2,11 +2,14 @@
 /* standing.c - decides whether a node that reaches too few others is isolated, or the survivor */
 #include "agent/standing.h"
 
-/* A node answers its own roll call after OPEN_FOR ack_timeouts and OPEN_FOR_READS store reads. */
+/*
+ * A caller answers the roll call itself if nobody else has done so for OPEN_FOR ack_timeouts. It
+ * must also have read the store OPEN_FOR_READS times during that wait.
+ */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3
 
-#define CALL_EVERY 5 /* An isolated node calls again after this many ack_timeouts. */
+#define CALL_EVERY 5 /* An isolated node repeats its roll call after this many ack_timeouts. */
 
 static bool
 hears_enough(const Viewpoint *self, const Map *map, bool has_joined)

@@ -3,10 +3,10 @@
  * standing.h - decides whether a node that reaches too few others is isolated, or the last survivor
  *
  * An external store, such as etcd, would let either kind of node change the map (store/map.h), but
- * only a survivor should. So such a node first writes nothing but a *roll call* into the map. Any
- * node that reaches enough members, or is a known survivor, answers it there. If the call stays
- * unanswered, the others are dead or equally isolated, and a caller answers it itself.
- * Compare-and-swap lets only one caller do that.
+ * only a survivor should. To find out which it is, the node writes a *roll call* into the map. Any
+ * node that reaches enough members, or is a known survivor, writes an answer there. If none does,
+ * the others are dead or isolated, too. A caller then answers the call itself, and so becomes the
+ * survivor. Compare-and-swap lets only one caller do that.
  *
  * The built-in store needs no roll call, as a minority cannot change its map.
  *
@@ -19,7 +19,7 @@
 #include "agent/placement.h"
 
 typedef enum {
-	/* The node reaches most members. Exactly half is enough once it has joined. */
+	/* The node reaches more than half of the members. Once it has joined, half is enough. */
 	STANDING_MAJORITY,
 
 	STANDING_ASKING,
@@ -27,25 +27,25 @@ typedef enum {
 	STANDING_SURVIVOR, /* This node, or one that it hears, has answered the roll call. */
 } StandingState;
 
-/* This is the node's state in roll calls. It starts with all fields 0. */
+/* All fields start as 0. */
 typedef struct {
 	StandingState state;
 
-	/* This is the map version of the roll call whose answer the node awaits, or 0. */
+	/* The roll call that awaits an answer, named by the map version that began it; or 0. */
 	uint64_t call;
 
-	uint64_t answerer; /* This process has answered the node's last call. */
-	int64_t  call_ms;  /* The node may call again at this time. */
+	uint64_t answerer; /* The ID of the process that answered the last roll call. */
+	int64_t  call_ms;  /* The node may start its next roll call at this time. */
 	int64_t  open_ms;  /* The wait for an answer to `call` began or restarted at this time. */
-	unsigned n_reads;  /* The store was read successfully this often since `open_ms`. */
+	unsigned n_reads;  /* The number of successful reads of the store since `open_ms`. */
 } Standing;
 
 /* Updates the state from the map that this node has saved. Call it at each tick of the agent. */
 void standing_update(Standing *standing, const Viewpoint *self, const Map *map, bool has_joined);
 
 /*
- * Reports whether a request to the store has succeeded. A failure restarts the wait for an answer,
- * as the others may be unable to reach the store, too.
+ * Call this with the outcome of a request to the store. A failure restarts the wait for an answer
+ * to the roll call, as the others may be unable to reach the store, too.
  */
 void standing_note_store(Standing *standing, bool has_answered, int64_t now_ms);
 

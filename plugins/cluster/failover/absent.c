@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* absent.c - new clients need not wait for a journal that cannot fail over */
+/* absent.c - admits new clients while the sessions of a dead node cannot fail over */
 #include "failover/absent.h"
 
 #include "ownership/peer_claims.h"
@@ -17,8 +17,8 @@ struct Absent {
 	Cluster    *cluster; /* NULL after absent_free() */
 	Keeper     *keeper;
 	Agent      *agent;
-	uint64_t    journal; /* the one journal that is being read, or 0 */
-	bool        is_void; /* The journal's writer has returned, so the result is outdated. */
+	uint64_t    journal; /* the ID of the journal whose replica is being read, or 0 */
+	bool        is_void; /* The dead node returned during the read, so `ids` is outdated. */
 	int         fd;
 	GHashTable *ids; /* the client IDs that collect() has found, or NULL */
 };

@@ -24,7 +24,7 @@ Absent *absent_new(Cluster *cluster, Keeper *keeper, Agent *agent);
 void absent_free(Absent *absent);
 
 /*
- * Starts to read the replica of a dead node's journal that cannot fail over, if there is one. Call
- * it periodically, after roll_publish() has updated the list of journals.
+ * Looks for a dead node's journal that cannot fail over, and starts to read which clients have a
+ * session in it. Call it periodically, after roll_publish() has updated the list of journals.
  */
 void absent_tend(Absent *absent);

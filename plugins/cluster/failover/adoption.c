@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* adoption.c - journals that stand-ins have written before there was a map */
+/* adoption.c - takes over the journals of dead nodes when a cluster gets its first map */
 #include "failover/adoption.h"
 
 #include "failover/identity.h"
@@ -11,13 +11,13 @@
 
 #define PART_BYTES ((size_t) 128 * 1024)
 
-/* If a node recalls its journal, but then has no link for this long, the journal is adopted. */
+/* A journal is adopted after all if its node asks for it, but then is unreachable this long. */
 #define LENT_MS 60000
 
 typedef enum {
 	RECALL_NONE,
 	RECALL_ASKING,
-	RECALL_SAVING, /* The broker has started from the received copy. */
+	RECALL_SAVING, /* The broker has started from the received copy, and awaits a replica. */
 	RECALL_ENDING,
 } RecallState;
 
@@ -25,10 +25,10 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray              *answered, *lenders; /* process IDs; `lenders` have offered a copy */
-	int64_t              due_ms;             /* when the wait for answers ends; 0: not set */
+	GArray              *answered, *lenders; /* IDs of processes that replied, or have a copy */
+	int64_t              due_ms;             /* deadline for the answers, or 0 */
 
-	/* These describe the newest state of the journal that another node has offered. */
+	/* These describe the newest copy of this node's journal that another node has offered. */
 	VmqJournalCopy *copy;
 	uint64_t        source, version, received, size;
 } Recall;
@@ -41,7 +41,7 @@ typedef struct {
 	OrphanState state;
 	uint64_t    journal; /* the journal's ID, set in ORPHAN_WRITING */
 	uint64_t    version;
-	uint64_t    borrower; /* the process that has recalled the journal; 0: none */
+	uint64_t    borrower; /* the returned node's process, if it is fetching the journal; or 0 */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */
 } Orphan;
 
@@ -89,9 +89,9 @@ on_written(void *data, uint64_t journal, bool has_failed)
 }
 
 /*
- * Stores the orphan as a replica. Its ID is a hash of its node's name, since peers have queued
- * messages under that name. The ID is random if that node is back, or the hash is taken or was
- * tried.
+ * Stores the orphaned journal as a replica. The journal's ID is normally the hash of the dead
+ * node's name, since peers have queued messages under that name. A random ID is used instead if
+ * that node is a member again, if the map already has that ID, or if this is a retry.
  */
 static void
 write_replica(Adoption *adoption, Orphan *orphan)
@@ -109,7 +109,7 @@ write_replica(Adoption *adoption, Orphan *orphan)
 	keeper_sync(adoption->keeper, orphan->journal, on_written, adoption);
 }
 
-/* Returns whether the journal's own node has recalled it, or is starting and may still do so. */
+/* Returns whether the orphan's node is fetching it, or is starting and may still ask for it. */
 static bool
 is_wanted(const Adoption *adoption, Orphan *orphan)
 {
@@ -269,7 +269,7 @@ take_part(Adoption *adoption, uint64_t process, const RecallMessage *part)
 		ask_for(adoption, process, recall->received);
 }
 
-/* Returns whether some node has yet to answer the recall in full. With `asks`, asks it again. */
+/* Returns whether any node still owes an answer or data. If `asks`, repeats the requests. */
 static bool
 lacks_answers(const Adoption *adoption, bool asks)
 {
@@ -329,8 +329,8 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 }
 
 /*
- * Advances the recall. The nodes that have offered a copy (`lenders`) may delete it only when the
- * map lists a replica of this node's journal, which proves that the journal is fully written.
+ * Advances the recall. At its end, the nodes that offered a copy are told that they may delete it.
+ * That waits until the map lists a replica of our journal, which proves that it is fully written.
  */
 static void
 tend_recall(Adoption *adoption)

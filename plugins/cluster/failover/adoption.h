@@ -30,12 +30,12 @@ Adoption *adoption_new(Cluster *cluster, Keeper *keeper, Agent *agent, Contacts 
 /* Accepts NULL. Free the Keeper first, as a pending write of a replica would call back. */
 void adoption_free(Adoption *adoption);
 
-/* Starts the recall of this node's journal, whose state on the local disk has `version`. */
+/* Starts to ask the others for a copy of this node's journal that is newer than `version`. */
 void adoption_recall(Adoption *adoption, const Introductions *introductions, uint64_t version);
 
 /*
- * Returns false while the broker's start must wait for the recall, which is given up after
- * join_timeout without progress. Call own_journal_tend() only if this returns true.
+ * Returns whether the broker may start, and only then may own_journal_tend() be called. It returns
+ * false while the recall is running. A recall is given up after join_timeout without progress.
  */
 bool adoption_lets_start(Adoption *adoption, OwnJournal *own);
 
