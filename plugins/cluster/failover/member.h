@@ -24,10 +24,10 @@
 #include "segments/replicator.h"
 
 typedef struct {
-	const char *zone; /* This is the failure zone. If it is NULL, the node's name is used. */
+	const char *zone; /* the node's failure zone; if NULL, the node's name is used */
 	bool        takes_over;
 
-	/* The node's name is configured, and not the host name, which a container may change. */
+	/* True if the name was configured. Otherwise it is the host name, which may change. */
 	bool is_name_chosen;
 
 	unsigned n_replicas;
@@ -55,7 +55,7 @@ Introductions   *member_get_introductions(const Member *member);
 bool             member_has_replica(const Member *member, uint64_t journal);
 ReplicatorStatus member_get_segments(const Member *member);
 
-/* Returns the name of a node that runs without a map, or NULL. Such a node disables failover. */
+/* Returns the name of a node that has no cluster map and so disables all failover, or NULL. */
 const char *member_get_old_node(const Member *member);
 
 /* Call this when gossip has news about `node`, and with NULL after each gossip round. */
@@ -77,7 +77,7 @@ void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);
 
-/* Calls own_journal_note_stop(). `member` may be NULL. */
+/* Records in this node's journal how it ended. Call it last in a stop. Accepts NULL. */
 void member_note_stop(Member *member);
 
 /* Returns whether replication works, so that what is written now can be acknowledged. */
@@ -86,5 +86,8 @@ bool member_is_flowing(const Member *member);
 /* Counts the segments that a leaving node must still copy to others; 0 if it is not leaving. */
 unsigned member_count_owed_segments(const Member *member);
 
-/* Returns why a taken-over journal's replica is unreadable, or NULL. The agent must exist. */
+/*
+ * Returns why this node cannot read its replica of a journal that it has taken over, or NULL. Call
+ * it only while member_get_agent() returns an agent.
+ */
 const char *member_get_read_error(const Member *member, uint64_t journal);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_journal.c - the journal of this process's broker, as the agent opens and closes it */
+/* own_journal.c - starts and ends this broker's own journal; own_journal.h defines the terms */
 #include "failover/own_journal.h"
 
 #include "failover/drain.h"
@@ -30,17 +30,17 @@ struct OwnJournal {
 	Keeper  *keeper;
 	OwnState state;
 	Tap      tap;
-	uint64_t named_cluster; /* the cluster ID that the journal has stored; 0: none yet */
+	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
-	/* These are set one after the other by note_identity(), and are 0 or false before. */
-	uint64_t mark;     /* a vmq_journal_mark() from after the journal's ID was written */
-	uint64_t flushed;  /* the position that the local disk must reach to have that ID */
+	/* note_identity() sets these in turn, while it waits for the journal's ID to be on disk. */
+	uint64_t mark;     /* a vmq_journal_mark(), taken after the ID was written */
+	uint64_t flushed;  /* Once the disk has reached this position, it has the ID. */
 	bool     is_noted; /* The keeper has been told the journal's ID. */
 
 	Identity at_start;
-	uint64_t found; /* at_start.found, until that journal is started, vacated or discarded */
+	uint64_t found; /* the found journal's ID; 0 once it is started, vacated or discarded */
 
-	/* These are used while the found journal is vacated. */
+	/* These three are used while the found journal is turned into a replica. */
 	VmqJournalCopy *copy;
 	int64_t         again_ms;   /* when a failed write is repeated; 0: none has failed */
 	bool            has_stream; /* The journal's new writer sends a copy, too. */
@@ -115,8 +115,8 @@ typedef struct {
 } Writing;
 
 /*
- * Adds a part of the found journal to its replica. It blocks for the disk now and then, so that the
- * journal is not in memory twice. That is harmless, as there are no clients yet.
+ * Adds a part of the found journal to its replica. Now and then it blocks until the parts are
+ * written, or else the whole journal would be in memory twice. There are no clients yet.
  */
 static void
 write_part(VmqBytes part, void *data)
@@ -193,7 +193,7 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* Vacating drops the watermarks (VmqWatermarks), so this falls back on what the start found. */
+/* A replica made by vacating has no watermarks. Then use what the found journal said at start. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
@@ -272,7 +272,7 @@ own_journal_close(OwnJournal *own)
 void
 own_journal_snapshot(OwnJournal *own)
 {
-	if (own->state == OWN_RUNNING) /* A journal that starts later begins with a snapshot. */
+	if (own->state == OWN_RUNNING) /* Otherwise its start will write a snapshot anyway. */
 		vmq_journal_follow_round(own->cluster->host);
 }
 
@@ -314,7 +314,7 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	/* A new journal overwrites the found one, so first the saved state must not expect that. */
+	/* A new journal may overwrite the old one only when the saved state has forgotten it. */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->copy == NULL)
@@ -331,8 +331,9 @@ own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
 }
 
 /*
- * Saves the journal's ID in the keeper, so that the next start expects this journal. It first waits
- * until the local disk has that ID: vmq_journal_is_safe() may mean that only replicas have it.
+ * Saves the journal's ID in the keeper, so that the next start notices if the journal is missing.
+ * The journal must be on the local disk first. vmq_journal_is_safe() does not prove that, as it may
+ * be true when only replicas have the data.
  */
 static void
 note_identity(OwnJournal *own)
@@ -392,7 +393,7 @@ restart(const OwnJournal *own)
 	                 "%s cannot go on with its journal, and ends this run to join anew",
 	                 own->cluster->node_id);
 	vmq_history_close();
-	/* A restarted program would forget the request to stop. */
+	/* If a stop was requested, exit instead: the restarted program would keep running. */
 	if (vmq_stop_is_requested())
 		_exit(EXIT_SUCCESS);
 	keeper_hand_over(own->keeper);
@@ -410,7 +411,6 @@ own_journal_note_stop(OwnJournal *own)
 		vmq_journal_identity_add((JournalIdentity){.stopped_at = own->tap.released_extent});
 }
 
-/* A diskless node first keeps its journal as a replica if it is listed: the new writer may fail. */
 void
 own_journal_begin_anew(OwnJournal *own)
 {

@@ -2,11 +2,13 @@
 /*
  * own_journal.h - starts and ends this broker's own journal, as the agent decides
  *
- * The broker can restore only one journal, once. So it waits until the cluster map (store/map.h)
- * says which journal this node writes. If another node takes that over, the program restarts.
+ * A broker process can restore only one journal, and only once. So it waits until the cluster map
+ * (store/map.h) says which journal this node writes. If another node takes that journal over, the
+ * program restarts.
  *
- * The found journal (identity.h) may be a different one, which has failed over meanwhile. While it
- * still counts as a copy, it is *vacated*: turned into a replica before the new one overwrites it.
+ * The *found* journal is the one that was on disk at the start. If it has failed over meanwhile,
+ * this node gets a new journal, which overwrites it. The cluster may still need the found one as a
+ * copy, so it is first *vacated*: turned into a replica.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -21,17 +23,17 @@ typedef struct OwnJournal OwnJournal;
 typedef enum {
 	OWN_NONE, /* The broker waits for the agent to assign it a journal. */
 
-	/*
-	 * A journal is assigned. The broker waits until the map has it. If the found journal is a
-	 * different one, it also waits until that is vacated or discarded.
-	 */
+	/* A journal is assigned. The broker waits for the map to have it, and for any vacating. */
 	OWN_OPENED,
 
 	OWN_RUNNING, /* The broker restores or writes the journal. */
 	OWN_RETIRED, /* The journal has given all its sessions away, and has left the map. */
 	OWN_DEPOSED, /* Another node has taken the journal over. */
 
-	/* A deposed node without a disk makes its journal a replica, which survives execve(). */
+	/*
+	 * Before it restarts, a deposed node without a disk copies its journal into a replica, in
+	 * case the new writer fails. The keeper carries replicas across the restart.
+	 */
 	OWN_SAVING,
 } OwnState;
 
@@ -41,8 +43,7 @@ void        own_journal_free(OwnJournal *own); /* accepts NULL */
 
 OwnState own_journal_get_state(const OwnJournal *own);
 
-/* Returns the ID of the assigned journal, or 0 if there is none. */
-uint64_t own_journal_get_id(const OwnJournal *own);
+uint64_t own_journal_get_id(const OwnJournal *own); /* 0 if no journal is assigned */
 
 /* These five implement the AgentOps of the same names, for this node's own journal only. */
 void own_journal_open(OwnJournal *own, const MapJournal *entry);
@@ -52,15 +53,15 @@ void own_journal_snapshot(OwnJournal *own);
 void own_journal_release(OwnJournal *own, uint64_t position);
 
 /*
- * If `journal` is the found one, turns it into a replica in the keeper. Call it before using the
- * keeper's copy of `journal`. `is_for_stream` says that its new writer will send a fresh copy.
+ * If `journal` is the found one, turns it into a replica. Call it before asking the keeper for that
+ * replica. Set `is_for_stream` if the journal's new writer is about to send a fresh copy.
  */
 void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 
 /* Returns how far this node's copy of a journal reaches, be it the found one or a replica. */
 ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
 
-/* Implements AgentOps.get_acknowledged. */
+/* Returns how far this node's copy of a journal is known to have been acknowledged. */
 ReplicaExtent own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal);
 
 /*
@@ -80,16 +81,16 @@ void own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end);
 bool own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy);
 
 /*
- * Lets the broker restore its journal once that is possible, and later tells it how far the
- * replicas are. Call it after each event that the agent has handled.
+ * Call this after each event that the agent has handled. It lets the broker restore its journal as
+ * soon as that is possible. From then on, it tells the broker how far the slowest replica is.
  */
 void own_journal_tend(OwnJournal *own);
 
 /*
- * Restarts the program; call it in OWN_DEPOSED. A node without a disk may first pass through
- * OWN_SAVING, and the call then returns. The agent must not be called any more.
+ * Restarts the program. Call it in OWN_DEPOSED, and do not call the agent afterwards. If the node
+ * must first save its journal (OWN_SAVING), the call returns, and the restart follows later.
  */
 void own_journal_begin_anew(OwnJournal *own);
 
-/* Records in the journal that it has retired, or how much was released. Call it last in a stop. */
+/* Notes in the journal that it has retired, or else how far it is replicated. Call it at exit. */
 void own_journal_note_stop(OwnJournal *own);

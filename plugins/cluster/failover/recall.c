@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* recall.c - the messages with which a node gets its journal back from a stand-in */
+/* recall.c - encodes and decodes the messages with which a node fetches its journal back */
 #include "failover/recall.h"
 
 void

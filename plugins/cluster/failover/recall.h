@@ -2,25 +2,25 @@
 /*
  * recall.h - the messages with which a returning node fetches a newer state of its journal
  *
- * A stand-in on another node may have continued the journal before the cluster had a map.
- * adoption.h describes the procedure.
+ * While the node was dead, a stand-in on another node may have continued its journal. This concerns
+ * only journals from before the cluster had a map. adoption.h describes the procedure.
  */
 #pragma once
 
 #include "store/wire.h"
 
 typedef enum {
-	/* Asks for the sender's journal from `offset` on, if a state after `version` exists. */
+	/* Asks for a copy of the asker's journal that is newer than `version`, from `offset` on. */
 	RECALL_ASK = 1,
 
-	RECALL_PART, /* Answers with a part of that journal, or with `version` 0 for none. */
-	RECALL_END,  /* The receiver may delete its copy, unless it is newer than `version`. */
+	RECALL_PART, /* Answers with a part of the copy. `version` is 0 if there is none. */
+	RECALL_END,  /* The asker is done. A copy that is no newer than `version` may go. */
 } RecallType;
 
 typedef struct {
 	uint64_t type, version, offset, size;
 
-	/* This is journal data in a RECALL_PART, and otherwise the sender's name. */
+	/* A RECALL_PART has journal data here. The other types have the sender's node name. */
 	VmqBytes bytes;
 } RecallMessage;
 
@@ -28,6 +28,6 @@ void recall_encode(GByteArray *out, const RecallMessage *message);
 
 /*
  * Decodes `bytes` into `message`, which then points into them. Returns false if they are malformed.
- * `type` is 0 if they are no WIRE_RECALL message. A newer node may send an unknown `type`.
+ * For a message other than WIRE_RECALL, it returns true with `type` 0. Newer nodes may add types.
  */
 bool recall_decode(VmqBytes bytes, RecallMessage *message);

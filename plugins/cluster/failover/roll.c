@@ -8,14 +8,14 @@
 #include <vibemq/move.h>
 
 /*
- * A starting node waits at most this many join_timeouts for replicas that replace a dead node's.
- * The wait needs a limit, as full disks may prevent new replicas.
+ * While a dead node's replicas are being replaced, a starting node delays its readiness for at most
+ * this many times join_timeout. Without a limit, full disks could make it wait forever.
  */
 #define REPAIR_WITHIN 12
 
 /* ---- the directory ---- */
 
-/* Returns this node's link address for local stand-ins. The advertised one may not work here. */
+/* Returns the address at which local stand-ins dial this node. Its advertised one may not work. */
 static const char *
 get_local_address(const Cluster *cluster)
 {
@@ -128,8 +128,9 @@ get_awaited(AgentHold hold)
 }
 
 /*
- * Returns a phrase for what delays this node's readiness, or NULL. Missing replicas delay it, too:
- * once this node is ready, a rolling update stops the next, which may have a journal's last copy.
+ * Returns a phrase for what delays this node's readiness, or NULL. The node also waits while lost
+ * replicas are replaced. Otherwise a rolling update would go on to stop the next node, which may
+ * have the last copy of a journal.
  */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
@@ -223,7 +224,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG ||
 	                hold == HOLD_DISK_FULL;
 
-	/* An unfit node refuses clients (`is_fenced`), and goes on refusing until HOLD_NONE. */
+	/* An unfit node starts to refuse clients. It accepts them again only at HOLD_NONE. */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);

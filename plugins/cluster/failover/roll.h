@@ -19,16 +19,11 @@ typedef struct {
 	bool (*get_survives)(const Cluster *cluster);
 
 	AgentHold hold;
+	uint64_t  stranded; /* the ID of a journal whose listed copies are all down, or 0 */
 
-	/* The ID of a journal whose listed copies are all down, or 0. */
-	uint64_t stranded;
+	int64_t has_copy, n_copies, survives; /* the values last given to these three gauges */
 
-	int64_t has_copy, n_copies, survives; /* These are the current values of three gauges. */
-
-	/*
-	 * A starting node delays its readiness until this time at most, while the replicas of a
-	 * dead node are replaced. It is 0 before that wait begins.
-	 */
+	/* The deadline of a starting node's wait for lost replicas to be replaced; 0: not begun. */
 	int64_t repair_ms;
 } RollStatus;
 

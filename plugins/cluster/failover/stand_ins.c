@@ -18,18 +18,18 @@
 #include <internal/replicas.h>
 #include <vibemq/log.h>
 
-/* A failed stand-in is restarted after PAUSE_MS, which doubles up to DOUBLINGS times. */
+/* A failed stand-in is restarted after a pause, which doubles with each failure up to a limit. */
 #define PAUSE_MS  250
 #define DOUBLINGS 7
 
-/* A stand-in is replaced if it uses no CPU time for this many ack_timeouts. */
+/* A stand-in counts as frozen if it uses no CPU time for this many times ack_timeout. */
 #define STILL_FOR 5
 
 #define BIT(n) (1u << (n))
 
 typedef enum {
-	PROCESS_WAITING,   /* waits for `start_ms`, and for the keeper's pending answer */
-	PROCESS_READING,   /* the keeper reads the replica */
+	PROCESS_WAITING, /* waits until `start_ms`, and until `is_asking` is false */
+	PROCESS_READING,
 	PROCESS_SALVAGING, /* the keeper reads what is left of a damaged replica */
 	PROCESS_RUNNING,
 	PROCESS_GONE,   /* the stand-in has exited after emptying its journal */
@@ -53,7 +53,7 @@ typedef struct {
 	Channel   *channel;
 	char      *address; /* where the stand-in accepts links; NULL until it has said so */
 	GPtrArray *tunnels;
-	bool       is_whole; /* The stand-in's snapshot has replaced the old local replica. */
+	bool       is_whole; /* The stand-in's first snapshot has replaced the local replica. */
 	uint64_t   syncing, synced;
 	bool       is_syncing_whole, is_synced_whole;
 	uint64_t   told_release, told_pace;
@@ -61,7 +61,7 @@ typedef struct {
 	int64_t    still_ms; /* for how long `cpu_ns` has not changed */
 } Process;
 
-/* This records when a local replica last received data from its writer. */
+/* The time at which a local replica last received data from its writer. */
 typedef struct {
 	uint64_t journal;
 	int64_t  at_ms;
@@ -241,7 +241,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* Identifies the stand-in that asked for a segment. It is no pointer, as the stand-in may exit. */
+/* Names the stand-in that asked for a segment. It uses IDs, as the stand-in may exit meanwhile. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -318,7 +318,7 @@ tell_directory(const Process *process)
 	             wire_view(packed));
 }
 
-/* Returns 0 or an errno. `copy` is the replica's fd, or -1 if nothing was ever acknowledged. */
+/* Returns 0 or an errno. `copy` is an fd with the replica; -1: nothing was ever acknowledged. */
 static int
 spawn(Process *process, int copy)
 {
@@ -465,7 +465,7 @@ check_progress(Process *process)
 void
 stand_ins_tick(StandIns *all)
 {
-	/* Ticks are counted instead of time, so that a freeze of the whole node does not count. */
+	/* Count ticks, not time, so that a pause of the whole node is not blamed on a stand-in. */
 	if (vmq_now_ms() - all->ticked_ms < AGENT_TICK_MS)
 		return;
 	all->ticked_ms = vmq_now_ms();
@@ -564,7 +564,7 @@ stand_ins_reload(const StandIns *all)
 	for (guint i = 0; i < all->processes->len; i++) {
 		const Process *process = all->processes->pdata[i];
 
-		if (process->address != NULL) /* Before it sends its address, SIGHUP may kill it. */
+		if (process->address != NULL) /* Until it has an address, SIGHUP might kill it. */
 			kill(process->pid, SIGHUP);
 	}
 }

@@ -6,9 +6,8 @@
  * live nodes. store/map.h, agent.h and replication/keeper.h define the other terms.
  *
  * A stand-in (stand_in.h) starts from this node's replica. What it writes becomes a new replica
- * here, and the agent sends it to the other replicas. The stand-in may acknowledge a write when all
- * of them have it. If it exits or freezes before its journal is empty, a new one is started from
- * the replica.
+ * here, and the agent sends it to the other replicas. The stand-in may acknowledge a write once all
+ * replicas have it. If it exits or freezes before its journal is empty, a new stand-in is started.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -37,8 +36,8 @@ void stand_ins_snapshot(StandIns *all, uint64_t journal);
 void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
 /*
- * Call these when a local replica has received data from its writer, and when it is deleted. They
- * track the time of the last data, from which a later stand-in learns the replica's age.
+ * Call the first when a local replica receives data from its writer, and the second when it is
+ * deleted. If a stand-in later starts from that replica, it is told when the last data arrived.
  */
 void stand_ins_note_units(StandIns *all, uint64_t journal);
 void stand_ins_note_discard(StandIns *all, uint64_t journal);

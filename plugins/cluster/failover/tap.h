@@ -20,15 +20,15 @@
 typedef struct {
 	Agent   *agent;
 	uint64_t journal;
-	uint64_t given; /* This is the agent's position: the bytes passed to it so far. */
-	GQueue   ends;  /* the agent's and the broker's end position of each unreleased append */
+	uint64_t given; /* the bytes passed to the agent so far, which is the agent's position */
+	GQueue   ends;  /* where each unreleased tap_append() ends, in both kinds of position */
 
-	/* In the broker's positions: the `end` of the last append, and how much is `released`. */
+	/* How far the journal has been appended, and released. Both are broker positions. */
 	uint64_t end, released;
 
 	/*
-	 * The caller may set `extent` to how far the journal reaches after the next tap_append().
-	 * `released_extent` is the `extent` of the last append that has been released.
+	 * Before tap_append(), the caller may set `extent` to how far the journal will reach with
+	 * those units. When they are released, that value becomes `released_extent`.
 	 */
 	VmqJournalExtent extent, released_extent;
 } Tap;
@@ -39,7 +39,7 @@ void tap_clear(Tap *tap);
 /* Passes units to the agent, in frame-sized parts. `end` is the broker's position after them. */
 void tap_append(Tap *tap, VmqBytes units, uint64_t end);
 
-/* Advances `released`, given the agent's `position` up to which the journal is released. */
+/* Call this when the agent has released the journal up to its `position`. It updates `released`. */
 void tap_release(Tap *tap, uint64_t position);
 
 /*

@@ -2,13 +2,14 @@
 /*
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
- * The requests for a journal become jobs on one of a few threads, its *lane*. Saves of the state
- * have another thread. Only the save of keeper_set_own() is ordered with jobs: it waits for all
- * earlier jobs, and later jobs that change or sync a replica wait for it. So no waits form a cycle.
+ * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few
+ * threads, its *lane*. The agent's state is saved on another thread, independently of the jobs. The
+ * exception is the save of keeper_set_own(): it waits for all earlier jobs, and later jobs that
+ * change or sync a replica wait for it. Each waits only for earlier work, so nothing can deadlock.
  *
- * Units are buffered until another kind of request comes, so each sync is one commit. Their memory
- * is bounded: the writer limits what is unconfirmed, and STALE_BYTES limits what remains of earlier
- * streams.
+ * keeper_add() buffers units until another kind of request comes, so that a sync needs only one
+ * commit. The buffers are bounded, as a writer limits how much it sends without a confirmation. A
+ * new stream is refused while earlier ones have more than STALE_BYTES waiting for the disk.
  */
 #include "replication/keeper.h"
 
@@ -33,7 +34,7 @@
 #define JOURNAL_FORMAT "%016" G_GINT64_MODIFIER "x"
 
 typedef struct {
-	VmqSerial *serial; /* NULL until the lane is first used */
+	VmqSerial *serial;
 	uint64_t   last_job;
 	unsigned   n_journals;
 } Lane;
@@ -49,24 +50,24 @@ typedef struct {
 	bool        has_replica, has_new_copy, is_refused;
 	UnitsState  units;
 	GByteArray *pending; /* received units, with size prefixes, not yet handed to a job */
-	size_t      n_whole; /* the bytes of complete units in `pending` */
+	size_t      n_whole; /* how many bytes at the start of `pending` are complete units */
 
 	VmqJournalExtent extent, new_extent; /* of the replica, and of the new copy */
 	VmqWatermarks    marks;
 
-	/* Only the lane's thread uses these while there are jobs. */
+	/* While the journal has jobs, only the lane's thread may use these two fields. */
 	void *handle; /* from ops->hold(); NULL before the first job */
 	bool  has_failed;
 } Held;
 
-/* This is reference-counted, as a running job may end after keeper_free(). */
+/* The Keeper is reference-counted, as a job's completion may arrive after keeper_free(). */
 struct Keeper {
 	const VmqReplicasOps *ops;
 	void                 *store; /* NULL: there is no disk */
 	KeeperFilter          filter;
 	const GError         *read_error; /* set only while a KeeperReadFunc runs */
 	VmqReplicasFound      found;
-	GHashTable           *held; /* by journal */
+	GHashTable           *held; /* journal ID -> Held */
 	Lane                  lanes[N_LANES];
 	VmqCounter            failures;
 	bool                  is_freed;
@@ -125,8 +126,8 @@ typedef struct {
 	Keeper        *keeper;
 	Held          *held;
 	uint64_t       own_save;
-	GByteArray    *units;   /* Any kind of job first appends these, unless NULL. */
-	size_t         n_bytes; /* the size of `units` */
+	GByteArray    *units; /* If not NULL, every kind of job appends these first. */
+	size_t         n_bytes;
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;
 	KeeperFilter   filter;
@@ -137,7 +138,10 @@ typedef struct {
 	bool has_failed, has_replica; /* the results of the job */
 } Job;
 
-/* Writes the job's units in batches, as a snapshot may only begin first or end last in a batch. */
+/*
+ * Writes the job's units. ops->add() allows a snapshot to begin only with the first unit of a call,
+ * and to end only with the last. So the units are split into several calls at those points.
+ */
 static bool
 add_units(const Job *job, GError **error)
 {
@@ -309,7 +313,6 @@ hold(Keeper *keeper, uint64_t journal)
 	return held;
 }
 
-/* Takes the complete units out of `pending`. Returns NULL if there are none. */
 static GByteArray *
 take_whole_units(Held *held)
 {
@@ -340,7 +343,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 	held->lane->last_job = vmq_serial_add(held->lane->serial, run_job, on_job_done, job);
 }
 
-/* Ends the incoming stream. Drops its buffered bytes, which later units will not continue. */
+/* Ends the incoming stream. The buffered bytes are dropped, as their rest will never arrive. */
 static void
 end_stream(Held *held)
 {
@@ -365,7 +368,7 @@ keeper_begin(Keeper *keeper, uint64_t journal)
 	held->units = UNITS_BEFORE_ROUND;
 }
 
-/* Returns whether the first unit's size and format are valid, as far as they have arrived. */
+/* Checks the size and format of the first unit in `packed`. Bytes yet to arrive count as valid. */
 static bool
 check_head(const Held *held, VmqBytes packed)
 {
@@ -556,7 +559,10 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/* The state is passed on last. So if a replica fails, the next program joins as a new disk. */
+/*
+ * The state is passed on last. So if a replica cannot be passed on, the next program finds no
+ * state, and joins with a new disk ID.
+ */
 void
 keeper_hand_over(Keeper *keeper)
 {
