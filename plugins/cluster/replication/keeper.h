@@ -2,12 +2,12 @@
 /*
  * keeper.h - stores the agent's state, and this node's replicas of journals
  *
- * They are on disk if the plugin persist is loaded, and else in memory. A replica holds the units
- * since the start of its last complete snapshot. A *new copy* is one that is still being received,
- * beside the replica. store/map.h defines the other terms.
+ * The *keeper* stores them on disk if the persist plugin is loaded, and otherwise in memory. A
+ * replica holds the units since the start of its last complete snapshot. A *new copy* is still
+ * being received, and will replace the replica. store/map.h defines the other terms.
  *
- * Requests run on background threads, in order for each journal. No callback comes from within the
- * call that asks for it, or after keeper_free().
+ * Requests run on background threads, in order for each journal. A callback never runs before the
+ * requesting call has returned, or after keeper_free().
  *
  * Owner:   the member (failover/member.h).        Threads: control.
  */
@@ -19,10 +19,7 @@
 
 typedef struct Keeper Keeper;
 
-/*
- * Reads and checks the saved state and all replicas, which blocks. Call it once the broker has
- * called VmqFollowerOps.fetch.
- */
+/* Loads and checks the state and all replicas. It blocks. Call it after VmqFollowerOps.fetch. */
 Keeper *keeper_new(VmqHost *host, GError **error);
 void    keeper_free(Keeper *keeper); /* accepts NULL */
 
@@ -32,19 +29,19 @@ bool keeper_has_disk(const Keeper *keeper);
 
 GBytes *keeper_get_state(const Keeper *keeper); /* NULL if none was saved */
 
-/* These return the IDs (uint64_t) of the intact replicas, and of the missing or damaged ones. */
+/* Both return journal IDs (uint64_t). A *whole* replica is intact, a *lost* one damaged or gone. */
 const GArray *keeper_get_whole(const Keeper *keeper);
 const GArray *keeper_get_lost(const Keeper *keeper);
 
 /*
- * Moves the IDs of damaged or missing replicas on disk to keeper_get_whole(), so that their files
- * stay until they are replaced or salvaged. keeper_read() fails for them. Call it before requests.
+ * Makes the lost replicas count as whole, so that their files stay on disk until they are replaced
+ * or salvaged. keeper_read() fails for them. Call it before any request.
  */
 void keeper_keep_damaged(Keeper *keeper);
 
 uint64_t keeper_get_own(const Keeper *keeper); /* the ID from keeper_set_own(), or 0 */
 
-/* Sets the state and all replicas aside, to start as a new disk. Call it before any request. */
+/* Sets the state and all replicas aside, so the node starts empty. Call it before any request. */
 void keeper_renew(Keeper *keeper);
 
 /* ---- requests ---- */
@@ -52,7 +49,7 @@ void keeper_renew(Keeper *keeper);
 /* Atomically replaces the stored state, even on a full disk. Retries until that succeeds. */
 void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *data);
 
-/* Saves the ID of the broker's own journal, so that the next start notices if it is gone. */
+/* Saves the ID of the broker's own journal, so the next start notices if that journal is gone. */
 void keeper_set_own(Keeper *keeper, uint64_t journal);
 bool keeper_is_own_saved(const Keeper *keeper);
 
@@ -62,8 +59,8 @@ ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
 
 /*
- * Calls func() when the earlier requests for this journal, and the last keeper_set_own(), are on
- * disk. A failed write is logged, and makes `has_failed` true until the next keeper_begin().
+ * Calls func() once the earlier requests for this journal, and the last keeper_set_own(), are on
+ * disk. A failed write is logged, and syncs then report `has_failed` until the next keeper_begin().
  */
 typedef void (*KeeperSyncFunc)(void *data, uint64_t journal, bool has_failed);
 
@@ -75,24 +72,24 @@ bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 /* Returns how far the replica of a journal reaches, or all zeros if there is none. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
-/* Returns how much of the journal the replica shows to be acknowledged (VmqWatermarks). */
+/* Returns how far the journal was acknowledged, according to the watermarks in this replica. */
 VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
 
-/* Deletes the replica and any new copy. `sets_aside` keeps the replica for the operator. */
+/* Deletes any new copy and the replica. With `sets_aside`, the replica is kept for the operator. */
 void keeper_discard(Keeper *keeper, uint64_t journal, bool sets_aside);
 
 /*
- * Deletes any new copy, and writes the replica's units, with size prefixes, to a memfd. func() owns
- * `fd`, which is at offset 0. It gets -1 if the replica cannot be read, which is logged.
+ * Writes the replica's units, with size prefixes, to a memfd, and deletes any new copy. func() owns
+ * `fd`, which is at offset 0. If the replica cannot be read, that is logged, and `fd` is -1.
  */
 typedef void (*KeeperReadFunc)(void *data, uint64_t journal, int fd);
 
 void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *data);
 
-/* Within a KeeperReadFunc that gets -1, returns why the replica could not be read. */
+/* Returns why the replica could not be read. Call it only in a KeeperReadFunc whose `fd` is -1. */
 const GError *keeper_get_read_error(const Keeper *keeper);
 
-/* A filter reads a replica for keeper_read(), in place of ops->read(). NULL reads every unit. */
+/* If a filter is set, keeper_read() calls it instead of ops->read(). It may leave out units. */
 typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
                              GError **error);
 

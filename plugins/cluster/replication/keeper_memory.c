@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keeper_memory.c - replicas of a node without a disk, and how they outlive execve() */
+/* keeper_memory.c - keeps the replicas of a node without a disk in memory, even across execve() */
 #include "replication/keeper_priv.h"
 
 #include <errno.h>
@@ -41,7 +41,7 @@ typedef struct {
 
 typedef struct {
 	GQueue chunks;
-	Chunk *round; /* The unfinished snapshot begins with this chunk; NULL if there is none. */
+	Chunk *round; /* the first chunk of the unfinished snapshot, or NULL if there is none */
 } Copy;
 
 typedef struct {
@@ -281,7 +281,7 @@ inherit_file(const char *fd_name, KeeperInheritFunc func, void *data, GError **e
 	return true;
 }
 
-/* Passes each bequest to func(), and closes it. Without /proc, the node joins as a new disk. */
+/* Without /proc, no bequest is found. The node then joins as if it had lost its stored state. */
 bool
 keeper_inherit(KeeperInheritFunc func, void *data, GError **error)
 {

@@ -7,7 +7,7 @@
 /* A *packed* unit is prefixed with its size, in little-endian order. */
 #define KEEPER_HEAD_BYTES sizeof(uint32_t)
 
-/* This backend keeps each replica in memory until its handle is released. It saves no state. */
+/* This backend keeps each replica in memory until its handle is released. It has no save(). */
 extern const VmqReplicasOps keeper_memory_ops;
 
 /* Takes the first unit off `packed`. Returns false if no complete unit is there. */
@@ -18,13 +18,15 @@ bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter fil
                        GError **error);
 
 /*
- * A node without a disk passes its data across execve() in *bequests*: memfds that stay open. The
- * name of each has its kind and a journal's ID, which is 0 for the state.
+ * A *bequest* is a memfd that stays open across execve(). A node without a disk passes its data on
+ * in them. The memfd's name gives the kind and a journal's ID (0 for KEEPER_STATE).
  */
 typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } KeeperKind;
 
 typedef void (*KeeperInheritFunc)(KeeperKind kind, uint64_t journal, VmqBytes content, void *data);
 
-int  keeper_create_bequest(KeeperKind kind, uint64_t journal); /* -1: see errno */
+int  keeper_create_bequest(KeeperKind kind, uint64_t journal); /* an fd, or -1 with errno set */
 bool keeper_hand_over_state(GBytes *bytes, uint64_t own, GError **error);
-bool keeper_inherit(KeeperInheritFunc func, void *data, GError **error); /* closes the files */
+
+/* Passes each bequest of the previous program to func(), and closes it. */
+bool keeper_inherit(KeeperInheritFunc func, void *data, GError **error);

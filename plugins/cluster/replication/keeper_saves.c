@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keeper_saves.c - writes the node's state for the keeper, and repeats that until it succeeds */
+/* keeper_saves.c - saves the node's state for the keeper, and retries until that succeeds */
 #include "replication/keeper_saves.h"
 
 #include <stdatomic.h>
@@ -21,10 +21,10 @@ struct Saves {
 	VmqCounter            failures;
 	bool                  is_freed;
 
-	GBytes          *state; /* `state` and `own` are those of the last save, for a retry. */
-	uint64_t         own;
-	VmqSerial       *serial;
-	uint64_t         last; /* the number of the last save, and of its job in `serial` */
+	GBytes    *state; /* `state` and `own` are kept from the last save, for a retry. */
+	uint64_t   own;
+	VmqSerial *serial;
+	uint64_t   last; /* the last save's number, which is also its job number in `serial` */
 	_Atomic uint64_t safe; /* the number of the last successful save */
 	GQueue           waiters;
 	VmqTimer        *retry;

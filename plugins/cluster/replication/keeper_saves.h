@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * keeper_saves.h - writes the node's state for the keeper, and repeats that until it succeeds
+ * keeper_saves.h - saves the node's state for the keeper, and retries until that succeeds
  *
- * Saves run in their order on a thread of their own, and are numbered from 1.
+ * Saves are numbered from 1, and run in that order on a thread of their own.
  *
  * Owner: the keeper. Threads: control, unless a function says otherwise.
  */
@@ -14,7 +14,7 @@
 
 typedef struct Saves Saves;
 
-/* This names a job on another thread that must end before a save. `serial` may be NULL. */
+/* A save waits until this job on another thread has ended. A NULL `serial` means no wait. */
 typedef struct {
 	VmqSerial *serial;
 	uint64_t   job;
@@ -23,10 +23,10 @@ typedef struct {
 /* If `store` is NULL, each save succeeds without writing. `failures` counts the failed saves. */
 Saves *saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures);
 
-/* Pending callbacks of saves_notify() are not called. */
+/* Drops the pending callbacks of saves_notify() without calling them. */
 void saves_free(Saves *saves);
 
-/* Starts to save `state` (may be NULL) and the journal ID `own`. Returns the save's number. */
+/* Starts to save `state` (may be NULL) and this node's journal ID. Returns the save's number. */
 uint64_t saves_start(Saves *saves, GBytes *state, uint64_t own, const SaveBarrier *after,
                      unsigned n_after);
 

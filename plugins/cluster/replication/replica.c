@@ -2,7 +2,7 @@
 /* replica.c - the receiving end of replication: this node's copy of one journal */
 #include "replication/replica.h"
 
-/* During a sync, the next one starts after this many new bytes, so the writer sees progress. */
+/* After this many new bytes, a sync starts even if one is pending, so the writer sees progress. */
 #define STEP_BYTES (UINT64_C(1) << 20)
 
 typedef enum { STREAM_NONE, STREAM_BUILDING, STREAM_WHOLE } StreamState;
@@ -145,7 +145,7 @@ replica_end_stream(Replica *replica)
 	return true;
 }
 
-/* The receipt reports a gap and nothing synced, which makes the writer begin a new stream. */
+/* The writer begins a new stream when a receipt reports a gap and that nothing is synced. */
 void
 replica_request_renewal(Replica *replica, const MapJournal *entry)
 {

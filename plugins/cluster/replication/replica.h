@@ -4,13 +4,13 @@
  *
  * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
  *
- *  - A replica accepts data only from the writer and epoch in the map *on this node's disk*. That
- *    fences the old writer: once this node has taken a journal over, it confirms nothing to that
- *    writer, even after a restart or after the copy is deleted.
+ *  - A replica accepts data only from the writer and epoch in the map *on this node's disk*. So
+ *    once this node has taken a journal over, it confirms nothing to the old writer, even after a
+ *    restart or after the copy is deleted.
  *  - It confirms only what is synced.
  *  - It keeps its old copy until a new one is complete.
- *  - It may be deleted only if the map does not list it, in a later epoch than that of its last
- *    part.
+ *  - The copy may be deleted only if the map does not list it, and the journal's epoch in that map
+ *    is later than the epoch of the last part received.
  *
  * The state of its stream is:
  *
@@ -28,8 +28,8 @@
 typedef struct Replica Replica;
 
 /*
- * An *extent* says how far a copy reaches: the ID of the last snapshot begun in it, and the number
- * of units since. Later snapshots have higher IDs. All zeros mean no copy, or that it is unknown.
+ * An *extent* says how far a copy reaches. `round` is the ID of the last snapshot that begins in it
+ * (IDs rise), and `n_units` counts the units since. All zeros mean no copy, or an unknown extent.
  */
 typedef struct {
 	uint64_t round, n_units;
@@ -48,8 +48,9 @@ typedef enum {
 } ReplicaProgress;
 
 /*
- * The host stores replicas with these. For one journal, they and AgentOps.open, close and discard
- * take effect in the order of the calls. They may be asynchronous; a crash may lose unsynced data.
+ * The host stores replicas with these functions. They may be asynchronous, and a crash may lose
+ * unsynced data. For each journal, calls take effect in order. That order includes the calls of
+ * AgentOps.open, AgentOps.close and AgentOps.discard.
  */
 typedef struct {
 	/* Begins an empty *new copy* beside the journal's copy. An earlier new copy is deleted. */
@@ -72,17 +73,17 @@ typedef struct {
 	void *send_data;
 } ReplicaHost;
 
-/* With `has_copy`, the disk has a copy already, as of `epoch`. `host` must stay valid. */
+/* `has_copy` says that the disk already has a copy, from `epoch`. `host` must stay valid. */
 Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *host,
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */
 
-/* These handle a received part, and a finished sync. `entry` is the journal in the saved map. */
+/* These handle a received part and a finished sync. `entry` must come from the saved map. */
 void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process,
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* If the stream is WHOLE and no sync runs, ignores its further parts and returns true. */
+/* Ends the stream, so its later parts are ignored. Fails unless it is WHOLE and no sync runs. */
 bool replica_end_stream(Replica *replica);
 
 /* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */
@@ -94,7 +95,7 @@ void replica_fail(Replica *replica);
 /* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Returns whether the copy was filled in this run. One from an earlier run may be outdated. */
+/* Returns whether this process has received or written the copy. One found on disk may be old. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stream.c - parts and receipts as bytes */
+/* stream.c - encodes and decodes the messages between a journal's writer and its replicas */
 #include "replication/stream.h"
 
 enum { IS_WHOLE = 1, HAS_GAP = 2 };

@@ -2,10 +2,10 @@
 /*
  * stream.h - what the writer of a journal and a replica tell each other
  *
- * A *stream* is all units of a journal (store/map.h) from some position on, including a snapshot.
- * The writer sends it in *parts*, and the replica answers with *receipts*. Either may be lost, late
- * or repeated. A stream goes to one process. Later streams have higher numbers, even from a new
- * writer.
+ * A *stream* carries all units of a journal (store/map.h) from some position on, and they include a
+ * snapshot. The writer sends it in *parts* to one process, whose replica answers with *receipts*.
+ * Parts and receipts may be lost, late or repeated. A later stream has a higher number, even if it
+ * comes from a new writer.
  */
 #pragma once
 
@@ -13,16 +13,16 @@
 
 typedef struct {
 	uint64_t journal, epoch, stream;
-	uint64_t start;      /* the position at which the stream has begun */
-	uint64_t begin, end; /* the positions of `units`; an empty part asks for a receipt */
+	uint64_t start;      /* the position at which the whole stream starts */
+	uint64_t begin, end; /* `units` spans these positions. An empty part asks for a receipt. */
 	VmqBytes units;
 } StreamPart;
 
 typedef struct {
 	uint64_t journal, epoch, stream;
 	uint64_t received; /* the position that the replica expects next */
-	uint64_t synced;   /* the position up to which its disk has the stream */
-	bool     is_whole; /* `synced` covers the whole snapshot, which has replaced the old copy */
+	uint64_t synced;   /* the position up to which the stream is on the replica's disk */
+	bool     is_whole; /* the whole snapshot is synced, and has replaced the old copy */
 	bool     has_gap; /* parts were lost, so the writer has to repeat them from `received` on */
 } StreamReceipt;
 

@@ -6,14 +6,14 @@
 #define CAUGHT_UP_BYTES (256 * 1024)
 
 /*
- * An unreachable replica keeps the writer from freeing the snapshot that a new replica receives. So
- * its feed is detached once the new replica has confirmed this many bytes more.
+ * The backlog keeps all that an unreachable replica has not confirmed, even a snapshot meant for a
+ * new replica. So the unreachable one is detached once the new one is this many bytes ahead.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 
 /*
- * A feed without progress asks for a receipt PROBES times per ack_timeout, as parts may be lost. A
- * feed that is owed no receipt asks IDLE_PROBES times, so that the replica keeps its copy.
+ * A feed that waits for a receipt asks for it PROBES times per ack_timeout, as parts may be lost.
+ * An idle feed still asks IDLE_PROBES times, so that the replica does not delete its copy.
  */
 #define PROBES      10
 #define IDLE_PROBES 2
@@ -33,7 +33,7 @@ typedef struct {
 	uint64_t  stream, start;
 	uint64_t  sent, confirmed; /* positions; the replica has synced up to `confirmed` */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
-	int64_t   moved_ms;        /* when the replica last made progress, or owed no receipt */
+	int64_t   moved_ms;        /* when the receipt timeout began; progress restarts it */
 	int64_t   probed_ms;
 } Feed;
 
@@ -85,7 +85,7 @@ owes_receipt(const Writer *writer, const Feed *feed)
 	       feed->confirmed_in != writer->epoch;
 }
 
-/* Restarts the timeouts of feeds that owe no receipt. Call it before they come to owe one. */
+/* Restarts the timeout of each idle feed. Call it before a change that makes a receipt due. */
 static void
 start_clocks(Writer *writer, int64_t now_ms)
 {
@@ -250,7 +250,7 @@ writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms)
 	add_feeds(writer, wanted, now_ms);
 }
 
-/* Returns whether a snapshot for another replica piles up in memory because this feed lags. */
+/* Returns whether a COPYING feed is far ahead of `feed`, so its snapshot piles up in memory. */
 static bool
 is_overtaken(const Writer *writer, const Feed *feed)
 {
@@ -276,7 +276,7 @@ writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 		if (process == 0 && is_overtaken(writer, feed))
 			set_state(feed, FEED_DETACHED);
 		if (process != 0 && (feed->state == FEED_DETACHED || process != feed->process)) {
-			/* A new stream to the same process keeps the running timeout. */
+			/* The timeout restarts only for a new process, not for each stream. */
 			if (process != feed->process)
 				feed->moved_ms = now_ms;
 			set_state(feed, FEED_DETACHED);
@@ -318,7 +318,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 	for (unsigned i = 0; i < writer->feeds->len; i++) {
 		Feed *feed = get_feed(writer, i);
 
-		/* The lag excludes the new chunk, so one chunk may exceed max_backlog. */
+		/* The new chunk does not count as lag, so it may be larger than max_backlog. */
 		if (feed->state != FEED_DETACHED && writer->config.max_backlog > 0 &&
 		    chunk->begin - feed->confirmed > writer->config.max_backlog) {
 			set_state(feed, FEED_DETACHED);
@@ -332,7 +332,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* `synced` has gone back: a late receipt or, with `has_gap`, a request for a new stream. */
+	/* Such a receipt is outdated, unless it has `has_gap`: then it asks for a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

@@ -4,24 +4,25 @@
  *
  * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
  *
- *  - A position is *released*, and may be acknowledged, when every *required* copy has confirmed it
- *    and a complete snapshot from this writer. So a new writer first sends all copies anew.
+ *  - A position is *released*, and may be acknowledged, when every *required* copy has confirmed
+ *    it. Each must also have confirmed a complete snapshot from this writer. So a new writer first
+ *    sends a snapshot to every replica.
  *  - A copy is required for as long as the map lists it. No timeout changes that.
  *  - A copy is also required from just before the writer proposes to list it, until the map has
  *    reached the proposed version, because an unanswered proposal may still succeed.
  *  - A copy may be proposed only if it has confirmed all that was released, in the current epoch. A
  *    replica that has confirmed only in an earlier epoch may have deleted its copy.
  *
- * A *feed* is the stream to one replica. It is *silent* if a receipt is overdue by ack_timeout. Its
- * state is:
+ * A *feed* is the stream to one replica. It is *silent* if the replica has owed a receipt for
+ * ack_timeout without making progress. Its state is:
  *
- *   DETACHED    while no process is known for the disk, or the replica has fallen too far behind
+ *   DETACHED    while the replica's process is unknown, or after it has fallen too far behind
  *   COPYING     until the snapshot is complete, and the replica has nearly caught up
- *   FOLLOWING   from then on. Releases wait for it while it exists, even if it is not required.
+ *   FOLLOWING   from then on. Every release waits for such a feed, even if it is not required.
  *
  * This module does no I/O and reads no clock. Owner: the agent. Threads: one.
- * Memory: the units that some feed has not confirmed, up to max_backlog. So a broken link needs no
- *         new snapshot, unless another replica gets a large one meanwhile.
+ * Memory: units are kept until all feeds have confirmed them, up to max_backlog. So a replica can
+ *         resume after a broken link, unless another replica gets a large snapshot meanwhile.
  */
 #pragma once
 
@@ -34,7 +35,7 @@ typedef struct {
 	/* Returns false if the link is full or down. writer_continue() resumes sending. */
 	bool (*send)(void *data, uint64_t process, const StreamPart *part);
 
-	/* These two work like the AgentOps of the same names. */
+	/* See AgentOps.snapshot and AgentOps.release in agent/agent.h. */
 	void (*snapshot)(void *data, uint64_t journal);
 	void (*release)(void *data, uint64_t journal, uint64_t position);
 
@@ -47,27 +48,27 @@ typedef struct {
 	uint64_t max_backlog; /* bytes; 0: no limit */
 } WriterConfig;
 
-/* Creates a writer, whose positions count from 0. */
+/* The journal's positions count from 0 for each new writer. */
 Writer *writer_new(const MapJournal *entry, const WriterConfig *config, const WriterOps *ops,
                    void *data);
 void    writer_free(Writer *writer); /* accepts NULL */
 
-/* Takes the journal's entry from a new `version` of the map. Its writer_disk must be the same. */
+/* Call this for each new `version` of the map. `entry->writer_disk` must not have changed. */
 void writer_set_entry(Writer *writer, const MapJournal *entry, uint64_t version, int64_t now_ms);
 
-/* Makes `copies` required. Call it before proposing the map `version` that lists them. */
+/* Makes `copies` required. Call it before proposing to list them in that `version` of the map. */
 void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
 void writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms);
 
-/* Returns the process that has `disk`, or 0 if none answers. A new process gets a new stream. */
+/* Returns the process that runs on `disk`, or 0 if none answers. A new one gets a new stream. */
 typedef uint64_t (*WriterFindFunc)(void *data, uint64_t disk);
 
 /* Starts streams and asks for receipts. Call it after a change of the feeds, and periodically. */
 void writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms);
 
-/* Copies the journal's next units, and sends them. `end` is the position after them. */
+/* Appends a copy of `units` to all streams, and sends it. `end` is the position after the units. */
 void writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms);
 
 void writer_receive(Writer *writer, uint64_t process, const StreamReceipt *receipt, int64_t now_ms);
@@ -89,7 +90,7 @@ unsigned writer_count_following(const Writer *writer, int64_t now_ms); /* omits 
 bool writer_has_feed(const Writer *writer, uint64_t disk);
 bool writer_may_list(const Writer *writer, uint64_t disk);
 
-/* Returns for how long a disk has owed a receipt without progress, or 0 if it owes none. */
+/* Returns how long the replica on `disk` has owed a receipt without progress; 0 if it owes none. */
 int64_t writer_get_silence_ms(const Writer *writer, uint64_t disk, int64_t now_ms);
 
 /* Returns a required disk that is silent or has no complete copy yet, or 0 if there is none. */
