@@ -17,7 +17,7 @@ struct Backlogs {
 	VmqTimer        *timer;
 	GHashTable      *calls; /* the set of Calls that the broker has not answered yet */
 	bool             is_starting;
-	const char      *old_node; /* the node that prevents new segments, or NULL; interned */
+	const char      *old_node; /* a node that cannot keep segments, or NULL; interned */
 	VmqCounter       n_short, n_away, n_repaired, n_late;
 };
 
@@ -77,8 +77,9 @@ on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
 }
 
 /*
- * Answers ReplicatorOps.sync, with OK only if all used segments are known. During a start, old
- * replicas may name more segments, and so may the records of a moved session in a spool.
+ * Answers ReplicatorOps.sync. OK promises that the replicator knows every segment that this node
+ * still needs. So the answer is AWAY while the node starts (old replicas may name other segments),
+ * while it stops, and while a spool still holds the records of a session that has moved away.
  */
 static void
 on_synced(void *data)

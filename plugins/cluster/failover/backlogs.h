@@ -18,8 +18,8 @@
 typedef struct Backlogs Backlogs;
 
 /*
- * Takes over the storage of the broker's segments; call it in the plugin's init(). `*contacts` is
- * read at each send, and may be NULL while the links between agents do not exist.
+ * Makes the broker store its segments through this module. Call it in the plugin's init().
+ * `contacts` points to a variable that may still be NULL, so it is read again for each send.
  */
 Backlogs   *backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies,
                          Contacts *const *contacts, DiskWatch *disk_watch);

@@ -21,13 +21,10 @@
 typedef enum {
 	/* The node sends the following types to the stand-in. */
 
-	/*
-	 * `bytes` lists the cluster's journals, from channel_pack_directory(). `number` is the
-	 * version of the cluster map that they come from.
-	 */
+	/* `bytes` lists the journals in version `number` of the cluster map. */
 	CHANNEL_DIRECTORY = 1,
 
-	CHANNEL_RELEASE, /* All copies have the journal up to the position `number`. */
+	CHANNEL_RELEASE, /* All replicas have stored the journal up to position `number`. */
 
 	/* The slowest replica is at the position `number` (see tap_get_pace()). */
 	CHANNEL_PACE,
@@ -49,10 +46,7 @@ typedef enum {
 	 */
 	CHANNEL_READ,
 
-	/*
-	 * The node answers CHANNEL_READ with this. `number` is a VmqSegmentResult, and `bytes` has
-	 * the data or the error message.
-	 */
+	/* The node's answer. `number` is a VmqSegmentResult; `bytes` is the data or error text. */
 	CHANNEL_BLOCKS,
 } ChannelType;
 
@@ -68,6 +62,6 @@ Channel *channel_new(int fd, const ChannelEvents *events, void *data); /* takes 
 void     channel_free(Channel *channel);                               /* accepts NULL */
 void     channel_send(Channel *channel, ChannelType type, uint64_t number, VmqBytes bytes);
 
-/* These encode and decode an array of DirectoryEntry, for CHANNEL_DIRECTORY. */
+/* These encode and decode the `bytes` of CHANNEL_DIRECTORY: an array of DirectoryEntry. */
 GBytes *channel_pack_directory(const GArray *entries);
 GArray *channel_unpack_directory(VmqBytes packed);

@@ -6,12 +6,12 @@
 
 #include <vibemq/log.h>
 
-/* A link accepts no more journal data while this much of it is unsent. */
+/* contacts_send() refuses more journal data while this many bytes of it wait on the link. */
 #define BULK_BYTES ((size_t) 256 * 1024)
 
 #define REDIAL_MS 300
 
-/* A dial's timeout begins at DIAL_MS, and doubles per failure, at most DIAL_DOUBLINGS times. */
+/* A dial times out after DIAL_MS. Each failure doubles that, up to DIAL_DOUBLINGS times. */
 #define DIAL_MS        1500
 #define DIAL_DOUBLINGS 2
 
@@ -30,14 +30,14 @@ typedef struct {
 	Contacts *all;
 	uint64_t  process;
 	char     *name, *address;
-	Link     *dialling, *dialled, *accepted; /* `dialled` and `accepted` are up */
-	Link     *best;                          /* the newer link that is up, or NULL */
+	Link     *dialling, *dialled, *accepted; /* `dialling` is not up yet */
+	Link     *best;                          /* the newer of the links that are up; or NULL */
 	int64_t   heard_ms, dial_ms;
 	unsigned  n_failed;
 
 	/*
-	 * These count the journal data that was queued on `best` since it last had none unsent:
-	 * `bulk_bytes` is its size, and `bulk_end` the link's byte count at its end.
+	 * `bulk_bytes` counts the journal data queued on `best`. It is reset once all of that is
+	 * sent, which is when link_get_sent() reaches `bulk_end`.
 	 */
 	uint64_t bulk_bytes, bulk_end;
 } Contact;
@@ -168,7 +168,7 @@ on_drained(Link *link, void *data)
 static const LinkEvents up_events = {
 	.on_frame = on_frame, .on_drained = on_drained, .on_down = on_down};
 
-/* Starts to use a link that is up. Frees it unless it leads to another, authenticated agent. */
+/* Starts to use a link that is up, or frees it if the peer is not another authenticated agent. */
 static void
 use_link(Contacts *all, Link *link, bool is_dialled)
 {
@@ -203,7 +203,10 @@ on_accepted_up(Link *link, void *all)
 	use_link(all, link, false);
 }
 
-/* Only on_up is needed: it follows on_hello at once, and use_link() then sets `up_events`. */
+/*
+ * contacts_accept() gets a link in the last step of its handshake, so the next event is always
+ * on_up. use_link() then replaces this table with `up_events`.
+ */
 static const LinkEvents accepting_events = {.on_up = on_accepted_up};
 
 void
@@ -293,7 +296,7 @@ contacts_meet(Contacts *all, uint64_t process, const char *name, const char *add
 		dial(contact);
 }
 
-/* Returns false if the contact is to be forgotten. */
+/* Closes silent links, ends overdue dials, and redials. Returns false to forget the contact. */
 static bool
 tend(Contact *contact)
 {
@@ -354,7 +357,7 @@ contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 	if (link_get_sent(contact->best) >= contact->bulk_end)
 		contact->bulk_bytes = 0;
 
-	/* BULK_BYTES counts only journal data, so that unsent segments cannot hold it up. */
+	/* Only journal data counts toward BULK_BYTES, or queued segments would delay it. */
 	size_t unsent = link_get_unsent(contact->best);
 
 	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||

@@ -20,8 +20,8 @@ typedef struct {
 	void (*on_up)(void *data, uint64_t process);
 
 	/*
-	 * Reports that the last link to a process has closed, or that a dial has failed. With
-	 * `has_ended`, the process is gone: its port is closed, or another process has it.
+	 * Reports that the last link to a process has closed, or that a dial has failed. If
+	 * `has_ended`, the process is gone: its port is closed, or another process answers there.
 	 */
 	void (*on_down)(void *data, uint64_t process, bool has_ended);
 
@@ -41,15 +41,12 @@ void      contacts_free(Contacts *all); /* accepts NULL */
 /* Adds a process that gossip has discovered, and dials it at `address` if it is new. */
 void contacts_meet(Contacts *all, uint64_t process, const char *name, const char *address);
 
-/*
- * Takes over an incoming link from another agent, which announces CLUSTER_CAP_AGENT in its
- * handshake. Call it from the link's on_hello callback.
- */
+/* Takes over an incoming link that announces CLUSTER_CAP_AGENT. Call it from on_hello. */
 void contacts_accept(Contacts *all, Link *link);
 
 /*
- * Sends a message. Returns false if there is no link, or too much waits on it; the limit is lower
- * with `is_bulk`. on_drained reports when the link has room again.
+ * Sends a message. Returns false if there is no link, or if too much is queued on it; on_drained
+ * then reports when there is room. Set `is_bulk` for journal data, which has a lower limit.
  */
 bool contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk);
 

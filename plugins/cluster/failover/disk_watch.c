@@ -11,7 +11,7 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* With `sync: 1s`, a commit is synced up to this much later, which does not count as waiting. */
+/* With `sync: 1s`, a commit is synced up to this late on purpose, so its timing starts later. */
 #define LAG_MS 1000
 
 /* A probe is large enough to reveal low throughput, and not only slow syncs. */
@@ -23,10 +23,10 @@
 /* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* A peer needs this multiple of our journal's size free to take it over, replicas included. */
+/* To take over our journal, a peer needs this many times its size free (with replicas). */
 #define PEER_FACTOR 2
 
-/* A full disk has room again when the lesser of size / ENOUGH_DIVISOR and ENOUGH_BYTES is free. */
+/* A full disk has room again once either 1/ENOUGH_DIVISOR of it or ENOUGH_BYTES are free. */
 #define ENOUGH_DIVISOR 8
 #define ENOUGH_BYTES   (UINT64_C(64) * 1024 * 1024)
 
@@ -34,14 +34,14 @@
 #define BLAME_DIVISOR 3
 
 /*
- * Retained messages take up to 4 times their size in the journal's files. So if their size is below
- * 1/RETAINED_DIVISOR of those files, they fill less than half of them.
+ * A retained message takes up to 4 times its size in the journal's files. So if all of them add up
+ * to less than 1/RETAINED_DIVISOR of the size of those files, they fill less than half.
  */
 #define RETAINED_DIVISOR 8
 
 typedef struct {
 	unsigned n_open;
-	int64_t  moved_ms; /* when a write last ended, or the first open one began */
+	int64_t  moved_ms; /* when a write last ended, or when n_open rose from 0 */
 } Requests;
 
 struct DiskWatch {
@@ -50,10 +50,10 @@ struct DiskWatch {
 	uint64_t        commit_end;    /* the end position of the commit that is being timed */
 	char           *folder, *path; /* the journal's folder, and the probe's file */
 	VmqSerial      *thread;        /* NULL until it is first needed */
-	_Atomic int64_t took_ms;       /* the probe's result, until the agent has taken it */
+	_Atomic int64_t took_ms;       /* the last probe's duration; 0: it failed or was skipped */
 	VmqCounter      is_slow;
 
-	_Atomic uint64_t all_bytes, free_bytes; /* the disk's size and room; 0 if not needed */
+	_Atomic uint64_t all_bytes, free_bytes; /* the disk's size and room; 0 unless measured */
 	_Atomic bool     is_measuring;
 	int64_t          measure_ms;
 };
@@ -144,8 +144,9 @@ measure(void *data)
 }
 
 /*
- * Returns whether the journal's own files fill the disk, and not mainly with retained messages,
- * which peers would send again. Then only a new journal frees space, so waiting for room is futile.
+ * Returns whether replacing the journal with a new one would free the disk. It does if the
+ * journal's files take much of the disk, unless they hold mostly retained messages, which the peers
+ * would send again.
  */
 static bool
 does_new_journal_help(uint64_t all_bytes, uint64_t file_bytes)

@@ -23,21 +23,18 @@ DiskWatch *disk_watch_new(VmqHost *host);
 /* Frees the watch. It blocks until a running probe has ended. */
 void disk_watch_free(DiskWatch *watch);
 
-/* Call these around each write, except for DISK_JOURNAL: see disk_watch_note_commit(). */
+/* Call these before and after each write. For DISK_JOURNAL, use disk_watch_note_commit(). */
 void disk_watch_begin(DiskWatch *watch, DiskWork work);
 void disk_watch_end(DiskWatch *watch, DiskWork work);
 
-/*
- * Notes that the broker is about to write its journal up to the position `end`. The watch finds out
- * by itself when that is on disk.
- */
+/* Starts to time a journal write that ends at position `end`. The watch itself detects its end. */
 void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 
 /* Starts a probe on a background thread. This implements AgentOps.probe_disk. */
 void disk_watch_probe(DiskWatch *watch);
 
 /*
- * Tells the agent of waiting writes, a finished probe and the free space. Call it before each
- * agent_tick(). Set `do_messages_wait` while a peer holds back messages as this journal lacks room.
+ * Tells the agent about delayed writes, a finished probe and the free space. Call it before each
+ * agent_tick(). `do_messages_wait` means that a peer's messages wait for room in this journal.
  */
 void disk_watch_tick(DiskWatch *watch, Agent *agent, bool do_messages_wait);

@@ -8,7 +8,10 @@
 
 #define CHECK_MS 10
 
-/* If no peer has fetched the retained messages within this time, one is sent all of them. */
+/*
+ * After the handover, wait this long for a peer to fetch the retained messages. Then push them all
+ * to one peer.
+ */
 #define PUSH_ALL_MS 3000
 
 #define FIRST_LOG_MS    10000
@@ -17,7 +20,7 @@
 typedef enum {
 	DRAIN_DELIVERING, /* A stand-in sends what the dead node had queued for its peers. */
 	DRAIN_GIVING,
-	DRAIN_CONFIRMING, /* The journal seems empty, but workers may have more for the peers. */
+	DRAIN_CONFIRMING, /* It seems empty; wait for messages that workers are still routing. */
 	DRAIN_EMPTY,
 } DrainState;
 

@@ -52,8 +52,8 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Use the ID that the saved state expects if damage may have
-	 * erased it, or if the journal predates the map and was not opened since it entered it.
+	 * The journal stores no ID. Take the one from the saved state in two cases: damage may have
+	 * erased the ID, or an old journal was added to the map and has not been opened since.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
@@ -97,8 +97,9 @@ identity_decide(const DiskFacts *facts)
 }
 
 /*
- * Finds out whether the journal has been in a cluster map. It has if it stores its own ID or a
- * cluster's, or if its ID is random. One sign is enough, as damage may have destroyed the others.
+ * Finds out whether the journal has ever been in a cluster map. There are three signs: it stores
+ * its own ID, it stores a cluster's ID, or its ID is random. Damage may erase some, so one is
+ * enough.
  */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)
@@ -122,7 +123,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* Reports the lost journal now, as a single node founds a new cluster that knows nothing of it. */
+/* Reports a lost journal now. Later, a lone node would found a new cluster and forget the loss. */
 static void
 report_missing(const char *name)
 {

@@ -18,20 +18,20 @@
 
 /* Describes the *found* journal: the one that was on the disk when the broker started. */
 typedef struct {
-	uint64_t        found;     /* its ID; 0: there is none, or a replica has replaced it */
+	uint64_t        found;     /* its ID; 0 if there is none, or a replica supersedes it */
 	bool            is_marked; /* The journal stores its ID, so it was written with a map. */
 	JournalIdentity stored;
 } Identity;
 
 typedef struct {
-	bool     has_state;        /* The agent's saved state exists. */
-	bool     has_lost_replica; /* A replica that was handed over in memory is incomplete. */
-	uint64_t expected;         /* the node's own journal according to its state; 0: none */
-	uint64_t found;            /* the ID of the found journal; 0: there is none */
+	bool     has_state;             /* The agent's saved state exists. */
+	bool     has_lost_replica;      /* A replica kept in memory over a restart is incomplete. */
+	uint64_t expected;              /* the ID of the own journal in the saved state, or 0 */
+	uint64_t found;                 /* the ID of the found journal; 0: there is none */
 	bool     is_marked, is_damaged; /* These describe the found journal. */
-	unsigned n_listed;              /* the copies of the found journal that the map lists */
+	unsigned n_listed;              /* how many copies of it the map lists */
 
-	/* Whether the keeper has a replica of `expected`, and of `found`, as after a failover. */
+	/* Whether this node has a replica of `expected` or `found`. A failover can cause that. */
 	bool is_expected_replica, is_found_replica;
 } DiskFacts;
 
@@ -48,18 +48,15 @@ typedef enum {
 /* Returns DISK_SAME, or the reason why the disk needs a new ID. It has no side effects. */
 DiskDecision identity_decide(const DiskFacts *facts);
 
-/* Returns a random ID of more than 32 bits. Smaller IDs mark journals known by a node's name. */
+/* Returns a random ID above 32 bits. Smaller ones are for journals that peers know by node name. */
 uint64_t identity_draw(void);
 
-/*
- * Returns the ID for a journal that the node `name` wrote without a map. It is a hash of the name,
- * so all nodes compute the same ID.
- */
+/* Returns the ID of a journal that node `name` wrote without a map. All nodes get the same ID. */
 uint64_t identity_of_old_journal(const char *name);
 
 /*
  * Examines the disk, fills in `identity` and the disk's fields of `setup`, and creates the agent.
- * Returns NULL if agent_new() fails. If that refuses the saved state, the state is not changed.
+ * Returns NULL if agent_new() fails. A saved state that agent_new() rejects is left unchanged.
  */
 Agent *identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
                            void *data, Identity *identity, GError **error);

@@ -42,8 +42,9 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 }
 
 /*
- * Returns whether a seed is this node. Debian resolves the host's name to 127.0.1.1, which does not
- * answer. So loopback with this node's port counts, too, unless this node is bound to loopback.
+ * Returns whether a seed is this node. A loopback address with this node's port counts, too,
+ * because Debian resolves the host's own name to 127.0.1.1, where nothing answers. That rule is off
+ * if this node is bound to loopback.
  */
 static bool
 is_own_address(const Cluster *cluster, const NodeAddress *address)
@@ -55,7 +56,10 @@ is_own_address(const Cluster *cluster, const NodeAddress *address)
 	        !node_address_is_loopback(&bound));
 }
 
-/* Prefers seeds of this node's IP version, as a dual-stack node answers at only one address. */
+/*
+ * A dual-stack node answers at only one of its addresses. So if any seed has the IP version of this
+ * node, the seeds of the other version are ignored.
+ */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                         char *const *unknown)
@@ -140,7 +144,7 @@ find_latest_at(const State *state, const NodeAddress *address)
 	return latest;
 }
 
-/* Names the port of a seed that is awaited: UDP until gossip has found its `node`, then TCP. */
+/* Names the seed's port that has yet to answer: UDP until gossip has found `node`, then TCP. */
 static char *
 name_awaited_port(const Seed *seed, const Node *node)
 {
@@ -262,7 +266,7 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		/* Only a name's newest process counts: an old stand-in may outlast an upgrade. */
+		/* Use a node's newest process, as its old stand-in may outlive an upgrade. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&

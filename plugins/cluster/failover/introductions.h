@@ -18,16 +18,13 @@ typedef struct Introductions Introductions;
 Introductions *introductions_new(Cluster *cluster);
 void           introductions_free(Introductions *introductions); /* accepts NULL */
 
-/*
- * Sets the seeds after a DNS lookup. `unknown` is the NULL-terminated list of the host names that
- * have never resolved.
- */
+/* Sets the seeds after a DNS lookup. The string vector `unknown` has the names never resolved. */
 void introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                              char *const *unknown);
 
 /*
- * Notes that a gossip datagram came from the address `from`, and that its node advertises `sender`.
- * This reveals which node is behind a seed. `is_own` says that this node has sent the datagram.
+ * Notes which node is behind a seed. A gossip datagram has come from the address `from`, and its
+ * sender advertises the address `sender`. `is_own` means that this node sent it to itself.
  */
 void introductions_note_sender(Introductions *introductions, const NodeAddress *from,
                                const NodeAddress *sender, bool is_own);

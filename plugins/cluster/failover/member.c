@@ -21,7 +21,10 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
-/* A stop may be extended after this share of drain_timeout, before moves can be cut off at 50%. */
+/*
+ * A stop may abandon its session moves at 50% of drain_timeout. So the decision to extend the stop
+ * is made earlier, from this percentage on.
+ */
 #define OVERTIME_FROM_PERCENT 40
 
 struct Member {
@@ -44,8 +47,8 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	int64_t     overtime_from_ms; /* when a stop may be extended; 0: no stop, or done */
-	bool        is_stale;         /* The list of journals may need publishing. */
+	int64_t     overtime_from_ms; /* when a stop may be extended; 0 if none or already done */
+	bool        is_stale;         /* publish() must check for changed journals. */
 	bool        is_tending;
 	const char *old_node; /* interned */
 	RollStatus  status;
@@ -106,7 +109,7 @@ tend(Member *member)
 	member->is_tending = false;
 }
 
-/* Stops or restarts after another node has taken this node's journal. Peers see it as a crash. */
+/* Stops or restarts this node after another has taken over its journal. Peers see a crash. */
 static void
 give_up(Member *member)
 {
@@ -119,8 +122,9 @@ give_up(Member *member)
 }
 
 /*
- * Detects that this process was frozen for so long that its sessions may have failed over. For a
- * while, clients then wait for peers' answers without a timeout, or they could get messages twice.
+ * Detects that this process was frozen for so long that its sessions may have failed over. If so,
+ * connecting clients wait without a timeout, until doubts_until_ms, for the peers to say who has
+ * their session. Otherwise they could get messages twice.
  */
 static void
 note_standstill(Member *member)
@@ -374,7 +378,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* Once this node's journal is taken over, no copy is deleted; the next start decides on them. */
+/* Deletes nothing after another node has taken over our journal. The next start decides instead. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -461,8 +465,9 @@ on_random(void *data)
 }
 
 /*
- * Returns a new journal's ID. A 32-bit ID marks a journal as known by its node's name, which nodes
- * without a map need. It is used while such nodes exist, for at most one journal per name.
+ * Returns the ID for a new journal. Nodes without a map know a journal only by its node's name, and
+ * a 32-bit ID marks such a journal. So the ID has 32 bits while those nodes exist, unless the map
+ * already has such a journal for this name.
  */
 static uint64_t
 on_draw_journal(void *data)
@@ -584,7 +589,10 @@ begin(Member *member, GError **error)
 	return true;
 }
 
-/* Starts the agent, a turn after on_fetch(), where vmq_now_ms() is stale from reading the disk. */
+/*
+ * Starts the agent one turn after on_fetch(). In that function vmq_now_ms() is out of date, because
+ * the broker has just read its journal.
+ */
 static void
 on_first_turn(void *data)
 {
