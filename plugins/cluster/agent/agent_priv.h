@@ -14,12 +14,12 @@
 #include "agent/standing.h"
 #include "store/builtin.h"
 
-/* This is the agent's state for giving up its journal when the disk is full (agent_room.c). */
+/* This is the state for giving up the journal when the disk stays full (agent_room.c). */
 typedef struct {
 	AgentSpace space;
 	int64_t    full_ms; /* The node has served with a full disk since this time. */
 
-	/* `asks`: the node requests a takeover now. `has_asked`: it has, for this journal. */
+	/* `asks`: the node now asks others to take its journal over. `has_asked`: it did so. */
 	bool asks, has_asked;
 
 	/* The next three fields are saved to disk, together with the map. */
@@ -32,12 +32,12 @@ struct Agent {
 	const AgentOps *ops;
 	void           *data;
 	Viewpoint       self;
-	Roster          roster; /* This tracks the other nodes, and has the current time. */
+	Roster          roster;
 	WriterConfig    writer_config;
 	ReplicaHost     replica_host;
 	GPtrArray      *holdings;
-	GHashTable     *by_journal; /* This indexes `holdings` by the journal's ID. */
-	GByteArray     *out;        /* This is the buffer for the outgoing message. */
+	GHashTable     *by_journal; /* This maps a journal's ID to its Holding in `holdings`. */
+	GByteArray     *out;
 	int64_t         started_ms, greeted_ms;
 	uint64_t        started_wall_ms;
 	bool            may_be_renamed, disk_lags;
@@ -51,26 +51,26 @@ struct Agent {
 	 */
 	Map *latest;
 
-	/* This is the version of the last map in which this node proposed to list a new replica. */
+	/* The version of the last map that this node proposed in order to list a new replica. */
 	uint64_t adding_in;
 
-	/* This is a journal that the node had before it joined, until the map has it; or ID 0. */
+	/* The journal that the node brings into the cluster. ID 0: none, or already in the map. */
 	MapJournal carried;
 
 	FormerCluster former;              /* `carried` must not re-enter this cluster. */
-	uint64_t      damaged_disk;        /* This is AgentSetup.damaged_disk. */
-	uint64_t      stopped_journal;     /* This is AgentSetup.stopped_journal. */
+	uint64_t      damaged_disk;        /* the disk's ID before it was damaged, or 0 */
+	uint64_t      stopped_journal;     /* the last run's journal if it stopped cleanly, or 0 */
 	int64_t       tells_loss_until_ms; /* Hellos have HELLO_FOUND_LOSS until this time. */
 
-	/* agent_adopt() is adding this journal to the map, unless its ID is 0. It is not saved. */
+	/* The journal that agent_adopt() is adding to the map; ID 0 if none. It is not saved. */
 	MapJournal adopted;
 
 	bool has_adopted;
 
 	/*
-	 * `n_changes` counts the changes of the saved fields. The running save covers `n_saving` of
-	 * them, and the last finished save `n_saved`. Votes and swaps wait in `outbox` until the
-	 * changes before them are saved.
+	 * `n_changes` counts the changes of the fields that are saved to disk. `n_saving` is its
+	 * value when the last save began, and `n_saved` the count that is on disk. Votes and swaps
+	 * wait in `outbox` until all earlier changes are on disk.
 	 */
 	uint64_t n_changes, n_saving, n_saved;
 	int64_t  saving_ms;
@@ -79,8 +79,8 @@ struct Agent {
 	Map     *map; /* This is the newest map that is on disk. The agent acts only on it. */
 
 	/*
-	 * This is the version of the newest map that was seen to have the same members and writers
-	 * as `map`. It may be below `map->version` (see agent_get_peers_version()).
+	 * The version of the newest known map with the same members and writers as `map`. It may be
+	 * lower than `map->version`; agent_get_peers_version() returns the higher of the two.
 	 */
 	uint64_t alike_version;
 
@@ -95,10 +95,10 @@ struct Agent {
 	int64_t  asking_ms; /* The first swap since the last new map was tried at this time. */
 	uint64_t fresh_id;
 
-	/* An operator removes the disks in `removed`. Those with `--force` are in `forced`, too. */
+	/* `removed` has the disks that an operator removes; `forced` has those with `--force`. */
 	GArray *removed, *forced;
 
-	/* This is the ID of the last other cluster that was logged, so that it is logged once. */
+	/* The ID of the foreign cluster that was last warned of, so as not to warn again. */
 	uint64_t foreign;
 
 	GArray  *seeds; /* This is an array of AgentSeed, which owns the address strings. */
@@ -125,16 +125,14 @@ struct Agent {
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
 
-	/* This is the `within_ms` of agent_stop(), or 0 before that call. */
-	int64_t stop_within_ms;
+	int64_t stop_within_ms; /* the time that agent_stop() allows, or 0 before that call */
 
 	/* Until this time, a stopping node only waits to learn which others stop, too. */
 	int64_t leave_ms;
 
-	int64_t flowing_ms; /* `hold` was last HOLD_NONE at this time. */
+	int64_t flowing_ms; /* Acknowledgements last flowed (HOLD_NONE) at this time. */
 
-	/* Acknowledgements wait for the replica on this disk; 0 if for none. */
-	uint64_t obstacle;
+	uint64_t obstacle; /* the disk whose replica keeps clients waiting, or 0 */
 };
 
 /* ---- agent_report.c: the log, and damage for the verdict ---- */
@@ -149,7 +147,7 @@ const MapJournal *agent_find_entry(const Agent *agent, uint64_t journal);
 bool agent_has_orphan(const Agent *agent);
 void agent_put_extents(const Agent *agent, GByteArray *out);
 
-/* The first returns the extent of this node's copy, the second that in a contact's last hello. */
+/* Return how far a copy reaches: our own, or another node's according to its last hello. */
 ReplicaExtent agent_get_extent(const Agent *agent, const Holding *holding);
 ReplicaExtent agent_find_extent(const Contact *contact, uint64_t journal);
 
@@ -165,39 +163,39 @@ void        agent_log_changes(const Agent *agent, const Map *old, const Map *map
 
 void agent_send_to_all(Agent *agent, VmqBytes message);
 
-/* agent_send_out() sends `agent->out`, agent_greet() a hello. `process` 0 means all nodes. */
+/* Send `agent->out` or a hello, respectively, to `process`. If that is 0, all nodes get it. */
 void agent_send_out(Agent *agent, uint64_t process);
 void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
-/* Call this with each new map. If `carried` was in that cluster before, it is not added again. */
+/* Call this with each new map. It keeps `carried` from entering its former cluster again. */
 void agent_check_former(Agent *agent, const Map *map);
 
-/* For an unreadable local copy, chooses the next writer and notes it in `holding->comparison`. */
+/* Chooses a new writer, as our copy is unreadable. The result is in `holding->comparison`. */
 void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding);
 
-/* Returns whether a writer went on without this copy, from a shorter one (agent_damage.c). */
+/* Returns whether our copy has a *surplus*: units that a new writer lacked when it took over. */
 bool agent_has_surplus(const Agent *agent, const Holding *holding);
 
 /* Logs that a copy with a surplus is set aside. Reports damage if the surplus was acknowledged. */
 void agent_report_surplus(Agent *agent, const Holding *holding);
 
-/* Reports damage once when the hellos of another node begin to have HELLO_FOUND_LOSS. */
+/* Reports damage, once, if the hello of `contact` says that acknowledged data was lost. */
 void agent_hear_of_loss(const Agent *agent, Contact *contact);
 
 /* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
 
 /*
- * Compares the local copy of a journal with the other listed copies. Returns true if it may be
- * opened. Returns false while a node has not answered, another copy is longer, or the map has yet
- * to record that a silent node's copy is skipped.
+ * Compares our copy of a journal with the other listed copies, and returns true if it may be
+ * opened. It returns false while a node has yet to answer, or if another copy is longer. If we go
+ * on without a node's answer, it also returns false until the map has recorded that.
  */
 bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
 
 void agent_answer_writers(Agent *agent, const Map *old);
 
-/* Returns a journal for which agent_compare() has not finished, or NULL. */
+/* Returns the Holding of a journal whose copies are still being compared, or NULL. */
 const Holding *agent_find_compared(const Agent *agent);
 
 /* ---- agent_journals.c: writers and replicas ---- */
@@ -210,7 +208,7 @@ bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 
 /* ---- agent_room.c: giving up the journal for a full disk ---- */
 
-/* Call this when `latest` is new. If the requested takeover is in it, the node awaits room. */
+/* Call this when `latest` changes. It notes whether the journal was taken over as requested. */
 void agent_note_giving_up(Agent *agent);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
@@ -218,7 +216,7 @@ void agent_note_giving_up(Agent *agent);
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 
-/* Returns whether the heard voters are a majority, but would not be without the slow disks. */
+/* Returns whether the heard voters are a majority only if those with slow disks are counted. */
 bool agent_needs_slow_voter(const Agent *agent);
 
 /* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
@@ -234,8 +232,8 @@ void agent_flush(Agent *agent);
 void agent_compare_maps(Agent *agent);
 
 /*
- * Forgets the requested removals of members that have left the map or answer again. The operator
- * meant a dead node, so the request must not hit one that has returned.
+ * Cancels an operator's request to remove a member if that member has left the map, or is heard
+ * again. The operator meant to remove a dead node, not one that has returned.
  */
 void agent_forget_removals(Agent *agent);
 void agent_clear_outbox(Agent *agent);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_queries.c - questions about the saved map and the copies, which change nothing */
+/* agent_queries.c - read-only queries about the saved map and the copies of journals */
 #include "agent/agent_priv.h"
 
 const MapJournal *

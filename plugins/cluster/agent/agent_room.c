@@ -33,7 +33,7 @@ serves(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* Every other member must have room for this node's data, as any may get it or a replica of it. */
+/* Each other member needs room for our data, as any of them may get the journal or a replica. */
 static bool
 can_others_take_over(const Agent *agent)
 {
@@ -59,7 +59,7 @@ can_others_take_over(const Agent *agent)
 	return true;
 }
 
-/* Returns whether no other live member serves. A node with a full disk is then better than none. */
+/* Returns whether no other live member serves clients. If so, we must, even with a full disk. */
 static bool
 is_needed(const Agent *agent)
 {
@@ -89,7 +89,7 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 		          "sessions: free some space, and it returns by itself");
 	room->has_asked |= room->asks;
 
-	/* Serve again only once our copy of the old journal is unlisted, as it needs space. */
+	/* A new journal waits until our copy of the old one, which takes space, is unlisted. */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {
 		room->journal = 0;

@@ -14,7 +14,7 @@
 #define MAGIC_BYTES 4
 #define FORMAT      1
 
-/* This is a vote or a swap that waits until the first `n_changes` changes are saved. */
+/* A Letter is a vote or a swap that is held back until Agent.n_saved reaches `n_changes`. */
 typedef struct {
 	uint64_t n_changes;
 	uint64_t process; /* the receiver of the vote; 0 for all nodes */

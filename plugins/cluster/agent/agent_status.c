@@ -180,7 +180,7 @@ has_lasted(const Agent *agent, int64_t since_ms)
 	return agent->roster.now_ms - since_ms >= agent->roster.ack_timeout_ms;
 }
 
-/* Returns a listed disk that is not heard or holds up acknowledgements, or 0 if there is none. */
+/* Returns the disk of a listed replica whose node is silent or delays acknowledgements, or 0. */
 static uint64_t
 find_obstacle(const Agent *agent, const Holding *own)
 {
@@ -252,7 +252,7 @@ set_hold(Agent *agent, AgentHold next)
 		agent->ops->on_changed(agent->data);
 }
 
-/* Logs a change of the hold, except in the first ack_timeout, when holds are normal. */
+/* Logs each new reason why clients wait, except just after the start, when waiting is normal. */
 static void
 log_hold(Agent *agent)
 {
@@ -288,7 +288,7 @@ check_way(Agent *agent)
 
 	agent->gives_way = apart != NULL || agent->room.asks;
 
-	/* Withdraw HELLO_GIVES_WAY at once, or the others would take our next journal, too. */
+	/* Withdraw our request for a takeover at once, or it would apply to our next journal. */
 	if (gave_way && !agent->gives_way)
 		agent_greet(agent, 0);
 }
@@ -336,7 +336,7 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* Omits the advice `cluster found` if a silent seed gossips, as that node may found a cluster. */
+/* A silent seed that gossips may found a cluster itself, so `cluster found` is not advised then. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {
@@ -392,7 +392,7 @@ explain_founding(const Agent *agent, GString *text)
 	                      "`vibemqctl cluster found`");
 }
 
-/* Advises `cluster remove` only if the missing voters are dead, not merely unheard so far. */
+/* Names the missing voters. It suggests `cluster remove` only if all of them count as dead. */
 static void
 explain_majority(const Agent *agent, GString *text)
 {

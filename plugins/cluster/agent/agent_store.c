@@ -7,13 +7,16 @@
 #define RETRY_MS  200
 #define DOUBLINGS 4
 
-/* This limit applies if a slow disk's vote is needed, as each retry voids a vote that is late. */
+/*
+ * This replaces DOUBLINGS if a voter with a slow disk is needed. A retry starts a new ballot, so
+ * that voter's answer would never count if the retries came too quickly.
+ */
 #define SLOW_DOUBLINGS 9
 
 /* One step of a Paxos ballot (store/builtin.h) may take as long as this many saves of the state. */
 #define SAVES_PER_STEP 4
 
-/* An external store is polled only once in this many ack_timeouts, as peers send new maps. */
+/* An external store is polled every READ_EVERY * ack_timeout. Peers send new maps sooner. */
 #define READ_EVERY 3
 
 /* ---- other nodes ---- */
@@ -87,7 +90,6 @@ learn(Agent *agent, const Map *map)
 {
 	agent_check_former(agent, map);
 
-	/* Once a map has the node's journal, it need not be proposed any more. */
 	if (agent->carried.id != 0 && map_find_journal(map, agent->carried.id) != NULL)
 		agent->carried.id = 0;
 	roster_note_writers(&agent->roster, agent->latest, map);
@@ -121,10 +123,7 @@ contradicts(const Map *map, const Map *known)
 	return map_is_of_other_history(map, known);
 }
 
-/*
- * Returns false if `map` contradicts the latest known map, as after a restore. Accepting it would
- * delete our copies of the journals that it lacks.
- */
+/* Rejects a map that contradicts ours. We would delete our copies of journals that it lacks. */
 static bool
 check_history(Agent *agent, const Map *map)
 {
@@ -149,9 +148,10 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * This node has voted for a map that may have given its cluster a second member. So it
-	 * changes to `other` only after the first member of its own cluster has done so, or if that
-	 * member is dead and `other` is shared, and so would never join this cluster.
+	 * This node has voted for a map that may have added a second member to its cluster, so it
+	 * must not simply leave. It moves to `other` if the first member of its cluster has moved
+	 * there. It also moves if that member is dead and `other` has had several members, because
+	 * such a cluster never joins ours.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -206,8 +206,8 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 	Agent *agent = data;
 
 	/*
-	 * For the roll call (standing.h), report errors and reads that found the map unchanged. A
-	 * new version, such as the result of our own swap, does not count.
+	 * The roll call (standing.h) must know whether the store is reachable. Report errors, and
+	 * reads that found the map unchanged. A new map, as after our own swap, does not count.
 	 */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
@@ -252,7 +252,10 @@ count_doublings(const Agent *agent)
 	return agent_needs_slow_voter(agent) ? SLOW_DOUBLINGS : DOUBLINGS;
 }
 
-/* Postpones this node's swap during a ballot, or slow nodes would keep aborting each other's. */
+/*
+ * Called when this node's vote in the built-in store changes, so a ballot is running. Our own swap
+ * is postponed, because slow nodes would otherwise keep aborting each other's ballots.
+ */
 static void
 on_vote_changed(void *data)
 {
@@ -383,7 +386,7 @@ try_founding(Agent *agent)
 
 	agent->founding = founding_decide(&view);
 
-	/* A former member may have no seeds, so give its old cluster join_timeout to find it. */
+	/* A former member may have no seeds. Wait join_timeout for its old cluster to find it. */
 	if (agent->founding == FOUNDING_NOW && agent->former.exists && !view.is_late)
 		agent->founding = FOUNDING_WAITS_FOR_FOUNDER;
 	if (agent->phase >= AGENT_STOPPING || view.is_cluster_known ||
@@ -405,7 +408,10 @@ try_founding(Agent *agent)
 		agent_post_swap(agent, first);
 }
 
-/* Makes local writers wait for the replicas that `next` lists. `adding_in` saves that to disk. */
+/*
+ * Call this before proposing `next`. Our writers start to wait for the replicas that it lists, as
+ * the swap may succeed unnoticed. `adding_in` is saved, so that this is known after a restart.
+ */
 static void
 expect_copies(Agent *agent, const Map *next)
 {

@@ -15,8 +15,8 @@
 
 #include "agent/placement.h"
 
-/* Returns whether a lost node's disk is in `removed`, the disks that an operator removes. */
+/* Returns whether an operator removes a lost node, that is, whether its disk is in `removed`. */
 bool lost_has_removal(const Map *map, const GArray *removed);
 
-/* Updates `lost` and `full_size` in `draft`, which follows `map`. Its members must be final. */
+/* Updates `lost` and `full_size` in `draft`, the next map. Call it once its members are final. */
 void lost_update(Map *draft, const Map *map, const Viewpoint *self, const GArray *removed);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* placement.c - which disks should have a journal, and which of them the map should list */
+/* placement.c - chooses the nodes that get replicas of a journal */
 #include "agent/placement.h"
 
 #include "store/voters.h"
@@ -13,7 +13,10 @@ writes_journal(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* Counts the voters, without a leaving third that writes nothing (postpone_leaving() in plan.c). */
+/*
+ * Counts the voters. If there are three, one that is leaving and writes no journal is not counted.
+ * It votes only until the other two have unlisted their replicas (postpone_leaving() in plan.c).
+ */
 static unsigned
 count_voters(const Map *map)
 {
@@ -138,7 +141,6 @@ get_silence_ms(const Viewpoint *self, const Writer *writer, uint64_t disk)
 	return writer != NULL ? writer_get_silence_ms(writer, disk, self->roster->now_ms) : 0;
 }
 
-/* Returns the contact of a disk if it is heard and owes the writer no overdue receipt, or NULL. */
 static const Contact *
 find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint64_t disk)
 {
@@ -147,7 +149,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may have a replica. Set `keeps_copies` if a stop leaves it a member. */
+/* Returns whether `member` may get a replica. `keeps_copies`: it stays a member if it stops. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -205,10 +207,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica: normally `best`, the best of the members that answer now.
- * If `best` is 0 or its hellos are late (roster_is_slow()), another such member may be chosen,
- * preferably one that is being sent a copy. Otherwise, with all nodes overloaded, each missed
- * ack_timeout would restart the copy or leave the writer without a replica.
+ * Returns the disk for the first replica. That is normally `best`, the caller's choice. If `best`
+ * is 0, or its hellos are late and it is not being sent a copy, another member with late hellos may
+ * be chosen, preferably one that is being sent a copy. Otherwise, when all nodes are overloaded,
+ * each late hello would restart the copying or leave the writer without a replica.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,

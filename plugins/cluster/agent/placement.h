@@ -53,15 +53,12 @@ typedef enum {
 } Successor;
 
 /*
- * Returns whether there is a successor, and whether it answers. This node counts, too, unless it
- * stops. With `needs_disk`, members without a disk do not count.
+ * Returns whether a successor exists, and whether it is heard. This node itself counts as one
+ * unless it is stopping. If `needs_disk` is set, only members with a disk count.
  */
 Successor placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk);
 
-/*
- * Returns the disks that should have replicas of a journal that this node writes. `writer` is NULL
- * for a new journal.
- */
+/* Returns the disks that should have replicas of our journal. `writer` is NULL for a new one. */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                            const Writer *writer);
 
@@ -73,8 +70,8 @@ MapCopies placement_list(const Viewpoint *self, const Map *map, const MapJournal
                          const Writer *writer, const MapCopies *wanted);
 
 /*
- * Returns this node's place in the line to take over from a dead writer: the number of live listed
- * copies before its own. Returns -1 if its copy is not listed.
+ * Returns this node's place in the queue to take over from a dead writer, starting at 0. Only live
+ * nodes with a listed copy are in that queue. Returns -1 if this node's copy is not listed.
  */
 int placement_get_turn(const Viewpoint *self, const Map *map, const MapJournal *entry);
 

@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* Another process with our disk is our last run or, if it is heard, has a copied folder. */
+	/* A member with our disk ID is our last run. If it is heard, the folder was copied. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -75,7 +75,7 @@ plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t 
 	return NULL;
 }
 
-/* Works like plan_find_dependent(), without the members marked in `goes`, which may be NULL. */
+/* Like plan_find_dependent(), but ignores member i if `goes[i]` is set. `goes` may be NULL. */
 static const MapJournal *
 find_dependent(const Map *map, uint64_t disk, const bool *goes)
 {
@@ -103,7 +103,6 @@ plan_find_dependent(const Map *map, uint64_t disk)
 	return find_dependent(map, disk, NULL);
 }
 
-/* Returns whether all members are heard, or this node has waited long enough for them. */
 static bool
 knows_who_is_there(const Plan *plan)
 {
@@ -114,7 +113,7 @@ knows_who_is_there(const Plan *plan)
 	return true;
 }
 
-/* Enters this process as a member, if necessary. Returns false if it cannot be one now. */
+/* Makes this process a member, unless it is one. Returns false if it cannot become one now. */
 static bool
 enter(Plan *plan)
 {
@@ -159,7 +158,7 @@ is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
-/* Returns whether this node will soon delete one of its copies. It does not leave before that. */
+/* Returns whether this node will soon delete one of its copies. It must stay until it has. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
@@ -222,9 +221,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * Marks stopping members as leaving in `view`, from which the voters are chosen, so that they get
- * no vote. A stopping voter is marked only if some member already leaves and has a successor. Then
- * the votes of all stopping nodes move in one new map, as a stop may be too short for several.
+ * Marks stopping members as leaving in `view`, so that they are not chosen as voters. A member that
+ * votes now is marked only once some member is leaving and has a successor. That way all stopping
+ * nodes lose their votes in one change of the map; a stop may be too short for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -264,9 +263,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Lets a leaving voter keep its vote if only two voters would remain, as two can neither fail over
- * nor drop a replica. It votes until its journal has retired and the other two list no replicas.
- * Those two must be heard, because they have to be a majority whenever the leaving node exits.
+ * Lets a leaving member keep its vote if only two voters would remain, because two can neither fail
+ * over nor drop a replica. It keeps the vote until its journal has retired and the other two have
+ * unlisted their replicas. Both must be heard, as they are the majority once it exits.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -338,7 +337,10 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 		if (map_copies_has(next, wanted->disks[i]))
 			return false;
 
-	/* Our vote may be what forbids a listed replica, so wait until the map has us leaving. */
+	/*
+	 * It may be our own vote that keeps a replica from being listed. So wait at least until the
+	 * map shows this node as leaving, which lets that vote move to another node.
+	 */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
 }
@@ -376,7 +378,7 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
-/* Also raises the epoch, so that a skipped disk accepts no data before it has saved this map. */
+/* This also raises the epoch, so a skipped disk accepts no data until it has saved the record. */
 static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
@@ -399,8 +401,8 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 		return false;
 
 	/*
-	 * Drop the record if our copy is unreadable, or if the skipped disk has a new copy already.
-	 * Only nodes up to 0.4.0 accept a new copy while they are skipped.
+	 * Drop the record if our copy is unreadable, or if the skipped disk already has a new copy.
+	 * The latter happens only with versions up to 0.4.0, which accept data while skipped.
 	 */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }
@@ -413,7 +415,10 @@ forget_skipped(Plan *plan)
 			map_remove_skipped(edit(plan), i);
 }
 
-/* Hands over a journal whose local copy is unreadable. If no copy is better, lists only ours. */
+/*
+ * Our copy of the journal is unreadable, so hand the journal to a node with a usable copy. If all
+ * have answered and none has one, keep the journal and unlist the other copies.
+ */
 static void
 plan_unreadable(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
@@ -460,9 +465,9 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * Returns whether this node should become the writer. To replace a live writer, it needs a copy
- * that this process has received. A copy found on disk is compared first (agent_compare.c), which
- * might hand the journal back each time.
+ * Returns whether this node should become the writer. It replaces a live writer only if this
+ * process has received the copy. A copy that was found on disk would have to be compared first
+ * (agent_compare.c), and that might hand the journal back to the old writer again and again.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
@@ -486,7 +491,7 @@ should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holdi
 	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
 }
 
-/* Returns whether all other members have saved this map, and none has HELLO_HAS_ORPHAN. */
+/* Returns whether all others have saved this map, and none has a copy of an orphaned journal. */
 static bool
 has_nobody_a_copy(const Plan *plan)
 {
@@ -547,7 +552,7 @@ needs_journal(const Plan *plan)
 	       plan_find_apart(plan->self, plan->map, 0, UINT64_MAX) == NULL;
 }
 
-/* Adds this node's journal. Only a new, empty one may list replicas before they have a copy. */
+/* Adds this node's journal. A new one lists its replicas at once, as it has nothing to copy. */
 static void
 add_journal(Plan *plan)
 {
@@ -576,7 +581,7 @@ adopt(Plan *plan, const MapJournal *adopted)
 	entry->in_sync = (MapCopies){1, {plan->self->disk}};
 }
 
-/* Records whether segments exist, but not while a member's version would refuse such a map. */
+/* Notes in the map that segments exist, unless a member's software is too old for such a map. */
 static void
 tell_of_segments(Plan *plan)
 {

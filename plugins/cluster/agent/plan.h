@@ -42,20 +42,20 @@
  * copy is longer (agent_compare.c). A Comparison is the state of that check.
  */
 typedef struct {
-	uint64_t version; /* The check began with this version of the map; 0 if none is running. */
-	uint64_t awaited; /* The check waits for this disk to answer, or to take over; or 0. */
-	uint64_t further; /* This disk has a longer copy than ours; 0 if none is known to. */
-	uint64_t successor; /* This process, on `further`, is to take over; 0 if none yet. */
+	uint64_t version;   /* the version of the map when the check began; 0 if none is running */
+	uint64_t awaited;   /* the disk whose answer or takeover the check waits for, or 0 */
+	uint64_t further;   /* a disk that is known to have a longer copy than ours, or 0 */
+	uint64_t successor; /* the process on that disk that is to take over; 0 if none yet */
 	int64_t  waited_ms, looked_ms;
 
-	/* The map has yet to record the `skipped` disks, and the `extent` of the chosen copy. */
+	/* For the map to record: the disks not compared, and how far the chosen copy reaches. */
 	MapCopies     skipped;
 	ReplicaExtent extent;
 } Comparison;
 
 /* This says whether the host has read the copy of a journal that this node has taken over. */
 typedef enum {
-	LOAD_DONE,    /* The host has appended a unit, or there is nothing to read. */
+	LOAD_DONE,    /* The host has read the copy and appended to it, or there is none. */
 	LOAD_PENDING, /* The copy may turn out to be damaged, so the other copies stay listed. */
 	LOAD_FAILED,  /* The copy is unreadable. Holding.comparison names the next writer. */
 } LoadState;
@@ -72,22 +72,23 @@ typedef struct {
 	MapCopies  wanted;
 	Comparison comparison;
 	LoadState  load;
-	bool       has_surplus; /* A writer went on from a shorter copy (agent_damage.c). */
+	bool       has_surplus; /* Our copy has units that a new writer lacked (agent_damage.c). */
 	bool       is_empty;    /* The journal has finished draining. */
 
 	bool was_unreadable; /* `load` is LOAD_FAILED, or was at some earlier time. */
 
 	/*
 	 * If this is set, AgentOps.discard keeps the copy for the operator, as its sessions may
-	 * exist nowhere else. Either it is the only listed copy of an active journal, and no other
-	 * is proposed; or the node has lost its state, and finds the journal gone from the map.
+	 * exist nowhere else. It is set in two cases: (1) this is the only listed copy of an active
+	 * journal, and no second copy has been proposed; (2) the node has lost its saved state, and
+	 * the cluster has retired the journal.
 	 */
 	bool is_only;
 
-	/* The copy was last useful at this time: it was listed, got data, or had no live writer. */
+	/* The last time when the copy was listed, received data, or had no live writer. */
 	int64_t useful_ms;
 
-	bool is_stray; /* The copy has not been useful for so long that it should be deleted. */
+	bool is_stray; /* `useful_ms` is so long ago that the copy should be deleted. */
 } Holding;
 
 typedef enum { PLAN_STAY, PLAN_STOP, PLAN_LEAVE } PlanGoal;
@@ -99,24 +100,19 @@ typedef struct {
 	PlanGoal         goal;
 	bool             is_settled; /* The node has run long enough to hear from all live nodes. */
 
-	/*
-	 * Propose a new version even without a change. That settles whether an earlier, unanswered
-	 * proposal has succeeded.
-	 */
+	/* Propose a map even if nothing changes, to settle whether an unanswered swap succeeded. */
 	bool needs_version;
 
 	uint64_t fresh_id; /* A new journal gets this ID. */
 
-	/* This is the node's existing journal if it has yet to enter the map, or NULL. */
+	/* The journal that this node brings into the cluster, until the map has it; or NULL. */
 	const MapJournal *carried;
 
 	/* Another node's journal to add to the map and drain (failover/adoption.h), or NULL. */
 	const MapJournal *adopted;
 
-	/* These are the disks of the members that an operator removes. */
-	const GArray *removed;
-
-	const GArray *forced; /* These disks are removed even if that loses data. */
+	const GArray *removed; /* These are the disks of the members that an operator removes. */
+	const GArray *forced;  /* These disks are removed even if that loses data. */
 
 	/* The map should say that the cluster has segments (files of long queues). */
 	bool has_segments;
@@ -137,11 +133,11 @@ Map *plan_first(const PlanInput *input);
 const MapMember *plan_find_rival(const Viewpoint *self, const Map *map);
 
 /*
- * Returns a writer that other nodes have heard for at least `for_ms` while this node has not, or
- * NULL. Only writers whose disk ID is less than `below_disk` count.
+ * Returns a writer that this node cannot hear, although other nodes have heard it for at least
+ * `for_ms`. Returns NULL if there is none. Only disk IDs less than `below_disk` count.
  */
 const MapMember *plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms,
                                  uint64_t below_disk);
 
-/* Returns a journal of which no member but `disk` has a listed copy, or NULL. */
+/* Returns a journal for which `disk` is the only member with a listed copy, or NULL. */
 const MapJournal *plan_find_dependent(const Map *map, uint64_t disk);
