@@ -348,20 +348,14 @@ get_alive_ms(const Conn *conn)
 	return MAX(conn->last_seen_ms, conn->rare->progress.alive_ms);
 }
 
-/* Such a pause has no end of its own, so the keep alive must notice a client that has died. */
-static bool
-waits_in_outage(const Conn *conn)
-{
-	return conn_is_patient(conn) &&
-	       (pause_has(conn->paused, PAUSE_DISK) || pause_has(conn->paused, PAUSE_RIGHTS));
-}
-
+/* The keep alive must notice a client that has died while it waited in an outage. */
 static int64_t
 get_heard_ms(const Conn *conn)
 {
 	if (!pause_stops_keep_alive(conn->paused))
 		return get_alive_ms(conn);
-	return vmq_now_ms() - (waits_in_outage(conn) ? stream_get_silence_ms(conn->stream) : 0);
+	return vmq_now_ms() -
+	       (conn_waits_in_outage(conn) ? stream_get_silence_ms(conn->stream) : 0);
 }
 
 /* When an active client has to be checked next; INT64_MAX: never. */
@@ -426,7 +420,8 @@ check_keep_alive(Conn *conn)
 		update_progress(conn);
 	if (next_due_ms(conn) > vmq_now_ms()) {
 		conn_set_timer(conn);
-	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn) && !waits_in_outage(conn)) {
+	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn) &&
+	           !conn_waits_in_outage(conn)) {
 		vmq_counter_add(core.counters.slow_transfers, 1);
 		conn_close(conn, VMQ_REASON_KEEP_ALIVE_TIMEOUT,
 		           "keep alive exceeded: a packet is slower than limits.min_transfer_rate");
@@ -619,6 +614,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	if (conn->rare != &no_rare) {
 		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
+		worker_cancel(worker_here(), &conn_change_rare(conn)->ahead.task);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->taps_timer);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->former_timer);

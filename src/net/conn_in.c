@@ -454,6 +454,10 @@ on_bytes(void *data, VmqBytes bytes)
 		check_memory(conn, bytes.size - used);
 		check_unread_answers(conn);
 	}
+	if (G_UNLIKELY(conn->rare->ahead.n_seen != 0) && used > 0)
+		conn_change_rare(conn)->ahead.n_seen = 0;
+	if (conn->state == CONN_ACTIVE && conn_waits_in_outage(conn))
+		conn_read_ahead(conn, dispatch);
 	return used;
 }
 

@@ -20,6 +20,7 @@
  *     conn_rate.c     the limits for the rate of publishing
  *     conn_gate.c     large messages that wait for room
  *     conn_large.c    large messages that are read without a copy
+ *     conn_ahead.c    acknowledgements that overtake a waiting PUBLISH
  *     conn_publish.c  PUBLISH and its acknowledgement
  *     conn_in.c       the packets that a client sends; new connections
  */
@@ -99,6 +100,13 @@ typedef struct Conn    Conn;
 typedef struct ConnRate ConnRate;
 typedef struct Subacks Subacks;
 
+/* The state of conn_ahead.c. */
+typedef struct {
+	TurnTask task;
+	void (*dispatch)(Conn *conn, const MqttPacket *packet);
+	size_t n_seen; /* Of the bytes that the stream keeps, this many have to wait. */
+} ConnAhead;
+
 /* What most connections never need. */
 typedef struct {
 	Conn        *conn;
@@ -115,6 +123,7 @@ typedef struct {
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
+	ConnAhead     ahead;
 	DiskWait     *disk_wait;   /* NULL: no message waits for room on the disk */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
@@ -165,6 +174,7 @@ struct Conn {
 	bool            has_events         : 1; /* conn_events_begin() was called */
 	bool            is_downloading     : 1; /* a large packet may be on its way to the client */
 	bool    skips_messages : 1; /* the client has left while one waited: see conn_publish.c */
+	bool    blocks_backlog : 1; /* it does not acknowledge while it waits: see conn_publish.c */
 	uint8_t outage         : 4; /* the OutageCause for which it is being closed */
 };
 
@@ -202,6 +212,14 @@ conn_is_patient(const Conn *conn)
 	       !client_is_inside(&conn->client);
 }
 
+/* Whether it is paused for a cause that has no end of its own. */
+static inline bool
+conn_waits_in_outage(const Conn *conn)
+{
+	return conn_is_patient(conn) &&
+	       (pause_has(conn->paused, PAUSE_DISK) || pause_has(conn->paused, PAUSE_RIGHTS));
+}
+
 /* Whether the client has closed its side. That is known only after a pause. */
 static inline bool
 conn_has_left(const Conn *conn)
@@ -210,8 +228,8 @@ conn_has_left(const Conn *conn)
 }
 
 /*
- * The cause if the disk has no room for a request of an active client. A client whose acknowledgements
- * would free space has to be read, so it is told. A stalled journal cannot use acknowledgements.
+ * The cause if the disk has no room for a request of an active client. It is OUTAGE_NONE if the
+ * client's acknowledgements would free space, which they cannot while the journal is stalled.
  */
 static inline OutageCause
 conn_blame_disk(const Conn *conn)
@@ -436,6 +454,11 @@ void conn_dispatch_large(Conn *conn, MqttPacket *packet,
 
 /* `bytes` begin with a packet of this size, at least GATE_LARGE_BYTES, or are a part of it. False: it is paused. */
 bool conn_admit_large(Conn *conn, VmqBytes bytes, size_t size);
+
+/* ---- conn_ahead.c ---- */
+
+/* While conn_waits_in_outage(): calls `dispatch` later in this turn for the packets that may overtake. */
+void conn_read_ahead(Conn *conn, void (*dispatch)(Conn *, const MqttPacket *));
 
 /* ---- conn_publish.c ---- */
 

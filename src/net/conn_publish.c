@@ -257,9 +257,11 @@ handle_refusal(Conn *conn, const VmqDraft *draft, const MqttPublish *publish, Vm
 }
 
 static VmqReason
-receive_patiently(const Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
+receive_patiently(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 {
-	publish_set_patient(conn_blame_disk(conn) == OUTAGE_DISK ? draft : NULL);
+	if (conn->blocks_backlog && conn_blame_disk(conn) == OUTAGE_DISK)
+		conn->blocks_backlog = false;
+	publish_set_patient(conn->blocks_backlog ? NULL : draft);
 
 	VmqReason reason = receive_publish(conn, draft, publish);
 
@@ -295,13 +297,31 @@ process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 
 /* ---- waiting for the disk ---- */
 
+/* A client with a backlog must acknowledge something within this time. */
+#define DRAIN_MS 5000
+
+/*
+ * A client may acknowledge nothing until its own message is answered. If its backlog is what fills
+ * the disk, both would wait for ever. So it gets the reason code until that backlog is gone.
+ */
+static bool
+must_go_on_waiting(Conn *conn, DiskWait *wait)
+{
+	if (conn_blame_disk(conn) == OUTAGE_DISK)
+		wait->drained_ms = vmq_now_ms();
+	conn->blocks_backlog = vmq_now_ms() - wait->drained_ms >= DRAIN_MS;
+	return !conn->blocks_backlog && conn_is_patient(conn) && !conn_has_left(conn) &&
+	       !journal_has_room(wait->size, false);
+}
+
 static void
 check_disk_wait(void *data)
 {
 	Conn *conn = data;
 
-	if (!journal_has_room(conn->rare->disk_wait->size, false) && !conn_has_left(conn) &&
-	    outage_is_hidden(conn_blame_disk(conn), &conn->client))
+	stream_watch_ahead(
+		conn->stream); /* Another pause or a shortage of memory may have ended. */
+	if (must_go_on_waiting(conn, conn->rare->disk_wait))
 		return;
 
 	/* Publishing may close the connection, which would free the message. */

@@ -49,6 +49,7 @@ disk_wait_new(const VmqDraft *draft, const MqttPublish *publish, void (*check)(v
 	                            .retain = publish->retain,
 	                            .dup = publish->dup,
 	                            .packet_id = publish->packet_id},
+	                   .drained_ms = vmq_now_ms(),
 	                   .check = check,
 	                   .owner = owner,
 	                   .timer.func = on_timer};

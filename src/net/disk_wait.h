@@ -18,6 +18,9 @@ typedef struct {
 	MqttPublish head;  /* has only the flags and the packet identifier */
 	size_t      size;  /* of `bytes` */
 
+	/* For the owner: when the client last acknowledged a message, or had no backlog. */
+	int64_t drained_ms;
+
 	void (*check)(void *owner);
 	void   *owner;
 	Timer   timer;

@@ -11,7 +11,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/certificates.c src/net/certificates.h src/net/tls_expiry.c \
 	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
 	src/net/conn_publish.c src/net/conn_shed.c src/net/disk_wait.c src/net/disk_wait.h \
-	src/net/outage.c src/net/outage.h \
+	src/net/conn_ahead.c src/net/outage.c src/net/outage.h \
 	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
 	src/net/conn_large.c src/net/input.c src/net/input.h src/net/stream_in.c \
 	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \

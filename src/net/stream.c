@@ -211,7 +211,7 @@ set_events(VmqStream *stream)
 	if (stream->state == STREAM_FINISHING || (stream->state == STREAM_OPEN && stream->reading))
 		events |= EPOLLIN;
 	else if (stream->state == STREAM_OPEN && !stream->has_ended)
-		events |= EPOLLRDHUP;
+		events |= EPOLLRDHUP | (stream->watches_ahead ? EPOLLIN : 0);
 	worker_rewatch(worker_here(), &stream->watch, events);
 }
 
@@ -447,6 +447,22 @@ stream_set_rationed(VmqStream *stream, bool is_rationed)
 	stream->is_rationed = is_rationed;
 }
 
+void
+stream_watch_ahead(VmqStream *stream)
+{
+	stream->watches_ahead = true;
+	if (stream->state == STREAM_OPEN)
+		set_events(stream);
+}
+
+static void
+on_more_while_not_reading(VmqStream *stream)
+{
+	stream->watches_ahead = false;
+	set_events(stream);
+	stream_offer_kept(stream);
+}
+
 static void
 on_ready(Watch *watch, uint32_t events)
 {
@@ -474,6 +490,8 @@ on_ready(Watch *watch, uint32_t events)
 		on_reset(stream, "connection reset");
 	else if (events & EPOLLRDHUP)
 		on_end_while_not_reading(stream);
+	else if (stream->watches_ahead)
+		on_more_while_not_reading(stream);
 }
 
 void
@@ -482,6 +500,7 @@ vmq_stream_set_reading(VmqStream *stream, bool reading)
 	if (stream->reading == reading)
 		return;
 	stream->reading = reading;
+	stream->watches_ahead = false;
 	if (reading && (stream->closed_waits || stream->state == STREAM_RESET)) {
 		stream->closed_waits = false;
 		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);

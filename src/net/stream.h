@@ -118,6 +118,12 @@ VmqBytes stream_get_kept(const VmqStream *stream); /* these bytes */
  */
 bool stream_read_ahead(VmqStream *stream, size_t bytes);
 
+/* While the owner does not read: offers the kept bytes once more, as soon as others could be read. */
+void stream_watch_ahead(VmqStream *stream);
+
+/* The owner may remove packets from the kept bytes, but not in on_bytes(). */
+Buf *stream_change_kept(VmqStream *stream);
+
 /*
  * Sends all waiting bytes and ends the stream. When the other side has ended it, too, or after
  * STREAM_LINGER_MS, the stream is closed and frees itself. Without this wait the kernel would

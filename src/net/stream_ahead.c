@@ -32,3 +32,9 @@ stream_get_kept(const VmqStream *stream)
 {
 	return buf_bytes(&stream->in);
 }
+
+Buf *
+stream_change_kept(VmqStream *stream)
+{
+	return &stream->in;
+}

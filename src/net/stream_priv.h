@@ -43,6 +43,7 @@ struct VmqStream {
 	bool     is_bulk           : 1;
 	bool     has_plan          : 1; /* from stream_expect_packet() to stream_take_packet() */
 	bool     was_large         : 1; /* the last packet */
+	bool     watches_ahead     : 1; /* see stream_watch_ahead() */
 
 	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
 	const VmqStreamEvents *events;

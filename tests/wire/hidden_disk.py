@@ -181,7 +181,8 @@ def a_client_that_falls_silent_while_it_waits_ends_with_its_will(broker):
     watcher = watch_wills(broker)
     fill(broker)
     meter = broker.client("meter", will=WILL, keep_alive=3)
-    meter.publish("kept/a", b"x", 1)
+    for _ in range(30):
+        meter.publish("kept/a", bytes(10000), 1)
     meter.expect_closed(KEEP_ALIVE_TIMEOUT, timeout=20)
     watcher.taken("will", b"gone")
 
@@ -191,32 +192,86 @@ def a_client_that_cannot_send_more_does_not_count_as_silent(broker):
     watcher = watch_wills(broker)
     fill(broker)
     meter = broker.client("meter", will=WILL, keep_alive=3)
-    ids = [meter.publish("kept/a", bytes(1000), 1) for _ in range(160)]
+    meter.publish("kept/a", b"x", 1, id=1)
+    meter.socket.settimeout(1)
+    with contextlib.suppress(TimeoutError):
+        while True:
+            meter.socket.sendall(p.publish(5, "nowhere", bytes(100000)))
     await_pause(broker, "meter")
     silent = broker.client("silent", keep_alive=4)
     silent.expect_closed(KEEP_ALIVE_TIMEOUT, timeout=20)
     watcher.expect_quiet()
     unflag(broker, "full")
-    while ids:
-        packet = meter.receive()
-        assert packet.type == p.PINGRESP or (packet.type, packet.id, packet.reason) == (p.PUBACK, ids.pop(0), 0)
+    while (packet := meter.receive()).type == p.PINGRESP:
+        pass
+    assert (packet.type, packet.id, packet.reason) == (p.PUBACK, 1, 0)
+
+
+def leave_backlog(broker, n):
+    meter = broker.client("meter")
+    for i in range(n):
+        meter.published("kept/a", b"%d" % i, 1)
+    fill(broker)
+    return persistent(broker, "backend", session_present=1)
 
 
 @test
 @config(max_inflight=2)
-def a_client_whose_acknowledgements_would_free_the_disk_gets_the_code(broker):
-    meter = broker.client("meter")
-    for i in range(4):
-        meter.published("kept/a", b"%d" % i, 1)
+def a_waiting_client_takes_its_backlog_and_loses_no_result(broker):
+    backend, ids = leave_backlog(broker, 200), []
+    for i in range(200):
+        job = backend.expect_publish("kept/a", b"%d" % i)
+        ids.append(backend.publish("result/%d" % i, bytes(1000), 1, retain=True))
+        backend.acknowledged(job)
+    await_pause(broker, "backend")
+    unflag(broker, "full")
+    for id in ids:
+        backend.expect_ack(p.PUBACK, id)
+
+
+@test
+@config(max_inflight=2)
+def a_waiting_client_keeps_getting_messages_that_need_no_disk(broker):
+    reader, writer = broker.client("reader"), broker.client("writer")
+    reader.subscribed("live", qos=2)
     fill(broker)
-    backend = persistent(broker, "backend", session_present=1)
-    first = [backend.expect_publish("kept/a", b"%d" % i) for i in range(2)]
-    backend.expect(p.PUBACK, id=backend.publish("result", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
+    id = reader.publish("status", b"x", 1, retain=True)
+    await_pause(broker, "reader")
+    for i in range(100):
+        writer.published("live", b"%d" % i, 1 + i % 2)
+        reader.taken("live", b"%d" % i)
+    unflag(broker, "full")
+    reader.expect_ack(p.PUBACK, id)
+
+
+@test
+@config(max_inflight=2)
+def a_client_that_keeps_its_backlog_until_it_has_an_answer_gets_the_code(broker):
+    backend = leave_backlog(broker, 5)
+    jobs = [backend.expect_publish("kept/a", b"%d" % i) for i in range(2)]
     backend.expect(p.SUBACK, id=backend.subscribe("new"), reasons=[QUOTA_EXCEEDED])
-    for packet in first:
-        backend.acknowledged(packet)
-    for i in (2, 3):
-        backend.taken("kept/a", b"%d" % i)
+    for i in range(2, 5):
+        backend.expect(p.PUBACK, timeout=20, id=backend.publish("result", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
+        backend.acknowledged(jobs.pop(0))
+        jobs.append(backend.expect_publish("kept/a", b"%d" % i))
+    for job in jobs:
+        backend.acknowledged(job)
+    backend.publish("result", b"x", 1, retain=True)
+    await_pause(broker, "backend")
+
+
+@test
+def a_malformed_packet_behind_a_waiting_message_ends_the_connection_in_its_turn(broker):
+    meter = broker.client("meter")
+    fill(broker)
+    id = meter.publish("kept/a", b"x", 1)
+    meter.send(b"\x40\x01\x00")
+    meter.pinged()
+    unflag(broker, "full")
+    while (packet := meter.receive()).type == p.PUBACK:
+        assert packet.id == id
+    assert (packet.type, packet.reason) == (p.DISCONNECT, 0x81)
+    expect_kept(broker, b"x")
 
 
 @test
