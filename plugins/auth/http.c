@@ -31,8 +31,9 @@ typedef struct Service {
 	Approvals *approvals, *superusers;
 	Outage     outages[N_ASK_KINDS];
 	Suspects   suspects[N_ASK_KINDS];
-	Question   controls
-		[N_ASK_KINDS]; /* the last one about a topic that got a yes; all zero: none */
+
+	/* The last two different questions about a topic that got a yes; all zero: none. */
+	Question controls[N_ASK_KINDS][2];
 } Service;
 
 typedef struct {
@@ -168,7 +169,7 @@ question_copy(Question *to, const Question *from)
 static guint
 question_hash(const Question *question)
 {
-	return (vmq_str_hash(question->client_id) * 31 + vmq_str_hash(question->about.topic)) * 8 +
+	return vmq_str_hash(question->client_id) * 31 + vmq_str_hash(question->about.topic) +
 	       question->about.qos * 2u + question->about.retain;
 }
 
@@ -190,32 +191,39 @@ finish_ask(HttpAsk *ask, RightsAnswer answer, const char *why)
 	ask_free(ask);
 }
 
+/* A no proves nothing, as a service may give it without its database. */
 static void
 on_control_answer(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
 {
-	HttpAsk *ask = data;
-	Service *service = ask->service;
-	AskKind  kind = ask->question.kind;
-	bool     has_passed =
-		form_read(service->form, &ask->question, status, body).kind != VERDICT_UNCLEAR;
+	HttpAsk    *ask = data;
+	Service    *service = ask->service;
+	AskKind     kind = ask->question.kind;
+	VerdictKind verdict = form_read(service->form, &ask->question, status, body).kind;
 
-	suspects_note_control(&service->suspects[kind], has_passed);
-	if (!has_passed)
+	if (verdict != VERDICT_NO)
+		suspects_note_control(&service->suspects[kind], verdict == VERDICT_YES);
+	if (verdict == VERDICT_UNCLEAR)
 		outage_note(&service->outages[kind], 0, true, vmq_now_ms());
 	finish_ask(ask, ask->failure, NO_ANSWER);
 }
 
-/* The topic of a control, as long as the service has allowed none. */
+/* The topic of a control, as long as the service has allowed no other question. */
 #define CONTROL_TOPIC "vibemq/probe"
 
-/* A no proves less than a yes, as a service may give it without its database. */
+static bool
+is_same_question(const Question *control, const Question *question)
+{
+	return control->about.topic != NULL && question_hash(control) == question_hash(question);
+}
+
 static void
 send_control(HttpAsk *ask)
 {
-	const Question *granted = &ask->service->controls[ask->question.kind];
+	const Question *controls = ask->service->controls[ask->question.kind];
+	const Question *other = &controls[is_same_question(&controls[0], &ask->question)];
 
-	if (granted->about.topic != NULL) {
-		question_copy(&ask->question, granted);
+	if (other->about.topic != NULL) {
+		question_copy(&ask->question, other);
 	} else {
 		g_free((char *) ask->question.about.topic);
 		ask->question.about.topic = g_strdup(CONTROL_TOPIC);
@@ -225,12 +233,29 @@ send_control(HttpAsk *ask)
 }
 
 static void
+note_topic_answer(const HttpAsk *ask, bool is_yes)
+{
+	const Question *question = &ask->question;
+	Question       *controls = ask->service->controls[question->kind];
+
+	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
+	                     is_yes);
+	if (!is_yes || is_same_question(&controls[0], question))
+		return;
+	question_clear(&controls[1]);
+	controls[1] = controls[0];
+	controls[0] = (Question){0};
+	question_copy(&controls[0], question);
+}
+
+static void
 handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
 {
 	Suspects    *suspects = &ask->service->suspects[ask->question.kind];
 	SuspectState state =
 		!ask->needs_cause ? SUSPECT_UNPROVEN
 				  : suspects_note_failure(suspects, question_hash(&ask->question),
+	                                                  vmq_str_hash(ask->question.client_id),
 	                                                  vmq_now_ms());
 
 	ask->failure = failure;
@@ -253,10 +278,7 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 		handle_topic_failure(ask, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE);
 		return;
 	}
-	suspects_note_answer(&ask->service->suspects[ask->question.kind],
-	                     question_hash(&ask->question));
-	if (kind == VERDICT_YES)
-		question_copy(&ask->service->controls[ask->question.kind], &ask->question);
+	note_topic_answer(ask, kind == VERDICT_YES);
 	if (kind == VERDICT_YES && ask->question.kind == ASK_SUBSCRIBE &&
 	    form_has(ask->service->form, ASK_READ)) {
 		g_autofree char *filter = (char *) ask->question.about.topic;
@@ -413,7 +435,8 @@ clear_service(void *data)
 	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
 		request_target_clear(&service->targets[kind]);
 		suspects_clear(&service->suspects[kind]);
-		question_clear(&service->controls[kind]);
+		question_clear(&service->controls[kind][0]);
+		question_clear(&service->controls[kind][1]);
 	}
 	form_free(service->form);
 }

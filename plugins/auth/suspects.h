@@ -2,12 +2,14 @@
 /*
  * suspects.h - decides whether the HTTP service is down, or fails only for one topic
  *
- * A question that has failed is a *suspect*. When it fails again, the caller sends a *control*: another
- * question, which a working service answers. A suspect is *convicted* when it has failed several times,
- * each time after a control that passed. A control that fails clears all suspects.
+ * A question that has failed is a *suspect*. When it fails again, the caller sends a *control*:
+ * another question, which passes if the service says yes. A suspect is *convicted* when it has
+ * failed several times, each time after a control that passed. A control that fails clears all
+ * suspects.
  *
- * A wrong conviction can cost a message, and a late one only time. So random failures must almost
- * never lead to a conviction.
+ * A wrong conviction can cost a message, and a late one only time. A service whose database is down
+ * may still pass controls from its cache. So a conviction takes minutes instead of seconds if the
+ * service has once allowed the suspect, or if it fails for other clients, too.
  *
  * Threads: one. The caller passes the time.
  */
@@ -15,11 +17,17 @@
 
 #include <vibemq/types.h>
 
+/* All zero at first. */
 typedef struct {
-	GHashTable *by_key; /* NULL: there is no suspect */
+	GHashTable *by_key;  /* NULL: there is no suspect */
+	guint      *allowed; /* the keys of some questions that got a yes; NULL: none */
 	unsigned    n_passed;
 	int64_t     next_control_ms;
-} Suspects; /* all zero at first */
+
+	guint   last_client;      /* of the last failure without a conviction */
+	int64_t alone_after_ms;   /* A failure from this time on does not coincide with that one. */
+	int64_t general_until_ms; /* Several clients have failed together until then. */
+} Suspects;
 
 typedef enum {
 	SUSPECT_UNPROVEN,
@@ -27,9 +35,9 @@ typedef enum {
 	SUSPECT_CONVICTED,
 } SuspectState;
 
-/* `key` is a hash of the question. */
-SuspectState suspects_note_failure(Suspects *suspects, guint key, int64_t now_ms);
-void         suspects_note_answer(Suspects *suspects, guint key);
+/* `key` is a hash of the question, and `client` one of its client identifier. */
+SuspectState suspects_note_failure(Suspects *suspects, guint key, guint client, int64_t now_ms);
+void         suspects_note_answer(Suspects *suspects, guint key, bool is_yes);
 void         suspects_note_control(Suspects *suspects, bool has_passed);
 
-void suspects_clear(Suspects *suspects);
+void suspects_clear(Suspects *suspects); /* frees its memory */

@@ -2,6 +2,7 @@
 #include "suspects.h"
 #include "unit.h"
 
+#define CLIENT   7
 #define PAUSE_MS 1500 /* between two attempts of a client */
 
 /* The question fails up to `most` times. Returns the number of the attempt that convicts it, or 0. */
@@ -9,7 +10,8 @@ static unsigned
 count_attempts(Suspects *suspects, guint key, bool do_controls_pass, unsigned most, int64_t *now_ms)
 {
 	for (unsigned i = 1; i <= most; i++) {
-		SuspectState state = suspects_note_failure(suspects, key, *now_ms += PAUSE_MS);
+		SuspectState state =
+			suspects_note_failure(suspects, key, CLIENT, *now_ms += PAUSE_MS);
 
 		if (state == SUSPECT_CONVICTED)
 			return i;
@@ -26,8 +28,8 @@ START_TEST(a_question_that_fails_between_controls_that_pass_is_convicted_until_i
 
 	ck_assert_uint_eq(count_attempts(&suspects, 1, true, 100, &now_ms), 6);
 	ck_assert_uint_eq(count_attempts(&suspects, 1, true, 100, &now_ms), 1);
-	ck_assert_int_eq(suspects_note_failure(&suspects, 2, now_ms), SUSPECT_UNPROVEN);
-	suspects_note_answer(&suspects, 1);
+	ck_assert_int_eq(suspects_note_failure(&suspects, 2, CLIENT, now_ms), SUSPECT_UNPROVEN);
+	suspects_note_answer(&suspects, 1, false);
 	ck_assert_uint_eq(count_attempts(&suspects, 1, true, 100, &now_ms), 6);
 	suspects_clear(&suspects);
 }
@@ -45,6 +47,37 @@ START_TEST(an_outage_convicts_nothing_and_leaves_no_strikes)
 }
 END_TEST
 
+START_TEST(a_question_that_was_once_allowed_is_convicted_only_after_minutes)
+{
+	Suspects suspects = {0};
+	int64_t  now_ms = 0;
+
+	suspects_note_answer(&suspects, 1, true);
+	ck_assert_uint_eq(count_attempts(&suspects, 1, true, 1000, &now_ms), 300000 / PAUSE_MS + 1);
+	suspects_clear(&suspects);
+}
+END_TEST
+
+START_TEST(so_are_questions_of_several_clients_that_fail_together)
+{
+	Suspects suspects = {0};
+	int64_t  now_ms = 0;
+
+	for (guint client = 1; now_ms < 1000000; client = 3 - client) {
+		SuspectState state =
+			suspects_note_failure(&suspects, client, client, now_ms += 750);
+
+		if (state == SUSPECT_CONVICTED)
+			break;
+		if (state == SUSPECT_NEEDS_CONTROL)
+			suspects_note_control(&suspects, true);
+	}
+	ck_assert_int_ge(now_ms, 300000);
+	ck_assert_int_le(now_ms, 305000);
+	suspects_clear(&suspects);
+}
+END_TEST
+
 START_TEST(many_suspects_share_one_control_a_second)
 {
 	Suspects suspects = {0};
@@ -52,7 +85,7 @@ START_TEST(many_suspects_share_one_control_a_second)
 
 	for (int64_t now_ms = 0; now_ms < 10000; now_ms++) {
 		SuspectState state =
-			suspects_note_failure(&suspects, (guint) now_ms % 1000, now_ms);
+			suspects_note_failure(&suspects, (guint) now_ms % 1000, CLIENT, now_ms);
 
 		n_convicted += state == SUSPECT_CONVICTED && now_ms >= 9000;
 		n_controls += state == SUSPECT_NEEDS_CONTROL;
@@ -76,13 +109,13 @@ START_TEST(a_service_that_fails_for_a_third_of_all_requests_hardly_ever_convicts
 		SuspectState state = SUSPECT_UNPROVEN;
 
 		while (state != SUSPECT_CONVICTED && g_rand_int_range(random, 0, 3) == 0) {
-			state = suspects_note_failure(&suspects, key, now_ms += PAUSE_MS);
+			state = suspects_note_failure(&suspects, key, CLIENT, now_ms += PAUSE_MS);
 			if (state == SUSPECT_NEEDS_CONTROL)
 				suspects_note_control(&suspects,
 				                      g_rand_int_range(random, 0, 3) != 0);
 		}
 		n_convicted += state == SUSPECT_CONVICTED;
-		suspects_note_answer(&suspects, key);
+		suspects_note_answer(&suspects, key, false);
 	}
 	ck_assert_uint_le(n_convicted, 10);
 	suspects_clear(&suspects);
@@ -92,5 +125,7 @@ END_TEST
 UNIT_MAIN("auth-suspects",
           a_question_that_fails_between_controls_that_pass_is_convicted_until_it_is_answered,
           an_outage_convicts_nothing_and_leaves_no_strikes,
+          a_question_that_was_once_allowed_is_convicted_only_after_minutes,
+          so_are_questions_of_several_clients_that_fail_together,
           many_suspects_share_one_control_a_second,
           a_service_that_fails_for_a_third_of_all_requests_hardly_ever_convicts)

@@ -18,10 +18,13 @@ OUTAGE_TEXT = "the HTTP service has not said whether this is allowed: try again"
 
 
 class Failing(Deciding):
-    """Also fails for the login of the user "unlucky"."""
+    """Also fails for the login of the user "unlucky". For the topics in `cached` it always gives that status."""
+    cached = {}
 
     def answer(self, question):
-        return (502, {}) if question["username"] == "unlucky" else super().answer(question)
+        answer = (502, {}) if question["username"] == "unlucky" else super().answer(question)
+        status = self.cached.get(question.get("topic"))
+        return (status, {"result": "allow"}) if status else answer
 
 
 @contextlib.contextmanager
@@ -163,6 +166,47 @@ def a_client_that_closes_or_falls_silent_while_it_waits_ends_with_its_will(broke
     closing.drop()
     silent.expect_closed(KEEP_ALIVE_TIMEOUT, timeout=20)
     assert {watcher.expect(p.PUBLISH, timeout=20).topic for _ in range(2)} == {"closed", "silent"}
+
+
+@test
+@config(limits={"max_inflight": 2})
+def a_waiting_client_keeps_getting_messages(broker):
+    ann, admin = login(broker, "ann"), login(broker, "admin")
+    ann.subscribed("live", qos=1)
+    broker.service.is_down = True
+    id = ann.publish("status", b"", 1)
+    for i in range(100):
+        admin.published("live", b"%d" % i, 1)
+        ann.taken("live", b"%d" % i)
+    broker.service.is_down = False
+    ann.expect(p.PUBACK, timeout=20, id=id, reason=0x10)
+
+
+def outlasts_partial_outage(broker):
+    ann = login(broker, "ann")
+    id = ann.publish("uncached", b"", 1)
+    wait_until(lambda: broker.service.topics("ann").count("uncached") >= 9, 60)     # more than a bad topic needs
+    broker.service.is_down = False
+    ann.expect(p.PUBACK, timeout=20, id=id, reason=0x10)
+
+
+@test
+@within(90)
+def a_service_that_answers_only_from_its_cache_is_down(broker):
+    ann = login(broker, "ann")
+    for topic in "uncached", "cached":
+        ann.published(topic, b"", 1)
+    broker.service.is_down, broker.service.cached = True, {"cached": 200}
+    outlasts_partial_outage(broker)
+    assert broker.service.topics("ann").count("cached") > 4
+
+
+@test
+@within(90)
+def a_service_that_can_only_say_no_is_down(broker):
+    broker.service.is_down, broker.service.cached = True, {"vibemq/probe": 403}
+    outlasts_partial_outage(broker)
+    assert broker.service.topics("ann").count("vibemq/probe") > 4
 
 
 def gets_the_code_for_a_bad_topic(ann):
