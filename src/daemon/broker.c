@@ -140,6 +140,8 @@ vmq_set_cut_off(bool is_cut_off)
 {
 	broker.is_cut_off = is_cut_off;
 	conns_set_cut_off(is_cut_off);
+	if (is_cut_off && core_limits()->hide_outages)
+		listeners_refuse_meanwhile();
 	if (broker.state == BROKER_READY)
 		notify_status(name_ready_state());
 }

@@ -218,6 +218,12 @@ acceptor_bind(const char *text, bool ipv6_only, bool shares_port, GError **error
 	return fd;
 }
 
+bool
+acceptor_set_refusing(int fd, bool is_refusing)
+{
+	return (is_refusing ? shutdown(fd, SHUT_RD) : listen(fd, LISTEN_BACKLOG)) == 0;
+}
+
 const char *
 acceptor_get_bound(int fd)
 {

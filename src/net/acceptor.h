@@ -19,6 +19,12 @@
  */
 int acceptor_bind(const char *address, bool ipv6_only, bool shares_port, GError **error);
 
+/*
+ * Lets a TCP socket of acceptor_bind() refuse connections, or listen again. It stays bound to its
+ * port, unless that was 0. False: another socket listens there by now, and errno is set.
+ */
+bool acceptor_set_refusing(int fd, bool is_refusing);
+
 /* The address of a socket, with its port. Interned. */
 const char *acceptor_get_bound(int fd);
 

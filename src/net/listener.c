@@ -20,8 +20,9 @@
 #include <vibemq/log.h>
 
 typedef enum {
-	LISTENER_CLOSED, /* it has no socket; its connections may still exist */
-	LISTENER_BOUND,  /* by listeners_prepare(); nothing is accepted yet */
+	LISTENER_CLOSED,   /* it has no socket; its connections may still exist */
+	LISTENER_BOUND,    /* by listeners_prepare(); nothing is accepted yet */
+	LISTENER_REFUSING, /* the same, but its socket does not listen */
 	LISTENER_OPEN,
 	LISTENER_CLOSING, /* until each worker has closed its acceptor */
 } ListenerState;
@@ -275,7 +276,7 @@ listeners_discard(void)
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
 		g_clear_pointer(&listener->next_options, g_free);
 		g_clear_pointer(&listener->next_layers, layers_free);
-		if (listener->state == LISTENER_BOUND)
+		if (listener->state == LISTENER_BOUND || listener->state == LISTENER_REFUSING)
 			close_socket(listener);
 	}
 }
@@ -297,7 +298,30 @@ listeners_free(void)
 	end = &first;
 }
 
+void
+listeners_refuse_meanwhile(void)
+{
+	for (Listener *listener = first; listener != NULL; listener = listener->next)
+		if (listener->state == LISTENER_BOUND &&
+		    address_unix_name(listener->address) == NULL &&
+		    !g_str_has_suffix(listener->address, ":0") &&
+		    acceptor_set_refusing(listener->fd, true))
+			listener->state = LISTENER_REFUSING;
+}
+
 /* ---- opening ---- */
+
+/* A broker that cannot have its port ends, as it does at the start. */
+static void
+listen_again(Listener *listener)
+{
+	if (!acceptor_set_refusing(listener->fd, false)) {
+		vmq_error("listener", "cannot listen on %s again, so the broker ends: %s",
+		          listener->address, g_strerror(errno));
+		_exit(EXIT_FAILURE);
+	}
+	listener->state = LISTENER_BOUND;
+}
 
 static void
 on_accepted(VmqStream *stream, void *data)
@@ -398,6 +422,9 @@ listeners_apply(VmqAcceptFunc func)
 {
 	if (on_stream == NULL) /* it is always the same one, and other workers read it */
 		on_stream = func;
+	for (Listener *listener = first; listener != NULL; listener = listener->next)
+		if (listener->state == LISTENER_REFUSING)
+			listen_again(listener);
 	for (Listener *listener = first; listener != NULL; listener = listener->next)
 		if (listener->next_options != NULL && listener->hosts != NULL)
 			want_further_hosts(listener);

@@ -73,6 +73,12 @@ void listeners_apply(VmqAcceptFunc on_stream);
 
 void listeners_discard(void);
 
+/*
+ * Until listeners_apply(), clients wait in the queue of a prepared socket. If that may take long,
+ * this lets TCP refuse them instead, so that they and load balancers try another node.
+ */
+void listeners_refuse_meanwhile(void);
+
 /* Tells net/certificates.h about those of the open listeners. */
 void listeners_note_certificates(void);
 

@@ -2,13 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """full_node.py - with hide_outages, a node whose disk stays full gives up its sessions, and returns when it has room"""
 import contextlib
+import errno
 import itertools
 import shutil
+import socket
 import time
 
 from lib import disks, packet as p
-from lib.cluster import await_hold, await_whole
-from lib.dead_nodes import UNLIMITED, Nodes, await_known, connect, find_session, leave_session, publish, take
+from lib.cluster import address, await_hold, await_whole
+from lib.dead_nodes import (CLIENT_PORT, UNLIMITED, Nodes, await_known, connect, find_session, leave_session, publish,
+                            take)
 from lib.mqtt import Closed
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -78,6 +81,11 @@ def expect_kept(node):
     assert node.status()["state"] == "ready" and not node.logged(GIVES_UP), node.log()
 
 
+def refuses_connections(node):
+    with socket.socket() as client:
+        return client.connect_ex((address(node.i), CLIENT_PORT)) == errno.ECONNREFUSED
+
+
 def await_given_up(node):
     def waits():
         with contextlib.suppress(OSError):
@@ -92,6 +100,7 @@ def its_sessions_fail_over_and_it_returns_with_room_but_does_not_give_up_again(s
     fill(nodes[1])
     publish(nodes[2], b"meanwhile")
     await_given_up(nodes[1])
+    wait_until(lambda: refuses_connections(nodes[1]), 30)
     take(find_session(nodes[2], "meter"), b"before", b"meanwhile")
     await_verdict(nodes[1], "not serving", "has given up its sessions")
     await_verdict(nodes[2], "degraded", "the disk of node1 is full")
