@@ -5,7 +5,7 @@
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* Caps ack_timeout when hellos are timed, as other nodes may have a shorter ack_timeout. */
+/* Hellos are paced as if ack_timeout were at most this, as other nodes may use a shorter one. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -156,8 +156,8 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 }
 
 /*
- * A process started from a copy of a live member's folder must not vote: that disk would vote
- * twice. Returns false if this node or `process` is such a process.
+ * Returns whether to accept votes from `process`. Not if it, or this node, was started from a copy
+ * of a live member's folder: the same disk ID would then vote twice.
  */
 static bool
 may_vote_with(const Agent *agent, uint64_t process)
@@ -288,7 +288,7 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 	agent->has_segments = has_segments;
 }
 
-/* After a hang, restart the timeouts of the other nodes, as their disks may have hung, too. */
+/* When a hang ends, other nodes get a full timeout again, as their disks may have hung, too. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {

@@ -16,9 +16,8 @@
  *
  * - A node acts only on the saved map. So it rejects a journal's former writer, even after a
  *   restart, before it reads that journal.
- * - It writes a journal only while the map names its process, so a restart needs a new epoch. The
- *   exception is a journal for which the saved map lists only this disk, while no proposal to add a
- *   copy is open.
+ * - It writes a journal only while the map names its process, so a restart needs a new epoch. It
+ *   may skip that only if no other node can take over (may_write() in agent_journals.c).
  * - It opens a copy that was on disk at its start only if no listed copy is longer, since the
  *   data folder may have been restored from a backup (agent_compare.c).
  * - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
@@ -104,7 +103,7 @@ typedef struct {
 
 	uint64_t (*random)(void *data);
 
-	/* Returns the ID for a new journal. If this is NULL, random() is used. */
+	/* Returns the ID for a new journal. If this callback is NULL, random() is used. */
 	uint64_t (*draw_journal)(void *data);
 
 	/*
@@ -163,7 +162,7 @@ typedef struct {
 	/* Reports a newer map, before it is saved and takes effect. This callback may be NULL. */
 	void (*on_learned)(void *data, const Map *map);
 
-	/* Reports a change of the saved map, the phase or the hold. This callback may be NULL. */
+	/* Reports a change of the saved map, AgentPhase or AgentHold. It may be NULL. */
 	void (*on_changed)(void *data);
 
 	void (*log)(void *data, AgentLevel level, const char *text);
@@ -184,14 +183,14 @@ typedef struct {
 	void (*probe_disk)(void *data);
 } AgentOps;
 
-/* If the agent's state was lost, this says which cluster the journal on disk belonged to. */
+/* The cluster that the journal on disk belonged to, before the agent's saved state was lost. */
 typedef struct {
 	bool     exists; /* This is false if the journal has never been in a cluster map. */
 	uint64_t id;     /* This is the cluster's ID, or 0 if that is not known. */
 
 	/*
-	 * When the journal was written (ms since 1970). If `id` is 0, any cluster that existed by
-	 * then is assumed to be the former one.
+	 * When the journal was written (ms since 1970). If `id` is 0, any cluster founded by then
+	 * counts as the journal's former cluster.
 	 */
 	uint64_t written_ms;
 } FormerCluster;
@@ -234,7 +233,7 @@ typedef struct {
 	 */
 	uint64_t disk, old_journal;
 
-	/* The cluster that `old_journal` was in, if any. It must not be added to that one again. */
+	/* The cluster that `old_journal` was in, if any. The journal must not re-enter it. */
 	FormerCluster former;
 
 	uint64_t damaged_disk; /* The previous disk ID if damage has forced a new one, or 0. */
@@ -258,9 +257,9 @@ void agent_tick(Agent *agent, int64_t now_ms);
 /* ---- links ---- */
 
 /*
- * These report that the link to another process is up, is down, or is no longer congested. Set
- * `has_ended` if the process's port refuses connections or a different process answers there. The
- * process is then declared dead sooner.
+ * Report that the link to a process is up, is down, or (agent_continue) is no longer congested. Set
+ * `has_ended` if its port refuses connections or a different process answers there; the agent then
+ * declares it dead sooner.
  */
 void agent_link_up(Agent *agent, uint64_t process, int64_t now_ms);
 void agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms);
@@ -365,7 +364,7 @@ void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, 
  */
 void agent_note_unreadable(Agent *agent, uint64_t journal);
 
-/* Returns the cluster's ID, or 0 if there is no map or `journal` still waits to be added to it. */
+/* Returns the cluster's ID, or 0 if there is no map yet or `journal` has yet to enter the map. */
 uint64_t agent_get_cluster_of(const Agent *agent, uint64_t journal);
 
 /* Sends a new snapshot to all replicas. The host calls it after reloading the journal from disk. */
@@ -436,19 +435,13 @@ bool agent_is_stop_prepared(const Agent *agent);
 	"the stop of the whole cluster is prepared, so nothing fails over: stop all nodes, or " \
 	"run `vibemqctl cluster freeze --cancel`"
 
-/*
- * Returns whether this node hears a majority of the voters, or can use the external store. The
- * agent must have a map.
- */
+/* Returns whether the store works and, if built in, most voters are heard. Needs a saved map. */
 bool agent_has_quorum(const Agent *agent);
 
 /* Returns whether this node is leaving, and an exit now would lose a journal or the majority. */
 bool agent_is_indispensable(const Agent *agent);
 
-/*
- * Founds a new cluster without waiting for the seeds. Returns false if this node, or one that it
- * hears, knows a cluster already.
- */
+/* Founds a cluster without waiting for the seeds. Fails if this or a heard node knows one. */
 bool agent_found(Agent *agent);
 
 typedef enum {
@@ -460,12 +453,11 @@ typedef enum {
 } AgentRemoval;
 
 /*
- * Removes a member that is gone for good. If most voters are dead, the map cannot change until the
- * operator has removed every dead member, and all through the same node.
+ * Removes a member that is gone for good. If most voters are dead, the removals take effect only
+ * once the operator has requested one for every dead member, all on the same node.
  */
 AgentRemoval agent_remove(Agent *agent, const char *name, bool force);
 
-/* Returns what agent_remove() would return, without changing anything. */
 AgentRemoval agent_check_removal(const Agent *agent, const char *name, bool force);
 
 typedef enum {
@@ -483,15 +475,15 @@ AgentRestore agent_restore_store(Agent *agent, bool force);
 
 typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGuess;
 
-/* Returns whether a member of the saved map seems up, silent or dead, by its hellos. */
+/* Judges a member of the saved map by its hellos. */
 AgentGuess agent_guess(const Agent *agent, const MapMember *member);
 
 /* Returns whether a disk is slow. `disk` is this node's, or that of a member of the saved map. */
 SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk);
 
 /*
- * Returns whether this node's journal should have a listed replica. It should if the options and
- * the saved map allow it to fail over. The agent must have a map.
+ * Returns whether this node's journal should have a listed replica: replicas are configured, there
+ * are other members, and failover is possible. The agent must have a map.
  */
 bool agent_should_list_replica(const Agent *agent);
 
@@ -502,9 +494,9 @@ bool agent_awaits_repair(const Agent *agent);
 const char *agent_get_store_problem(const Agent *agent);
 
 /*
- * Returns the newest known map version whose members and writers equal those of the saved map,
- * which must exist. A link pauses until the receiver has the sender's map version. Using this
- * version avoids that pause while a map is being saved that changes only replicas or votes.
+ * Returns the newest known map version with the same members and writers as the saved map, which
+ * must exist. A link pauses until the receiver has the sender's map version. By counting this
+ * version as present, a node need not pause while it saves a change of only replicas or votes.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 

@@ -8,15 +8,16 @@
  * that map, and has reported in a hello how far its copy reaches. A disk with a longer copy gets
  * the journal, since its extra units may have been acknowledged.
  *
- * The writer goes on without a dead disk, as in a failover. With `sync: 1s` its own copy probably
- * lacks units, so it first waits takeover_after for that disk. The map records such a *skipped*
- * disk before the journal is opened (agent_damage.c).
+ * The writer does not wait for a dead node, unless `sync: 1s` may have cut its own copy short; then
+ * it waits up to takeover_after. A disk that has not answered is recorded in the map as *skipped*
+ * before the journal is opened, so that its copy is checked when it returns (agent_damage.c).
  */
 #include "agent/agent_priv.h"
 
 /*
- * Returns whether a node has reported how far its copy reaches, for this comparison. A node whose
- * map is newer than ours does not count: it may be the writer by now, and writers do not report.
+ * Returns whether a node has reported its copy's length since it saved the map that began this
+ * comparison. A node with a newer map than ours does not count: it may be the journal's writer by
+ * now, and a writer's hellos omit that length.
  */
 static bool
 has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)

@@ -66,9 +66,9 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how far another copy must reach to replace ours without loss. Normally that is as far as
- * ours is known to be acknowledged. If ours is unreadable and `sync: 1s` is set, it is our full
- * length, as the former writer's disk may lack acknowledged units.
+ * Returns how far another copy must reach to replace ours without loss: normally to the last unit
+ * that we know was acknowledged. If ours is unreadable and `sync: 1s` is set, it must reach our
+ * end, as the other copy may be the former writer's, which a crash can have cut short.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -107,7 +107,10 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 		comparison->successor = member->process;
 	}
 
-	/* If the best copy is too short, use it only if all disks answered and it is not empty. */
+	/*
+	 * A copy that may lack acknowledged units is used only if it is not empty, and no disk that
+	 * has yet to answer could offer a longer one.
+	 */
 	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
 	    (comparison->awaited != 0 || comparison->extent.round == 0))
 		comparison->successor = comparison->further = 0;
@@ -117,7 +120,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a writer skipped our copy, and went on from a copy shorter than `extent`. */
+/* Returns whether a writer skipped our copy, and opened one that is shorter than `extent`. */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {
@@ -130,7 +133,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* The last units of a clean stop are never replicated, so they are not a surplus. */
+	/* A clean stop writes last units that are never replicated. Do not count those. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

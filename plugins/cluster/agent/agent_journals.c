@@ -2,7 +2,7 @@
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
 #include "agent/agent_priv.h"
 
-/* A node that is heard but confirms no data gets no new replica for this many ack_timeouts. */
+/* A node that sends hellos but no receipts gets no new replica for this many ack_timeouts. */
 #define SHUNNED_FOR 5
 
 static Holding *
@@ -125,11 +125,12 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 		return true;
 
 	/*
-	 * The map names another process. If that was an earlier run on this disk, and no other disk
-	 * is listed, nobody can take over. So this run may write without a new epoch, once it has
-	 * listened for a newer map (an operator may have removed this node). Two cases still need a
-	 * new epoch. A draining journal may have retired by now. And if failover is possible, our
-	 * map may come from a backup, and omit a replica that was listed later.
+	 * If the map names an earlier run on this disk and lists no other disk, nobody can take
+	 * over. So we may start writing without a new epoch, unless: the journal is draining, so it
+	 * may have retired by now; our proposal to list a replica is open (`adding_in`), so it may
+	 * have succeeded; or failover is possible, so our map may be from a backup and omit a
+	 * replica. If there are other members, we first wait ack_timeout for a newer map, as an
+	 * operator may have removed this node.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -244,10 +245,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/*
- * Returns whether our copy of a journal may be deleted. A copy that is no longer listed is still
- * kept while the journal's writer is not heard.
- */
+/* Returns whether we may delete our copy. An unlisted one is kept while the writer is silent. */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -263,7 +261,7 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
 
-	/* A copy with a surplus (agent_damage.c) is never updated, so it gets no grace period. */
+	/* A copy with units that the writer lacks is never updated, so skip the grace period. */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }

@@ -62,7 +62,7 @@ begin_failover(const Agent *agent, const Map *old, const MapJournal *entry)
 	note_failover(agent, AGENT_LOG_WARN, entry->origin, text);
 	if (!g_hash_table_contains(agent->failovers, &entry->id))
 		g_hash_table_add(agent->failovers, g_memdup2(&failover, sizeof(failover)));
-	if (entry->writer_disk != agent->self.disk) /* for ours, see agent_note_sessions() */
+	if (entry->writer_disk != agent->self.disk) /* else agent_note_sessions() logs it */
 		log_takeover(agent, entry, "sessions");
 }
 

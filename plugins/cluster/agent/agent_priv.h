@@ -19,7 +19,7 @@ typedef struct {
 	AgentSpace space;
 	int64_t    full_ms; /* The node has served with a full disk since this time. */
 
-	/* `asks`: the node now asks others to take its journal over. `has_asked`: it did so. */
+	/* Whether the node asks others to take over now, and has asked since it last gave up. */
 	bool asks, has_asked;
 
 	/* The next three fields are saved to disk, together with the map. */
@@ -68,9 +68,9 @@ struct Agent {
 	bool has_adopted;
 
 	/*
-	 * `n_changes` counts the changes of the fields that are saved to disk. `n_saving` is its
-	 * value when the last save began, and `n_saved` the count that is on disk. Votes and swaps
-	 * wait in `outbox` until all earlier changes are on disk.
+	 * `n_changes` counts changes to the fields that are saved to disk. `n_saving` is its value
+	 * when the last save began, and `n_saved` the value that the last finished save covers.
+	 * Votes and swaps wait in `outbox` until all earlier changes are on disk.
 	 */
 	uint64_t n_changes, n_saving, n_saved;
 	int64_t  saving_ms;
@@ -78,10 +78,7 @@ struct Agent {
 	Map     *saving;
 	Map     *map; /* This is the newest map that is on disk. The agent acts only on it. */
 
-	/*
-	 * The version of the newest known map with the same members and writers as `map`. It may be
-	 * lower than `map->version`; agent_get_peers_version() returns the higher of the two.
-	 */
+	/* See agent_get_peers_version(), which returns this or `map->version` if that is higher. */
 	uint64_t alike_version;
 
 	GQueue outbox;
@@ -163,16 +160,16 @@ void        agent_log_changes(const Agent *agent, const Map *old, const Map *map
 
 void agent_send_to_all(Agent *agent, VmqBytes message);
 
-/* Send `agent->out` or a hello, respectively, to `process`. If that is 0, all nodes get it. */
+/* Send `agent->out`, or a hello (agent_greet), to `process`; 0 means all nodes. */
 void agent_send_out(Agent *agent, uint64_t process);
 void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
-/* Call this with each new map. It keeps `carried` from entering its former cluster again. */
+/* Call with each new map. Drops `carried` if the map is of the cluster that it was in before. */
 void agent_check_former(Agent *agent, const Map *map);
 
-/* Chooses a new writer, as our copy is unreadable. The result is in `holding->comparison`. */
+/* Our copy is unreadable: chooses the next writer, and stores it in `holding->comparison`. */
 void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding);
 
 /* Returns whether our copy has a *surplus*: units that a new writer lacked when it took over. */
@@ -208,7 +205,7 @@ bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 
 /* ---- agent_room.c: giving up the journal for a full disk ---- */
 
-/* Call this when `latest` changes. It notes whether the journal was taken over as requested. */
+/* Call when `latest` changes. If our journal was taken over as we asked, starts to await room. */
 void agent_note_giving_up(Agent *agent);
 
 /* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
@@ -216,7 +213,7 @@ void agent_note_giving_up(Agent *agent);
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 
-/* Returns whether the heard voters are a majority only if those with slow disks are counted. */
+/* Returns whether the voters that we hear have no majority without those that have slow disks. */
 bool agent_needs_slow_voter(const Agent *agent);
 
 /* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
@@ -231,10 +228,7 @@ void agent_flush(Agent *agent);
 /* Updates `alike_version`. Call it after `latest` or `map` has changed. */
 void agent_compare_maps(Agent *agent);
 
-/*
- * Cancels an operator's request to remove a member if that member has left the map, or is heard
- * again. The operator meant to remove a dead node, not one that has returned.
- */
+/* Cancels requests to remove members that have left the map, or have turned out to be alive. */
 void agent_forget_removals(Agent *agent);
 void agent_clear_outbox(Agent *agent);
 

@@ -89,7 +89,10 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 		          "sessions: free some space, and it returns by itself");
 	room->has_asked |= room->asks;
 
-	/* A new journal waits until our copy of the old one, which takes space, is unlisted. */
+	/*
+	 * Take a new journal only once there is room, and our copy of the old journal is unlisted:
+	 * until then that copy takes up space.
+	 */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {
 		room->journal = 0;

@@ -336,7 +336,7 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* A silent seed that gossips may found a cluster itself, so `cluster found` is not advised then. */
+/* Omits the advice `cluster found` if a seed gossips: it is alive, and may found one itself. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {
@@ -392,7 +392,7 @@ explain_founding(const Agent *agent, GString *text)
 	                      "`vibemqctl cluster found`");
 }
 
-/* Names the missing voters. It suggests `cluster remove` only if all of them count as dead. */
+/* Appends the missing voters to `text`, and suggests `cluster remove` only if all are dead. */
 static void
 explain_majority(const Agent *agent, GString *text)
 {

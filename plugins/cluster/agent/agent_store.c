@@ -8,8 +8,8 @@
 #define DOUBLINGS 4
 
 /*
- * This replaces DOUBLINGS if a voter with a slow disk is needed. A retry starts a new ballot, so
- * that voter's answer would never count if the retries came too quickly.
+ * Used instead of DOUBLINGS if the majority needs a voter with a slow disk. Each retry aborts the
+ * running ballot, so quick retries would never leave that voter time to answer.
  */
 #define SLOW_DOUBLINGS 9
 
@@ -123,7 +123,7 @@ contradicts(const Map *map, const Map *known)
 	return map_is_of_other_history(map, known);
 }
 
-/* Rejects a map that contradicts ours. We would delete our copies of journals that it lacks. */
+/* Rejects a map that contradicts ours, as following it could delete our copies of journals. */
 static bool
 check_history(Agent *agent, const Map *map)
 {
@@ -148,10 +148,9 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * This node has voted for a map that may have added a second member to its cluster, so it
-	 * must not simply leave. It moves to `other` if the first member of its cluster has moved
-	 * there. It also moves if that member is dead and `other` has had several members, because
-	 * such a cluster never joins ours.
+	 * We have voted for a map that may have given our cluster a second member, so we must not
+	 * leave on our own. Move to `other` if our cluster's first member has moved there. Also
+	 * move if that member is dead and `other` was shared: such a cluster never joins ours.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -409,8 +408,9 @@ try_founding(Agent *agent)
 }
 
 /*
- * Call this before proposing `next`. Our writers start to wait for the replicas that it lists, as
- * the swap may succeed unnoticed. `adding_in` is saved, so that this is known after a restart.
+ * Call this before proposing `next`. The swap may succeed without our learning of it, so our
+ * writers must wait from now on for the replicas that `next` lists. `adding_in` is saved so that a
+ * restarted node knows of the open proposal, too.
  */
 static void
 expect_copies(Agent *agent, const Map *next)

@@ -5,9 +5,9 @@
  * A dead member is dropped from the map (store/map.h) when nothing depends on it any more. The map
  * then records it as *lost*, until it returns, an operator removes it, or it is replaced.
  *
- * A lost node counts as replaced when the map has Map.full_size members again: the most that were
- * alive at once. While a node is lost, a member that leaves does not lower that number. So a member
- * that leaves and rejoins for a restart is not mistaken for a replacement.
+ * Map.full_size is the most members that were alive at once. A lost node counts as replaced when
+ * the map has that many again. While a node is lost, a member that leaves does not lower full_size;
+ * otherwise a member that leaves and rejoins for a restart would look like a replacement.
  *
  * This module does no I/O and reads no clock.
  */

@@ -14,8 +14,8 @@ writes_journal(const Map *map, uint64_t disk)
 }
 
 /*
- * Counts the voters. If there are three, one that is leaving and writes no journal is not counted.
- * It votes only until the other two have unlisted their replicas (postpone_leaving() in plan.c).
+ * Counts the voters, but not a leaving third one whose journal has retired. That one keeps its vote
+ * only until the other two have unlisted their replicas (postpone_leaving() in plan.c).
  */
 static unsigned
 count_voters(const Map *map)
@@ -149,7 +149,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may get a replica. `keeps_copies`: it stays a member if it stops. */
+/* Returns whether `member` may get a replica. `keeps_copies`: it would keep it through a stop. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -207,10 +207,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica. That is normally `best`, the caller's choice. If `best`
- * is 0, or its hellos are late and it is not being sent a copy, another member with late hellos may
- * be chosen, preferably one that is being sent a copy. Otherwise, when all nodes are overloaded,
- * each late hello would restart the copying or leave the writer without a replica.
+ * Returns the disk for the first replica: normally `best`, the caller's choice. But when all nodes
+ * are overloaded, hellos come late, and that must not restart the copying or leave us without a
+ * replica. So if `best` is 0, or is late itself and gets no copy yet, prefer a late member that is
+ * already being sent a copy. If `best` is 0, any late member will do.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,

@@ -13,11 +13,11 @@
  * A replica leaves a slow disk (speed.h) if another member is as good by those criteria. A slow
  * disk gets a new replica only as a last resort.
  *
- * A replica is listed only if the option `takeover` is on, and the store could still change the map
- * both after the writer's death, to fail over, and after the replica's, to drop it. Otherwise, as
- * with two nodes and the built-in store, the replica still gets its copy, but the writer does not
- * wait for it when it is silent, and nothing fails over. Two kinds of writers may list a replica
- * that they could not drop: one that stops, and one without a disk that has no other replica.
+ * A replica is listed only if the option `takeover` is on, and the map could still change if either
+ * node died: to fail over from the writer, or to unlist the replica. (The replica's death is not
+ * considered if the writer is stopping, or has neither a disk nor another replica.) An unlisted
+ * replica, as with two nodes and the built-in store, still gets its copy. But the writer does not
+ * wait for it when it is silent, and nothing fails over.
  *
  * A silent replica is dropped in the same change that lists its replacement, so nothing is
  * acknowledged with only one copy. The last replica is dropped only if no other node can take its

@@ -221,9 +221,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * Marks stopping members as leaving in `view`, so that they are not chosen as voters. A member that
- * votes now is marked only once some member is leaving and has a successor. That way all stopping
- * nodes lose their votes in one change of the map; a stop may be too short for several.
+ * Marks stopping members as leaving in `view`, a scratch copy of the map, so that they get no vote.
+ * Current voters are marked only once some member really leaves and has a successor. Then all lose
+ * their votes in one change of the map, as a stop may be too short for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -263,9 +263,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Lets a leaving member keep its vote if only two voters would remain, because two can neither fail
- * over nor drop a replica. It keeps the vote until its journal has retired and the other two have
- * unlisted their replicas. Both must be heard, as they are the majority once it exits.
+ * Lets a leaving member keep its vote if only two voters would remain, as two can neither fail over
+ * nor unlist a dead replica. It keeps it until its journal has retired and the two have unlisted
+ * their replicas. This applies only if both are heard, as they are the majority once it exits.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -338,8 +338,8 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 			return false;
 
 	/*
-	 * It may be our own vote that keeps a replica from being listed. So wait at least until the
-	 * map shows this node as leaving, which lets that vote move to another node.
+	 * A replica cannot be listed while the majority needs our vote. That vote can move only
+	 * once the map shows us as leaving, so wait at least until then.
 	 */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
@@ -378,7 +378,7 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
-/* This also raises the epoch, so a skipped disk accepts no data until it has saved the record. */
+/* Raises the epoch, too, so that a skipped node must save this map before it accepts data. */
 static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
@@ -465,9 +465,9 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * Returns whether this node should become the writer. It replaces a live writer only if this
- * process has received the copy. A copy that was found on disk would have to be compared first
- * (agent_compare.c), and that might hand the journal back to the old writer again and again.
+ * Returns whether this node should become the writer. It replaces a live writer that asks for that
+ * only if our copy was received during this run. A copy from before the start would be compared
+ * first (agent_compare.c), which might hand the journal back to the old writer again and again.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
@@ -491,7 +491,10 @@ should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holdi
 	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
 }
 
-/* Returns whether all others have saved this map, and none has a copy of an orphaned journal. */
+/*
+ * Returns whether all others have saved this map, and none has a copy of an *orphan*: a journal
+ * whose listed disks have all left the cluster.
+ */
 static bool
 has_nobody_a_copy(const Plan *plan)
 {

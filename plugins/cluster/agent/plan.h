@@ -9,12 +9,12 @@
  * - A member without an active journal adds one, with its replicas.
  * - A writer updates the in-sync set (placement.h), lets its journal drain when it leaves, and
  *   removes the journal when it is empty.
- * - A restarted writer enters its new process as the writer.
+ * - A restarted writer puts the ID of its new process into the journal's entry.
  * - If another listed copy is more complete than a new writer's own, the writer passes the journal
  *   to the node with that copy. The journal then drains.
  * - A writer that cannot read its copy does the same, and unlists that copy.
  * - A new writer records the listed copies that it could not compare with its own as *skipped*.
- *   The node of such a copy removes that record (agent_damage.c).
+ *   The skipped node removes that record once it has checked its copy (agent_damage.c).
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
  * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.
@@ -53,9 +53,8 @@ typedef struct {
 	ReplicaExtent extent;
 } Comparison;
 
-/* This says whether the host has read the copy of a journal that this node has taken over. */
 typedef enum {
-	LOAD_DONE,    /* The host has read the copy and appended to it, or there is none. */
+	LOAD_DONE,    /* The copy was read and appended to, or there was no copy to read. */
 	LOAD_PENDING, /* The copy may turn out to be damaged, so the other copies stay listed. */
 	LOAD_FAILED,  /* The copy is unreadable. Holding.comparison names the next writer. */
 } LoadState;
