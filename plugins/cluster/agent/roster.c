@@ -2,7 +2,7 @@
 /* roster.c - the failure detector: tracks the other nodes, and guesses which are dead */
 #include "agent/roster.h"
 
-/* A hello lists the processes that are heard, and those that have ended. This limits each list. */
+/* The most entries in each of a hello's two lists: the heard processes, and the ended ones. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
 /* After a gap in its hellos, a process counts as slow for this many ack_timeouts. */

@@ -63,7 +63,7 @@ typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
 
-	/* These are the newest map version that the sender knows, and the one on its disk. */
+	/* `version` is the newest map that the sender knows; `saved_version` is on its disk. */
 	uint64_t version, saved_version;
 
 	uint64_t flags;
@@ -98,7 +98,7 @@ typedef struct Contact {
 	int64_t sign_ms;
 
 	int64_t vouched_ms; /* Another node last reported hearing it at this time; 0 if never. */
-	int64_t apart_ms;   /* Since this time other nodes hear it, but this one does not; or 0. */
+	int64_t apart_ms;   /* Since when only other nodes have heard it; otherwise 0. */
 
 	/*
 	 * Until this time, this node places no new replica on the process. It is set when the
@@ -108,8 +108,8 @@ typedef struct Contact {
 
 	bool is_loss_reported; /* This node has already reported the process's HELLO_FOUND_LOSS. */
 
-	bool            is_in_map;    /* Only roster_update() uses this, while it runs. */
-	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
+	bool            is_in_map; /* Only roster_update() uses this, while it runs. */
+	struct Contact *next_of_disk;
 } Contact;
 
 /* Only roster.c changes these fields, except a Contact's `shunned_ms` and `is_loss_reported`. */
@@ -127,7 +127,7 @@ void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,
                  int64_t takeover_after_ms, int64_t now_ms);
 void roster_clear(Roster *roster);
 
-/* Sets the current time. If this process was frozen, the gap is not held against the others. */
+/* Sets the time. If this process was frozen, that time does not count as the others' silence. */
 void roster_set_time(Roster *roster, int64_t now_ms);
 
 /* Restarts the timeouts after which the other processes count as dead. */
@@ -147,7 +147,7 @@ void roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ende
 
 void roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out);
 
-/* Reads a hello from after its type byte. Returns the sender's contact, or NULL if malformed. */
+/* Parses a hello, without its type byte. Returns the sender's contact, or NULL if malformed. */
 const Contact *roster_take_hello(Roster *roster, uint64_t process, Reader *in);
 
 bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts NULL */

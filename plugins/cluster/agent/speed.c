@@ -31,17 +31,17 @@
 /* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* To recover, a disk must stay quick for as long as it was slow. This is the limit of that time. */
+/* To count as normal again, a disk must stay quick as long as it was slow, but at most this. */
 #define PROBATION_MS  5000
 #define MAX_DOUBLINGS 6 /* Each relapse doubles the time to recover, up to this many times. */
 
 /* It is a *relapse* if a disk is slow again within this time after it has recovered. */
 #define RELAPSE_MS 600000
 
-/* These are counts of the other members that are heard and can probe their disks. */
+/* Counts only the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	/* These count the disks at least QUICK_FACTOR and SLOW_FACTOR times as fast as ours. */
+	/* How many are at least QUICK_FACTOR, and SLOW_FACTOR, times as fast as our disk. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 

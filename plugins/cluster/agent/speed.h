@@ -2,11 +2,11 @@
 /*
  * speed.h - finds out whether this node's disk is much slower than those of the other nodes
  *
- * Real writes are no fair measure, as their time depends on a node's load. So when one has to wait,
- * the node *probes* its disk: it writes and syncs a file of a fixed size. If that takes long, it
- * asks the others to probe their disks, too. They report their times in their *hellos*
- * (heartbeats). If all disks are equally slow or busy, none counts as slow. A healthy idle cluster
- * does not probe.
+ * The duration of ordinary writes depends on a node's load, so it cannot be compared. Instead, when
+ * a write is delayed, the node *probes* its disk: it writes and syncs a file of a fixed size. If
+ * that takes long, it asks the others to probe their disks, too. They report their times in their
+ * *hellos* (heartbeats). If all disks are equally slow or busy, none counts as slow. A healthy idle
+ * cluster does not probe.
  *
  * Each node judges only its own disk, and reports the verdict in its hellos. The others then put
  * replicas (placement.h) and the files of long queues (segments/jobs.h) elsewhere if they can.
@@ -35,7 +35,7 @@ typedef struct {
 	SpeedVerdict verdict;
 	SpeedStep    step;
 
-	/* The time when SPEED_COMPARING ends, or the earliest time when SPEED_RESTING may end. */
+	/* In SPEED_COMPARING, when to stop waiting; in SPEED_RESTING, when to allow a probe. */
 	int64_t next_ms;
 
 	/* The next four fields describe the latest probe. */

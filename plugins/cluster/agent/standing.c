@@ -3,8 +3,8 @@
 #include "agent/standing.h"
 
 /*
- * A caller answers the roll call itself if nobody else has done so for OPEN_FOR ack_timeouts. It
- * must also have read the store OPEN_FOR_READS times during that wait.
+ * A node answers an open roll call itself once it has waited OPEN_FOR ack_timeouts for an answer,
+ * and has read the store OPEN_FOR_READS times meanwhile.
  */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3

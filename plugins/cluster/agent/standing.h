@@ -2,11 +2,12 @@
 /*
  * standing.h - decides whether a node that reaches too few others is isolated, or the last survivor
  *
- * An external store, such as etcd, would let either kind of node change the map (store/map.h), but
- * only a survivor should. To find out which it is, the node writes a *roll call* into the map. Any
- * node that reaches enough members, or is a known survivor, writes an answer there. If none does,
- * the others are dead or isolated, too. A caller then answers the call itself, and so becomes the
- * survivor. Compare-and-swap lets only one caller do that.
+ * Such a node may be cut off from a working cluster (*isolated*), or the others may be dead (it is
+ * a *survivor*). Only a survivor should change the map (store/map.h), but an external store, such
+ * as etcd, would let both. So the node writes a *roll call* into the map. Any node that reaches
+ * enough members, or is a known survivor, writes an answer there. If none does, the others are dead
+ * or cut off, too. The caller then answers its own call, and so becomes the survivor.
+ * Compare-and-swap lets only one caller do that.
  *
  * The built-in store needs no roll call, as a minority cannot change its map.
  *

@@ -11,7 +11,7 @@
 
 #define PART_BYTES ((size_t) 128 * 1024)
 
-/* A journal is adopted after all if its node asks for it, but then is unreachable this long. */
+/* If a node that is fetching its journal stays unreachable this long, we adopt the journal. */
 #define LENT_MS 60000
 
 typedef enum {
@@ -25,7 +25,7 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray              *answered, *lenders; /* IDs of processes that replied, or have a copy */
+	GArray              *answered, *lenders; /* processes that replied; those with a copy */
 	int64_t              due_ms;             /* deadline for the answers, or 0 */
 
 	/* These describe the newest copy of this node's journal that another node has offered. */
@@ -39,7 +39,7 @@ typedef struct {
 	char       *name;
 	GBytes     *units;
 	OrphanState state;
-	uint64_t    journal; /* the journal's ID, set in ORPHAN_WRITING */
+	uint64_t    journal; /* its ID; 0 before the first ORPHAN_WRITING */
 	uint64_t    version;
 	uint64_t    borrower; /* the returned node's process, if it is fetching the journal; or 0 */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */
@@ -89,9 +89,9 @@ on_written(void *data, uint64_t journal, bool has_failed)
 }
 
 /*
- * Stores the orphaned journal as a replica. The journal's ID is normally the hash of the dead
- * node's name, since peers have queued messages under that name. A random ID is used instead if
- * that node is a member again, if the map already has that ID, or if this is a retry.
+ * Stores the dead node's journal as a local replica. Its ID is normally the hash of that node's
+ * name, since peers have queued messages under that name. A random ID is used instead if that node
+ * is a member again, if the map already has that ID, or if this is a retry.
  */
 static void
 write_replica(Adoption *adoption, Orphan *orphan)
@@ -109,7 +109,7 @@ write_replica(Adoption *adoption, Orphan *orphan)
 	keeper_sync(adoption->keeper, orphan->journal, on_written, adoption);
 }
 
-/* Returns whether the orphan's node is fetching it, or is starting and may still ask for it. */
+/* Returns whether the journal's node is back and fetches it, or is starting and may yet do so. */
 static bool
 is_wanted(const Adoption *adoption, Orphan *orphan)
 {
@@ -329,8 +329,9 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 }
 
 /*
- * Advances the recall. At its end, the nodes that offered a copy are told that they may delete it.
- * That waits until the map lists a replica of our journal, which proves that it is fully written.
+ * Advances the recall, and finally tells the nodes that offered a copy that it is over. They delete
+ * a copy that we have started from, so we first wait until the map lists a replica of our journal,
+ * which proves that the journal is fully written.
  */
 static void
 tend_recall(Adoption *adoption)

@@ -7,10 +7,10 @@
  * them. It stores the journal as a replica, adds it to the map so that its sessions are handed out,
  * and removes the folder.
  *
- * The dead node may return with an older state of the same journal, and clients would then get
- * messages from both. So a node whose journal was written without a map first *recalls* it: it asks
- * the others for a later state, and starts with that. If this fails, the journal is adopted after
- * all, and the sessions are merged.
+ * The dead node may return with an older version of the same journal, and clients would then get
+ * messages from both versions. So a starting node whose journal was written without a map first
+ * *recalls* it: it asks the others for a newer version, and starts from that. If the recall fails,
+ * the newer version is adopted as above, and the sessions of both are merged.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -34,8 +34,8 @@ void adoption_free(Adoption *adoption);
 void adoption_recall(Adoption *adoption, const Introductions *introductions, uint64_t version);
 
 /*
- * Returns whether the broker may start, and only then may own_journal_tend() be called. It returns
- * false while the recall is running. A recall is given up after join_timeout without progress.
+ * Returns false while the broker's start must wait for the recall; do not call own_journal_tend()
+ * then. The recall is given up after join_timeout without progress.
  */
 bool adoption_lets_start(Adoption *adoption, OwnJournal *own);
 

@@ -78,8 +78,8 @@ on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
 
 /*
  * Answers ReplicatorOps.sync. OK promises that the replicator knows every segment that this node
- * still needs. So the answer is AWAY while the node starts (old replicas may name other segments),
- * while it stops, and while a spool still holds the records of a session that has moved away.
+ * needs. We cannot promise that, and answer AWAY, while the node starts (old replicas may name
+ * other segments), while it stops, or while a moved session's records are still queued for a peer.
  */
 static void
 on_synced(void *data)
@@ -113,7 +113,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 	const Agent *agent = ((const Backlogs *) data)->agent;
 	uint64_t     process = agent_find_heard(agent, member, is_stopping);
 
-	/* After `cluster freeze`, stopping members stay in the map, so treat them as running. */
+	/* After `vibemqctl cluster freeze`, a stopping member stays, so it counts as running. */
 	*is_stopping &= !agent_is_stop_prepared(agent);
 	return process;
 }

@@ -19,30 +19,30 @@
 #define CHANNEL_SETUP   "VMQ_STAND_IN_SETUP"
 
 typedef enum {
-	/* The node sends the following types to the stand-in. */
+	/* From the node to the stand-in: */
 
 	/* `bytes` lists the journals in version `number` of the cluster map. */
 	CHANNEL_DIRECTORY = 1,
 
 	CHANNEL_RELEASE, /* All replicas have stored the journal up to position `number`. */
 
-	/* The slowest replica is at the position `number` (see tap_get_pace()). */
+	/* The slowest replica is at position `number`. A snapshot pauses if it is far ahead. */
 	CHANNEL_PACE,
 
 	CHANNEL_SNAPSHOT,
 
-	/* The stand-in sends the following types to the node. */
+	/* From the stand-in to the node: */
 	CHANNEL_ADDRESS, /* `bytes` is the address at which the stand-in accepts links. */
 
-	/* `bytes` continues the journal, which is now complete up to the position `number`. */
+	/* `bytes` is the next journal data. With it, the journal reaches position `number`. */
 	CHANNEL_UNITS,
 
 	CHANNEL_EMPTY,    /* The stand-in has handed everything over (drain.h). */
 	CHANNEL_SESSIONS, /* The stand-in has restored `number` sessions. */
 
 	/*
-	 * Asks for data of the segment (a file of a long queue) that `bytes` names, from the offset
-	 * `number` on. The stand-in waits for the answer before it asks again.
+	 * Asks to read a segment (a file of a long queue). `bytes` is its name, and `number` the
+	 * offset. The stand-in waits for the answer before it asks again.
 	 */
 	CHANNEL_READ,
 

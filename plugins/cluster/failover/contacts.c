@@ -35,10 +35,7 @@ typedef struct {
 	int64_t   heard_ms, dial_ms;
 	unsigned  n_failed;
 
-	/*
-	 * `bulk_bytes` counts the journal data queued on `best`. It is reset once all of that is
-	 * sent, which is when link_get_sent() reaches `bulk_end`.
-	 */
+	/* Journal bytes queued on `best`; reset to 0 once link_get_sent() reaches `bulk_end`. */
 	uint64_t bulk_bytes, bulk_end;
 } Contact;
 
@@ -50,7 +47,7 @@ struct Contacts {
 	void                 *data;
 	LinkConfig            config;
 	GPtrArray            *contacts;
-	GHashTable           *by_process; /* an index of `contacts` */
+	GHashTable           *by_process;
 	GByteArray           *frame;
 };
 
@@ -203,10 +200,7 @@ on_accepted_up(Link *link, void *all)
 	use_link(all, link, false);
 }
 
-/*
- * contacts_accept() gets a link in the last step of its handshake, so the next event is always
- * on_up. use_link() then replaces this table with `up_events`.
- */
+/* An accepted link is at the end of its handshake, so on_up is its only possible next event. */
 static const LinkEvents accepting_events = {.on_up = on_accepted_up};
 
 void
@@ -357,7 +351,7 @@ contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 	if (link_get_sent(contact->best) >= contact->bulk_end)
 		contact->bulk_bytes = 0;
 
-	/* Only journal data counts toward BULK_BYTES, or queued segments would delay it. */
+	/* Count only journal data toward BULK_BYTES, so that queued segments do not block it. */
 	size_t unsent = link_get_unsent(contact->best);
 
 	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||

@@ -11,7 +11,7 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* With `sync: 1s`, a commit is synced up to this late on purpose, so its timing starts later. */
+/* With `sync: 1s`, a sync is delayed on purpose, so this much of a write's wait is ignored. */
 #define LAG_MS 1000
 
 /* A probe is large enough to reveal low throughput, and not only slow syncs. */
@@ -23,7 +23,7 @@
 /* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* To take over our journal, a peer needs this many times its size free (with replicas). */
+/* We give up our journal only if all peers have this many times its size free, for its copies. */
 #define PEER_FACTOR 2
 
 /* A full disk has room again once either 1/ENOUGH_DIVISOR of it or ENOUGH_BYTES are free. */
@@ -34,8 +34,8 @@
 #define BLAME_DIVISOR 3
 
 /*
- * A retained message takes up to 4 times its size in the journal's files. So if all of them add up
- * to less than 1/RETAINED_DIVISOR of the size of those files, they fill less than half.
+ * Retained messages take up to 4 times their size in the journal's files. So if their total size is
+ * below 1/RETAINED_DIVISOR of the files' size, they fill less than half of the files.
  */
 #define RETAINED_DIVISOR 8
 
@@ -170,7 +170,7 @@ tell_space(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 	uint64_t files = vmq_journal_get_file_bytes();
 	uint64_t enough = MIN(all / ENOUGH_DIVISOR, ENOUGH_BYTES);
 
-	/* A nearly full disk counts as full if a peer holds back messages that do not fit here. */
+	/* A nearly full disk counts as full if a peer's messages are waiting for room here. */
 	AgentSpace space = {.is_full = vmq_journal_is_full() || (do_messages_wait && free < enough),
 	                    .may_give_up = vmq_hides_outages(),
 	                    .free = free,

@@ -9,8 +9,8 @@
 #define CHECK_MS 10
 
 /*
- * After the handover, wait this long for a peer to fetch the retained messages. Then push them all
- * to one peer.
+ * Once the sessions have moved, peers have this long to fetch the retained messages. If none has,
+ * we send them all to one peer unasked.
  */
 #define PUSH_ALL_MS 3000
 
@@ -20,7 +20,7 @@
 typedef enum {
 	DRAIN_DELIVERING, /* A stand-in sends what the dead node had queued for its peers. */
 	DRAIN_GIVING,
-	DRAIN_CONFIRMING, /* It seems empty; wait for messages that workers are still routing. */
+	DRAIN_CONFIRMING, /* The journal seems empty, but workers may still route messages. */
 	DRAIN_EMPTY,
 } DrainState;
 
@@ -163,8 +163,9 @@ on_timer(void *data)
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
 	/*
-	 * peers_forward() drops the records of moving sessions from the spools. So a stopping node
-	 * first finishes its moves: if it died, its stand-in would need those records.
+	 * peers_forward() passes the messages for unreachable nodes without a map to another node,
+	 * but drops the queued records of moving sessions. So a stopping node calls it only after
+	 * its moves: if it died earlier, its stand-in would need those records.
 	 */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))

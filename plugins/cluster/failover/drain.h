@@ -13,11 +13,10 @@
  *
  * There is no time limit; the log says what the drain waits for.
  *
- * A stand-in first delivers the messages that the dead node had queued for nodes that answer or can
- * fail over, for catch_up_timeout at most. Meanwhile it holds back the sessions that it gives away,
- * or their clients could publish new messages that overtake their old ones. It must not hold back
- * the requests for those sessions instead, as later steps of a move would overtake them (claims and
- * marks in docs/internals/moves.md).
+ * A stand-in first sends the messages that the dead node had queued for other nodes. Only then does
+ * it send sessions; otherwise a client could resume elsewhere, and its new messages could overtake
+ * its old ones. It waits at most catch_up_timeout, and not for nodes that are full, or are down and
+ * cannot fail over.
  *
  * Owner: the Cluster. Threads: the control (main) thread.
  */
@@ -25,9 +24,6 @@
 
 #include "relay/shared.h"
 
-/*
- * Creates cluster->drain, which begins to work once the cluster plugin has started. It calls
- * on_empty(data) once, when the journal is empty.
- */
+/* Creates cluster->drain, which waits for the plugin to start. Calls on_empty once, when done. */
 void drain_begin(Cluster *cluster, VmqInvokeFunc on_empty, void *data);
 void drain_free(Drain *drain); /* accepts NULL */

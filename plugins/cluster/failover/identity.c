@@ -52,8 +52,9 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Take the one from the saved state in two cases: damage may have
-	 * erased the ID, or an old journal was added to the map and has not been opened since.
+	 * The journal stores no ID. Use the ID in the saved state if damage may have erased it, or
+	 * if the journal was written without a map, added to one, and not opened since. Otherwise
+	 * derive the ID from the node's name.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
@@ -123,7 +124,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* Reports a lost journal now. Later, a lone node would found a new cluster and forget the loss. */
+/* Reports the lost journal at once, as a lone node will found a new cluster and forget it. */
 static void
 report_missing(const char *name)
 {

@@ -2,10 +2,10 @@
 /*
  * identity.h - decides at the start whether this node's disk may keep its ID
  *
- * The cluster map (store/map.h) names disks by random IDs, and relies on each to have all
- * acknowledged data of certain journals. If the node's state or its own journal is missing or
- * damaged, the node must join with a new disk ID. It keeps that journal even then, in case no other
- * node has a better copy. A damaged replica stays until its writer replaces it.
+ * The cluster map (store/map.h) names disks by random IDs, and trusts each disk to have all
+ * acknowledged data of the journals for which it is listed. So if the node's saved state or own
+ * journal is missing or damaged, it must join with a new disk ID. It still keeps its journal, in
+ * case no other node has a better copy. A damaged replica stays until its writer replaces it.
  *
  * Threads: the control (main) thread, while the broker waits to restore its journal.
  */
@@ -31,7 +31,7 @@ typedef struct {
 	bool     is_marked, is_damaged; /* These describe the found journal. */
 	unsigned n_listed;              /* how many copies of it the map lists */
 
-	/* Whether this node has a replica of `expected` or `found`. A failover can cause that. */
+	/* Whether `expected` or `found` is also stored here as a replica, as after a failover. */
 	bool is_expected_replica, is_found_replica;
 } DiskFacts;
 
@@ -48,10 +48,10 @@ typedef enum {
 /* Returns DISK_SAME, or the reason why the disk needs a new ID. It has no side effects. */
 DiskDecision identity_decide(const DiskFacts *facts);
 
-/* Returns a random ID above 32 bits. Smaller ones are for journals that peers know by node name. */
+/* Returns a random ID of at least 2^32. Lower IDs mark journals that peers know by node name. */
 uint64_t identity_draw(void);
 
-/* Returns the ID of a journal that node `name` wrote without a map. All nodes get the same ID. */
+/* Returns the ID for a journal that node `name` wrote without a map: a hash of that name. */
 uint64_t identity_of_old_journal(const char *name);
 
 /*

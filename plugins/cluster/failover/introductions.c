@@ -11,7 +11,7 @@
  */
 #define LISTEN_MS 700
 
-/* A node without a map no longer prevents failovers when it has been silent for this long. */
+/* A node that runs without a map prevents all failovers, until it has been silent this long. */
 #define OLD_SILENT_MS 60000
 
 typedef enum {
@@ -144,7 +144,10 @@ find_latest_at(const State *state, const NodeAddress *address)
 	return latest;
 }
 
-/* Names the seed's port that has yet to answer: UDP until gossip has found `node`, then TCP. */
+/*
+ * Returns the seed's address as shown to operators: its gossip address ("/udp") until gossip tells
+ * us its link address ("/tcp"). `node` is the seed's gossip entry, or NULL.
+ */
 static char *
 name_awaited_port(const Seed *seed, const Node *node)
 {
@@ -266,7 +269,7 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		/* Use a node's newest process, as its old stand-in may outlive an upgrade. */
+		/* Judge by the newest process: an old stand-in may outlive the node's upgrade. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&

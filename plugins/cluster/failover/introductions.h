@@ -18,7 +18,7 @@ typedef struct Introductions Introductions;
 Introductions *introductions_new(Cluster *cluster);
 void           introductions_free(Introductions *introductions); /* accepts NULL */
 
-/* Sets the seeds after a DNS lookup. The string vector `unknown` has the names never resolved. */
+/* Sets the seeds after a DNS lookup. `unknown` (a strv) lists the names that never resolved. */
 void introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                              char *const *unknown);
 
@@ -32,7 +32,7 @@ void introductions_note_sender(Introductions *introductions, const NodeAddress *
 /* Tells the agent who answers at each seed. Call it periodically until the agent has a map. */
 void introductions_tell_seeds(const Introductions *introductions, Agent *agent);
 
-/* These make `contacts` connect to the agent of one node, or to those of all live nodes. */
+/* These dial the agent of one node, or the agents of all live nodes. */
 void introductions_meet(const Node *node, Contacts *contacts);
 void introductions_meet_all(const Introductions *introductions, Contacts *contacts);
 

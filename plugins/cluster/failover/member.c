@@ -22,8 +22,8 @@
 #include <vibemq/move.h>
 
 /*
- * A stop may abandon its session moves at 50% of drain_timeout. So the decision to extend the stop
- * is made earlier, from this percentage on.
+ * After this percentage of drain_timeout, a stopping node decides whether to extend its stop. That
+ * must come before 50%, when it may abandon its session moves.
  */
 #define OVERTIME_FROM_PERCENT 40
 
@@ -122,9 +122,9 @@ give_up(Member *member)
 }
 
 /*
- * Detects that this process was frozen for so long that its sessions may have failed over. If so,
- * connecting clients wait without a timeout, until doubts_until_ms, for the peers to say who has
- * their session. Otherwise they could get messages twice.
+ * Detects that this process was frozen for so long that its sessions may have failed over. A client
+ * that resumed such a stale session could get messages twice. So until doubts_until_ms, connecting
+ * clients wait for the peers to say who has their session, and do not time out.
  */
 static void
 note_standstill(Member *member)
@@ -378,7 +378,10 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* Deletes nothing after another node has taken over our journal. The next start decides instead. */
+/*
+ * Discards our copy of a journal. If another node has taken over our own journal, we are about to
+ * restart, so keep all copies; the next run decides which to discard.
+ */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -465,9 +468,9 @@ on_random(void *data)
 }
 
 /*
- * Returns the ID for a new journal. Nodes without a map know a journal only by its node's name, and
- * a 32-bit ID marks such a journal. So the ID has 32 bits while those nodes exist, unless the map
- * already has such a journal for this name.
+ * Returns the ID for a new journal. It normally has 64 bits. A 32-bit ID marks a journal that nodes
+ * without a map can address by its node's name. We use one while such nodes exist, unless the map
+ * already has a 32-bit journal for our name.
  */
 static uint64_t
 on_draw_journal(void *data)
@@ -590,8 +593,8 @@ begin(Member *member, GError **error)
 }
 
 /*
- * Starts the agent one turn after on_fetch(). In that function vmq_now_ms() is out of date, because
- * the broker has just read its journal.
+ * Starts the agent. on_fetch() defers this by one turn of the event loop, because the cached
+ * vmq_now_ms() is stale after the broker has read its journal.
  */
 static void
 on_first_turn(void *data)
