@@ -41,10 +41,7 @@ typedef struct {
 	bool (*get_survives)(const Cluster *cluster);
 } MemberConfig;
 
-/*
- * Creates the member. Call it in the plugin's init(), after gossip is set up. The agent starts
- * later, when the broker has read its journal.
- */
+/* Call this in init(), after gossip is set up. The agent starts once the journal has been read. */
 Member *member_new(Cluster *cluster, const MemberConfig *config);
 void    member_free(Member *member); /* accepts NULL */
 
@@ -55,7 +52,7 @@ Introductions   *member_get_introductions(const Member *member);
 bool             member_has_replica(const Member *member, uint64_t journal);
 ReplicatorStatus member_get_segments(const Member *member);
 
-/* Returns the name of a node that has no cluster map and so disables all failover, or NULL. */
+/* Returns the name of a node that runs without a map, or NULL. Such a node turns failover off. */
 const char *member_get_old_node(const Member *member);
 
 /* Call this when gossip has news about `node`, and with NULL after each gossip round. */
@@ -70,14 +67,17 @@ bool member_accept(Member *member, Link *link, VmqBytes hello);
 void member_reload(Member *member, bool has_new_secret);
 
 /*
- * Begins to leave the cluster; call it after the clients are disconnected. Calls on_stopped() when
- * the node has left the map, or stays in it because no other node can take its sessions.
+ * Begins to leave the cluster; call it after the clients are disconnected. Calls on_stopped() once
+ * the node has left the map, or has to stay in it as no other node can take its sessions.
  */
 void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);
 
-/* Records in this node's journal how it ended. Call it last in a stop. Accepts NULL. */
+/*
+ * Records in the journal that it has retired, or how far it is replicated. Call it last in a stop.
+ * Accepts NULL.
+ */
 void member_note_stop(Member *member);
 
 /* Returns whether replication works, so that what is written now can be acknowledged. */

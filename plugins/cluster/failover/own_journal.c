@@ -32,7 +32,7 @@ struct OwnJournal {
 	Tap      tap;
 	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
-	/* note_identity() sets these in turn, while it waits for the journal's ID to be on disk. */
+	/* note_identity() sets these one by one, as the record with the journal's ID is stored. */
 	uint64_t mark;     /* a vmq_journal_mark(), taken after the ID was written */
 	uint64_t flushed;  /* Once the disk has reached this position, it has the ID. */
 	bool     is_noted; /* The keeper has been told the journal's ID. */
@@ -85,7 +85,7 @@ forget_found(OwnJournal *own)
 	keeper_set_own(own->keeper, 0);
 }
 
-/* Returns whether the cluster no longer needs the found journal from this disk. */
+/* Returns whether the found journal was written with a map, which no longer lists this copy. */
 static bool
 is_dispensable(const OwnJournal *own)
 {
@@ -115,8 +115,8 @@ typedef struct {
 } Writing;
 
 /*
- * Adds a part of the found journal to its replica. Now and then it blocks until the parts are
- * written, or else the whole journal would be in memory twice. There are no clients yet.
+ * Adds a part of the found journal to its replica. Now and then it waits for the writes, so that
+ * the journal is not in memory twice. Blocking is harmless, as there are no clients yet.
  */
 static void
 write_part(VmqBytes part, void *data)
@@ -193,7 +193,7 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* A replica made by vacating has no watermarks. Then use what the found journal said at start. */
+/* A vacated journal's replica does not record what was acknowledged, but the found journal did. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
@@ -272,7 +272,7 @@ own_journal_close(OwnJournal *own)
 void
 own_journal_snapshot(OwnJournal *own)
 {
-	if (own->state == OWN_RUNNING) /* Otherwise its start will write a snapshot anyway. */
+	if (own->state == OWN_RUNNING) /* If not, the restore will write a snapshot. */
 		vmq_journal_follow_round(own->cluster->host);
 }
 
@@ -314,7 +314,7 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	/* A new journal may overwrite the old one only when the saved state has forgotten it. */
+	/* Overwrite the found journal only after its ID is gone from the keeper's saved state. */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->copy == NULL)
@@ -352,8 +352,8 @@ note_identity(OwnJournal *own)
 }
 
 /*
- * Writes the cluster's ID into the journal. If the node then loses its saved state, it still knows
- * not to add this journal to the same cluster a second time.
+ * Writes the cluster's ID into the journal. Even if the node loses its saved state, it can then
+ * tell that this cluster already knows the journal, and does not add it to the map again.
  */
 static void
 name_cluster(OwnJournal *own)

@@ -23,7 +23,7 @@ typedef struct OwnJournal OwnJournal;
 typedef enum {
 	OWN_NONE, /* The broker waits for the agent to assign it a journal. */
 
-	/* A journal is assigned. The broker waits for the map to have it, and for any vacating. */
+	/* The assigned journal is not in the map yet, or the found one is not yet vacated. */
 	OWN_OPENED,
 
 	OWN_RUNNING, /* The broker restores or writes the journal. */
@@ -31,8 +31,8 @@ typedef enum {
 	OWN_DEPOSED, /* Another node has taken the journal over. */
 
 	/*
-	 * Before it restarts, a deposed node without a disk copies its journal into a replica, in
-	 * case the new writer fails. The keeper carries replicas across the restart.
+	 * A deposed node without a disk copies its journal into a replica, in case the new writer
+	 * fails. Then it restarts. Replicas in memory survive that; the journal does not.
 	 */
 	OWN_SAVING,
 } OwnState;
@@ -58,7 +58,7 @@ void own_journal_release(OwnJournal *own, uint64_t position);
  */
 void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 
-/* Returns how far this node's copy of a journal reaches, be it the found one or a replica. */
+/* Returns where this node's copy of a journal ends, be it the found journal or a replica. */
 ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
 
 /* Returns how far this node's copy of a journal is known to have been acknowledged. */
@@ -81,8 +81,8 @@ void own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end);
 bool own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy);
 
 /*
- * Call this after each event that the agent has handled. It lets the broker restore its journal as
- * soon as that is possible. From then on, it tells the broker how far the slowest replica is.
+ * Lets the broker restore its journal as soon as that is possible, and from then on tells it the
+ * position of the slowest replica. Call it after each event that the agent has handled.
  */
 void own_journal_tend(OwnJournal *own);
 

@@ -14,7 +14,7 @@ typedef enum {
 	RECALL_ASK = 1,
 
 	RECALL_PART, /* Answers with a part of the copy. `version` is 0 if there is none. */
-	RECALL_END,  /* The asker is done. A copy that is no newer than `version` may go. */
+	RECALL_END,  /* The asker is done, so copies up to `version` may be deleted. */
 } RecallType;
 
 typedef struct {

@@ -8,8 +8,8 @@
 #include <vibemq/move.h>
 
 /*
- * While a dead node's replicas are being replaced, a starting node delays its readiness for at most
- * this many times join_timeout. Without a limit, full disks could make it wait forever.
+ * A starting node is not ready while a dead node's replicas are being replaced. As full disks could
+ * make that last forever, it waits at most this many times join_timeout.
  */
 #define REPAIR_WITHIN 12
 
@@ -105,7 +105,7 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 
 /* ---- the status ---- */
 
-/* Returns a phrase for what a starting node waits for under this hold, or NULL. */
+/* Describes what a starting node waits for, or returns NULL. A *hold* is why clients must wait. */
 static const char *
 get_awaited(AgentHold hold)
 {
@@ -128,9 +128,9 @@ get_awaited(AgentHold hold)
 }
 
 /*
- * Returns a phrase for what delays this node's readiness, or NULL. The node also waits while lost
- * replicas are replaced. Otherwise a rolling update would go on to stop the next node, which may
- * have the last copy of a journal.
+ * Describes what delays this node's readiness, or returns NULL. Besides the agent's hold, that can
+ * be the replacement of lost replicas. If the node were ready before that, a rolling update would
+ * stop the next node, which may have the last copy of a journal.
  */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
@@ -181,7 +181,6 @@ explain_stranded(const Map *map, const MapJournal *journal)
 	return g_string_free(text, false);
 }
 
-/* Publishes why clients wait: the agent's hold, or else a journal whose copies are all down. */
 static void
 tell_hold(const Agent *agent, RollStatus *told)
 {
@@ -224,7 +223,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG ||
 	                hold == HOLD_DISK_FULL;
 
-	/* An unfit node starts to refuse clients. It accepts them again only at HOLD_NONE. */
+	/* Refuse clients from when the node becomes unfit until it has no hold of any kind. */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);

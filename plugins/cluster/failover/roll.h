@@ -21,9 +21,9 @@ typedef struct {
 	AgentHold hold;
 	uint64_t  stranded; /* the ID of a journal whose listed copies are all down, or 0 */
 
-	int64_t has_copy, n_copies, survives; /* the values last given to these three gauges */
+	int64_t has_copy, n_copies, survives; /* the last published values of three gauges */
 
-	/* The deadline of a starting node's wait for lost replicas to be replaced; 0: not begun. */
+	/* Until when a starting node waits for lost replicas to be replaced; 0 before it waits. */
 	int64_t repair_ms;
 } RollStatus;
 

@@ -114,7 +114,7 @@ find(const StandIns *all, uint64_t journal)
 
 /* ---- the end of a process ---- */
 
-/* Waits for a killed process. Freeing its memory may take long, so this is usually offloaded. */
+/* Waits for a killed process. A large one exits slowly, so this usually runs on another thread. */
 static void
 reap(void *pid)
 {
@@ -241,7 +241,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* Names the stand-in that asked for a segment. It uses IDs, as the stand-in may exit meanwhile. */
+/* Identifies the stand-in that asked for a segment, by IDs, as it may exit before the answer. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -318,7 +318,7 @@ tell_directory(const Process *process)
 	             wire_view(packed));
 }
 
-/* Returns 0 or an errno. `copy` is an fd with the replica; -1: nothing was ever acknowledged. */
+/* Returns 0 or an errno. `copy` is the replica's fd, or -1 if nothing was ever acknowledged. */
 static int
 spawn(Process *process, int copy)
 {
@@ -449,7 +449,7 @@ stand_ins_tend(StandIns *all)
 
 /*
  * Replaces a stand-in that uses no CPU time: it must be frozen, as even an idle one runs timers.
- * Heartbeats would not work, as they would also pause while the stand-in reads a large journal.
+ * Heartbeats cannot show this, as a healthy stand-in sends none while it reads a large journal.
  */
 static void
 check_progress(Process *process)

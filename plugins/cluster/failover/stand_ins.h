@@ -36,15 +36,15 @@ void stand_ins_snapshot(StandIns *all, uint64_t journal);
 void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
 /*
- * Call the first when a local replica receives data from its writer, and the second when it is
- * deleted. If a stand-in later starts from that replica, it is told when the last data arrived.
+ * Call note_units() when a local replica receives data, and note_discard() when it is deleted. A
+ * stand-in that later starts from the replica is told when the last data came, to know its age.
  */
 void stand_ins_note_units(StandIns *all, uint64_t journal);
 void stand_ins_note_discard(StandIns *all, uint64_t journal);
 
 /*
- * Starts the stand-ins that are due, and tells the running ones how far their replicas are. Call it
- * after each event that the agent has handled.
+ * Starts the stand-ins that are due, and tells each running one up to which position the replicas
+ * have stored its journal. Call it after each event that the agent has handled.
  */
 void stand_ins_tend(StandIns *all);
 

@@ -27,8 +27,8 @@ typedef struct {
 	uint64_t end, released;
 
 	/*
-	 * Before tap_append(), the caller may set `extent` to how far the journal will reach with
-	 * those units. When they are released, that value becomes `released_extent`.
+	 * The caller may set `extent` before each tap_append(), to where the journal ends with the
+	 * new units. tap_release() copies that value to `released_extent` when it releases them.
 	 */
 	VmqJournalExtent extent, released_extent;
 } Tap;
@@ -43,7 +43,7 @@ void tap_append(Tap *tap, VmqBytes units, uint64_t end);
 void tap_release(Tap *tap, uint64_t position);
 
 /*
- * Returns the broker's position that the slowest replica has reached. While the broker writes a
- * snapshot, it pauses if it is far ahead of this position.
+ * Returns the slowest replica's position, in the broker's count. A broker that is writing a
+ * snapshot pauses while it is far ahead of this position.
  */
 uint64_t tap_get_pace(const Tap *tap);

@@ -3,13 +3,13 @@
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
  * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few
- * threads, its *lane*. The agent's state is saved on another thread, independently of the jobs. The
- * exception is the save of keeper_set_own(): it waits for all earlier jobs, and later jobs that
- * change or sync a replica wait for it. Each waits only for earlier work, so nothing can deadlock.
+ * threads, its *lane*. The agent's state is saved on another thread. Saves and jobs are unordered,
+ * with one exception: the save that keeper_set_own() starts runs after all earlier jobs, and later
+ * jobs change or sync a replica only after it. As all wait for earlier work, nothing can deadlock.
  *
  * keeper_add() buffers units until another kind of request comes, so that a sync needs only one
  * commit. The buffers are bounded, as a writer limits how much it sends without a confirmation. A
- * new stream is refused while earlier ones have more than STALE_BYTES waiting for the disk.
+ * new copy is refused while over STALE_BYTES of that journal are still waiting for the disk.
  */
 #include "replication/keeper.h"
 
@@ -25,7 +25,7 @@
 
 #define N_LANES 6
 
-/* Buffered units are written at this size, even if no sync is requested. */
+/* Buffered units are written once they reach this size, even if no sync is requested. */
 #define BATCH_BYTES ((size_t) 1024 * 1024)
 
 #define STALE_BYTES     ((size_t) 256 * 1024 * 1024)
@@ -41,7 +41,7 @@ typedef struct {
 
 typedef enum { UNITS_BEFORE_ROUND, UNITS_IN_ROUND, UNITS_COMPLETE, UNITS_UNREADABLE } UnitsState;
 
-/* This is the keeper's state for a journal that has a replica, a new copy or a job. */
+/* The keeper's state for a journal that has a replica, a new copy or a job. */
 typedef struct {
 	uint64_t    journal;
 	Lane       *lane;
@@ -135,7 +135,7 @@ typedef struct {
 	void          *data;
 	int            fd; /* the memfd that JOB_READ fills, or -1 */
 
-	bool has_failed, has_replica; /* the results of the job */
+	bool has_failed, has_replica;
 } Job;
 
 /*
@@ -343,7 +343,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 	held->lane->last_job = vmq_serial_add(held->lane->serial, run_job, on_job_done, job);
 }
 
-/* Ends the incoming stream. The buffered bytes are dropped, as their rest will never arrive. */
+/* Ends the incoming stream. Drops the partly received unit, as its rest will never arrive. */
 static void
 end_stream(Held *held)
 {
@@ -368,7 +368,7 @@ keeper_begin(Keeper *keeper, uint64_t journal)
 	held->units = UNITS_BEFORE_ROUND;
 }
 
-/* Checks the size and format of the first unit in `packed`. Bytes yet to arrive count as valid. */
+/* Checks the size and format version of the first unit in `packed`, if they have arrived yet. */
 static bool
 check_head(const Held *held, VmqBytes packed)
 {
@@ -533,7 +533,7 @@ write_pending(Keeper *keeper)
 	keeper_wait(keeper);
 }
 
-/* Moves each replica into a memfd, and returns false if one fails. The lanes must be idle. */
+/* Moves each replica into a memfd. The lanes must be idle. */
 static bool
 hand_over_replicas(Keeper *keeper, GError **error)
 {
@@ -585,7 +585,7 @@ on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 	Keeper *keeper = data;
 
 	if (keeper->store != NULL)
-		return; /* The restarted program has a disk, and uses what is on that. */
+		return; /* A node that has gained a disk ignores what was passed on in memory. */
 	if (kind == KEEPER_STATE) {
 		g_clear_pointer(&keeper->found.state, g_bytes_unref);
 		keeper->found.state = g_bytes_new(content.data, content.size);
@@ -707,7 +707,7 @@ keeper_keep_damaged(Keeper *keeper)
 	}
 }
 
-/* A failure is only logged, as the first save tries again to set the old state aside. */
+/* If the old state cannot be set aside, that is only logged, as the first save tries again. */
 void
 keeper_renew(Keeper *keeper)
 {

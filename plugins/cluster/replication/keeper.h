@@ -34,8 +34,8 @@ const GArray *keeper_get_whole(const Keeper *keeper);
 const GArray *keeper_get_lost(const Keeper *keeper);
 
 /*
- * Makes the lost replicas count as whole, so that their files stay on disk until they are replaced
- * or salvaged. keeper_read() fails for them. Call it before any request.
+ * Moves the lost replicas to the list of whole ones, so that their files are kept until replaced or
+ * salvaged. keeper_read() still fails for them. Call it before any request.
  */
 void keeper_keep_damaged(Keeper *keeper);
 
@@ -69,10 +69,10 @@ void keeper_sync(Keeper *keeper, uint64_t journal, KeeperSyncFunc func, void *da
 /* Returns whether a replica will exist after the pending requests. A new copy does not count. */
 bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 
-/* Returns how far the replica of a journal reaches, or all zeros if there is none. */
+/* Returns where the replica of a journal ends, or all zeros if there is none. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
-/* Returns how far the journal was acknowledged, according to the watermarks in this replica. */
+/* Returns how far the writer had acknowledged the journal, as far as this replica records it. */
 VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
 
 /* Deletes any new copy and the replica. With `sets_aside`, the replica is kept for the operator. */
@@ -89,7 +89,7 @@ void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *da
 /* Returns why the replica could not be read. Call it only in a KeeperReadFunc whose `fd` is -1. */
 const GError *keeper_get_read_error(const Keeper *keeper);
 
-/* If a filter is set, keeper_read() calls it instead of ops->read(). It may leave out units. */
+/* keeper_read() reads the replica with this instead of ops->read(), if set. It may skip units. */
 typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
                              GError **error);
 

@@ -10,7 +10,6 @@
 
 #define FD_FOLDER "/proc/self/fd"
 
-/* Small units share a chunk of this size. */
 #define CHUNK_BYTES ((size_t) 64 * 1024)
 
 static const char *const prefixes[KEEPER_N_KINDS] = {"vibemq-state-", "vibemq-own-",
@@ -281,7 +280,10 @@ inherit_file(const char *fd_name, KeeperInheritFunc func, void *data, GError **e
 	return true;
 }
 
-/* Without /proc, no bequest is found. The node then joins as if it had lost its stored state. */
+/*
+ * Searches /proc for the memfds that were left open across execve() (*bequests*, keeper_priv.h).
+ * Without /proc it finds none, and the node joins as if it had lost its stored state.
+ */
 bool
 keeper_inherit(KeeperInheritFunc func, void *data, GError **error)
 {

@@ -18,8 +18,8 @@ bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter fil
                        GError **error);
 
 /*
- * A *bequest* is a memfd that stays open across execve(). A node without a disk passes its data on
- * in them. The memfd's name gives the kind and a journal's ID (0 for KEEPER_STATE).
+ * A *bequest* is a memfd that stays open across execve(), so that a node without a disk keeps its
+ * data over a restart. Its name has the kind and a journal's ID (0 for KEEPER_STATE).
  */
 typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } KeeperKind;
 

@@ -14,7 +14,7 @@
 
 typedef struct Saves Saves;
 
-/* A save waits until this job on another thread has ended. A NULL `serial` means no wait. */
+/* A job on another thread that must end before a save begins. Ignored if `serial` is NULL. */
 typedef struct {
 	VmqSerial *serial;
 	uint64_t   job;

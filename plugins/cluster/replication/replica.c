@@ -145,7 +145,7 @@ replica_end_stream(Replica *replica)
 	return true;
 }
 
-/* The writer begins a new stream when a receipt reports a gap and that nothing is synced. */
+/* Sends a receipt with `has_gap` and `synced` 0, which the writer answers with a new stream. */
 void
 replica_request_renewal(Replica *replica, const MapJournal *entry)
 {

@@ -28,8 +28,8 @@
 typedef struct Replica Replica;
 
 /*
- * An *extent* says how far a copy reaches. `round` is the ID of the last snapshot that begins in it
- * (IDs rise), and `n_units` counts the units since. All zeros mean no copy, or an unknown extent.
+ * An *extent* says where a copy ends: `n_units` units after the start of the snapshot with the ID
+ * `round`, the last one begun. These IDs rise. All zeros mean no copy, or an unknown extent.
  */
 typedef struct {
 	uint64_t round, n_units;
@@ -49,8 +49,8 @@ typedef enum {
 
 /*
  * The host stores replicas with these functions. They may be asynchronous, and a crash may lose
- * unsynced data. For each journal, calls take effect in order. That order includes the calls of
- * AgentOps.open, AgentOps.close and AgentOps.discard.
+ * unsynced data. For each journal, they must take effect in the order of the calls, also relative
+ * to AgentOps.open, AgentOps.close and AgentOps.discard.
  */
 typedef struct {
 	/* Begins an empty *new copy* beside the journal's copy. An earlier new copy is deleted. */
@@ -83,7 +83,7 @@ void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* Ends the stream, so its later parts are ignored. Fails unless it is WHOLE and no sync runs. */
+/* If the stream is WHOLE and no sync is pending, ignores its later parts and returns true. */
 bool replica_end_stream(Replica *replica);
 
 /* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */
@@ -95,7 +95,7 @@ void replica_fail(Replica *replica);
 /* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Returns whether this process has received or written the copy. One found on disk may be old. */
+/* Returns whether this process has received or written the copy, so it is not from a backup. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);

@@ -2,10 +2,10 @@
 /*
  * stream.h - what the writer of a journal and a replica tell each other
  *
- * A *stream* carries all units of a journal (store/map.h) from some position on, and they include a
- * snapshot. The writer sends it in *parts* to one process, whose replica answers with *receipts*.
- * Parts and receipts may be lost, late or repeated. A later stream has a higher number, even if it
- * comes from a new writer.
+ * A *stream* carries all units of a journal (store/map.h) from some position on. They include a
+ * snapshot, so a replica needs nothing older. The writer sends the stream in *parts* to one
+ * process, whose replica answers with *receipts*. Both may be lost, late or repeated. A later
+ * stream has a higher number, even if it comes from a new writer.
  */
 #pragma once
 

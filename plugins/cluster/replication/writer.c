@@ -6,8 +6,8 @@
 #define CAUGHT_UP_BYTES (256 * 1024)
 
 /*
- * The backlog keeps all that an unreachable replica has not confirmed, even a snapshot meant for a
- * new replica. So the unreachable one is detached once the new one is this many bytes ahead.
+ * Units stay in memory until all feeds confirm them, so an unreachable replica would pin the whole
+ * snapshot sent to a new one. Its feed is detached once the new one is this many bytes ahead.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 
@@ -33,7 +33,7 @@ typedef struct {
 	uint64_t  stream, start;
 	uint64_t  sent, confirmed; /* positions; the replica has synced up to `confirmed` */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
-	int64_t   moved_ms;        /* when the receipt timeout began; progress restarts it */
+	int64_t   moved_ms;        /* when the wait for a receipt began, or last progressed */
 	int64_t   probed_ms;
 } Feed;
 
@@ -123,7 +123,6 @@ find_chunk(const Writer *writer, uint64_t position)
 	return low;
 }
 
-/* Releases what all required or following feeds have confirmed, and frees unneeded chunks. */
 static void
 advance(Writer *writer)
 {
@@ -250,7 +249,6 @@ writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms)
 	add_feeds(writer, wanted, now_ms);
 }
 
-/* Returns whether a COPYING feed is far ahead of `feed`, so its snapshot piles up in memory. */
 static bool
 is_overtaken(const Writer *writer, const Feed *feed)
 {
@@ -332,7 +330,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* Such a receipt is outdated, unless it has `has_gap`: then it asks for a new stream. */
+	/* A receipt that goes backwards is stale, or with `has_gap` asks for a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

@@ -62,7 +62,7 @@ void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
 void writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms);
 
-/* Returns the process that runs on `disk`, or 0 if none answers. A new one gets a new stream. */
+/* Returns the process on `disk`, or 0 if none answers. If it changes, a new stream begins. */
 typedef uint64_t (*WriterFindFunc)(void *data, uint64_t disk);
 
 /* Starts streams and asks for receipts. Call it after a change of the feeds, and periodically. */
@@ -80,8 +80,8 @@ void writer_continue(Writer *writer, uint64_t process);
 void writer_renew(Writer *writer, int64_t now_ms);
 
 /*
- * Returns by how many bytes the slowest feed lags, ignoring silent ones. While any feed is COPYING,
- * only COPYING feeds count, so that a replica that has just died does not slow its replacement.
+ * Returns the slowest feed's lag in bytes, which paces snapshots. Silent feeds do not count. If a
+ * feed is COPYING, only such feeds count, or a replica that just died would slow its replacement.
  */
 uint64_t writer_get_lag(const Writer *writer, int64_t now_ms);
 
