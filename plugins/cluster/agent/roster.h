@@ -24,7 +24,7 @@
 typedef enum {
 	HELLO_STOPPING = 1,
 
-	/* The sender has a copy of a journal whose in-sync copies have all left the cluster. */
+	/* The sender has a copy of a journal whose listed disks have all left the cluster. */
 	HELLO_HAS_ORPHAN = 2,
 
 	/* The sender knows a newer map than the external store (etcd or Kubernetes) has. */
@@ -47,7 +47,7 @@ typedef enum {
 	HELLO_DISK_IS_SLOW = 64,
 	HELLO_DISK_STAYS_SLOW = 128,
 
-	/* The sender has found in an old replica that the cluster has lost acknowledged data. */
+	/* Data was lost: the sender's old copy has acknowledged units that a new writer lacked. */
 	HELLO_FOUND_LOSS = 256,
 
 	/* The sender's disk is full. It asks the others how much free space they have. */
@@ -63,7 +63,7 @@ typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
 
-	/* `version` is the newest map that the sender knows; `saved_version` is on its disk. */
+	/* The versions of the newest map that the sender knows, and of the map on its disk. */
 	uint64_t version, saved_version;
 
 	uint64_t flags;
@@ -98,7 +98,7 @@ typedef struct Contact {
 	int64_t sign_ms;
 
 	int64_t vouched_ms; /* Another node last reported hearing it at this time; 0 if never. */
-	int64_t apart_ms;   /* Since when only other nodes have heard it; otherwise 0. */
+	int64_t apart_ms;   /* Since when others hear it and this node does not; 0 if not so. */
 
 	/*
 	 * Until this time, this node places no new replica on the process. It is set when the
@@ -120,7 +120,7 @@ typedef struct {
 	bool        is_minority;
 	GPtrArray  *contacts;
 	GHashTable *by_process;
-	GHashTable *by_disk; /* This maps a disk ID to the first Contact that has reported it. */
+	GHashTable *by_disk; /* From a disk ID to its Contacts, chained by `next_of_disk`. */
 } Roster;
 
 void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,

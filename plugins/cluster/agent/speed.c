@@ -12,7 +12,7 @@
 #define SLOW_MS     300
 #define SLOW_FACTOR 8
 
-/* A slow disk counts as quick again once it is less than this many times slower than others. */
+/* A probe also counts as quick unless most other disks are at least this many times as fast. */
 #define QUICK_FACTOR 4
 
 /* After its own probe, a node waits this long for the results of the others. */
@@ -31,7 +31,7 @@
 /* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* To count as normal again, a disk must stay quick as long as it was slow, but at most this. */
+/* A slow disk has recovered once it has been quick for as long as it was slow, or this long. */
 #define PROBATION_MS  5000
 #define MAX_DOUBLINGS 6 /* Each relapse doubles the time to recover, up to this many times. */
 
@@ -41,7 +41,7 @@
 /* Counts only the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	/* How many are at least QUICK_FACTOR, and SLOW_FACTOR, times as fast as our disk. */
+	/* Quicker: at least QUICK_FACTOR times as fast as our disk. Much quicker: SLOW_FACTOR. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 

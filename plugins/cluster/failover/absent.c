@@ -20,7 +20,7 @@ struct Absent {
 	uint64_t    journal; /* the ID of the journal whose replica is being read, or 0 */
 	bool        is_void; /* The dead node returned during the read, so `ids` is outdated. */
 	int         fd;
-	GHashTable *ids; /* the set of "client ID\nmount" from collect(), or NULL */
+	GHashTable *ids; /* a set of "<client ID>\n<mount point>" from collect(), or NULL */
 };
 
 static void

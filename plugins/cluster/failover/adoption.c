@@ -17,7 +17,7 @@
 typedef enum {
 	RECALL_NONE,
 	RECALL_ASKING,
-	RECALL_SAVING, /* The broker has started from the received copy, and awaits a replica. */
+	RECALL_SAVING, /* The broker runs from the received copy; no replica is listed yet. */
 	RECALL_ENDING,
 } RecallState;
 
@@ -26,7 +26,7 @@ typedef struct {
 	const Introductions *introductions;
 	uint64_t             own_version;
 	GArray              *answered, *lenders; /* processes that replied; those with a copy */
-	int64_t              due_ms;             /* deadline for the answers, or 0 */
+	int64_t              due_ms;             /* when to give up; 0 restarts the timeout */
 
 	/* These describe the newest copy of this node's journal that another node has offered. */
 	VmqJournalCopy *copy;
@@ -39,9 +39,9 @@ typedef struct {
 	char       *name;
 	GBytes     *units;
 	OrphanState state;
-	uint64_t    journal; /* its ID; 0 before the first ORPHAN_WRITING */
+	uint64_t    journal; /* its ID for the map; 0 until write_replica() chooses one */
 	uint64_t    version;
-	uint64_t    borrower; /* the returned node's process, if it is fetching the journal; or 0 */
+	uint64_t    borrower; /* the process of node `name` while it fetches the journal; else 0 */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */
 } Orphan;
 
@@ -329,9 +329,9 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 }
 
 /*
- * Advances the recall, and finally tells the nodes that offered a copy that it is over. They delete
- * a copy that we have started from, so we first wait until the map lists a replica of our journal,
- * which proves that the journal is fully written.
+ * Advances the recall, and ends it with a RECALL_END to each node that offered a copy. If we have
+ * started from a copy, that message makes them delete theirs. So we first wait until the map lists
+ * a replica of our journal, which proves that the journal is fully written.
  */
 static void
 tend_recall(Adoption *adoption)
