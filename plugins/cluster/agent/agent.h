@@ -54,7 +54,7 @@ typedef enum {
 	AGENT_SERVING,  /* The node writes an active journal. */
 	AGENT_STOPPING, /* The node waits up to ack_timeout to see if other nodes stop, too. */
 	AGENT_LEAVING,  /* The node hands its vote, its replicas and its sessions to others. */
-	AGENT_STOPPED,  /* The process may end. The node stays a member if none took over. */
+	AGENT_STOPPED,  /* The process may end. The node stays a member unless it has left. */
 } AgentPhase;
 
 /* A *hold* is the reason why acknowledgements wait, or clients are refused. */
@@ -63,7 +63,7 @@ typedef enum {
 	HOLD_FOUNDING,    /* The node knows no cluster, and may not create one yet. */
 	HOLD_NAME_IN_USE, /* Another process with this node's name or folder may be alive. */
 	HOLD_DISK,        /* Saving the agent's state has taken ack_timeout or longer. */
-	HOLD_REPLICA,     /* Waiting to compare, resend or replace a listed replica. */
+	HOLD_REPLICA,     /* A listed replica has yet to answer, catch up or be unlisted. */
 	HOLD_MAP,         /* The map has to change, and the store does not answer. */
 
 	/*
@@ -72,7 +72,7 @@ typedef enum {
 	 */
 	HOLD_FENCED,
 
-	HOLD_CUT,      /* The node may not serve, as it cannot reach a member that others reach. */
+	HOLD_CUT,      /* The node takes no clients: it cannot reach a member that others do. */
 	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (standing.h). */
 	HOLD_DISK_HUNG,
 	HOLD_DISK_FULL, /* The node has given up its journal, and waits for room. */
@@ -127,10 +127,7 @@ typedef struct {
 	 */
 	void (*close)(void *data, uint64_t journal);
 
-	/*
-	 * Asks the host to write the journal's whole current state again, as new units for
-	 * agent_append(). A new replica starts from such a snapshot.
-	 */
+	/* Asks the host to pass a snapshot to agent_append(). A new replica starts from it. */
 	void (*snapshot)(void *data, uint64_t journal);
 
 	/*
@@ -233,7 +230,7 @@ typedef struct {
 	 */
 	uint64_t disk, old_journal;
 
-	/* The cluster that `old_journal` was in, if any. The journal must not re-enter it. */
+	/* The former cluster of `old_journal`, which is set aside if it has retired there. */
 	FormerCluster former;
 
 	uint64_t damaged_disk; /* The previous disk ID if damage has forced a new one, or 0. */
@@ -360,7 +357,8 @@ void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, 
 /*
  * Reports that the host cannot read its copy of a journal that it should drain. The agent then
  * hands the journal to another listed disk as soon as one answers. If there is no other
- * (agent_count_listed() is 1), the host uses what it can read. agent_append() cancels the report.
+ * (agent_count_listed() is 1), the host uses what it can read. Its next agent_append() tells the
+ * agent that the journal is loaded after all.
  */
 void agent_note_unreadable(Agent *agent, uint64_t journal);
 
@@ -438,10 +436,13 @@ bool agent_is_stop_prepared(const Agent *agent);
 /* Returns whether the store works and, if built in, most voters are heard. Needs a saved map. */
 bool agent_has_quorum(const Agent *agent);
 
-/* Returns whether this node is leaving, and an exit now would lose a journal or the majority. */
+/*
+ * Returns whether this node is leaving, but is still needed: the nodes that stay have no listed
+ * copy of a journal of which it has one, or lack a majority of the voters without its vote.
+ */
 bool agent_is_indispensable(const Agent *agent);
 
-/* Founds a cluster without waiting for the seeds. Fails if this or a heard node knows one. */
+/* Founds a cluster without waiting for seeds. Fails if this node or a heard one has a map. */
 bool agent_found(Agent *agent);
 
 typedef enum {
@@ -495,8 +496,8 @@ const char *agent_get_store_problem(const Agent *agent);
 
 /*
  * Returns the newest known map version with the same members and writers as the saved map, which
- * must exist. A link pauses until the receiver has the sender's map version. By counting this
- * version as present, a node need not pause while it saves a change of only replicas or votes.
+ * must exist. A node stops reading a link while the sender's map version is higher than this one.
+ * So links do not wait while the node saves a map that changes only replicas or votes.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 
