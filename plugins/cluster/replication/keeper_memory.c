@@ -44,7 +44,7 @@ typedef struct {
 } Copy;
 
 typedef struct {
-	Copy *replica, *new_copy; /* NULL: there is none */
+	Copy *replica, *new_copy; /* each NULL if it does not exist; keeper.h defines them */
 } Handle;
 
 static void
@@ -280,10 +280,7 @@ inherit_file(const char *fd_name, KeeperInheritFunc func, void *data, GError **e
 	return true;
 }
 
-/*
- * Searches /proc for the memfds that were left open across execve() (*bequests*, keeper_priv.h).
- * Without /proc it finds none, and the node joins as if it had lost its stored state.
- */
+/* If /proc is not mounted, this finds no memfds, and the node joins as if it had lost its state. */
 bool
 keeper_inherit(KeeperInheritFunc func, void *data, GError **error)
 {

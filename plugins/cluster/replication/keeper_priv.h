@@ -19,7 +19,8 @@ bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter fil
 
 /*
  * A *bequest* is a memfd that stays open across execve(), so that a node without a disk keeps its
- * data over a restart. Its name has the kind and a journal's ID (0 for KEEPER_STATE).
+ * data over a restart. Its name has the kind and a journal's ID (0 for KEEPER_STATE). KEEPER_OWN is
+ * an empty file, whose name passes on the ID of the node's own journal.
  */
 typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } KeeperKind;
 

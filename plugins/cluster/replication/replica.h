@@ -28,8 +28,9 @@
 typedef struct Replica Replica;
 
 /*
- * An *extent* says where a copy ends: `n_units` units after the start of the snapshot with the ID
- * `round`, the last one begun. These IDs rise. All zeros mean no copy, or an unknown extent.
+ * An *extent* says where a copy ends. `round` is the ID of the last snapshot that begins in the
+ * copy; later snapshots have higher IDs. `n_units` counts the units since that snapshot began. Both
+ * are 0 if there is no copy, or if its extent is unknown.
  */
 typedef struct {
 	uint64_t round, n_units;
@@ -95,10 +96,10 @@ void replica_fail(Replica *replica);
 /* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Returns whether this process has received or written the copy, so it is not from a backup. */
+/* Returns whether this process received or wrote the copy. If not, it may be from an old backup. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);
 bool     replica_is_syncing(const Replica *replica);
 uint64_t replica_get_epoch(const Replica *replica);
-int64_t  replica_get_fed_ms(const Replica *replica); /* the time of the last part */
+int64_t  replica_get_fed_ms(const Replica *replica); /* when the last part arrived */

@@ -7,7 +7,7 @@
 
 /*
  * Units stay in memory until all feeds confirm them, so an unreachable replica would pin the whole
- * snapshot sent to a new one. Its feed is detached once the new one is this many bytes ahead.
+ * snapshot for a new replica. So we detach it once a COPYING feed is this many bytes ahead of it.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 
@@ -29,7 +29,7 @@ typedef struct {
 typedef struct {
 	FeedState state;
 	uint64_t  disk, process;
-	uint64_t  proposed_for; /* the version of a proposed map that lists this disk, or 0 */
+	uint64_t  proposed_for; /* the map version proposed to list `disk`; 0 if none is pending */
 	uint64_t  stream, start;
 	uint64_t  sent, confirmed; /* positions; the replica has synced up to `confirmed` */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
@@ -85,7 +85,7 @@ owes_receipt(const Writer *writer, const Feed *feed)
 	       feed->confirmed_in != writer->epoch;
 }
 
-/* Restarts the timeout of each idle feed. Call it before a change that makes a receipt due. */
+/* Restarts the timeout of each feed that owes no receipt. Call it before making a receipt due. */
 static void
 start_clocks(Writer *writer, int64_t now_ms)
 {
@@ -330,7 +330,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* A receipt that goes backwards is stale, or with `has_gap` asks for a new stream. */
+	/* Ignore a stale receipt. But one with `has_gap` is a request for a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

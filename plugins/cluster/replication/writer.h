@@ -62,7 +62,7 @@ void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
 void writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms);
 
-/* Returns the process on `disk`, or 0 if none answers. If it changes, a new stream begins. */
+/* Returns the process of the node with `disk`; 0 if none answers. A new one gets a new stream. */
 typedef uint64_t (*WriterFindFunc)(void *data, uint64_t disk);
 
 /* Starts streams and asks for receipts. Call it after a change of the feeds, and periodically. */
@@ -80,8 +80,9 @@ void writer_continue(Writer *writer, uint64_t process);
 void writer_renew(Writer *writer, int64_t now_ms);
 
 /*
- * Returns the slowest feed's lag in bytes, which paces snapshots. Silent feeds do not count. If a
- * feed is COPYING, only such feeds count, or a replica that just died would slow its replacement.
+ * Returns how many bytes the slowest feed has yet to confirm. The host paces snapshots by this.
+ * Silent feeds do not count. While any feed is COPYING, only COPYING feeds count; otherwise a
+ * replica that has just died would slow the snapshot for its replacement.
  */
 uint64_t writer_get_lag(const Writer *writer, int64_t now_ms);
 
