@@ -336,7 +336,7 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* Omits the advice `cluster found` if a seed gossips: it is alive, and may found one itself. */
+/* Does not suggest `cluster found` if a seed gossips, as that seed may found a cluster itself. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {

@@ -150,7 +150,7 @@ may_change_cluster(const Agent *agent, const Map *other)
 	/*
 	 * We have voted for a map that may have given our cluster a second member, so we must not
 	 * leave on our own. Move to `other` if our cluster's first member has moved there. Also
-	 * move if that member is dead and `other` was shared: such a cluster never joins ours.
+	 * move if that member is dead and `other` has had several members, as it never joins ours.
 	 */
 	const MapMember *first = &own->members[0];
 

@@ -15,7 +15,7 @@
 
 #include "agent/placement.h"
 
-/* Returns whether an operator removes a lost node, that is, whether its disk is in `removed`. */
+/* Returns whether a lost node's disk is in `removed`, the disks that an operator is removing. */
 bool lost_has_removal(const Map *map, const GArray *removed);
 
 /* Updates `lost` and `full_size` in `draft`, the next map. Call it once its members are final. */

@@ -14,8 +14,9 @@ writes_journal(const Map *map, uint64_t disk)
 }
 
 /*
- * Counts the voters, but not a leaving third one whose journal has retired. That one keeps its vote
- * only until the other two have unlisted their replicas (postpone_leaving() in plan.c).
+ * Counts the voters. If there are exactly three, one that is leaving and writes no journal is not
+ * counted. The other two then see that they cannot fail over, and unlist their replicas. The
+ * leaving one keeps its vote until they have done so (postpone_leaving() in plan.c).
  */
 static unsigned
 count_voters(const Map *map)
@@ -149,7 +150,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may get a replica. `keeps_copies`: it would keep it through a stop. */
+/* Returns whether `member` may get a replica. `keeps_copies`: its replicas outlast its stop. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)

@@ -58,7 +58,7 @@ typedef enum {
  */
 Successor placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk);
 
-/* Returns the disks that should have replicas of our journal. `writer` is NULL for a new one. */
+/* Returns the disks that should replicate our journal. `writer` is NULL if the journal is new. */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                            const Writer *writer);
 

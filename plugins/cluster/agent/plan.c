@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* A member with our disk ID is our last run. If it is heard, the folder was copied. */
+	/* A member with our disk ID is our previous run or, if heard, runs on a copied folder. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -158,7 +158,7 @@ is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
-/* Returns whether this node will soon delete one of its copies. It must stay until it has. */
+/* Returns whether this node will soon delete one of its copies. It stays a member until then. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
@@ -222,8 +222,8 @@ is_stopping(const Plan *plan, const MapMember *member)
 
 /*
  * Marks stopping members as leaving in `view`, a scratch copy of the map, so that they get no vote.
- * Current voters are marked only once some member really leaves and has a successor. Then all lose
- * their votes in one change of the map, as a stop may be too short for several.
+ * Stopping voters are marked only once the real map has a leaving member with a successor. Then
+ * they all lose their votes in one change of the map, as a stop may be too short for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -310,7 +310,7 @@ choose_voters(Plan *plan)
 	for (unsigned i = 0; i < view.n_members; i++)
 		does_voter_leave |= members[i].votes && members[i].is_leaving;
 
-	/* A silent voter counts as alive until it is dead, unless another voter is leaving. */
+	/* A silent voter counts as alive until it times out, but not while a voter is leaving. */
 	for (unsigned i = 0; i < view.n_members; i++)
 		is_alive[i] = is_heard(plan, &members[i]) ||
 		              (members[i].votes && !does_voter_leave &&
@@ -465,9 +465,9 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * Returns whether this node should become the writer. It replaces a live writer that asks for that
- * only if our copy was received during this run. A copy from before the start would be compared
- * first (agent_compare.c), which might hand the journal back to the old writer again and again.
+ * Returns whether this node should become the writer. A live writer may ask to be replaced. We do
+ * that only if our copy was received during this run. An older copy would be compared first
+ * (agent_compare.c), which might hand the journal back to the old writer again and again.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)

@@ -42,10 +42,10 @@
  * copy is longer (agent_compare.c). A Comparison is the state of that check.
  */
 typedef struct {
-	uint64_t version;   /* the version of the map when the check began; 0 if none is running */
+	uint64_t version;   /* the map's version when the check began; 0 if no check is running */
 	uint64_t awaited;   /* the disk whose answer or takeover the check waits for, or 0 */
 	uint64_t further;   /* a disk that is known to have a longer copy than ours, or 0 */
-	uint64_t successor; /* the process on that disk that is to take over; 0 if none yet */
+	uint64_t successor; /* the process on `further` that is to take over; 0 until chosen */
 	int64_t  waited_ms, looked_ms;
 
 	/* For the map to record: the disks not compared, and how far the chosen copy reaches. */
@@ -54,8 +54,8 @@ typedef struct {
 } Comparison;
 
 typedef enum {
-	LOAD_DONE,    /* The copy was read and appended to, or there was no copy to read. */
-	LOAD_PENDING, /* The copy may turn out to be damaged, so the other copies stay listed. */
+	LOAD_DONE,    /* The normal state. It follows LOAD_PENDING at the first append. */
+	LOAD_PENDING, /* Our copy, opened to drain, may be damaged, so the others stay listed. */
 	LOAD_FAILED,  /* The copy is unreadable. Holding.comparison names the next writer. */
 } LoadState;
 
@@ -84,7 +84,7 @@ typedef struct {
 	 */
 	bool is_only;
 
-	/* The last time when the copy was listed, received data, or had no live writer. */
+	/* The last time when the copy was listed or received data, or its writer was not heard. */
 	int64_t useful_ms;
 
 	bool is_stray; /* `useful_ms` is so long ago that the copy should be deleted. */
