@@ -133,7 +133,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* A clean stop writes last units that are never replicated. Do not count those. */
+	/* The last units of a clean stop are never replicated, so they are not a surplus. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

@@ -2,7 +2,7 @@
 /* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
 #include "agent/agent_priv.h"
 
-/* A node that sends hellos but no receipts gets no new replica for this many ack_timeouts. */
+/* A live node that ignores our replica stream gets no new replica for this many ack_timeouts. */
 #define SHUNNED_FOR 5
 
 static Holding *
@@ -245,7 +245,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/* Returns whether we may delete our copy. An unlisted one is kept while the writer is silent. */
+/* Returns whether we may delete our copy. We keep it while we do not hear the writer. */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -261,7 +261,10 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
 	                                                   : roster->takeover_after_ms);
 
-	/* A copy with units that the writer lacks is never updated, so skip the grace period. */
+	/*
+	 * A copy with a surplus (agent_damage.c) is never updated again. So it is stray as soon as
+	 * it is unlisted and the writer is heard, without the wait above.
+	 */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
 }

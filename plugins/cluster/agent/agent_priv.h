@@ -19,7 +19,7 @@ typedef struct {
 	AgentSpace space;
 	int64_t    full_ms; /* The node has served with a full disk since this time. */
 
-	/* Whether the node asks others to take over now, and has asked since it last gave up. */
+	/* `asks`: we are asking others to take over. `has_asked` stays set until one has. */
 	bool asks, has_asked;
 
 	/* The next three fields are saved to disk, together with the map. */
@@ -78,7 +78,7 @@ struct Agent {
 	Map     *saving;
 	Map     *map; /* This is the newest map that is on disk. The agent acts only on it. */
 
-	/* See agent_get_peers_version(), which returns this or `map->version` if that is higher. */
+	/* The version of `latest` when it last had the same members and writers as `map`, or 0. */
 	uint64_t alike_version;
 
 	GQueue outbox;
@@ -95,8 +95,7 @@ struct Agent {
 	/* `removed` has the disks that an operator removes; `forced` has those with `--force`. */
 	GArray *removed, *forced;
 
-	/* The ID of the foreign cluster that was last warned of, so as not to warn again. */
-	uint64_t foreign;
+	uint64_t foreign; /* The ID of the other cluster that we last logged, to log it once. */
 
 	GArray  *seeds; /* This is an array of AgentSeed, which owns the address strings. */
 	int64_t  join_timeout_ms;
@@ -127,7 +126,7 @@ struct Agent {
 	/* Until this time, a stopping node only waits to learn which others stop, too. */
 	int64_t leave_ms;
 
-	int64_t flowing_ms; /* Acknowledgements last flowed (HOLD_NONE) at this time. */
+	int64_t flowing_ms; /* the last time at which `hold` was HOLD_NONE */
 
 	uint64_t obstacle; /* the disk whose replica keeps clients waiting, or 0 */
 };
@@ -166,10 +165,10 @@ void agent_greet(Agent *agent, uint64_t process);
 
 /* ---- agent_damage.c: disks that have lost data ---- */
 
-/* Call with each new map. Drops `carried` if the map is of the cluster that it was in before. */
+/* Call with each new map. Clears `carried` if that journal was in the map's cluster before. */
 void agent_check_former(Agent *agent, const Map *map);
 
-/* Our copy is unreadable: chooses the next writer, and stores it in `holding->comparison`. */
+/* Call if our copy is unreadable. Chooses the next writer, if any, in `holding->comparison`. */
 void agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *holding);
 
 /* Returns whether our copy has a *surplus*: units that a new writer lacked when it took over. */
@@ -185,14 +184,13 @@ void agent_hear_of_loss(const Agent *agent, Contact *contact);
 
 /*
  * Compares our copy of a journal with the other listed copies, and returns true if it may be
- * opened. It returns false while a node has yet to answer, or if another copy is longer. If we go
- * on without a node's answer, it also returns false until the map has recorded that.
+ * opened. It returns false while a node has yet to answer, or if another copy is longer. If we
+ * stop waiting for a node, it returns false until the map records that node's disk as skipped.
  */
 bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
 
 void agent_answer_writers(Agent *agent, const Map *old);
 
-/* Returns the Holding of a journal whose copies are still being compared, or NULL. */
 const Holding *agent_find_compared(const Agent *agent);
 
 /* ---- agent_journals.c: writers and replicas ---- */
@@ -213,7 +211,7 @@ void agent_note_giving_up(Agent *agent);
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 
-/* Returns whether the voters that we hear have no majority without those that have slow disks. */
+/* Returns whether we hear a majority of the voters, but only if those with slow disks count. */
 bool agent_needs_slow_voter(const Agent *agent);
 
 /* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
@@ -225,7 +223,7 @@ void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
 void agent_post_swap(Agent *agent, const Map *next);
 void agent_flush(Agent *agent);
 
-/* Updates `alike_version`. Call it after `latest` or `map` has changed. */
+/* Updates `alike_version` for agent_get_peers_version(). Call when `latest` or `map` changes. */
 void agent_compare_maps(Agent *agent);
 
 /* Cancels requests to remove members that have left the map, or have turned out to be alive. */

@@ -69,7 +69,7 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 	}
 }
 
-/* Returns all zeros if the last hello has no extent for the journal. Older versions send none. */
+/* Returns all zeros if the last hello omits the journal, as those of older releases always do. */
 ReplicaExtent
 agent_find_extent(const Contact *contact, uint64_t journal)
 {
