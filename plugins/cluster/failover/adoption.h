@@ -30,7 +30,7 @@ Adoption *adoption_new(Cluster *cluster, Keeper *keeper, Agent *agent, Contacts 
 /* Accepts NULL. Free the Keeper first, as a pending write of a replica would call back. */
 void adoption_free(Adoption *adoption);
 
-/* Starts to ask the others for a copy of this node's journal that is newer than `version`. */
+/* Starts the recall. `version`, a VmqStamp, says how recent this node's journal on disk is. */
 void adoption_recall(Adoption *adoption, const Introductions *introductions, uint64_t version);
 
 /*

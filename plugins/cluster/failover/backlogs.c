@@ -113,7 +113,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 	const Agent *agent = ((const Backlogs *) data)->agent;
 	uint64_t     process = agent_find_heard(agent, member, is_stopping);
 
-	/* After `vibemqctl cluster freeze`, a stopping member stays, so it counts as running. */
+	/* After `cluster freeze`, a stopping member stays in the map, so it counts as running. */
 	*is_stopping &= !agent_is_stop_prepared(agent);
 	return process;
 }

@@ -26,7 +26,7 @@ typedef enum {
 
 	CHANNEL_RELEASE, /* All replicas have stored the journal up to position `number`. */
 
-	/* The slowest replica is at position `number`. A snapshot pauses if it is far ahead. */
+	/* The slowest replica is at position `number`. If it lags far behind, snapshots pause. */
 	CHANNEL_PACE,
 
 	CHANNEL_SNAPSHOT,

@@ -23,7 +23,7 @@
 /* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* We give up our journal only if all peers have this many times its size free, for its copies. */
+/* We give up our journal only if each peer has room for copies: over PEER_FACTOR times its size. */
 #define PEER_FACTOR 2
 
 /* A full disk has room again once either 1/ENOUGH_DIVISOR of it or ENOUGH_BYTES are free. */
@@ -83,7 +83,7 @@ disk_watch_note_commit(DiskWatch *watch, uint64_t end)
 		(Requests){1, vmq_now_ms() + (vmq_journal_disk_lags(watch->host) ? LAG_MS : 0)};
 }
 
-/* Runs on the probe's thread. The file is unlinked first, so that a crash leaves no data behind. */
+/* Runs on the watch's thread. The file is unlinked first, so that a crash leaves no data behind. */
 static void
 run_probe(void *data)
 {

@@ -27,7 +27,7 @@ void disk_watch_free(DiskWatch *watch);
 void disk_watch_begin(DiskWatch *watch, DiskWork work);
 void disk_watch_end(DiskWatch *watch, DiskWork work);
 
-/* Starts to time a journal write that ends at position `end`. The watch itself detects its end. */
+/* Starts to time a journal write up to position `end`. The watch detects when it is on disk. */
 void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 
 /* Starts a probe on a background thread. This implements AgentOps.probe_disk. */

@@ -99,8 +99,8 @@ identity_decide(const DiskFacts *facts)
 
 /*
  * Finds out whether the journal has ever been in a cluster map. There are three signs: it stores
- * its own ID, it stores a cluster's ID, or its ID is random. Damage may erase some, so one is
- * enough.
+ * its own ID, it stores a cluster's ID, or its ID is random, not a hash of the node's name. Damage
+ * may erase some signs, so one is enough.
  */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)
@@ -124,7 +124,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* Reports the lost journal at once, as a lone node will found a new cluster and forget it. */
+/* Reports the loss at once: a lone node will found a new cluster, whose map lacks the journal. */
 static void
 report_missing(const char *name)
 {
