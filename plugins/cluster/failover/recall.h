@@ -3,7 +3,8 @@
  * recall.h - the messages with which a returning node fetches a newer state of its journal
  *
  * While the node was dead, a stand-in on another node may have continued its journal. This concerns
- * only journals from before the cluster had a map. adoption.h describes the procedure.
+ * only journals from before the cluster had a map. adoption.h describes the procedure. A copy's
+ * *version* is a VmqStamp that says how recent it is.
  */
 #pragma once
 
@@ -13,7 +14,7 @@ typedef enum {
 	/* Asks for a copy of the asker's journal that is newer than `version`, from `offset` on. */
 	RECALL_ASK = 1,
 
-	RECALL_PART, /* Answers with a part of the copy. `version` is 0 if there is none. */
+	RECALL_PART, /* A part of a copy of `size` bytes. `version` is 0 if no copy is newer. */
 	RECALL_END,  /* The asker is done, so copies up to `version` may be deleted. */
 } RecallType;
 

@@ -105,7 +105,6 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 
 /* ---- the status ---- */
 
-/* Describes what a starting node waits for, or returns NULL. A *hold* is why clients must wait. */
 static const char *
 get_awaited(AgentHold hold)
 {
@@ -128,9 +127,9 @@ get_awaited(AgentHold hold)
 }
 
 /*
- * Describes what delays this node's readiness, or returns NULL. Besides the agent's hold, that can
- * be the replacement of lost replicas. If the node were ready before that, a rolling update would
- * stop the next node, which may have the last copy of a journal.
+ * Describes what delays this node's readiness, or returns NULL. That is an AgentHold (agent.h), or
+ * the replacement of lost replicas. If the node were ready before they are replaced, a rolling
+ * update would stop the next node, which may have the last copy of a journal.
  */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)

@@ -61,7 +61,6 @@ typedef struct {
 	int64_t    still_ms; /* for how long `cpu_ns` has not changed */
 } Process;
 
-/* The time at which a local replica last received data from its writer. */
 typedef struct {
 	uint64_t journal;
 	int64_t  at_ms;
@@ -76,7 +75,7 @@ struct StandIns {
 	VmqCounter  n_running;
 	Replicator *repl;
 
-	GHashTable *arrivals; /* a set of Arrival, keyed by journal */
+	GHashTable *arrivals; /* by journal, an Arrival: when its replica here last received data */
 };
 
 static void
@@ -462,10 +461,13 @@ check_progress(Process *process)
 		try_again(process, "has stood still");
 }
 
+/*
+ * Checks at most once per AGENT_TICK_MS. Each check adds at most that much to `still_ms`, so a
+ * pause of the whole node is not blamed on a stand-in.
+ */
 void
 stand_ins_tick(StandIns *all)
 {
-	/* Count ticks, not time, so that a pause of the whole node is not blamed on a stand-in. */
 	if (vmq_now_ms() - all->ticked_ms < AGENT_TICK_MS)
 		return;
 	all->ticked_ms = vmq_now_ms();
@@ -564,7 +566,7 @@ stand_ins_reload(const StandIns *all)
 	for (guint i = 0; i < all->processes->len; i++) {
 		const Process *process = all->processes->pdata[i];
 
-		if (process->address != NULL) /* Until it has an address, SIGHUP might kill it. */
+		if (process->address != NULL) /* SIGHUP might kill one that is still starting. */
 			kill(process->pid, SIGHUP);
 	}
 }

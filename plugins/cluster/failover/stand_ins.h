@@ -37,7 +37,7 @@ void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
 /*
  * Call note_units() when a local replica receives data, and note_discard() when it is deleted. A
- * stand-in that later starts from the replica is told when the last data came, to know its age.
+ * stand-in that later starts from the replica needs the time of the last data, to compute expiry.
  */
 void stand_ins_note_units(StandIns *all, uint64_t journal);
 void stand_ins_note_discard(StandIns *all, uint64_t journal);

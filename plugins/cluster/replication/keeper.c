@@ -41,7 +41,7 @@ typedef struct {
 
 typedef enum { UNITS_BEFORE_ROUND, UNITS_IN_ROUND, UNITS_COMPLETE, UNITS_UNREADABLE } UnitsState;
 
-/* The keeper's state for a journal that has a replica, a new copy or a job. */
+/* What the keeper knows of a journal that has a replica, a new copy or a job. */
 typedef struct {
 	uint64_t    journal;
 	Lane       *lane;
@@ -72,7 +72,7 @@ struct Keeper {
 	VmqCounter            failures;
 	bool                  is_freed;
 
-	GBytes  *state; /* the latest state to be saved, or NULL */
+	GBytes  *state; /* the agent's state, as loaded or last given to keeper_save(); or NULL */
 	uint64_t own;
 	Saves   *saves;
 	uint64_t own_save; /* the number of the save that the last keeper_set_own() started */
@@ -559,10 +559,7 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/*
- * The state is passed on last. So if a replica cannot be passed on, the next program finds no
- * state, and joins with a new disk ID.
- */
+/* If a replica cannot be kept, the state is dropped too, so the next run gets a new disk ID. */
 void
 keeper_hand_over(Keeper *keeper)
 {
@@ -579,13 +576,14 @@ keeper_hand_over(Keeper *keeper)
 		          error->message);
 }
 
+/* Takes what a run without a disk left in memory across execve(). A run with a disk ignores it. */
 static void
 on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 {
 	Keeper *keeper = data;
 
 	if (keeper->store != NULL)
-		return; /* A node that has gained a disk ignores what was passed on in memory. */
+		return;
 	if (kind == KEEPER_STATE) {
 		g_clear_pointer(&keeper->found.state, g_bytes_unref);
 		keeper->found.state = g_bytes_new(content.data, content.size);

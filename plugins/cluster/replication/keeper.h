@@ -39,7 +39,7 @@ const GArray *keeper_get_lost(const Keeper *keeper);
  */
 void keeper_keep_damaged(Keeper *keeper);
 
-uint64_t keeper_get_own(const Keeper *keeper); /* the ID from keeper_set_own(), or 0 */
+uint64_t keeper_get_own(const Keeper *keeper); /* what keeper_set_own() had saved, or 0 */
 
 /* Sets the state and all replicas aside, so the node starts empty. Call it before any request. */
 void keeper_renew(Keeper *keeper);
