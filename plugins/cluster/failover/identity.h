@@ -18,18 +18,18 @@
 
 /* Describes the *found* journal: the one that was on the disk when the broker started. */
 typedef struct {
-	uint64_t        found;     /* its ID; 0 if there is none, or a replica supersedes it */
-	bool            is_marked; /* The journal stores its ID, so it was written with a map. */
+	uint64_t        found;     /* its ID; 0 if no journal exists, or a replica replaces it */
+	bool            is_marked; /* It stores its ID, so a member of a map wrote it. */
 	JournalIdentity stored;
 } Identity;
 
 typedef struct {
 	bool     has_state;             /* The agent's saved state exists. */
 	bool     has_lost_replica;      /* A replica kept in memory over a restart is incomplete. */
-	uint64_t expected;              /* the ID of the own journal in the saved state, or 0 */
+	uint64_t expected;              /* our journal's ID according to the saved state, or 0 */
 	uint64_t found;                 /* the ID of the found journal; 0: there is none */
 	bool     is_marked, is_damaged; /* These describe the found journal. */
-	unsigned n_listed;              /* how many copies of it the map lists */
+	unsigned n_listed;              /* its listed copies; 0 if ours is not one of them */
 
 	/* Whether `expected` or `found` is also stored here as a replica, as after a failover. */
 	bool is_expected_replica, is_found_replica;
@@ -48,7 +48,7 @@ typedef enum {
 /* Returns DISK_SAME, or the reason why the disk needs a new ID. It has no side effects. */
 DiskDecision identity_decide(const DiskFacts *facts);
 
-/* Returns a random ID of at least 2^32. Lower IDs mark journals that peers know by node name. */
+/* Returns a random ID >= 2^32. Lower IDs are for journals that peers address by node name. */
 uint64_t identity_draw(void);
 
 /* Returns the ID for a journal that node `name` wrote without a map: a hash of that name. */

@@ -31,7 +31,8 @@ struct Member {
 	Cluster       *cluster;
 	MemberConfig   config;
 	uint64_t       process;
-	uint64_t       version; /* the version of the journal that the broker found on disk */
+	/* How recent the journal was at the start: a VmqStamp; 0 if empty or incomplete. */
+	uint64_t       version;
 	Introductions *introductions;
 	Backlogs      *backlogs;
 	DiskWatch     *disk_watch;
@@ -47,10 +48,14 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	int64_t     overtime_from_ms; /* when a stop may be extended; 0 if none or already done */
-	bool        is_stale;         /* publish() must check for changed journals. */
+	/*
+	 * From this time on, the stop may be extended once. 0 before a stop, after the extension,
+	 * or if stop_overtime is 0.
+	 */
+	int64_t     overtime_from_ms;
+	bool        is_stale; /* cluster->directory, the list of journals, may be outdated. */
 	bool        is_tending;
-	const char *old_node; /* interned */
+	const char *old_node; /* the interned name of a node that runs without a map, or NULL */
 	RollStatus  status;
 	void (*on_stopped)(Cluster *cluster);
 };
@@ -378,10 +383,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/*
- * Discards our copy of a journal. If another node has taken over our own journal, we are about to
- * restart, so keep all copies; the next run decides which to discard.
- */
+/* If our own journal was taken over, we restart soon: keep all copies, and decide after that. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {

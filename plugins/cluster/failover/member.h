@@ -27,7 +27,7 @@ typedef struct {
 	const char *zone; /* the node's failure zone; if NULL, the node's name is used */
 	bool        takes_over;
 
-	/* True if the name was configured. Otherwise it is the host name, which may change. */
+	/* True if the node's name was configured. If not, it is the host name and may change. */
 	bool is_name_chosen;
 
 	unsigned n_replicas;
@@ -74,10 +74,7 @@ void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);
 
-/*
- * Records in the journal that it has retired, or how far it is replicated. Call it last in a stop.
- * Accepts NULL.
- */
+/* Calls own_journal_note_stop() if there is a journal. Call it last in a stop. Accepts NULL. */
 void member_note_stop(Member *member);
 
 /* Returns whether replication works, so that what is written now can be acknowledged. */

@@ -32,17 +32,17 @@ struct OwnJournal {
 	Tap      tap;
 	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
-	/* note_identity() sets these one by one, as the record with the journal's ID is stored. */
-	uint64_t mark;     /* a vmq_journal_mark(), taken after the ID was written */
+	/* The steps of note_identity(), which waits until the journal has its ID on the disk. */
+	uint64_t mark;     /* a vmq_journal_mark() from after the ID was written; 0 until then */
 	uint64_t flushed;  /* Once the disk has reached this position, it has the ID. */
 	bool     is_noted; /* The keeper has been told the journal's ID. */
 
 	Identity at_start;
-	uint64_t found; /* the found journal's ID; 0 once it is started, vacated or discarded */
+	uint64_t found; /* the found journal's ID; 0 once it is restored, vacated or discarded */
 
 	/* These three are used while the found journal is turned into a replica. */
 	VmqJournalCopy *copy;
-	int64_t         again_ms;   /* when a failed write is repeated; 0: none has failed */
+	int64_t         again_ms;   /* when to retry writing the replica; 0 unless that failed */
 	bool            has_stream; /* The journal's new writer sends a copy, too. */
 };
 
@@ -193,7 +193,7 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* A vacated journal's replica does not record what was acknowledged, but the found journal did. */
+/* A replica made by vacating does not say what was acknowledged, so ask the found journal. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {

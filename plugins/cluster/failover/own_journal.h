@@ -70,7 +70,7 @@ ReplicaExtent own_journal_get_acknowledged(const OwnJournal *own, uint64_t journ
  */
 void own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside);
 
-/* Passes on newly written journal records for replication. `end` is the position after them. */
+/* Replicates units that the broker has just written. `end` is the position after them. */
 void own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end);
 
 /*
