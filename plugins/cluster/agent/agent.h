@@ -109,9 +109,9 @@ typedef struct {
 	/*
 	 * Makes this node the writer of a journal. The host loads the local copy if `has_copy`, or
 	 * else starts empty. It deletes any partly received copy. It passes all new units to
-	 * agent_append(), counting positions from 0, and appends one unit at once. Until release()
-	 * covers that unit, the host must not answer anyone from the loaded data. If the journal is
-	 * draining, drain() is called next.
+	 * agent_append(), counting positions from 0. It appends a first unit without waiting for
+	 * traffic, and must not answer anyone from the loaded data until release() covers that
+	 * unit. If the journal is draining, drain() is called next.
 	 */
 	void (*open)(void *data, const MapJournal *entry, bool has_copy);
 

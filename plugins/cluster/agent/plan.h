@@ -18,15 +18,15 @@
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
  * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.
- * - A node whose unlisted copy is no longer updated raises the epoch, so that it may delete it.
+ * - A node that wants to delete an unlisted, idle copy first raises the epoch (replica.h).
  * - A leaving member removes itself when nothing depends on it.
  * - Any member chooses the voters, removes dead members on which nothing depends, and removes a
  *   journal of which no member has a copy.
  *
  * Sessions can move only while all writers reach each other. If two writers cannot reach each other
  * for takeover_after, although other nodes reach both, the one with the higher disk ID *gives way*:
- * its journal fails over. Another node may take it only with a copy that its running process has
- * received or written, as one found on disk may be old (replica_is_witnessed()). A member gets a
+ * its journal fails over. Another node may take over only if it has received or written its copy
+ * since it started, as a copy found on disk may be old (replica_is_witnessed()). A member gets a
  * new journal only while it reaches all writers that others reach. A node with a full disk gives
  * way, too (agent_room.c).
  *

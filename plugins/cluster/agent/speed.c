@@ -41,7 +41,7 @@
 /* Counts only the other members that are heard and can probe their disks. */
 typedef struct {
 	unsigned n, n_asking;
-	/* Quicker: at least QUICK_FACTOR times as fast as our disk. Much quicker: SLOW_FACTOR. */
+	/* How many disks are at least QUICK_FACTOR, and SLOW_FACTOR, times as fast as ours. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 

@@ -33,8 +33,8 @@ struct OwnJournal {
 	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
 	/* The steps of note_identity(), which waits until the journal has its ID on the disk. */
-	uint64_t mark;     /* a vmq_journal_mark() from after the ID was written; 0 until then */
-	uint64_t flushed;  /* Once the disk has reached this position, it has the ID. */
+	uint64_t mark;     /* Step 1: the ID is written, and this mark must become safe; or 0. */
+	uint64_t flushed;  /* Step 2: this position must reach the local disk; 0 in step 1. */
 	bool     is_noted; /* The keeper has been told the journal's ID. */
 
 	Identity at_start;

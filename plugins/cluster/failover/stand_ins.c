@@ -240,7 +240,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* Identifies the stand-in that asked for a segment, by IDs, as it may exit before the answer. */
+/* The stand-in that asked for a segment. It may exit before the answer, so this is no pointer. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;

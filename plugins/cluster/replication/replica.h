@@ -84,7 +84,7 @@ void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* If the stream is WHOLE and no sync is pending, ignores its later parts and returns true. */
+/* Ends the stream, so later parts are ignored. Fails if it is not WHOLE or a sync is pending. */
 bool replica_end_stream(Replica *replica);
 
 /* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */

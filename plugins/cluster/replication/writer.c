@@ -46,7 +46,7 @@ struct Writer {
 	uint64_t         last_stream;
 	uint64_t         end, released;
 	GArray          *feeds;   /* of Feed */
-	GPtrArray       *backlog; /* of Chunk, without gaps up to `end` */
+	GPtrArray       *backlog; /* consecutive Chunks that a feed may still need, up to `end` */
 };
 
 static Feed *
