@@ -216,8 +216,8 @@ conn_is_patient(const Conn *conn)
 static inline bool
 conn_waits_in_outage(const Conn *conn)
 {
-	return conn_is_patient(conn) &&
-	       (pause_has(conn->paused, PAUSE_DISK) || pause_has(conn->paused, PAUSE_RIGHTS));
+	return (pause_has(conn->paused, PAUSE_DISK) || pause_has(conn->paused, PAUSE_RIGHTS)) &&
+	       conn_is_patient(conn);
 }
 
 /* Whether the client has closed its side. That is known only after a pause. */

@@ -274,7 +274,7 @@ static VmqReason
 process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 {
 	uint64_t n_written = journal_bytes();
-	bool     is_patient = conn_is_patient(conn) && publish->qos > 0;
+	bool     is_patient = publish->qos > 0 && conn_is_patient(conn);
 
 	if (is_patient && conn->skips_messages) {
 		count_refusal(conn, draft, HAS_LEFT);
