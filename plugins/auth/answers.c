@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "answers.h"
 
+#include <internal/rights_service.h>
 #include <vibemq/hash.h>
 
 #include <stdatomic.h>
@@ -34,14 +35,15 @@ struct Answers {
 	GQueue        oldest;     /* the same; all live equally long, so the first one ends first */
 	size_t        bytes;
 	unsigned      lifetime_ms, max_answers;
+	bool          ignores_groups;
 };
 
 static atomic_size_t common_bytes;
 
 static Key
-key_of(const VmqAccess *access)
+key_of(const Answers *answers, const VmqAccess *access)
 {
-	return (Key){access->topic,
+	return (Key){answers->ignores_groups ? rights_strip_group(*access).topic : access->topic,
 	             (unsigned) access->kind << 3 | access->qos << 1 | access->retain};
 }
 
@@ -107,6 +109,12 @@ answers_set_limits(Answers *answers, unsigned lifetime_ms, unsigned max_answers)
 }
 
 void
+answers_set_ignores_groups(Answers *answers, bool ignores_groups)
+{
+	answers->ignores_groups = ignores_groups;
+}
+
+void
 answers_free(Answers *answers)
 {
 	set_bytes(answers, 0);
@@ -128,7 +136,7 @@ may_have(const Answers *answers, size_t bytes)
 void
 answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64_t now_ms)
 {
-	Key     key = key_of(access);
+	Key     key = key_of(answers, access);
 	size_t  size = measure(key.topic);
 	Answer *answer;
 
@@ -152,7 +160,7 @@ answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64
 bool
 answers_find(Answers *answers, const VmqAccess *access, const char **denial, int64_t now_ms)
 {
-	Key           key = key_of(access);
+	Key           key = key_of(answers, access);
 	const Answer *answer = answers->last_found;
 
 	if (answer == NULL || !key_equal(answer, &key))
@@ -166,7 +174,7 @@ answers_find(Answers *answers, const VmqAccess *access, const char **denial, int
 bool
 answers_find_last_yes(const Answers *answers, const VmqAccess *access, int64_t *ends_ms)
 {
-	Key           key = key_of(access);
+	Key           key = key_of(answers, access);
 	const Answer *answer = g_hash_table_lookup(answers->set, &key);
 
 	if (answer == NULL || answer->denial != NULL)
@@ -178,7 +186,7 @@ answers_find_last_yes(const Answers *answers, const VmqAccess *access, int64_t *
 void
 answers_remove(Answers *answers, const VmqAccess *access)
 {
-	Key     key = key_of(access);
+	Key     key = key_of(answers, access);
 	Answer *answer = g_hash_table_lookup(answers->set, &key);
 
 	if (answer != NULL)

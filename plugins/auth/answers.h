@@ -32,6 +32,9 @@ void answers_remove(Answers *answers, const VmqAccess *access);
 void answers_end_all(Answers *answers);
 void answers_set_limits(Answers *answers, unsigned lifetime_ms, unsigned max_answers);
 
+/* If set, an answer about a filter holds with any "$share/GROUP/", and without one. */
+void answers_set_ignores_groups(Answers *answers, bool ignores_groups);
+
 /*
  * Frees ended answers in the common memory while more than half of that is used. Returns when to call
  * it again; 0: after the next answers_add().

@@ -390,6 +390,7 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 
 	g_assert(asker->query == NULL && asker->timer_job == TIMER_EXPIRES);
 	answers_set_limits(asker->answers, options.cache_ms, options.cache_size);
+	answers_set_ignores_groups(asker->answers, options.ignores_groups);
 	asker->grace_ms = options.grace_ms;
 	asker->query = query_new(asker, source, access, purpose);
 	asker->done = done;

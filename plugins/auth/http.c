@@ -40,7 +40,7 @@ typedef struct {
 	Source   source;
 	Service *service;
 	Checks  *checks;
-	bool     checks_certified;
+	bool     checks_certified, checks_passwordless;
 	bool     is_check_written; /* the configuration has check_certified */
 } Http;
 
@@ -52,6 +52,7 @@ struct HttpAsk {
 	char            *identity; /* of a login, for the cache */
 	bool             is_review, needs_cause;
 	bool             is_certified;
+	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure; /* of its own question, while it asks a control */
 	RightsAnswerFunc done;
 	void            *data;
@@ -284,8 +285,7 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 		g_autofree char *filter = (char *) ask->question.about.topic;
 
 		/* This question stands for those about the messages, whose topics have no group. */
-		ask->question.about.topic =
-			g_strdup(filter + rights_measure_group(VMQ_ACCESS_SUBSCRIBE, filter));
+		ask->question.about.topic = g_strdup(filter + ask->group_size);
 		send_question(ask, ASK_READ, on_topic_answer, ask);
 		return;
 	}
@@ -306,7 +306,9 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 
 	if (rights->traits->hides_mount && g_str_has_prefix(topic->str + group, question->mount))
 		g_string_erase(topic, (gssize) group, (gssize) strlen(question->mount));
-	if (!rights->traits->sends_group)
+	if (rights->traits->sends_group && !rights->options.ignores_groups)
+		ask->group_size = group;
+	else
 		g_string_erase(topic, 0, (gssize) group);
 	ask->question.was_granted = question->was_granted;
 	ask->question.mount = g_strdup(question->mount);
@@ -496,6 +498,12 @@ http_checks_certified(const Source *source)
 	return ((const Http *) source)->checks_certified;
 }
 
+bool
+http_checks_passwordless(const Source *source)
+{
+	return ((const Http *) source)->checks_passwordless;
+}
+
 const HttpRightsOptions *
 http_rights_get_options(const HttpRights *rights)
 {
@@ -503,10 +511,10 @@ http_rights_get_options(const HttpRights *rights)
 }
 
 static const char *
-find_password_fault(const Service *service, const VmqBytes *password)
+find_password_fault(const Http *http, const VmqBytes *password)
 {
 	if (password->data == NULL)
-		return service->traits->asks_all_logins ? NULL : "user name without a password";
+		return http->checks_passwordless ? NULL : "user name without a password";
 	if (!g_utf8_validate_len((const char *) password->data, password->size, NULL))
 		return "a password for the HTTP service must be UTF-8 without NUL";
 	return NULL;
@@ -517,7 +525,7 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Http *http = (const Http *) source;
 	VmqBytes    password = vmq_client_get_password(connect);
-	const char *fault = find_password_fault(http->service, &password);
+	const char *fault = find_password_fault(http, &password);
 
 	if (checks_use_permit(connect, ticket) == VMQ_ALLOW) {
 		if (connect->client_data != NULL)
@@ -595,6 +603,14 @@ const VmqOption http_options[] = {
          .type = VMQ_OPTION_BOOL,
          .fallback = "true",
          .help = "in the forms of EMQX and VerneMQ, ask also about logins with a certificate"},
+	{.key = "check_passwordless",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "true",
+         .help = "in the forms of EMQX and VerneMQ, ask also about logins without a password"},
+	{.key = "send_group",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "true",
+         .help = "in the forms of go-auth and VerneMQ, send filters with their $share/GROUP/"},
 	{.key = "ca",
          .type = VMQ_OPTION_STRING,
          .help = "file with the authorities that the service's certificate needs"},
@@ -691,6 +707,8 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	http->service = service;
 	http->checks_certified =
 		service->traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified");
+	http->checks_passwordless =
+		service->traits->asks_all_logins && vmq_conf_get_bool(conf, "check_passwordless");
 	http->is_check_written = vmq_conf_has(conf, "check_certified");
 	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
@@ -705,6 +723,7 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 		.grace_ms = (unsigned) vmq_conf_get_int(conf, "rights_grace"),
 		.rate = (unsigned) vmq_conf_get_int(conf, "rights_rate"),
 		.cache_size = (unsigned) vmq_conf_get_int(conf, "rights_cache_size"),
+		.ignores_groups = !vmq_conf_get_bool(conf, "send_group"),
 	};
 	return &http->source;
 }
@@ -725,7 +744,20 @@ http_warn_of_certified(const Source *source, const char *listener)
 void
 http_warn(const VmqConf *conf)
 {
-	if (form_get_traits(conf)->asks_deliveries && vmq_conf_has(conf, "rights_url"))
+	const FormTraits *traits = form_get_traits(conf);
+	bool              has_rights_url = vmq_conf_has(conf, "rights_url");
+
+	if (traits->asks_all_logins && !vmq_conf_has(conf, "check_passwordless"))
+		vmq_warn("auth",
+		         "the HTTP service decides on clients without a password, so a service "
+		         "that does not expect them can admit strangers: write check_passwordless: "
+		         "false not to ask about them, as in 0.4.0, or true to keep this");
+	if (traits->sends_group && has_rights_url && !vmq_conf_has(conf, "send_group"))
+		vmq_warn("auth",
+		         "the HTTP service gets filters with $share/GROUP/, so a service that does "
+		         "not expect that can deny a worker, or miss a forbidden topic: write "
+		         "send_group: false to omit the group, as in 0.4.0, or true to keep this");
+	if (traits->asks_deliveries && has_rights_url)
 		vmq_warn("auth",
 		         "unlike mosquitto, the broker asks the HTTP service about subscriptions, "
 		         "not about each delivery: the service must deny a filter with wildcards "

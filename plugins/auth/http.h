@@ -28,6 +28,9 @@ bool http_checks_certified(const Source *source);
 /* Logs that it does so at this listener, unless the operator has chosen that. */
 void http_warn_of_certified(const Source *source, const char *listener);
 
+/* Whether it wants to be asked about clients without a password or a user name. Any thread. */
+bool http_checks_passwordless(const Source *source);
+
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
 

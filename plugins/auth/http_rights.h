@@ -20,6 +20,7 @@ typedef struct {
 	unsigned    grace_ms;   /* rights_grace */
 	unsigned    rate;       /* rights_rate; 0: no limit */
 	unsigned    cache_size; /* rights_cache_size: answers for each client */
+	bool        ignores_groups; /* send_group is false */
 } HttpRightsOptions;
 
 typedef struct {

@@ -68,6 +68,7 @@ dist_check_SCRIPTS += tests/wire/topic_service.py tests/cluster/topic_service.py
 EXTRA_DIST += tests/lib/deciding.py
 
 dist_check_SCRIPTS += tests/wire/http_forms.py tests/wire/service_habits.py tests/plugins/emqx_routes.py
+dist_check_SCRIPTS += tests/wire/service_options.py
 dist_check_SCRIPTS += tests/cluster/login_rights.py
 EXTRA_DIST += tests/lib/foreign_services.py
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py

@@ -186,7 +186,7 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	    !file_check(of_acl, "acl", "vibemq-auth(7) describes it", error))
 		return NULL;
 	policy->asks_anonymous =
-		policy->service != NULL && http_get_traits(policy->service)->asks_all_logins &&
+		policy->service != NULL && http_checks_passwordless(policy->service) &&
 		!vmq_conf_has(conf, "allow_anonymous") && !vmq_conf_has(common, "allow_anonymous");
 	if (wants_accounts(conf, common))
 		add_accounts(policy, passwords);

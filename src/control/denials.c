@@ -59,12 +59,14 @@ put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bo
 {
 	size_t           group_size;
 	const char      *prefix = publisher_get_prefix(client->mount);
-	g_autofree char *filter = g_strconcat(prefix != NULL ? prefix : "",
-	                                      vmq_filter_strip_share(given, &group_size), NULL);
+	const char      *plain = vmq_filter_strip_share(given, &group_size);
+	g_autofree char *filter = g_strconcat(prefix != NULL ? prefix : "", plain, NULL);
+	g_autofree char *with_group = g_strdup_printf("%.*s%s", (int) (plain - given), given, filter);
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .topic = filter};
 	VmqRuling ruling =
 		access_ask(client, is_absent, &access) ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 
+	access.topic = with_group;
 	if (ruling == VMQ_RULING_ALLOW && hooks_get_service() != NULL)
 		ruling = is_absent ? VMQ_RULING_UNKNOWN : conn_peek_ruling(client, &access);
 	vmq_answer_line(answer, "subscriber");
