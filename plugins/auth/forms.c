@@ -77,6 +77,7 @@ struct Form {
 	Dialect     dialect; /* with the operator's encoding and allow_204 */
 	VerdictRule rule;
 	bool        ignores_body;
+	bool        bare_4xx_abstains; /* 0.4.0 did not ask about certified clients */
 	JsonObject *members[N_ASK_KINDS]; /* each name to its fact, or to "=" and a constant */
 	GPtrArray  *headers[N_ASK_KINDS]; /* of lines, which NULL ends */
 };
@@ -212,7 +213,7 @@ read_400_or_404(const Form *form, const Question *question, unsigned status, Vmq
 		return (Verdict){.kind = VERDICT_NO, .abstains = said.abstains};
 	if (question->about.topic == NULL ||
 	    (form->dialect.denies_4xx && !(status == 404 && question->was_granted)))
-		return (Verdict){.kind = VERDICT_NO, .abstains = true};
+		return (Verdict){.kind = VERDICT_NO, .abstains = form->bare_4xx_abstains};
 	return (Verdict){.kind = VERDICT_UNCLEAR};
 }
 
@@ -422,6 +423,7 @@ form_new(const VmqConf *conf, GError **error)
 	if (vmq_conf_has(conf, "allow_204"))
 		form->dialect.allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	form->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
+	form->bare_4xx_abstains = !vmq_conf_has(conf, "check_certified");
 	form->rule =
 		(VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
 	                      g_strdup(vmq_conf_get_string(conf, "verdict_value")),

@@ -129,6 +129,11 @@ def an_explicit_refusal_counts_for_a_client_with_a_certificate():
                 assert {connect(answer) for answer in ((200, {"result": passed}), (400, ""), PROXY, None)} == {0}
                 assert connect(DOWN) == UNAVAILABLE
                 assert {(one["username"], one["password"]) for _, one in broker.questions} == {("hall", "secret")}
+                broker.http["check_certified"] = True
+                broker.reload()
+                assert {connect(answer) for answer in ((400, ""), PROXY)} == {DENIED}
+                assert {connect(answer) for answer in ((200, {"result": passed}), (404, {"result": passed}))} == {0}
+                del broker.http["check_certified"]
                 for change, answer, reason in (({"mount_point_attribute": "team"}, PROXY, DENIED),
                                                ({"check_certified": False}, NO, 0)):
                     broker.http.update(change)
