@@ -334,16 +334,21 @@ read_mount(JsonObject *object, const char *name, LoginRights **rights)
 	if (name == NULL)
 		return NULL;
 
-	const char *mount = attributes != NULL ? json_get_string(attributes, name) : NULL;
+	const char *text = attributes != NULL ? json_get_string(attributes, name) : NULL;
 
-	if (mount == NULL)
+	if (text == NULL)
 		return VERDICT_NO_MOUNT;
-	if (*mount == '\0')
+	if (*text == '\0')
 		return NULL;
+
+	/* Only a plain name gets a slash. The tenant "north/x" would lie within "north". */
+	g_autofree char *mount = g_strconcat(text, strchr(text, '/') == NULL ? "/" : "", NULL);
+
 	if (!mount_is_valid(mount) || mount_names_user(mount) ||
 	    mount_has_foreign_placeholder(mount) || g_regex_match_simple("\\p{Cc}", mount, 0, 0))
-		return "the member of client_attrs that mount_point_attribute names must end with "
-		       "a slash, and have no wildcard, placeholder, control character or leading $";
+		return "the member of client_attrs that mount_point_attribute names must have no "
+		       "slash or end with one, and have no wildcard, placeholder, control "
+		       "character or leading $";
 	*rights = login_rights_set_mount(*rights, mount);
 	return NULL;
 }

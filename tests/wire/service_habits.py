@@ -81,7 +81,7 @@ def an_attribute_keeps_tenants_apart_within_the_mount_point_of_their_listener():
         platform.subscribed("#")
         for _ in range(2):      # the second logins could come from the cache
             north, south = (broker.client("c", username="ann", password=team, will=p.Will("will", b""))
-                            for team in ("north/", "south/"))
+                            for team in ("north/", "south"))
             north.subscribed("#")
             publish(south, "door")
             south.drop()
@@ -89,7 +89,8 @@ def an_attribute_keeps_tenants_apart_within_the_mount_point_of_their_listener():
             north.expect_quiet()
             north.disconnect()
         assert broker.questions[-1][1]["mountpoint"] == "m/south/" and topics(broker)[-1] == "door"
-        for team in "north", "+/", "$SYS/", "%u/", "a/${team}/", "a\n/":
+        for team in ("north/a", "/north", "+/", "$SYS/", "%u/", "a/${team}/", "a\n/",
+                     "+", "#", "a+", "$SYS", "$share", "%u", "${team}", "a\n"):
             assert attempt(broker.open(), username="ann", password=team) == UNAVAILABLE, team
         for answer in None, (204, ""):
             broker.decide = lambda _: answer
