@@ -106,12 +106,24 @@ def no_listener_is_added_for_options_that_belong_to_none(folder):
 def a_restriction_that_reaches_no_listener_leaves_all_out(folder):
     write(folder, "d/tls.conf", "require_certificate true\n")
     own = "per_listener_settings true\n"
-    for before in ("certfile a", "max_connections 5", "mount_point a/", "use_username_as_clientid true", "psk_hint a",
+    for before in ("certfile a", "max_qos 1", "mount_point a/", "use_username_as_clientid true", "psk_hint a",
                    "listener_allow_anonymous false", "bind_address 127.0.0.1", "listener 2\ninclude_dir d",
+                   "tls_version tlsv1.2\ncafile a", "max_connections 5\nrequire_certificate true",
                    own + "password_file a", own + "acl_file a", own + "plugin go-auth.so"):
         result = translated(folder, before + "\nlistener 1883\nallow_anonymous true\n")
         assert (result.addresses(), result.status) == ([], 1), (before, result.yaml)
         assert any("`listener" in one and "all listeners" in one for one in result.messages), result.messages
+
+
+@test
+@within(60)
+def a_limit_of_the_transport_that_reaches_no_listener_only_gets_a_warning(folder):
+    listener = "listener 1 127.0.0.1\n"
+    for line in "tls_version tlsv1.2", "tls_version tlsv1.3", "socket_domain ipv6", "max_connections 5":
+        write(folder, "d/a.conf", line + "\n")
+        for text in line + "\n" + listener, listener + "include_dir d\n":
+            result = translated(folder, text)
+            assert (result.addresses(), result.changed()) == (["127.0.0.1:1"], line.split()[:1]), result.messages
 
 
 @test

@@ -112,6 +112,14 @@ def it_does_not_start_if_a_restriction_would_be_lost(box):
 
 
 @test
+def it_starts_with_a_warning_if_a_limit_of_the_transport_reaches_no_listener(box):
+    box.write("d/a.conf", "max_connections 100\n")
+    box.configure("tls_version tlsv1.2", "socket_domain ipv4", "listener %d 127.0.0.1" % box.port,
+                  "allow_anonymous true", "include_dir {root}/d", has_listener=False).start().client()
+    assert box.log().count("it belongs to no listener") == 3, box.log()
+
+
+@test
 def test_config_starts_nothing(box):
     assert box.configure(*PERSISTENCE).spawn("--test-config").process.wait() == 0
     assert os.listdir(box.path("mosquitto/data")) == os.listdir(box.path("run")) == []

@@ -44,8 +44,9 @@ DEFAULTS = {"max_connections": "-1", "max_qos": "2", "maximum_qos": "2", "protoc
 UNRESTRICTIVE = {"allow_anonymous", "auto_id_prefix", "disable_client_cert_date_checks", "http_dir",
                  "listener_auto_id_prefix", "max_topic_alias_broker", "protocol"}
 UNRESTRICTIVE_VALUES = {*DEFAULTS.items(), ("allow_zero_length_clientid", "true"),
-                        ("listener_allow_anonymous", "true"), ("max_connections", "0"),
-                        ("proxy_protocol_v2_require_tls", "false")}
+                        ("listener_allow_anonymous", "true"), ("proxy_protocol_v2_require_tls", "false")}
+# Restrictions that do not say who a client is or what it may do. If they reach no listener, they only get a warning.
+OF_TRANSPORT = {"max_connections", "socket_domain", "tls_version"}
 STRAY_RESTRICTION = "this restriction belongs to no listener: move it below its `listener` line, in the same file"
 STRAY = ("it belongs to no listener, because none is before it in this file; mosquitto may open port 1883 for it, "
          "vibemqd does not")
@@ -192,7 +193,7 @@ class Conversion:
         if default.line is None:
             strays = [line for line in default.lines.values() if not self.changes_nothing(line)]
             for line in strays:
-                if self.listeners and may_restrict(line):
+                if self.listeners and may_restrict(line) and line.option not in OF_TRANSPORT:
                     self.refuse(line, STRAY_RESTRICTION)
                 else:
                     self.report.change(line, STRAY if self.listeners else STRAY_ALONE)
