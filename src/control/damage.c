@@ -11,7 +11,9 @@
 
 #define CAUSE "disk_damaged"
 #define REMEDY                                                                                   \
-	"check the disk; `vibemqctl restore FILE --merge` adds what is missing from a backup; "  \
+	"check the disk, unless the journal was removed or restored without its file \"lock\", " \
+	"which looks like damage; " \
+	"`vibemqctl restore FILE --merge` adds what is missing from a backup; "  \
 	"check retained messages, users and bans, as removed ones may be back, and let clients " \
 	"subscribe again; then run `vibemqctl confirm-damage`"
 

@@ -145,6 +145,13 @@ def a_lost_end_is_damage(broker):
 
 
 @test
+def the_remedy_names_the_lock_file_that_an_emptied_folder_has_kept(broker):
+    broker.stop()
+    remove_all(*commits(broker)[-1])
+    assert 'file "lock"' in ask(broker.start(), "health")[0]["remedy"]
+
+
+@test
 def a_start_that_fails_does_not_hide_a_lost_end(broker):
     broker.stop()
     flip(*commits(broker)[-1])
