@@ -15,11 +15,11 @@ typedef struct Service HttpRights; /* reference-counted; a reload makes a new on
 typedef struct HttpAsk HttpAsk;
 
 typedef struct {
-	const char *host;       /* of rights_url, for messages */
-	unsigned    cache_ms;   /* rights_cache */
-	unsigned    grace_ms;   /* rights_grace */
-	unsigned    rate;       /* rights_rate; 0: no limit */
-	unsigned    cache_size; /* rights_cache_size: answers for each client */
+	const char *host;           /* of rights_url, for messages */
+	unsigned    cache_ms;       /* rights_cache */
+	unsigned    grace_ms;       /* rights_grace */
+	unsigned    rate;           /* rights_rate; 0: no limit */
+	unsigned    cache_size;     /* rights_cache_size: answers for each client */
 	bool        ignores_groups; /* send_group is false */
 } HttpRightsOptions;
 

@@ -12,8 +12,8 @@
 #define CAUSE "disk_damaged"
 #define REMEDY                                                                                   \
 	"check the disk, unless the journal was removed or restored without its file \"lock\", " \
-	"which looks like damage; " \
-	"`vibemqctl restore FILE --merge` adds what is missing from a backup; "  \
+	"which looks like damage; "                                                              \
+	"`vibemqctl restore FILE --merge` adds what is missing from a backup; "                  \
 	"check retained messages, users and bans, as removed ones may be back, and let clients " \
 	"subscribe again; then run `vibemqctl confirm-damage`"
 

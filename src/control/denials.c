@@ -61,7 +61,8 @@ put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bo
 	const char      *prefix = publisher_get_prefix(client->mount);
 	const char      *plain = vmq_filter_strip_share(given, &group_size);
 	g_autofree char *filter = g_strconcat(prefix != NULL ? prefix : "", plain, NULL);
-	g_autofree char *with_group = g_strdup_printf("%.*s%s", (int) (plain - given), given, filter);
+	g_autofree char *with_group =
+		g_strdup_printf("%.*s%s", (int) (plain - given), given, filter);
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .topic = filter};
 	VmqRuling ruling =
 		access_ask(client, is_absent, &access) ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
