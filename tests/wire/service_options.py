@@ -35,7 +35,8 @@ def started(form, listener=None, **options):
         http = {"form": form, "url": service.url + "/login", "rights_url": service.url + "/rights", "timeout": "30s",
                 "rights_cache": "1d", **options}
         auth = {"name": "auth", "sources": [{"http": http}]}
-        broker = with_control(Daemon({"plugins": [auth], "listeners": [{"address": "127.0.0.1:0", **(listener or {})}]}))
+        listeners = [{"address": "127.0.0.1:0", **(listener or {})}]
+        broker = with_control(Daemon({"plugins": [auth], "listeners": listeners}))
         broker.questions, broker.auth, broker.http = service.questions, auth, http
         with broker:
             yield broker
