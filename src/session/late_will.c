@@ -67,16 +67,9 @@ on_timer(Timer *unused)
 		                 vmq_now_ms() + (has_room ? PAUSE_MS : FULL_MS));
 }
 
-void
-session_place_will(Session *session)
+static void
+defer(Session *session)
 {
-	bool is_wanted = leaves_message(session) && journal_is_open();
-	bool is_late = is_wanted && journal_is_full();
-
-	session_forget_late_will(session);
-	session->has_kept_will = is_wanted && !is_late && !session->is_durable;
-	if (!is_late)
-		return;
 	timer.func = on_timer;
 	if (late.length == 0)
 		worker_set_timer(worker_here(), &timer, vmq_now_ms() + FULL_MS);
@@ -88,4 +81,25 @@ session_place_will(Session *session)
 	                 "room for it: a crash loses it. Free some space",
 	                 session->will != NULL ? "will" : "disconnect event",
 	                 session->owner.client_id);
+}
+
+void
+session_place_will(Session *session)
+{
+	bool is_wanted = leaves_message(session) && journal_is_open();
+	bool is_late = is_wanted && journal_is_full();
+
+	session_forget_late_will(session);
+	session->has_kept_will = is_wanted && !is_late && !session->is_durable;
+	if (is_late)
+		defer(session);
+}
+
+void
+session_rewrite_will(Session *session)
+{
+	if (will_is_denied(session->will) || !journal_is_open() || !journal_is_full())
+		session_write_will(session);
+	else if (session->rare->late_will == NULL)
+		defer(session);
 }

@@ -25,7 +25,7 @@ libsession_la_SOURCES += src/session/consent.c src/session/consent.h
 libsession_la_LIBADD = libgroup.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
-dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
+dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py tests/cluster/denied_wills.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py tests/cluster/pool_guards.py
 dist_check_SCRIPTS += tests/cluster/keyed_moves.py

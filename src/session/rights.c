@@ -6,7 +6,6 @@
 #include "session/session_priv.h"
 
 #include "core/core.h"
-#include "core/denial_stats.h"
 #include "core/hooks.h"
 #include "run/worker.h"
 
@@ -122,19 +121,27 @@ drop_will(Session *session)
 	session_write_will(session);
 }
 
+void
+rights_count_denial(const Session *session, DeniedAction action, VmqBytes topic)
+{
+	const SessionOwner *owner = &session->owner;
+	size_t              skip = owner->mount != NULL ? strlen(owner->mount) : 0;
+	VmqClient client = {.id = owner->client_id, .username = owner->username, .mount = owner->mount};
+
+	if (skip > 0 && skip <= topic.size && memcmp(topic.data, owner->mount, skip) == 0)
+		topic = (VmqBytes){topic.data + skip, topic.size - skip};
+	denial_stats_add(action, &client, topic);
+}
+
 /* Counts a subscription that the client keeps, but that delivers nothing. */
 static void
 count_muted(const Session *session, const char *filter)
 {
-	const VmqClient *client = session->client;
-	size_t           group_size;
+	size_t group_size;
 
-	if (client == NULL)
-		return;
-	filter = vmq_filter_strip_share(filter, &group_size);
-	if (client->mount != NULL && g_str_has_prefix(filter, client->mount))
-		filter += strlen(client->mount);
-	denial_stats_add(DENIED_SUBSCRIBE, client, vmq_bytes(filter));
+	if (session->client != NULL)
+		rights_count_denial(session, DENIED_SUBSCRIBE,
+		                    vmq_bytes(vmq_filter_strip_share(filter, &group_size)));
 }
 
 static void
@@ -515,7 +522,10 @@ rights_find_reach(Session *session, const char *filter)
 
 /* ---- reviews ---- */
 
-/* A will is checked when it is published, but not by a process that stands in for this node. */
+/*
+ * A will is checked when it is published, but not by a process that stands in for this node. So the
+ * journal and moves omit it for as long as it is denied.
+ */
 static void
 review_will(Session *session)
 {
@@ -524,12 +534,14 @@ review_will(Session *session)
 
 	const VmqDraft  *will = will_draft(session->will);
 	g_autofree char *topic = g_strndup((const char *) will->topic.data, will->topic.size);
+	VmqAccess        access = {
+		       .kind = VMQ_ACCESS_PUBLISH, .topic = topic, .qos = will->qos, .retain = will->retain};
+	bool is_denied = !ask(session, &access);
 
-	if (!ask(session, &(VmqAccess){.kind = VMQ_ACCESS_PUBLISH,
-	                               .topic = topic,
-	                               .qos = will->qos,
-	                               .retain = will->retain}))
-		drop_will(session);
+	if (is_denied == will_is_denied(session->will))
+		return;
+	will_set_denied(session->will, is_denied);
+	session_rewrite_will(session);
 }
 
 static void

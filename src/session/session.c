@@ -87,11 +87,12 @@ publish_will(Session *session)
 		return;
 
 	Will *will = g_steal_pointer(&session->will);
+	bool  is_kept = (session->is_durable || session->has_kept_will) &&
+	               session->rare->late_will == NULL && !will_is_denied(will);
 
 	session_write_will(session); /* that there is none any more */
-	will_publish(will, session->owner.username, session->addr,
-	             (session->is_durable || session->has_kept_will) &&
-	                     session->rare->late_will == NULL);
+	if (!will_publish(will, session->owner.username, session->addr, is_kept))
+		rights_count_denial(session, DENIED_PUBLISH, will_draft(will)->topic);
 	will_free(will);
 }
 

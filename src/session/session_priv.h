@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/access.h"
+#include "core/denial_stats.h"
 #include "core/reserve.h"
 #include "group/scheduler.h"
 #include "journal/image.h"
@@ -385,6 +386,7 @@ void events_end_restored(Session *session);
 /* The client has brought its will, or none: decides whether the journal gets it now or later. */
 void session_place_will(Session *session);
 void session_forget_late_will(Session *session);
+void session_rewrite_will(Session *session); /* after will_set_denied() */
 
 /*
  * ---- write.c ----
@@ -468,6 +470,9 @@ session_is_revoked(Session *session)
 {
 	return !session_is_trusted(session) && rights_update(session) == RIGHTS_REVOKED;
 }
+
+/* `topic` has the mount point, and no group. */
+void rights_count_denial(const Session *session, DeniedAction action, VmqBytes topic);
 
 void rights_begin(Session *session); /* a new session */
 void rights_doubt(Session *session); /* its subscriptions have to be reviewed */

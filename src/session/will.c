@@ -13,6 +13,7 @@ struct Will {
 	VmqDraft  draft; /* points into `bytes` */
 	VmqClient client;
 	uint32_t  delay_s;
+	bool      is_denied;
 	uint64_t  newest; /* see publish_will() */
 
 	ConnectionName connection;
@@ -45,6 +46,7 @@ will_new(const VmqDraft *draft, uint32_t delay_s)
 	will->client.id = memcpy(at, draft->client->id, strlen(draft->client->id) + 1);
 	will->draft.client = &will->client;
 	will->delay_s = delay_s;
+	will->is_denied = false;
 	will->newest = 0;
 	will->connection = (ConnectionName){0};
 	return will;
@@ -81,6 +83,18 @@ will_set_newest(Will *will, uint64_t newest)
 }
 
 void
+will_set_denied(Will *will, bool is_denied)
+{
+	will->is_denied = is_denied;
+}
+
+bool
+will_is_denied(const Will *will)
+{
+	return will->is_denied;
+}
+
+void
 will_free(Will *will)
 {
 	g_free(will);
@@ -107,7 +121,7 @@ will_bytes(const Will *will)
 	       will->draft.payload.size;
 }
 
-void
+bool
 will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_kept)
 {
 	VmqDraft  draft = will->draft;
@@ -117,14 +131,16 @@ will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_
 	draft.client = &client;
 	draft.publisher = publisher;
 	draft.is_will = true;
-	if (!publish_is_allowed(&draft, &client)) {
+	/* Without the client's data, the plugins would give it the benefit of the doubt. */
+	if ((will->is_denied && client.has_lost_data) || !publish_is_allowed(&draft, &client)) {
 		vmq_counter_add(core.counters.publishes_refused, 1);
-		return;
+		return false;
 	}
 	if (presence_forbids_publishing(will->connection))
-		return;
+		return true;
 	vmq_presence_set_connection(will_connection(will));
 	publish_will(&draft, will->newest, is_kept);
 	vmq_presence_set_connection((VmqBytes){0});
 	vmq_counter_add(core.counters.wills, 1);
+	return true;
 }

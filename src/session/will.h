@@ -32,9 +32,13 @@ VmqBytes will_connection(const Will *will);
 /* The client has left. What other nodes publish later may be its own: `newest` is as in publish_will(). */
 void will_set_newest(Will *will, uint64_t newest);
 
+/* Whether the last review of the session's rights has denied it. Then it exists only in memory. */
+void will_set_denied(Will *will, bool is_denied);
+bool will_is_denied(const Will *will);
+
 /*
  * Asks the plugins first whether the client may still publish this, as their rules may have changed
  * since CONNECT. `username` and `publisher` are those of the session, and `is_kept` as in
- * publish_will(). An outdated will (core/presence.h) is not published.
+ * publish_will(). An outdated will (core/presence.h) is not published. False: it is denied.
  */
-void will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_kept);
+bool will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_kept);

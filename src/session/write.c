@@ -78,7 +78,8 @@ session_write_will(Session *session)
 
 	if (!is_kept(session))
 		return;
-	if (session->will != NULL && (session->rare->late_will == NULL || journal_is_copying())) {
+	if (session->will != NULL && !will_is_denied(session->will) &&
+	    (session->rare->late_will == NULL || journal_is_copying())) {
 		const VmqDraft *draft = will_draft(session->will);
 
 		record.topic = draft->topic;
