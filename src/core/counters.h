@@ -105,6 +105,10 @@
 	        "Messages larger than the Maximum Packet Size of their client") \
 	COUNTER(dropped_with_member, "vibemq_dropped_with_member_total", \
 	        "Messages for a shared group that were lost with the session of a member") \
+	COUNTER(dropped_denied, "vibemq_dropped_denied_total", \
+	        "Queued messages dropped because their client was no longer allowed to read them") \
+	COUNTER(deliveries_denied, "vibemq_deliveries_denied_total", \
+	        "New messages that matched a subscription, but that its client was not allowed to read") \
 	COUNTER(jobs_postponed, "vibemq_group_jobs_postponed_total", \
 	        "Times that a job of a shared group had to wait, because it had come back several times") \
 	COUNTER(jobs_given_up, "vibemq_group_dead_letters_total", \

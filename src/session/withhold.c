@@ -11,9 +11,12 @@
 #include "run/worker.h"
 #include "session/drops.h"
 
+#include <vibemq/log.h>
+
 static const char unreadable[] = "the client may not read it";
 
-static void
+/* Returns whether its group has got the message back. */
+static bool
 pass_on(Session *session, const Delivery *delivery)
 {
 	const VmqMsg    *msg = delivery->msg;
@@ -21,13 +24,13 @@ pass_on(Session *session, const Delivery *delivery)
 
 	if (group == NULL || msg_is_expired(msg, vmq_now_ms()) ||
 	    vmq_msg_get_refusals(msg) >= VMQ_MAX_REFUSALS)
-		return;
+		return false;
 	if (session->rights.state != RIGHTS_PARTIAL || session->rare->groups_to_update != NULL)
 		session_update_group(session, group); /* it does not know the new rights yet */
 
 	g_autoptr(VmqMsg) copy = scheduler_copy_refused(msg, group);
 
-	deliver_to_group(copy, delivery->group);
+	return deliver_to_group(copy, delivery->group);
 }
 
 /* Whether the group of a delivery can choose somebody else. */
@@ -43,14 +46,27 @@ has_other_member(const Session *session, const Delivery *delivery)
 	       members.n_connected + members.n_away > 1;
 }
 
-static void
+/* Returns whether the message is lost. */
+static bool
 discard(Session *session, Delivery delivery)
 {
 	delivery_write_drop(&session->queue, &delivery);
-	if (delivery.is_shared && session->kind != SESSION_GROUP_QUEUE &&
-	    has_other_member(session, &delivery))
-		pass_on(session, &delivery);
+
+	bool is_passed_on = delivery.is_shared && session->kind != SESSION_GROUP_QUEUE &&
+	                    has_other_member(session, &delivery) && pass_on(session, &delivery);
+
 	delivery_clear(&delivery);
+	return !is_passed_on;
+}
+
+static void
+count_loss(const Session *session)
+{
+	vmq_counter_add(core.counters.dropped_denied, 1);
+	vmq_warn_limited(10000, "session",
+	                 "queued messages for client=%s are dropped, because it may no longer read "
+	                 "them: vibemqctl why says which right it lacks",
+	                 session->owner.client_id);
 }
 
 /* For a wide subscription this is normal, so it is not among the session's drops. */
@@ -64,14 +80,16 @@ withhold_new(Session *session, Delivery delivery)
 		                    .qos = delivery.qos,
 		                    .payload_size = delivery.msg->payload_size,
 		                    .detail = unreadable});
-	discard(session, delivery);
+	if (discard(session, delivery))
+		vmq_counter_add(core.counters.deliveries_denied, 1);
 }
 
 void
 withhold_waiting(Session *session, Delivery delivery)
 {
 	drops_note(session, 1, delivery.msg, unreadable, false);
-	discard(session, delivery);
+	if (discard(session, delivery))
+		count_loss(session);
 }
 
 /*
@@ -85,6 +103,7 @@ withhold_sent(Session *session, InFlight *flight)
 
 	if (sent->qos == 2 && !flight->is_unsent) {
 		drops_note(session, 1, sent->msg, unreadable, false);
+		count_loss(session);
 		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
 		window_release_msg(&session->window, flight);
 		return true;
