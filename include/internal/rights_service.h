@@ -20,6 +20,13 @@ typedef enum {
 	VMQ_RULING_FAILED,    /* there was no useful answer, which is no denial */
 	VMQ_RULING_UNKNOWN,   /* it has not answered yet */
 	VMQ_RULING_BAD_TOPIC, /* the service works, but keeps failing for this packet's topic */
+
+	/*
+	 * A *bare 404* for a subscription that the session has: some services refuse so, but so does a
+	 * proxy whose service is away. The first of these says that other questions have just got a yes.
+	 */
+	VMQ_RULING_NOT_FOUND,
+	VMQ_RULING_MAYBE_AWAY,
 } VmqRuling;
 
 static inline bool

@@ -33,14 +33,16 @@ typedef struct {
 	Guest          guest; /* the first member */
 	RightsQuestion text;
 	unsigned       worker;
-	bool           is_patient; /* VMQ_ASK_PATIENTLY */
-	VmqAsker      *asker;      /* NULL: it was freed. That worker only */
+	bool           is_patient;  /* VMQ_ASK_PATIENTLY */
+	bool           is_in_grace; /* its failure would be a yes */
+	VmqAsker      *asker;       /* NULL: it was freed. That worker only */
 
 	/* Worker 0 only, until the question has ended. */
 	HttpRights  *rights; /* NULL: it has */
 	Checks      *checks;
 	HttpAsk     *ask; /* NULL: it has no place */
 	int64_t      added_ms;
+	bool         has_waited; /* for a place */
 	RightsAnswer answer;
 	const char  *why;
 } Query;
@@ -129,11 +131,24 @@ on_answer(void *query, RightsAnswer answer, const char *why)
 	end_query(query, answer, why);
 }
 
+/* Only a question that finds a free place at once has to try whether the service is back. */
+static bool
+fail_into_grace(Query *query)
+{
+	if (!query->is_in_grace || !http_rights_is_down(query->rights))
+		return false;
+	checks_remove_guest(query->checks, &query->guest);
+	end_query(query, RIGHTS_UNUSABLE, "the HTTP service is down");
+	return true;
+}
+
 static bool
 start_query(Guest *guest)
 {
 	Query *query = (Query *) guest;
 
+	if (query->has_waited && fail_into_grace(query))
+		return false;
 	if (guest->is_background || vmq_now_ms() - query->added_ms < MAX_WAIT_MS) {
 		vmq_counter_add(counters.asked, 1);
 		query->ask = http_rights_ask(query->rights, &query->text, on_answer, query);
@@ -156,12 +171,17 @@ on_new(void *data)
 	Query *query = data;
 
 	query->added_ms = vmq_now_ms();
-	if (query->rights != NULL)
-		checks_add_guest(query->checks,
-		                 query->text.username != NULL ? query->text.username : "",
-		                 &query->guest);
-	else
+	if (query->rights == NULL) {
 		end_query(query, RIGHTS_UNUSABLE, "a reload has removed the HTTP service");
+		return;
+	}
+	g_atomic_rc_box_acquire(query); /* it may end in there */
+	checks_add_guest(query->checks, query->text.username != NULL ? query->text.username : "",
+	                 &query->guest);
+	query->has_waited = true;
+	if (query->rights != NULL && query->ask == NULL)
+		fail_into_grace(query);
+	query_unref(query);
 }
 
 static void
@@ -269,6 +289,10 @@ take_answer(VmqAsker *asker, const Query *query)
 		ruling = query->answer == RIGHTS_ALLOW ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 		answers_add(asker->answers, &access, query->why, vmq_now_ms());
 		asker->last_failed_ms = asker->down_until_ms = 0;
+	} else if (query->answer == RIGHTS_NOT_FOUND) {
+		ruling = VMQ_RULING_NOT_FOUND;
+	} else if (query->answer == RIGHTS_MAYBE_AWAY) {
+		ruling = VMQ_RULING_MAYBE_AWAY;
 	} else if (!text->is_review) {
 		ruling = handle_failure(asker, query, &access);
 	}
@@ -357,10 +381,13 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	                         .kind = access->kind,
 	                         .qos = access->qos,
 	                         .retain = access->retain,
-	                         .is_review = !is_for_packet};
-	query->text.was_granted = is_for_packet
-	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
-	                                  : purpose == VMQ_ASK_STILL_GRANTED;
+	                         .is_review = !is_for_packet,
+	                         .is_recheck = purpose == VMQ_ASK_STILL_GRANTED};
+	query->text.was_granted =
+		is_for_packet
+			? answers_find_last_yes(asker->answers, access, &ends_ms)
+			: access->kind == VMQ_ACCESS_SUBSCRIBE && purpose != VMQ_ASK_STILL_REFUSED;
+	query->is_in_grace = is_for_packet && is_in_grace(asker, access);
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
 	query->worker = vmq_worker_here();

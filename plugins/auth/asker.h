@@ -6,7 +6,7 @@
  * the places that it shares with logins (checks.h), where the user names take turns.
  *
  * If the question for a packet fails and the last answer was a yes, that yes holds during rights_grace.
- * Otherwise the asker pauses, and then has the broker ask again.
+ * Once the outage is known, such a question does not wait for a place. Otherwise the asker pauses, and then has the broker ask again.
  *
  * Threads: the client's worker.
  */

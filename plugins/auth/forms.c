@@ -214,7 +214,7 @@ read_400_or_404(const Form *form, const Question *question, unsigned status, Vmq
 	if (question->about.topic == NULL ||
 	    (form->dialect.denies_4xx && !(status == 404 && question->was_granted)))
 		return (Verdict){.kind = VERDICT_NO, .abstains = form->bare_4xx_abstains};
-	return (Verdict){.kind = VERDICT_UNCLEAR};
+	return (Verdict){.kind = VERDICT_UNCLEAR, .is_bare_404 = form->dialect.denies_4xx};
 }
 
 Verdict

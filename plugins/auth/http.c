@@ -3,6 +3,7 @@
 
 #include "approvals.h"
 #include "forms.h"
+#include "http_options.h"
 #include "http_rights.h"
 #include "outage.h"
 #include "suspects.h"
@@ -18,6 +19,9 @@
 #define MAX_ANSWER 65536u
 #define NO_ANSWER  "no useful answer from the HTTP service"
 
+/* A yes shows for this long that a bare 404 comes from the service itself. */
+#define YES_PROVES_MS 20000
+
 /* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
 typedef struct Service {
 	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
@@ -31,6 +35,8 @@ typedef struct Service {
 	Approvals *approvals, *superusers;
 	Outage     outages[N_ASK_KINDS];
 	Suspects   suspects[N_ASK_KINDS];
+	int64_t    works_until_ms; /* by the last yes from the URL for subscriptions */
+	bool was_unclear; /* the last failure about publishing had a body that was not understood */
 
 	/* The last two different questions about a topic that got a yes; all zero: none. */
 	Question controls[N_ASK_KINDS][2];
@@ -50,7 +56,8 @@ struct HttpAsk {
 	Question         question; /* owns its strings */
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
-	bool             is_review, needs_cause;
+	bool             is_review, is_recheck, needs_cause;
+	bool             follows_yes; /* it was sent before works_until_ms */
 	bool             is_certified;
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure; /* of its own question, while it asks a control */
@@ -119,7 +126,9 @@ read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *erro
 	const char *effect =
 		kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet";
 
-	if (ask->is_review && ask->question.was_granted)
+	if (kind == ASK_PUBLISH)
+		service->was_unclear = verdict.doubt != NULL;
+	if (ask->is_recheck)
 		effect = "its subscription keeps delivering";
 	vmq_counter_add(failures, 1);
 	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
@@ -238,7 +247,10 @@ note_topic_answer(const HttpAsk *ask, bool is_yes)
 {
 	const Question *question = &ask->question;
 	Question       *controls = ask->service->controls[question->kind];
+	const RequestTarget *targets = ask->service->targets;
 
+	if (is_yes && g_str_equal(targets[question->kind].url, targets[ASK_SUBSCRIBE].url))
+		ask->service->works_until_ms = vmq_now_ms() + YES_PROVES_MS;
 	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
 	                     is_yes);
 	if (!is_yes || is_same_question(&controls[0], question))
@@ -275,6 +287,11 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	Verdict     verdict = read_answer(ask, status, body, error);
 	VerdictKind kind = verdict.kind;
 
+	if (verdict.is_bare_404 && ask->is_review) {
+		finish_ask(ask, ask->follows_yes ? RIGHTS_NOT_FOUND : RIGHTS_MAYBE_AWAY,
+		           "the HTTP service keeps answering 404, and says yes to others");
+		return;
+	}
 	if (kind == VERDICT_UNCLEAR) {
 		handle_topic_failure(ask, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE);
 		return;
@@ -315,11 +332,20 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
 	ask->is_review = question->is_review;
+	ask->is_recheck = question->is_recheck;
+	ask->follows_yes = vmq_now_ms() < rights->works_until_ms;
 	ask->needs_cause = question->needs_cause;
 	ask->done = done;
 	ask->data = data;
 	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
 	return ask;
+}
+
+bool
+http_rights_is_down(const HttpRights *rights)
+{
+	return outage_is_lasting(&rights->outages[ASK_PUBLISH], vmq_now_ms()) &&
+	       !rights->was_unclear;
 }
 
 bool
@@ -571,112 +597,11 @@ on_free(Source *source)
 
 /* ---- options ---- */
 
-const VmqOption http_options[] = {
-	{.key = "url",
-         .type = VMQ_OPTION_STRING,
-         .required = true,
-         .help = "where the service is asked: https://auth.example.org/mqtt"},
-	{.key = "rights_url", .type = VMQ_OPTION_STRING, .help = "where it is asked about topics"},
-	{.key = "subscribe_url", .type = VMQ_OPTION_STRING, .help = "the same for subscriptions"},
-	{.key = "superuser_url", .type = VMQ_OPTION_STRING, .help = "where it names superusers"},
-	{.key = "form",
-         .type = VMQ_OPTION_ENUM,
-         .fallback = "vibemq",
-         .choices = form_names,
-         .help = "the broker for which the service was written"},
-	{.key = "encoding",
-         .type = VMQ_OPTION_ENUM,
-         .choices = form_encodings,
-         .help = "how the members are sent, if not as that broker does by default"},
-	{.key = "members",
-         .type = VMQ_OPTION_SECTIONS,
-         .section = form_member_options,
-         .help = "members of the requests that are renamed, left out or added"},
-	{.key = "headers",
-         .type = VMQ_OPTION_SECTIONS,
-         .section = form_member_options + 1,
-         .help = "further headers of the requests"},
-	{.key = "mount_point_attribute",
-         .type = VMQ_OPTION_STRING,
-         .help = "the member of client_attrs with the client's mount point; none: ignore them all"},
-	{.key = "check_certified",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "true",
-         .help = "in the forms of EMQX and VerneMQ, ask also about logins with a certificate"},
-	{.key = "check_passwordless",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "true",
-         .help = "in the forms of EMQX and VerneMQ, ask also about logins without a password"},
-	{.key = "send_group",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "true",
-         .help = "in the forms of go-auth and VerneMQ, send filters with their $share/GROUP/"},
-	{.key = "ca",
-         .type = VMQ_OPTION_STRING,
-         .help = "file with the authorities that the service's certificate needs"},
-	{.key = "timeout",
-         .type = VMQ_OPTION_DURATION,
-         .fallback = "2s",
-         .min = 10,
-         .max = 60000,
-         .help = "how long the broker waits for an answer"},
-	{.key = "cache",
-         .type = VMQ_OPTION_DURATION,
-         .fallback = "30s",
-         .max = 86400000,
-         .help = "how long a client that was let in may connect again without a question"},
-	{.key = "rights_cache",
-         .type = VMQ_OPTION_DURATION,
-         .fallback = "1m",
-         .max = 86400000,
-         .help = "how long an answer about a topic holds"},
-	{.key = "rights_grace",
-         .type = VMQ_OPTION_DURATION,
-         .fallback = "0s",
-         .max = 86400000,
-         .help = "how much longer a yes to publish holds while the service is down"},
-	{.key = "rights_cache_size",
-         .type = VMQ_OPTION_INT,
-         .fallback = "4096",
-         .min = 1,
-         .max = 100000,
-         .help = "answers about topics that are remembered for each client"},
-	{.key = "rights_rate",
-         .type = VMQ_OPTION_INT,
-         .fallback = "100",
-         .max = 1000000,
-         .help = "questions about topics a second for each client; further ones wait"},
-	{.key = "max_connections",
-         .type = VMQ_OPTION_INT,
-         .fallback = "32",
-         .min = 1,
-         .max = 1000,
-         .help = "questions at the same time; others wait"},
-	{.key = "allow_204",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "false",
-         .help = "status 204 lets a client in, as it does at EMQX"},
-	{.key = "verdict_member",
-         .type = VMQ_OPTION_STRING,
-         .help = "the member of the body that has the verdict, such as data.allow"},
-	{.key = "verdict_value",
-         .type = VMQ_OPTION_STRING,
-         .help = "the value of that member, or else of the whole body, that lets a client in"},
-	{.key = "ignore_body",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "false",
-         .help = "status 200 lets a client in, whatever the body says"},
-	VMQ_OPTIONS_END,
-};
-
-static const char *const url_keys[N_ASK_KINDS] = {"url", "superuser_url", "rights_url",
-                                                  "subscribe_url", "subscribe_url"};
-
 static bool
 read_target(Service *service, const VmqConf *conf, AskKind kind, GError **error)
 {
-	bool        is_own = kind <= ASK_PUBLISH || vmq_conf_has(conf, url_keys[kind]);
-	const char *key = is_own ? url_keys[kind] : "rights_url";
+	bool        is_own = kind <= ASK_PUBLISH || vmq_conf_has(conf, http_url_keys[kind]);
+	const char *key = is_own ? http_url_keys[kind] : "rights_url";
 
 	service->targets[kind].timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
 	if (!vmq_conf_has(conf, "timeout") && service->traits->timeout_ms != 0)
@@ -740,39 +665,4 @@ http_warn_of_certified(const Source *source, const char *listener)
 		         "without a question, as 0.4.0 did, or true to let them in only if the "
 		         "service allows or ignores them",
 		         listener);
-}
-
-void
-http_warn(const VmqConf *conf)
-{
-	const FormTraits *traits = form_get_traits(conf);
-	bool              has_rights_url = vmq_conf_has(conf, "rights_url");
-
-	if (traits->asks_all_logins && !vmq_conf_has(conf, "check_passwordless"))
-		vmq_warn("auth",
-		         "the HTTP service decides on clients without a password, so a service "
-		         "that does not expect them can admit strangers: write check_passwordless: "
-		         "false not to ask about them, as in 0.4.0, or true to keep this");
-	if (traits->sends_group && has_rights_url && !vmq_conf_has(conf, "send_group"))
-		vmq_warn("auth",
-		         "the HTTP service gets filters with $share/GROUP/, so a service that does "
-		         "not expect that can deny a worker, or miss a forbidden topic: write "
-		         "send_group: false to omit the group, as in 0.4.0, or true to keep this");
-	if (traits->asks_deliveries && has_rights_url)
-		vmq_warn("auth",
-		         "unlike mosquitto, the broker asks the HTTP service about subscriptions, "
-		         "not about each delivery: the service must deny a filter with wildcards "
-		         "unless the client may read all of its topics");
-	for (AskKind kind = 0; kind < ASK_READ; kind++) {
-		RequestTarget target = {0};
-		const char   *key = url_keys[kind];
-
-		if (vmq_conf_has(conf, key) && request_target_read(&target, conf, key, NULL) &&
-		    !request_target_is_private(&target))
-			vmq_warn("auth",
-			         "%s travel to %s unencrypted: use https in the %s of the HTTP "
-			         "service",
-			         kind == ASK_LOGIN ? "passwords" : "rights", target.host, key);
-		request_target_clear(&target);
-	}
 }

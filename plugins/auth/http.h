@@ -8,8 +8,6 @@
 
 #include <vibemq/conf.h>
 
-extern const VmqOption http_options[];
-
 /* Registers the counter. Call it in init(). */
 void http_start(void);
 
@@ -33,6 +31,3 @@ bool http_checks_passwordless(const Source *source);
 
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
-
-/* Logs a warning if others on the network can read the passwords, or rights may be wider than meant. */
-void http_warn(const VmqConf *conf);

@@ -33,6 +33,7 @@ typedef struct {
 	uint8_t       qos;
 	bool          retain;
 	bool          is_review;   /* it is about a subscription or will that the session has */
+	bool          is_recheck;  /* of a subscription that delivers meanwhile */
 	bool          was_granted; /* as in Question */
 	bool          needs_cause; /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
 } RightsQuestion;
@@ -43,6 +44,8 @@ typedef enum {
 	RIGHTS_UNUSABLE, /* down or slow; this was counted and logged */
 	RIGHTS_UNCLEAR,  /* the same for a body that is not understood */
 	RIGHTS_BAD_TOPIC, /* one of these two, while the service answers other questions (suspects.h) */
+	RIGHTS_NOT_FOUND, /* as in VmqRuling */
+	RIGHTS_MAYBE_AWAY,
 } RightsAnswer;
 
 /* `why` is NULL with RIGHTS_ALLOW, and else a static string that names the service. */
@@ -54,6 +57,9 @@ HttpRights *http_get_rights(const Source *source);
 const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */
 HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */
 void                     http_rights_unref(HttpRights *rights);
+
+/* Whether questions about publishing keep failing, other than by answers that are not understood. */
+bool http_rights_is_down(const HttpRights *rights);
 
 /*
  * Copies the question, and holds a reference. done(data, …) is called once, but never from within this

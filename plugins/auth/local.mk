@@ -23,6 +23,7 @@ libauth_la_SOURCES = \
 	plugins/auth/generate.c plugins/auth/generate.h \
 	plugins/auth/hash.c plugins/auth/hash.h \
 	plugins/auth/http.c plugins/auth/http.h plugins/auth/http_rights.h \
+	plugins/auth/http_options.c plugins/auth/http_options.h \
 	plugins/auth/json.c plugins/auth/json.h \
 	plugins/auth/jwk.c plugins/auth/jwk.h \
 	plugins/auth/jwt.c plugins/auth/jwt.h \
@@ -70,7 +71,8 @@ EXTRA_DIST += tests/lib/deciding.py
 dist_check_SCRIPTS += tests/wire/http_forms.py tests/wire/service_habits.py tests/plugins/emqx_routes.py
 dist_check_SCRIPTS += tests/wire/service_options.py
 dist_check_SCRIPTS += tests/cluster/login_rights.py
-EXTRA_DIST += tests/lib/foreign_services.py
+dist_check_SCRIPTS += tests/wire/wrong_denials.py
+EXTRA_DIST += tests/lib/foreign_services.py tests/lib/habits.py
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py

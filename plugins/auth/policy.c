@@ -3,6 +3,7 @@
 
 #include "file.h"
 #include "http.h"
+#include "http_options.h"
 #include "http_rights.h"
 #include "tokens.h"
 #include "users.h"

@@ -36,6 +36,7 @@ typedef struct {
 	LoginRights *rights;    /* of a yes to a login; the caller frees them; NULL: none */
 	bool         is_superuser;
 	bool         abstains; /* a no that is no explicit refusal, such as "ignore" */
+	bool is_bare_404;      /* with VERDICT_UNCLEAR: the form's broker would take it for a no */
 } Verdict;
 
 /* If the broker is known for which the service was written, only the yes of that one counts. */

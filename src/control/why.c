@@ -487,8 +487,7 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 		if (rights_is_withdrawn(session, vmq_bytes(question->topic)))
 			put_check(answer, "access", GRADE_BAD,
 			          "the HTTP service has denied the subscription, and is asked "
-			          "again when "
-			          "the client connects or subscribes, and after a reload");
+			          "again about once a minute");
 		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
 	} else if (rights_awaits_service(session)) {
 		put_check(answer, "access", GRADE_MAYBE,

@@ -128,7 +128,13 @@ look_up(Inquiry *inquiry, Question *question, VmqAccess *access)
 			return question->ruling;
 		}
 	}
-	return hooks_look_up(inquiry->asker, access);
+
+	VmqRuling ruling = hooks_look_up(inquiry->asker, access);
+
+	/* A cached no must not confirm itself, so a review asks again. */
+	if (G_UNLIKELY(ruling == VMQ_RULING_DENY) && question == &inquiry->of_review)
+		return hooks_look_up(NULL, access);
+	return ruling;
 }
 
 /* If another question is on its way, its answer lets the caller try again. */
@@ -250,7 +256,7 @@ review_next(Inquiry *inquiry)
 	if (ruling == VMQ_RULING_DENY)
 		note_denial(inquiry, &access);
 	inquiry->pause_ms = 0;
-	rights_settle_doubt(inquiry->reviewed, ruling == VMQ_RULING_ALLOW);
+	rights_settle_doubt(inquiry->reviewed, ruling);
 	return true;
 }
 

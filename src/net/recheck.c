@@ -10,10 +10,13 @@
 /* The shortest time from one pass to the next. */
 #define PERIOD_LEAST_MS 1000
 
+/* The period if the service's answers are not cached at all. */
+#define PERIOD_UNCACHED_MS 5000
+
 /* The longest time between two questions of a pass. */
 #define GAP_MOST_MS 1000
 
-/* A refusal may be a bad moment of the service, so the next pass is early. That time then doubles. */
+/* After a subscription is withdrawn, the next pass is early. That time then doubles. */
 #define REFUSED_FIRST_MS 4000
 #define REFUSED_MOST_MS  60000
 
@@ -24,52 +27,101 @@ struct Recheck {
 	Timer            timer;      /* for the next question; it stands while one is on its way */
 	unsigned         refused_ms; /* the longest period while a subscription is withdrawn */
 
-	GQueue   filters;  /* what is left of the pass; the question is about the first one */
-	int64_t  began_ms; /* of the pass */
-	unsigned gap_ms;   /* between its questions */
+	GQueue   filters;   /* what is left of the pass; the question is about the first one */
+	unsigned n_filters; /* of the whole pass; at least 1 */
+	int64_t  began_ms;  /* of the pass, or of its last new refusal */
+
+	/* The next pass asks about all filters, since a yes would show that the service is there. */
+	bool needs_yes;
 
 	const VmqRightsService *service;
 	VmqAsker               *asker; /* NULL: no question is on its way */
 	VmqAccess               access;
 };
 
+static const VmqAskPurpose purposes[N_CONSENT_STATES] = {
+	[CONSENT_GRANTED] = VMQ_ASK_STILL_GRANTED,
+	[CONSENT_CHALLENGED] = VMQ_ASK_STILL_GRANTED,
+	[CONSENT_SUSPENDED] = VMQ_ASK_FOR_REVIEW,
+	[CONSENT_WITHDRAWN] = VMQ_ASK_STILL_REFUSED,
+};
+
+static bool
+has(const Session *session, ConsentState state)
+{
+	return consent_has(rights_get_consent(session), state);
+}
+
+/* Whether a refusal waits for its confirmation. */
+static bool
+is_unsettled(const Session *session)
+{
+	return has(session, CONSENT_CHALLENGED) || has(session, CONSENT_SUSPENDED);
+}
+
 static unsigned
 get_period_ms(const Recheck *recheck)
 {
 	unsigned cache_ms = hooks_get_terms(recheck->client).cache_ms;
-	bool     is_refused = rights_has_withdrawn(recheck->session, NULL);
 
-	return CLAMP(cache_ms, PERIOD_LEAST_MS, is_refused ? recheck->refused_ms : INT32_MAX);
+	if (is_unsettled(recheck->session))
+		return CONSENT_CONFIRM_MS;
+	return CLAMP(cache_ms != 0 ? cache_ms : PERIOD_UNCACHED_MS, PERIOD_LEAST_MS,
+	             has(recheck->session, CONSENT_WITHDRAWN) ? recheck->refused_ms : INT32_MAX);
 }
 
-/* The period varies by a quarter, so that clients that have connected together drift apart. */
+static unsigned
+get_gap_ms(const Recheck *recheck)
+{
+	unsigned rate = hooks_get_terms(recheck->client).rate;
+	unsigned gap_ms = MIN(get_period_ms(recheck) / 2 / recheck->n_filters + 1, GAP_MOST_MS);
+
+	return rate != 0 ? MAX(gap_ms, 1000 / rate) : gap_ms;
+}
+
+/*
+ * The period varies by a quarter, so that clients that have connected together drift apart. A
+ * confirmation must not come early.
+ */
 static void
 plan_question(Recheck *recheck)
 {
-	int64_t at_ms = vmq_now_ms() + recheck->gap_ms;
+	double  factor = g_random_double_range(is_unsettled(recheck->session) ? 1 : 0.75, 1.25);
+	int64_t next_pass_ms = recheck->began_ms + (int64_t) (get_period_ms(recheck) * factor);
 
-	if (g_queue_is_empty(&recheck->filters)) {
-		double period_ms = get_period_ms(recheck) * g_random_double_range(0.75, 1.25);
-
-		at_ms = MAX(recheck->began_ms + (int64_t) period_ms,
-		            vmq_now_ms() + PERIOD_LEAST_MS / 2);
-	}
-	worker_set_timer(worker_here(), &recheck->timer, at_ms);
+	worker_set_timer(worker_here(), &recheck->timer,
+	                 g_queue_is_empty(&recheck->filters)
+	                         ? MAX(next_pass_ms, vmq_now_ms() + PERIOD_LEAST_MS / 2)
+	                         : vmq_now_ms() + get_gap_ms(recheck));
 }
 
 /* The pass has its own list, or a client that keeps subscribing could keep it from ending. */
 static void
 begin_pass(Recheck *recheck)
 {
-	VmqRightsTerms terms = hooks_get_terms(recheck->client);
+	bool with_granted = hooks_get_terms(recheck->client).rechecks_granted || recheck->needs_yes;
 
-	rights_list_filters(recheck->session, terms.rechecks_granted, &recheck->filters);
+	if (with_granted || is_unsettled(recheck->session) ||
+	    has(recheck->session, CONSENT_WITHDRAWN))
+		rights_list_filters(recheck->session, with_granted, &recheck->filters);
+	recheck->n_filters = MAX(recheck->filters.length, 1);
 	recheck->began_ms = vmq_now_ms();
-	recheck->gap_ms = get_period_ms(recheck) / 2 / MAX(recheck->filters.length, 1) + 1;
-	recheck->gap_ms = MIN(recheck->gap_ms, GAP_MOST_MS);
-	if (terms.rate != 0)
-		recheck->gap_ms = MAX(recheck->gap_ms, 1000 / terms.rate);
+	recheck->needs_yes = false;
 	recheck->refused_ms = MIN(2 * recheck->refused_ms, REFUSED_MOST_MS);
+}
+
+static void
+settle(Recheck *recheck, const char *filter, VmqRuling ruling, const char *why)
+{
+	if (ruling != VMQ_RULING_ALLOW &&
+	    consent_get(rights_get_consent(recheck->session), filter) == CONSENT_GRANTED)
+		recheck->began_ms = vmq_now_ms();
+	recheck->needs_yes |= ruling == VMQ_RULING_MAYBE_AWAY;
+	if (!rights_settle_recheck(recheck->session, filter, ruling))
+		return;
+	recheck->access.why = why;
+	recheck->service->note_denial(&recheck->access);
+	recheck->refused_ms = REFUSED_FIRST_MS;
 }
 
 static void
@@ -77,17 +129,12 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 {
 	Recheck         *recheck = data;
 	g_autofree char *filter = g_queue_pop_head(&recheck->filters);
-	bool             is_denied = ruling == VMQ_RULING_DENY;
 
 	g_assert(ruling != VMQ_RULING_UNKNOWN);
 	if (recheck->asker != NULL)
 		recheck->service->free(g_steal_pointer(&recheck->asker));
-	if (ruling != VMQ_RULING_FAILED && !access_has_reloaded_since(recheck->epoch) &&
-	    rights_settle_recheck(recheck->session, filter, !is_denied) && is_denied) {
-		recheck->access.why = why;
-		recheck->service->note_denial(&recheck->access);
-		recheck->refused_ms = REFUSED_FIRST_MS;
-	}
+	if (!ruling_is_failure(ruling) && !access_has_reloaded_since(recheck->epoch))
+		settle(recheck, filter, ruling, why);
 	plan_question(recheck);
 }
 
@@ -112,9 +159,7 @@ on_timer(Timer *timer)
 		return;
 	}
 
-	VmqAskPurpose purpose = rights_has_withdrawn(recheck->session, filter)
-	                                ? VMQ_ASK_STILL_REFUSED
-	                                : VMQ_ASK_STILL_GRANTED;
+	VmqAskPurpose purpose = purposes[consent_get(rights_get_consent(recheck->session), filter)];
 
 	recheck->service->ask(recheck->service->state, &recheck->asker, &recheck->access, purpose,
 	                      on_ruling, recheck);
@@ -123,7 +168,8 @@ on_timer(Timer *timer)
 Recheck *
 recheck_new(const VmqClient *client, Session *session)
 {
-	if (!rights_has_withdrawn(session, NULL) && !hooks_get_terms(client).rechecks_granted)
+	if (!is_unsettled(session) && !has(session, CONSENT_WITHDRAWN) &&
+	    !hooks_get_terms(client).rechecks_granted)
 		return NULL;
 
 	Recheck *recheck = g_new(Recheck, 1);

@@ -9,12 +9,19 @@
 
 #include <string.h>
 
+#define NEVER INT64_MAX
+
+typedef struct {
+	ConsentState state;
+	int64_t      denied_ms, not_found_ms; /* of the first such answer since the last yes */
+} Refusal;
+
 void
 consent_free(Consent *consent)
 {
 	if (consent == NULL)
 		return;
-	g_clear_pointer(&consent->withdrawn, g_hash_table_unref);
+	g_clear_pointer(&consent->refusals, g_hash_table_unref);
 	g_free(consent->reached);
 	g_free(consent);
 }
@@ -26,15 +33,94 @@ consent_begin_round(Consent *consent)
 	g_clear_pointer(&consent->reached, g_free);
 }
 
-bool
-consent_set_withdrawn(Consent *consent, const char *filter, bool is_withdrawn)
+static Refusal *
+find_refusal(const Consent *consent, const char *filter)
 {
-	if (is_withdrawn == consent_is_withdrawn(consent, filter))
+	return consent != NULL && consent->refusals != NULL
+	               ? g_hash_table_lookup(consent->refusals, filter)
+	               : NULL;
+}
+
+static Refusal *
+need_refusal(Consent *consent, const char *filter)
+{
+	Refusal *refusal = find_refusal(consent, filter);
+
+	if (refusal != NULL)
+		return refusal;
+	if (consent->refusals == NULL)
+		consent->refusals =
+			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	refusal = g_memdup2(&(Refusal){CONSENT_CHALLENGED, NEVER, NEVER}, sizeof(Refusal));
+	g_hash_table_insert(consent->refusals, g_strdup(filter), refusal);
+	consent->n[CONSENT_CHALLENGED]++;
+	return refusal;
+}
+
+static void
+set_state(Consent *consent, Refusal *refusal, ConsentState next)
+{
+	g_assert(next != CONSENT_GRANTED && consent->n[refusal->state] > 0);
+	consent->n[refusal->state]--;
+	consent->n[next]++;
+	refusal->state = next;
+}
+
+ConsentState
+consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now_ms)
+{
+	g_assert(!ruling_is_failure(ruling) && ruling != VMQ_RULING_UNKNOWN);
+	if (ruling == VMQ_RULING_ALLOW) {
+		consent_forget(consent, filter);
+		return CONSENT_GRANTED;
+	}
+
+	Refusal *refusal = need_refusal(consent, filter);
+	bool     is_no = ruling == VMQ_RULING_DENY;
+	int64_t *first_ms = is_no ? &refusal->denied_ms : &refusal->not_found_ms;
+
+	*first_ms = MIN(*first_ms, now_ms);
+
+	bool has_lasted = now_ms - *first_ms >= (is_no ? CONSENT_CONFIRM_MS : CONSENT_NOT_FOUND_MS);
+
+	if (has_lasted && ruling != VMQ_RULING_MAYBE_AWAY)
+		set_state(consent, refusal, CONSENT_WITHDRAWN);
+	else if (refusal->state == CONSENT_CHALLENGED &&
+	         (is_no || has_lasted || consent->is_in_round))
+		set_state(consent, refusal, CONSENT_SUSPENDED);
+	return refusal->state;
+}
+
+void
+consent_withdraw(Consent *consent, const char *filter)
+{
+	set_state(consent, need_refusal(consent, filter), CONSENT_WITHDRAWN);
+}
+
+void
+consent_forget(Consent *consent, const char *filter)
+{
+	const Refusal *refusal = find_refusal(consent, filter);
+
+	if (refusal == NULL)
+		return;
+	consent->n[refusal->state]--;
+	g_hash_table_remove(consent->refusals, filter);
+}
+
+bool
+consent_detach(Consent *consent)
+{
+	GHashTableIter iter;
+	void          *refusal;
+
+	consent->is_in_round = consent->doubts_will = false;
+	if (consent->refusals == NULL)
 		return false;
-	if (consent->withdrawn == NULL)
-		consent->withdrawn = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	return is_withdrawn ? g_hash_table_add(consent->withdrawn, g_strdup(filter))
-	                    : g_hash_table_remove(consent->withdrawn, filter);
+	g_hash_table_iter_init(&iter, consent->refusals);
+	while (g_hash_table_iter_next(&iter, NULL, &refusal))
+		set_state(consent, refusal, CONSENT_CHALLENGED);
+	return consent_has(consent, CONSENT_CHALLENGED);
 }
 
 bool
@@ -43,18 +129,18 @@ consent_is_doubted(const Consent *consent, const char *filter)
 	return consent != NULL && consent->is_in_round && g_strcmp0(filter, consent->reached) > 0;
 }
 
-bool
-consent_is_withdrawn(const Consent *consent, const char *filter)
+ConsentState
+consent_get(const Consent *consent, const char *filter)
 {
-	return consent != NULL && consent->withdrawn != NULL &&
-	       g_hash_table_contains(consent->withdrawn, filter);
+	const Refusal *refusal = find_refusal(consent, filter);
+
+	return refusal != NULL ? refusal->state : CONSENT_GRANTED;
 }
 
 bool
-consent_is_narrow(const Consent *consent)
+consent_has(const Consent *consent, ConsentState state)
 {
-	return consent != NULL && consent->withdrawn != NULL &&
-	       g_hash_table_size(consent->withdrawn) > 0;
+	return consent != NULL && consent->n[state] > 0;
 }
 
 typedef struct {

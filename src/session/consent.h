@@ -3,33 +3,62 @@
  * consent.h - what the rights service has said about the subscriptions that a session had already
  *
  * A subscription is granted when it is made. A *round* asks about all of them again, in the order of their
- * filters: those that it has not reached are *doubted*, and those that the service denies are *withdrawn*
- * until a later round, recheck or SUBSCRIBE grants them. rights.h says what follows from that.
+ * filters, and those that it has not reached are *doubted*. A recheck asks about a single one.
  *
- * Owner:   the session, while its client is connected. With all fields 0, everything is granted.
+ * One refusal may be a bad moment of the service, so it only stops the delivery. Messages are dropped when
+ * a later refusal confirms it. rights.h says what follows from each state.
+ *
+ *	any -> GRANTED			a yes
+ *	GRANTED -> CHALLENGED		a bare 404 outside a round
+ *	these two -> SUSPENDED		a no; a bare 404 in a round, or CONSENT_NOT_FOUND_MS after the first one
+ *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or a bare 404
+ *					CONSENT_NOT_FOUND_MS after the first one, while the service works
+ *	all but GRANTED -> CHALLENGED	the client disconnects
+ *
+ * Owner:   the session. With all fields 0, everything is granted. The caller passes the time.
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include <internal/rights_service.h>
+
+#define CONSENT_CONFIRM_MS   4000
+#define CONSENT_NOT_FOUND_MS 30000
+
+typedef enum {
+	CONSENT_GRANTED,
+	CONSENT_CHALLENGED, /* It was refused since its last yes, but that has no effect yet. */
+	CONSENT_SUSPENDED,  /* The messages of the session wait. */
+	CONSENT_WITHDRAWN,  /* Its messages are dropped. */
+	N_CONSENT_STATES
+} ConsentState;
 
 typedef struct {
 	bool        is_in_round;
 	bool        doubts_will;
-	char       *reached;   /* the last filter of the round that is settled; NULL: none */
-	GHashTable *withdrawn; /* of filters; NULL: none ever was */
+	char       *reached;  /* the last filter of the round that is settled; NULL: none */
+	GHashTable *refusals; /* by filter, of all that are not granted; NULL: none ever was */
+	unsigned    n[N_CONSENT_STATES]; /* of these */
 } Consent;
 
 void consent_free(Consent *consent); /* accepts NULL, like the questions below */
 
 void consent_begin_round(Consent *consent);
 
-/* Returns whether that is a change. */
-bool consent_set_withdrawn(Consent *consent, const char *filter, bool is_withdrawn);
+/* Takes an answer of the service, which is no failure. Returns the new state. */
+ConsentState consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now_ms);
 
-bool consent_is_doubted(const Consent *consent, const char *filter);
-bool consent_is_withdrawn(const Consent *consent, const char *filter);
+void consent_withdraw(Consent *consent, const char *filter); /* without a confirmation */
+void consent_forget(Consent *consent, const char *filter);   /* accepts NULL */
 
-bool consent_is_narrow(const Consent *consent); /* whether any is withdrawn */
+/*
+ * The client has left. Returns whether a refusal is remembered. The next connection can then confirm it at
+ * once, so a device that connects only briefly still gets the messages of its other subscriptions.
+ */
+bool consent_detach(Consent *consent);
+
+bool         consent_is_doubted(const Consent *consent, const char *filter);
+ConsentState consent_get(const Consent *consent, const char *filter);
+bool         consent_has(const Consent *consent, ConsentState state); /* not for CONSENT_GRANTED */
 
 /* Whether is_granted() accepts one of the `filters` that match the topic. Only shared ones are searched one by one. */
 typedef bool (*ConsentFunc)(void *data, const char *filter);

@@ -12,6 +12,7 @@ libsession_la_SOURCES = \
 	src/session/movers.h src/session/own_limits.c src/session/queue_owner.c src/session/receive.c \
 	src/session/received.c src/session/received.h src/session/restore.c src/session/restore.h \
 	src/session/retained_scan.c src/session/retained_scan.h src/session/rights.c src/session/rights.h \
+	src/session/usernames.c \
 	src/session/sink_queue.c src/session/sink_queue.h \
 	src/session/room.c src/session/room.h src/session/round.c src/session/round.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h src/session/shares.c \
@@ -50,6 +51,10 @@ check_PROGRAMS += tests/unit/test-group tests/unit/test-received \
 tests_unit_test_session_table_SOURCES = tests/unit/test-session_table.c
 tests_unit_test_session_table_LDADD = $(FAKE_CLOCK) $(FAKE_OUTLET) $(SESSION_TEST_LIBS)
 tests_unit_test_session_table_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-consent
+tests_unit_test_consent_SOURCES = tests/unit/test-consent.c
+tests_unit_test_consent_LDADD = $(FAKE_CLOCK) $(SESSION_TEST_LIBS)
+tests_unit_test_consent_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-rights
 tests_unit_test_rights_SOURCES = tests/unit/test-rights.c
 tests_unit_test_rights_LDADD = $(FAKE_CLOCK) $(FAKE_OUTLET) $(SESSION_TEST_LIBS)

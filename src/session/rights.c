@@ -38,14 +38,6 @@ get_client(const Session *session, VmqClient *absent)
 	return absent;
 }
 
-static VmqVerdict
-ask_about_user(const Session *session)
-{
-	VmqClient absent;
-
-	return hooks_review(get_client(session, &absent), session->client == NULL);
-}
-
 static bool
 ask(const Session *session, VmqAccess *access)
 {
@@ -126,7 +118,8 @@ rights_count_denial(const Session *session, DeniedAction action, VmqBytes topic)
 {
 	const SessionOwner *owner = &session->owner;
 	size_t              skip = owner->mount != NULL ? strlen(owner->mount) : 0;
-	VmqClient client = {.id = owner->client_id, .username = owner->username, .mount = owner->mount};
+	VmqClient           client = {
+			  .id = owner->client_id, .username = owner->username, .mount = owner->mount};
 
 	if (skip > 0 && skip <= topic.size && memcmp(topic.data, owner->mount, skip) == 0)
 		topic = (VmqBytes){topic.data + skip, topic.size - skip};
@@ -194,13 +187,56 @@ doubt_after_reload(Session *session)
 	rights_doubt_consent(session);
 }
 
+/* Ends or begins the hold, whichever the consent needs now. It never calls the outlet. */
+static void
+update_hold(Session *session)
+{
+	const Consent *consent = session->rare->consent;
+	bool           holds = consent->is_in_round || consent_has(consent, CONSENT_SUSPENDED);
+
+	if (holds == rights_awaits_service(session))
+		return;
+	session->hold ^= HOLD_CONSENT;
+	queue_recheck_all(&session->queue);
+	if (holds)
+		member_update(session);
+	else
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
+}
+
 static void
 end_round(Session *session)
 {
 	session->rare->consent->is_in_round = false;
-	session->hold &= (uint8_t) ~HOLD_CONSENT;
-	queue_recheck_all(&session->queue);
+	update_hold(session);
 	session_pump(session);
+}
+
+/* Applies an answer about a subscription, and returns its new state. It never calls the outlet. */
+static ConsentState
+settle(Session *session, const char *filter, VmqRuling ruling)
+{
+	ConsentState was = consent_get(session->rare->consent, filter);
+
+	if (was == CONSENT_GRANTED && ruling == VMQ_RULING_ALLOW)
+		return was;
+
+	ConsentState next = consent_note(need_consent(session), filter, ruling, vmq_now_ms());
+
+	if (next == CONSENT_SUSPENDED && was != next)
+		vmq_warn_limited(
+			10000, "session",
+			"messages for client=%s are queued until the HTTP service grants its "
+			"subscription to filter=%s again, or confirms that it is denied",
+			session->owner.client_id, filter);
+	if ((was == CONSENT_WITHDRAWN) != (next == CONSENT_WITHDRAWN) &&
+	    session->rights.state != RIGHTS_REVOKED) {
+		queue_recheck_all(&session->queue);
+		await_review(session, RIGHTS_UNREVIEWED);
+	}
+	update_hold(session);
+	return next;
 }
 
 char *
@@ -229,40 +265,38 @@ rights_next_doubt(Session *session, VmqAccess *access)
 }
 
 void
-rights_settle_doubt(Session *session, bool is_granted)
+rights_settle_doubt(Session *session, VmqRuling ruling)
 {
 	Consent         *consent = session->rare->consent;
 	SubscribeRequest subscription;
 
 	if (!consent->is_in_round) {
 		consent->doubts_will = false;
-		if (!is_granted)
+		if (ruling != VMQ_RULING_ALLOW)
 			drop_will(session);
 	} else if (session_next_filter(session, consent->reached, &subscription)) {
 		g_free(consent->reached);
 		consent->reached = g_strdup(subscription.filter);
-		if (!is_granted)
+		if (settle(session, subscription.filter, ruling) == CONSENT_WITHDRAWN)
 			count_muted(session, subscription.filter);
-		if (consent_set_withdrawn(consent, subscription.filter, !is_granted))
-			rights_doubt(session);
 	}
 }
 
-bool
-rights_has_withdrawn(const Session *session, const char *filter)
+const Consent *
+rights_get_consent(const Session *session)
 {
-	return filter != NULL ? consent_is_withdrawn(session->rare->consent, filter)
-	                      : consent_is_narrow(session->rare->consent);
+	return session->rare->consent;
 }
 
 void
 rights_list_filters(const Session *session, bool with_granted, GQueue *filters)
 {
-	if (session->filters == NULL || !(with_granted || rights_has_withdrawn(session, NULL)))
+	if (session->filters == NULL)
 		return;
 	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
 	     node = g_tree_node_next(node))
-		if (with_granted || rights_has_withdrawn(session, g_tree_node_key(node)))
+		if (with_granted ||
+		    consent_get(session->rare->consent, g_tree_node_key(node)) != CONSENT_GRANTED)
 			g_queue_push_tail(filters, g_strdup(g_tree_node_key(node)));
 }
 
@@ -278,24 +312,21 @@ rights_describe_filter(const Session *session, const char *filter, VmqAccess *ac
 }
 
 bool
-rights_settle_recheck(Session *session, const char *filter, bool is_granted)
+rights_settle_recheck(Session *session, const char *filter, VmqRuling ruling)
 {
+	bool was_withdrawn = consent_get(session->rare->consent, filter) == CONSENT_WITHDRAWN;
+
 	if (session->rights.state == RIGHTS_REVOKED || !session_has_filter(session, filter) ||
-	    !consent_set_withdrawn(need_consent(session), filter, !is_granted))
+	    settle(session, filter, ruling) != CONSENT_WITHDRAWN || was_withdrawn)
 		return false;
-	if (!is_granted)
-		count_muted(session, filter);
-	queue_recheck_all(&session->queue);
-	await_review(session, RIGHTS_UNREVIEWED);
+	count_muted(session, filter);
 	return true;
 }
 
 void
 rights_subscribe(Session *session, const char *filter)
 {
-	if (session->rare->consent != NULL &&
-	    consent_set_withdrawn(session->rare->consent, filter, false))
-		rights_doubt(session);
+	settle(session, filter, VMQ_RULING_ALLOW);
 }
 
 /* Messages for the filter may wait, or be on their way. Until it is removed, its group must not give more. */
@@ -304,11 +335,13 @@ leave_consent(Session *session, const char *filter)
 {
 	Consent *consent = session->rare->consent;
 
-	if (!consent_is_doubted(consent, filter) && !consent_is_withdrawn(consent, filter))
+	if (!consent_is_doubted(consent, filter) &&
+	    consent_get(consent, filter) < CONSENT_SUSPENDED)
 		return;
 	session->rights.has_left_denied = true;
-	if (consent_set_withdrawn(consent, filter, true))
-		rights_doubt(session);
+	consent_withdraw(consent, filter);
+	rights_doubt(session);
+	update_hold(session);
 }
 
 bool
@@ -382,9 +415,9 @@ void
 rights_detach(Session *session)
 {
 	session->hold &= (uint8_t) ~HOLD_CONSENT;
-	if (consent_is_narrow(session->rare->consent)) /* it collects for all filters again */
-		rights_doubt(session);
-	if (session->rare->consent != NULL)
+	if (consent_has(session->rare->consent, CONSENT_WITHDRAWN))
+		rights_doubt(session); /* it collects for all filters again */
+	if (session->rare->consent != NULL && !consent_detach(session->rare->consent))
 		g_clear_pointer(&session_change_rare(session)->consent, consent_free);
 	if (session->rights.state == RIGHTS_REVOKED)
 		enter(session, access_get_epoch());
@@ -513,7 +546,7 @@ rights_find_reach(Session *session, const char *filter)
 
 	if (state == RIGHTS_WHOLE || has_no_user(session))
 		return REACH_ALL;
-	if (consent_is_withdrawn(session->rare->consent, filter))
+	if (consent_get(session->rare->consent, filter) == CONSENT_WITHDRAWN)
 		return REACH_NONE;
 	if (state != RIGHTS_REVOKED && ask(session, &access))
 		return REACH_ALL;
@@ -534,9 +567,11 @@ review_will(Session *session)
 
 	const VmqDraft  *will = will_draft(session->will);
 	g_autofree char *topic = g_strndup((const char *) will->topic.data, will->topic.size);
-	VmqAccess        access = {
-		       .kind = VMQ_ACCESS_PUBLISH, .topic = topic, .qos = will->qos, .retain = will->retain};
-	bool is_denied = !ask(session, &access);
+	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
+	                           .topic = topic,
+	                           .qos = will->qos,
+	                           .retain = will->retain};
+	bool             is_denied = !ask(session, &access);
 
 	if (is_denied == will_is_denied(session->will))
 		return;
@@ -563,7 +598,7 @@ review_next_filter(Session *session)
 
 	if (!session_next_filter(session, reviews.filter, &subscription)) {
 		bool is_narrow = session->rights.has_left_denied ||
-		                 consent_is_narrow(session->rare->consent);
+		                 consent_has(session->rare->consent, CONSENT_WITHDRAWN);
 
 		end_review(session, is_narrow ? RIGHTS_PARTIAL : RIGHTS_WHOLE);
 		return;
@@ -699,58 +734,4 @@ rights_stop(void)
 
 	if (old != NULL)
 		g_array_unref(old);
-}
-
-/* ---- another user name ---- */
-
-/* Whether nothing speaks against it if no plugin checks the name. */
-static bool
-is_open_to_all(const ListenerCounts *counts, const char *username)
-{
-	return username != NULL || counts->n_anonymous == counts->n;
-}
-
-bool
-rights_is_unchecked(const VmqClient *client)
-{
-	ListenerCounts counts = access_count_listeners(client->listener);
-
-	return !client->is_certified && is_open_to_all(&counts, client->username) &&
-	       hooks_review(client, false) == VMQ_NEXT;
-}
-
-/* A session that moves has no connection either, but its client is back. */
-static bool
-is_deserted(const Session *session)
-{
-	return session->client == NULL && session->move == NULL && session->left == NULL &&
-	       session->n_pins == 0;
-}
-
-bool
-rights_may_replace(const Session *session, const char *successor)
-{
-	const char    *username = session->owner.username;
-	ListenerCounts counts = access_count_listeners(session->listener);
-	bool identifies = counts.own != NULL ? counts.own->identifies : counts.n_identifying > 0;
-
-	/* A process without listeners, such as a stand-in, has no plugin that knows users. */
-	if (counts.n == 0 || (session->client != NULL ? session->client->is_certified
-	                                              : identifies && username != NULL))
-		return false;
-	if ((session->rights.state == RIGHTS_REVOKED &&
-	     session->rights.epoch == access_get_epoch()) ||
-	    (username == NULL && counts.n_anonymous == 0 && session->client == NULL))
-		return true;
-
-	bool is_contested = successor != NULL && is_deserted(session);
-
-	if (is_contested && username == NULL)
-		return true;
-
-	VmqClient  absent;
-	VmqVerdict verdict = is_contested ? hooks_review_contested(get_client(session, &absent))
-	                                  : ask_about_user(session);
-
-	return verdict == VMQ_DENY || (verdict == VMQ_NEXT && is_open_to_all(&counts, username));
 }

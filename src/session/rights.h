@@ -17,10 +17,10 @@
  * takes no messages from others: it is no member of shared groups that it may not read.
  *
  * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
- * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. During a round
- * all messages are queued. Afterwards a withdrawn subscription makes the session PARTIAL. With a service, a
- * message that is checked needs a granted subscription that matches it, so one that was left leaves nothing behind.
- * Between rounds, a recheck (net/recheck.h) can withdraw or grant a single subscription.
+ * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. Between rounds,
+ * a recheck (net/recheck.h) asks about single ones. During a round, and while a subscription is suspended, all
+ * messages are queued. A withdrawn subscription makes the session PARTIAL. With a service, a message that is
+ * checked needs a granted subscription that matches it, so one that was left leaves nothing behind.
  *
  * Nothing of this is in the journal, because the start begins an epoch, and each connection a round.
  *
@@ -29,6 +29,7 @@
 #pragma once
 
 #include "core/access.h"
+#include "session/consent.h"
 #include "session/session.h"
 
 /*
@@ -61,19 +62,18 @@ void rights_doubt_consent(Session *session);
  * memory of access->topic, to be freed. NULL: nothing is left, and the session has gone on sending.
  */
 char *rights_next_doubt(Session *session, VmqAccess *access);
-void  rights_settle_doubt(Session *session, bool is_granted); /* directly after that */
+void  rights_settle_doubt(Session *session, VmqRuling ruling); /* directly after that */
 
-/* Whether the service has withdrawn this subscription; if `filter` is NULL, any. */
-bool rights_has_withdrawn(const Session *session, const char *filter);
+const Consent *rights_get_consent(const Session *session); /* may be NULL */
 
-/* Appends copies of the filters of withdrawn subscriptions, and perhaps of the others. */
+/* Appends copies of the filters of the subscriptions that are not granted, and perhaps of the others. */
 void rights_list_filters(const Session *session, bool with_granted, GQueue *filters);
 
 /* Makes the question about a subscription, which points to `filter`. False: the client has left it. */
 bool rights_describe_filter(const Session *session, const char *filter, VmqAccess *access);
 
-/* Applies an answer outside a round, and returns whether that is a change. It never calls the outlet. */
-bool rights_settle_recheck(Session *session, const char *filter, bool is_granted);
+/* Applies an answer outside a round, and returns whether that withdraws the subscription. It never calls the outlet. */
+bool rights_settle_recheck(Session *session, const char *filter, VmqRuling ruling);
 
 /* For operators. */
 bool rights_awaits_service(const Session *session);

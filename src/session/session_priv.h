@@ -48,7 +48,7 @@ typedef enum {
 	HOLD_NONE = 0,
 	HOLD_CONNACK = 1, /* it waits for the journal */
 	HOLD_SUBACK = 2,  /* it waits for other nodes */
-	HOLD_CONSENT = 4, /* the end of a round of questions to the rights service */
+	HOLD_CONSENT = 4, /* a round of the rights service, or a suspended subscription */
 } SessionHold;
 
 /* What session_measure_rate() has found. */

@@ -479,8 +479,7 @@ unsubscribe(Session *session, const char *filter, bool tells_group)
 		retained_scans_remove(session->scans, filter); /* [MQTT-3.10.4-2] */
 	session_find_retained(session);
 	session->n_no_local -= has_no_local(session, filter);
-	if (session->rare->consent != NULL)
-		consent_set_withdrawn(session->rare->consent, filter, false);
+	consent_forget(session->rare->consent, filter);
 	g_tree_remove(session->filters, filter);
 	return VMQ_REASON_SUCCESS;
 }
