@@ -646,6 +646,7 @@ cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 		.process = (uint64_t) g_random_int() << 32 | g_random_int() | 1,
 		.max_frame_bytes = MAX(vmq_max_packet_size(host) + FRAME_OVERHEAD, FRAME_LEAST_MAX),
 		.skipped = cluster->counters.dropped_large,
+		.max_silent_ms = 5 * MAX(vmq_conf_get_int(conf, "ack_timeout"), LINK_HEARTBEAT_MS),
 	};
 	cluster->move_sessions = is_stand_in || check_moves_sessions(conf);
 	cluster->has_map = is_stand_in || check_has_map(conf);

@@ -227,6 +227,11 @@ protection_new_tls(G_GNUC_UNUSED const Protection *protection, G_GNUC_UNUSED con
 	return NULL;
 }
 
+void
+link_start_heartbeats(G_GNUC_UNUSED Link *link)
+{
+}
+
 /* ---- what no operation leads to ---- */
 
 bool

@@ -42,6 +42,9 @@ struct Link {
 	char   *told;
 	char   *own_cap; /* see link_set_number() */
 
+	VmqTimer *beat_timer; /* see link_start_heartbeats() */
+	int64_t   silent_ms;  /* counted in heartbeats, so a pause of this process adds nothing */
+
 	uint64_t asked, echoed; /* see link_ask_echo() */
 
 	GByteArray *lazy; /* frames of link_send_lazily() */
@@ -299,6 +302,7 @@ on_bytes(void *data, VmqBytes bytes)
 	size_t size = bytes.size;
 
 	link->heard_ms = vmq_now_ms();
+	link->silent_ms = 0;
 	while (link->state != LINK_DOWN && !link->is_paused) {
 		bool        is_greeting = link->state == LINK_GREETING;
 		size_t      skipped = MIN(link->to_skip, bytes.size);
@@ -396,6 +400,29 @@ on_timer(void *data)
 	}
 }
 
+static void
+on_beat_timer(void *data)
+{
+	Link *link = data;
+
+	if (link->state != LINK_UP)
+		return;
+	if (link->silent_ms >= link->config->max_silent_ms) {
+		go_down(link, "its heartbeats have stopped");
+		return;
+	}
+	link->silent_ms = link->is_paused ? 0 : link->silent_ms + LINK_HEARTBEAT_MS;
+	send_empty(link, FRAME_PONG);
+	vmq_timer_set(link->beat_timer, LINK_HEARTBEAT_MS);
+}
+
+void
+link_start_heartbeats(Link *link)
+{
+	if (link_can(link, LINK_CAP_HEARTBEAT))
+		vmq_timer_set(link->beat_timer, LINK_HEARTBEAT_MS);
+}
+
 /* ---- life ---- */
 
 static Link *
@@ -409,6 +436,7 @@ link_new(const LinkConfig *config, const LinkEvents *events, void *data)
 	link->heard_ms = vmq_now_ms();
 	link->lazy = g_byte_array_new();
 	link->lazy_timer = vmq_timer_new(send_lazy, link);
+	link->beat_timer = vmq_timer_new(on_beat_timer, link);
 	link->timer = vmq_timer_new(on_timer, link);
 	vmq_timer_set(link->timer, LINK_HANDSHAKE_MS);
 	return link;
@@ -453,6 +481,7 @@ link_free(Link *link)
 	vmq_stream_free(link->stream);
 	vmq_timer_free(link->timer);
 	vmq_timer_free(link->lazy_timer);
+	vmq_timer_free(link->beat_timer);
 	g_byte_array_unref(link->lazy);
 	g_free(link->node_id);
 	g_free(link->caps);

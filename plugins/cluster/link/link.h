@@ -27,6 +27,10 @@ typedef struct Link Link;
 #define LINK_SETTLE_MS    500
 #define LINK_PING_MS      15000
 #define LINK_SILENCE_MS   45000
+#define LINK_HEARTBEAT_MS 1000
+
+/* The capability of a node that sends heartbeats: see link_start_heartbeats(). */
+#define LINK_CAP_HEARTBEAT "heartbeat"
 
 /* The longest name of a node, in bytes. */
 #define LINK_MAX_NAME 255
@@ -56,6 +60,9 @@ typedef struct {
 	uint64_t    process; /* a random number, another one each time the node is started */
 	size_t      max_frame_bytes; /* larger frames that arrive are skipped */
 	VmqCounter  skipped;         /* counts them */
+
+	/* A link with heartbeats is closed when nothing has arrived for this long. */
+	int64_t max_silent_ms;
 
 	/* The formats of journal records that this node reads at most, and writes. */
 	unsigned reads_records, writes_records;
@@ -145,6 +152,13 @@ void link_set_reading(Link *link, bool reading);
  */
 void link_hold(Link *link);
 void link_release(Link *link); /* a frame that is held comes again now */
+
+/*
+ * Sends a Pong each second, and expects the same of the other node, if that has LINK_CAP_HEARTBEAT.
+ * This finds a connection that a firewall has forgotten. Any bytes count as a sign of life, so a
+ * slow link with a backlog stays up; the answer to a Ping would wait behind that backlog.
+ */
+void link_start_heartbeats(Link *link);
 
 /* Sends a Ping, and returns whether it has been answered since. */
 void link_probe(Link *link);

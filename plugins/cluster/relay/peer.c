@@ -43,6 +43,18 @@ send_version(const Peer *peer, Link *link)
 	link_send(link, frame);
 }
 
+/*
+ * Without a map there are no heartbeats. A write to a process that has ended resets the connection,
+ * and no replica would have the messages that were still unread in it.
+ */
+static void
+begin_link(const Peer *peer, Link *link)
+{
+	send_version(peer, link);
+	if (peer->rules->follows_map)
+		link_start_heartbeats(link);
+}
+
 static void
 take_version(const Peer *peer, Link *link, uint64_t version)
 {
@@ -100,7 +112,7 @@ on_dialled_up(Link *link, void *data)
 {
 	Peer *peer = data;
 
-	send_version(peer, link);
+	begin_link(peer, link);
 	outbox_set_link(peer->outbox, link);
 	peer->said_goodbye = false;
 	if (link_can(link, CLUSTER_CAP_STAND_IN))
@@ -283,7 +295,7 @@ peer_accept_link(Peer *peer, Link *link)
 {
 	vmq_debug("cluster", "peer %s dialled us from %s", peer->name, link_get_address(link));
 	link_set_events(link, &accepted_events, peer);
-	send_version(peer, link);
+	begin_link(peer, link);
 	/* Messages may come before this node can dial the peer. The journal has to know their numbers. */
 	if (link_is_vibemqd(link)) {
 		meet_process(peer, link);
