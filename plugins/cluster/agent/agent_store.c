@@ -48,6 +48,10 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 	/* A newly heard node may complete a quorum, so retry a swap soon. */
 	if (!was_heard)
 		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
+
+	/* But what was planned in a minority takes nodes for dead that may only have been cut off. */
+	if (!was_heard && agent->roster.is_minority && agent->builtin != NULL)
+		builtin_withdraw(agent->builtin);
 	if (own.id == 0)
 		return true;
 	agent_hear_of_loss(agent, roster_find(&agent->roster, process));

@@ -36,14 +36,25 @@ roster_clear(Roster *roster)
 	g_clear_pointer(&roster->contacts, g_ptr_array_unref);
 }
 
+/* This node could not hear for so long, so that time does not count as the others' silence. */
+static void
+excuse_silence(Roster *roster, int64_t deaf_ms)
+{
+	for (unsigned i = 0; i < roster->contacts->len; i++) {
+		Contact *contact = roster->contacts->pdata[i];
+
+		contact->sign_ms = MIN(contact->sign_ms + deaf_ms, roster->now_ms);
+	}
+}
+
 void
 roster_set_time(Roster *roster, int64_t now_ms)
 {
 	int64_t pause_ms = now_ms - roster->now_ms;
 
 	roster->now_ms = now_ms;
-	for (unsigned i = 0; pause_ms > roster->ack_timeout_ms && i < roster->contacts->len; i++)
-		((Contact *) roster->contacts->pdata[i])->sign_ms += pause_ms;
+	if (pause_ms > roster->ack_timeout_ms)
+		excuse_silence(roster, pause_ms);
 }
 
 void
@@ -199,6 +210,20 @@ note_apart(const Roster *roster, Contact *contact)
 		contact->apart_ms = roster->now_ms;
 }
 
+/*
+ * After an outage of all links, the first nodes that meet again must give the others time to dial.
+ * Only the outage is excused, so a flapping link cannot put off the failover of a dead node for ever.
+ */
+static void
+set_minority(Roster *roster, bool is_minority)
+{
+	if (is_minority && !roster->is_minority)
+		roster->majority_ms = roster->now_ms - roster->ack_timeout_ms;
+	if (!is_minority && roster->is_minority)
+		excuse_silence(roster, roster->now_ms - roster->majority_ms);
+	roster->is_minority = is_minority;
+}
+
 void
 roster_update(Roster *roster, const Map *map)
 {
@@ -213,7 +238,7 @@ roster_update(Roster *roster, const Map *map)
 		if (contact != NULL)
 			contact->is_in_map = true;
 	}
-	roster->is_minority = 2 * n_heard < n_members;
+	set_minority(roster, 2 * n_heard < n_members);
 
 	unsigned n_before = roster->contacts->len;
 

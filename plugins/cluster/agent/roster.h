@@ -10,7 +10,8 @@
  *   slow    if its hellos have recently paused for longer, as on an overloaded machine
  *   dead    if nobody has heard it for takeover_after, or for ack_timeout if its port refuses
  *           connections. A node that hears fewer than half of the members waits twice
- *           takeover_after, so that the larger side of a network partition acts first.
+ *           takeover_after, so that the larger side of a network partition acts first. When
+ *           it hears half of them again, the time between does not count.
  *
  * This module does no I/O and reads no clock.
  *
@@ -118,6 +119,7 @@ typedef struct {
 	int64_t     now_ms;
 	uint64_t    own_process;
 	bool        is_minority;
+	int64_t     majority_ms; /* In a minority: when half of the members were last heard. */
 	GPtrArray  *contacts;
 	GHashTable *by_process;
 	GHashTable *by_disk; /* From a disk ID to its Contacts, chained by `next_of_disk`. */

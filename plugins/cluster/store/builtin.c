@@ -310,6 +310,13 @@ builtin_set_base(Builtin *builtin, const Map *base)
 	set_state(builtin, ROUND_IDLE);
 }
 
+void
+builtin_withdraw(Builtin *builtin)
+{
+	if (builtin->state == ROUND_PREPARING)
+		set_state(builtin, ROUND_IDLE);
+}
+
 bool
 builtin_has_accepted(const Builtin *builtin)
 {

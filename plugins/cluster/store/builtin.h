@@ -49,6 +49,9 @@ void builtin_set_base(Builtin *builtin, const Map *base);
 /* A message of the type WIRE_VOTE, behind that byte. False if it is malformed. */
 bool builtin_receive(Builtin *builtin, uint64_t process, Reader *in);
 
+/* Ends this node's ballot, unless it has sent its map to the voters already. */
+void builtin_withdraw(Builtin *builtin);
+
 /* Whether this node has accepted a map of which it does not know yet whether it is chosen. */
 bool builtin_has_accepted(const Builtin *builtin);
 
