@@ -2,8 +2,10 @@
 /* follow.c - passes the units of the journal on to a plugin that has a follower */
 #include "journal/follow.h"
 
+#include "base/clock.h"
 #include "journal/copy.h"
 #include "run/commit.h"
+#include "run/delay_budget.h"
 
 #include <stdatomic.h>
 
@@ -12,6 +14,9 @@
 
 /* A round waits while the follower lacks so much. */
 #define SLOW_BYTES (8 * 1024 * 1024)
+
+/* What a round has written should reach the follower within a quarter of a second. */
+#define FIRST_BUDGET ((DelayBudget){.least_ms = 250, .n_bases = 2, DELAY_BUDGET_FIRST_BYTES})
 
 /*
  * A follower keeps the units as they came, so it needs rounds, too: when it has got twice as much as
@@ -33,6 +38,8 @@ static struct {
 	_Atomic uint64_t      safe; /* of that, what the follower has */
 	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
 	_Atomic uint64_t      slowest; /* vmq_journal_follow_slowest(); 0: `pace` counts */
+	DelayBudget           delays;  /* of `slowest`, since the last round began */
+	_Atomic uint64_t      budget;  /* their result; 0: no round has begun */
 	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
 	VmqJournalExtent      found;
 	VmqWatermarks         found_marks;
@@ -130,6 +137,20 @@ follow_is_round_routine(void)
 	return follow.is_round_routine && !follow.needs_round;
 }
 
+void
+follow_reset_budget(void)
+{
+	follow.delays = FIRST_BUDGET;
+	follow.delays.done = follow.slowest;
+	follow.budget = delay_budget_get(&follow.delays);
+}
+
+uint64_t
+follow_get_budget(void)
+{
+	return follow.reader != 0 && follow.slowest != 0 ? MIN(follow.budget, SLOW_BYTES) : 0;
+}
+
 bool
 follow_has_reached(uint64_t position)
 {
@@ -178,7 +199,7 @@ follow_stop(void)
 	follow.ops = NULL;
 	follow.reader = 0;
 	follow.needs_round = follow.is_waited_for = follow.is_round_routine = false;
-	follow.end = follow.safe = follow.pace = follow.slowest = 0;
+	follow.end = follow.safe = follow.pace = follow.slowest = follow.budget = 0;
 	follow.since_round = follow.in_round = 0;
 	follow.found = (VmqJournalExtent){0};
 	follow.found_marks = (VmqWatermarks){0};
@@ -265,7 +286,16 @@ vmq_journal_follow_pace(VmqHost *host, uint64_t position)
 void
 vmq_journal_follow_slowest(uint64_t position)
 {
+	uint64_t end = follow.end;
+	int64_t  now_ms = clock_monotonic_ms();
+
 	follow.slowest = MAX(position, 1);
+	if (follow.budget == 0)
+		return;
+	delay_budget_note(&follow.delays, position, end - MIN(end, position), now_ms);
+	if (end > position)
+		delay_budget_begin(&follow.delays, end, now_ms);
+	follow.budget = delay_budget_get(&follow.delays);
 }
 
 void

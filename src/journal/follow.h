@@ -35,6 +35,13 @@ bool follow_is_slow(void);
 /* False: a start or a new copy waits for the present round, or for the next one. Any worker. */
 bool follow_is_round_routine(void);
 
+/*
+ * The bytes that the followers take in a short time (run/delay_budget.h), or 0 if the plugin does not
+ * say how far they are. Any worker. Each round measures this anew, as it may go over another link.
+ */
+uint64_t follow_get_budget(void);
+void     follow_reset_budget(void);
+
 /* Whether the followers that answer have got so far, as far as that is known. Any worker. */
 bool follow_has_reached(uint64_t position);
 

@@ -59,14 +59,17 @@ has_written_enough(uint64_t first)
 
 /*
  * Clients wait behind what a round writes. So it takes half of the budget, unless they wait for its end, or may
- * soon need the room that it frees. 0: no budget.
+ * soon need the room that it frees. Even then it goes no faster than the link to its follower. 0: no budget.
  */
 static uint64_t
 get_budget(void)
 {
-	return follow_is_round_routine() && journal_has_room(memory_get_max_unsafe_bytes(), true)
-	               ? commit_get_budget() / 2
-	               : 0;
+	uint64_t half = commit_get_budget() / 2;
+
+	if (half != 0 && follow_is_round_routine() &&
+	    journal_has_room(memory_get_max_unsafe_bytes(), true))
+		return half;
+	return follow_get_budget();
 }
 
 /* Each part counts only its own bytes, so that busy publishers cannot hold it up for ever. */
@@ -363,6 +366,7 @@ static void
 on_begun(void *unused)
 {
 	(void) unused;
+	follow_reset_budget();
 	whole.n_left = vmq_workers() + 1;
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, copy_sessions, NULL, NULL);

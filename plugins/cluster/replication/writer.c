@@ -18,6 +18,9 @@
 #define PROBES      10
 #define IDLE_PROBES 2
 
+/* A snapshot waits for a silent feed for this many ack_timeouts, as its link may only be slow. */
+#define AWAITED_FOR 5
+
 typedef enum { FEED_DETACHED, FEED_COPYING, FEED_FOLLOWING } FeedState;
 
 typedef struct {
@@ -388,18 +391,23 @@ is_silent(const Writer *writer, const Feed *feed, int64_t now_ms)
 uint64_t
 writer_get_lag(const Writer *writer, int64_t now_ms)
 {
-	uint64_t lag[FEED_FOLLOWING + 1] = {0};
-	bool     is_copying = false;
+	uint64_t lag[FEED_FOLLOWING + 1] = {0}, silent_lag = 0;
+	bool     answers[FEED_FOLLOWING + 1] = {false};
 
 	for (unsigned i = 0; i < writer->feeds->len; i++) {
 		const Feed *feed = get_feed(writer, i);
 
-		if (is_silent(writer, feed, now_ms))
-			continue;
-		is_copying |= feed->state == FEED_COPYING;
-		lag[feed->state] = MAX(lag[feed->state], writer->end - feed->confirmed);
+		if (!is_silent(writer, feed, now_ms)) {
+			answers[feed->state] = true;
+			lag[feed->state] = MAX(lag[feed->state], writer->end - feed->confirmed);
+		} else if (feed->state != FEED_DETACHED &&
+		           now_ms - feed->moved_ms < AWAITED_FOR * writer->config.ack_timeout_ms) {
+			silent_lag = MAX(silent_lag, writer->end - feed->confirmed);
+		}
 	}
-	return lag[is_copying ? FEED_COPYING : FEED_FOLLOWING];
+	if (answers[FEED_COPYING])
+		return lag[FEED_COPYING];
+	return answers[FEED_FOLLOWING] ? lag[FEED_FOLLOWING] : silent_lag;
 }
 
 unsigned

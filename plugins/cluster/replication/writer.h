@@ -81,8 +81,9 @@ void writer_renew(Writer *writer, int64_t now_ms);
 
 /*
  * Returns how many bytes the slowest feed has yet to confirm. The host paces snapshots by this.
- * Silent feeds do not count. While any feed is COPYING, only COPYING feeds count; otherwise a
- * replica that has just died would slow the snapshot for its replacement.
+ * While any feed is COPYING, only COPYING feeds count; otherwise a replica that has just died would
+ * slow the snapshot for its replacement. Silent feeds count only if no other one answers, and only
+ * for a few ack_timeouts.
  */
 uint64_t writer_get_lag(const Writer *writer, int64_t now_ms);
 
