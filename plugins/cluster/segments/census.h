@@ -37,7 +37,7 @@ typedef enum {
 
 /*
  * A SegmentPeer is this node, or another member whose version supports segments. Only census.c
- * changes it, except for `pulled_bytes` and `late_until_ms`.
+ * changes it, except for `late_until_ms` and what request.c measures.
  */
 typedef struct {
 	uint64_t disk, process;
@@ -59,6 +59,12 @@ typedef struct {
 	 * blocks, and [1] for whole files.
 	 */
 	uint64_t pulled_bytes[2];
+
+	/* A fading sum of the bytes that have arrived from the peer, as of `faded_ms`. */
+	uint64_t arrived_bytes;
+	int64_t  faded_ms;
+
+	int64_t piece_ms; /* The last piece from the peer was awaited for this long. */
 
 	/*
 	 * These are generation numbers of the exchange. A node raises its token when it has

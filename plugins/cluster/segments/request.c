@@ -7,6 +7,9 @@
 /* For each member. Reads and copies have a window each, so that neither holds up the other. */
 #define WINDOW_BYTES (8 * SEGMENT_PIECE_BYTES)
 
+/* What has arrived from a member counts half as much after this time; see update_window_limit(). */
+#define HALF_LIFE_MS 100
+
 /* Only so much is allocated on the word of another node. */
 #define MAX_RESERVED_BYTES (UINT64_C(16) << 20)
 
@@ -17,6 +20,33 @@ find_window(const Request *request, const Census *census)
 	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
 
 	return peer != NULL ? &peer->pulled_bytes[request->msg.offset == WHOLE_FILE] : NULL;
+}
+
+/* Copies ask ahead only for what the link has lately carried, or a thin one would delay hellos. */
+static uint64_t
+update_window_limit(const Request *request, const Census *census)
+{
+	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+
+	if (peer == NULL || request->msg.offset != WHOLE_FILE)
+		return WINDOW_BYTES;
+	if (peer->faded_ms == 0)
+		peer->arrived_bytes = WINDOW_BYTES;
+	else if (peer->pulled_bytes[1] > 0)
+		peer->arrived_bytes >>=
+			MIN(census->now_ms / HALF_LIFE_MS - peer->faded_ms / HALF_LIFE_MS, 63);
+	peer->faded_ms = census->now_ms;
+	return CLAMP(2 * peer->arrived_bytes, SEGMENT_PIECE_BYTES, WINDOW_BYTES);
+}
+
+/* A piece that is only waiting for a thin link must not be asked for again. */
+static int64_t
+get_patience_ms(const Request *request, const Census *census)
+{
+	const SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+
+	return CLAMP(peer != NULL ? 3 * peer->piece_ms : 0, SEGMENT_REPEAT_MS,
+	             SEGMENT_TIMEOUT_MS / 3);
 }
 
 static void
@@ -79,8 +109,8 @@ ask_for_piece(Request *request, Census *census)
 	uint64_t rest = request->size > position ? request->size - position : SEGMENT_PIECE_BYTES;
 
 	/* The pauses grow, as repetitions make a slow link slower. */
-	request->repeat_ms =
-		census->now_ms + MAX(SEGMENT_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
+	request->repeat_ms = census->now_ms + MAX(get_patience_ms(request, census),
+	                                          (census->now_ms - request->heard_ms) / 2);
 	request->msg.position = position;
 	set_window_bytes(request, census, request->window_bytes + MIN(rest, SEGMENT_PIECE_BYTES));
 	census_send(census, request->process, request->msg);
@@ -91,6 +121,7 @@ static void
 run_pull(Request *request, Census *census)
 {
 	const uint64_t *window = find_window(request, census);
+	uint64_t        limit = update_window_limit(request, census);
 
 	if (request->window_bytes == 0) {
 		request->heard_ms = census->now_ms; /* no answer is due */
@@ -102,7 +133,7 @@ run_pull(Request *request, Census *census)
 	bool is_flowing =
 		request->bytes->len > 0 && census->now_ms - request->heard_ms < SEGMENT_REPEAT_MS;
 
-	while ((window != NULL ? *window : request->window_bytes) < WINDOW_BYTES &&
+	while ((window != NULL ? *window : request->window_bytes) < limit &&
 	       (request->window_bytes == 0 ||
 	        (is_flowing && request->bytes->len + request->window_bytes < request->size)))
 		ask_for_piece(request, census);
@@ -132,14 +163,19 @@ static void
 take_piece(Request *request, const Census *census, const SegmentMessage *piece)
 {
 	uint64_t ahead = request->window_bytes - MIN(request->window_bytes, SEGMENT_PIECE_BYTES);
+	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
 
+	if (peer != NULL) {
+		peer->arrived_bytes += piece->bytes.size;
+		peer->piece_ms = census->now_ms - request->heard_ms;
+	}
 	if (piece->position == 0) {
 		g_byte_array_set_size(request->bytes, (guint) MIN(piece->size, MAX_RESERVED_BYTES));
 		g_byte_array_set_size(request->bytes, 0);
 	}
 	g_byte_array_append(request->bytes, piece->bytes.data, (guint) piece->bytes.size);
 	request->size = piece->size;
-	request->repeat_ms = census->now_ms + SEGMENT_REPEAT_MS;
+	request->repeat_ms = census->now_ms + get_patience_ms(request, census);
 	set_window_bytes(request, census, ahead);
 }
 
@@ -157,7 +193,6 @@ request_take(const Census *census, const SegmentPeer *from, const SegmentMessage
 
 	if (request->state != REQUEST_OPEN || !fits || from->process != request->process)
 		return;
-	request->heard_ms = census->now_ms;
 	if (msg->result != VMQ_SEGMENT_OK || msg->kind == SEGMENT_KEPT) {
 		request->size = MIN(msg->size, INT32_MAX);
 		end(request, from, (VmqSegmentResult) msg->result, msg->bytes);
@@ -166,6 +201,7 @@ request_take(const Census *census, const SegmentPeer *from, const SegmentMessage
 		if (request->bytes->len == msg->size)
 			end(request, from, VMQ_SEGMENT_OK, (VmqBytes){0});
 	}
+	request->heard_ms = census->now_ms;
 }
 
 GBytes *
