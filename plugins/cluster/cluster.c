@@ -367,6 +367,8 @@ on_gossip_timer(void *data)
 		cluster->is_full = !cluster->is_full;
 		gossip_set(cluster->gossip, CLUSTER_KEY_FULL, cluster->is_full ? "1" : "0", now_ms);
 	}
+	if (own_address_is_lost(&cluster->peer_address))
+		seeds_hurry(cluster->seeds); /* on_seeds() chooses the next one */
 	gossip_tick(cluster->gossip, now_ms);
 	if (cluster->member != NULL)
 		member_note_gossip(cluster->member, NULL);

@@ -9,7 +9,7 @@ import subprocess
 from lib import dns
 from lib.cluster import Node, address, await_mesh, GOSSIP_PORT
 from lib.machine import NO_NAMESPACES
-from lib.tap import run, skip, test
+from lib.tap import run, skip, test, within
 from lib.wait import wait_until
 
 NAME = "vibemq-headless.test"
@@ -17,6 +17,14 @@ NAME = "vibemq-headless.test"
 
 def node(i, seeds=("%s:%d" % (NAME, GOSSIP_PORT),), **options):
     return Node(i, seeds=seeds, seeds_refresh="200ms", **options)
+
+
+def with_secret(one):
+    one.options["secret_file"] = os.path.join(one.dir, "secret")
+    with open(one.options["secret_file"], "w", encoding="ascii") as file:
+        os.fchmod(file.fileno(), 0o600)
+        file.write("the only key of the test cluster: 1\n")
+    return one
 
 
 class Names:
@@ -86,11 +94,7 @@ def a_name_that_does_not_resolve_yet_is_tried_again(names):
 def a_node_that_waits_for_its_seeds_does_not_keep_their_old_addresses(names):
     names.point_to(1, 8, 9)
     waiting = Node(1, seeds=["%s:%d" % (NAME, GOSSIP_PORT)], seeds_refresh="1h")
-    waiting.options["secret_file"] = os.path.join(waiting.dir, "secret")
-    with open(waiting.options["secret_file"], "w", encoding="ascii") as file:
-        os.fchmod(file.fileno(), 0o600)
-        file.write("the only key of the test cluster: 1\n")
-    names.nodes.append(waiting)
+    names.nodes.append(with_secret(waiting))
     waiting.spawn()
     wait_until(lambda: address(9) in waiting.status().get("hold_text", ""), 20, waiting.status)
     names.point_to(1)
@@ -133,6 +137,21 @@ def a_node_is_reached_at_the_new_address_of_its_machine(names):
     wait_until(lambda: names.nodes[0].logged("peer node2 up at 10.9.0.1"), 20, "the first link")
     move("10.9.0.2", "10.9.0.1")
     wait_until(lambda: names.nodes[0].logged("peer node2 up at 10.9.0.2"), 20, "a link to the new address")
+
+
+@test
+@within(120)
+def a_member_is_reached_at_its_new_address_although_a_link_has_announced_the_old_one(names):
+    """The links that node2 dials outlive its address, like those that it dials before it notices a change."""
+    move("10.9.1.1")
+    seed, patient = "10.8.0.1:7956", {"seeds_refresh": "1h", "takeover_after": "1h"}
+    names.start(with_secret(Node(1, seeds=[], gossip_addr=seed, **patient)),
+                with_secret(Node(2, seeds=[seed], gossip_addr="0.0.0.0:7958", peer_addr="0.0.0.0:7959", **patient)))
+    for i in range(1, 5):
+        if i > 1:
+            move("10.9.1.%d" % i, "10.9.1.%d" % (i - 1))
+        wait_until(lambda: names.nodes[0].logged("peer node2 up at 10.9.1.%d" % i), 25, names.nodes[0].log)
+    await_mesh(names.nodes)
 
 
 dns.in_namespace()

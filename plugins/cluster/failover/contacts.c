@@ -46,6 +46,7 @@ struct Contacts {
 	const ContactsEvents *events;
 	void                 *data;
 	LinkConfig            config;
+	NodeAddress           address; /* of this node, as its links have announced it */
 	GPtrArray            *contacts;
 	GHashTable           *by_process;
 	GByteArray           *frame;
@@ -97,7 +98,7 @@ get_config(Contacts *all)
 {
 	char address[NODE_ADDRESS_BYTES];
 
-	node_address_format(&all->cluster->peer_address.address, address);
+	node_address_format(&all->address, address);
 
 	g_autofree char *caps = g_strdup_printf("1 " CLUSTER_CAP_AGENT "=%" G_GINT64_MODIFIER
 	                                        "x " CAP_ADDRESS "=%s",
@@ -314,9 +315,26 @@ tend(Contact *contact)
 	return true;
 }
 
+/* A peer keeps the address that a link has announced, so a new address needs new links. */
+static void
+announce_address(Contacts *all)
+{
+	all->address = all->cluster->peer_address.address;
+	for (guint i = 0; i < all->contacts->len; i++) {
+		Contact *contact = all->contacts->pdata[i];
+
+		g_clear_pointer(&contact->dialling, link_free);
+		close_link(contact, contact->dialled);
+		close_link(contact, contact->accepted);
+		contact->dial_ms = 0;
+	}
+}
+
 void
 contacts_tick(Contacts *all)
 {
+	if (!node_address_equal(&all->address, &all->cluster->peer_address.address))
+		announce_address(all);
 	for (guint i = all->contacts->len; i-- > 0;)
 		if (!tend(all->contacts->pdata[i]))
 			g_ptr_array_remove_index_fast(all->contacts, i);
@@ -385,6 +403,7 @@ contacts_new(Cluster *cluster, uint64_t process, int64_t ack_timeout_ms,
 
 	all->cluster = cluster;
 	all->process = process;
+	all->address = cluster->peer_address.address;
 	all->silence_ms = SILENT_FOR * ack_timeout_ms;
 	all->events = events;
 	all->data = data;

@@ -70,13 +70,25 @@ own_address_choose(const VmqConf *conf, const char *key, OwnAddress *own, char *
 	return true;
 }
 
-bool
-own_address_update(OwnAddress *own, const NodeAddress *seeds, unsigned n)
+static bool
+is_outdated(const OwnAddress *own)
 {
 	NodeAddress now = own->address;
 
-	if (!own->is_chosen ||
-	    (use_route_address(&own->address, &now) && node_address_equal(&now, &own->address)))
+	return own->is_chosen &&
+	       !(use_route_address(&own->address, &now) && node_address_equal(&now, &own->address));
+}
+
+bool
+own_address_is_lost(const OwnAddress *own)
+{
+	return !node_address_is_loopback(&own->address) && is_outdated(own);
+}
+
+bool
+own_address_update(OwnAddress *own, const NodeAddress *seeds, unsigned n)
+{
+	if (!is_outdated(own))
 		return false;
 	for (unsigned i = 0; i < n; i++)
 		if (use_route_address(&seeds[i], &own->address))

@@ -34,6 +34,9 @@ char *own_address_get_bound(const VmqConf *conf, const char *key, const char *ad
 bool own_address_choose(const VmqConf *conf, const char *key, OwnAddress *own, char *const *seeds,
                         GError **error);
 
+/* Whether the address was chosen, and the machine does not have it any more. */
+bool own_address_is_lost(const OwnAddress *own);
+
 /*
  * Finds another address if the machine does not have the chosen one any more, or got its first one
  * after this node was started. Returns whether the address has changed.
