@@ -8,6 +8,9 @@
 #include <internal/control.h>
 #include <vibemq/journal.h>
 
+/* The verdict names a peer that has acknowledged none of its waiting messages for this long. */
+#define STALL_S 15
+
 static const Agent *
 get_agent(const Cluster *cluster)
 {
@@ -309,6 +312,21 @@ check_spools(const Cluster *cluster, VmqHealth *health)
 				peer->name, cluster->node_id);
 }
 
+/* check_nodes() reports a peer that lacks a link. */
+static void
+check_stalls(const Cluster *cluster, VmqHealth *health)
+{
+	FOR_EACH_PEER (peer, cluster)
+		if (peer_has_links(peer) && outbox_get_stall_ms(peer->outbox) >= STALL_S * 1000)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "peer_stalled",
+				"check that node's disk and verdict, and the network between the "
+				"two: firewalls, bandwidth and MTU",
+				"%s has acknowledged none of the messages from %s for over %d s, "
+				"so they wait",
+				peer->name, cluster->node_id, STALL_S);
+}
+
 static void
 check(void *state, VmqHealth *health)
 {
@@ -327,6 +345,7 @@ check(void *state, VmqHealth *health)
 		vmq_health_set_planned(health, true);
 	}
 	check_nodes(cluster, agent, health);
+	check_stalls(cluster, health);
 	if (agent == NULL || agent_get_map(agent) == NULL)
 		return;
 	if (member_get_old_node(cluster->member) != NULL)

@@ -333,6 +333,14 @@ outbox_repeat(Outbox *outbox, const VmqMsg *retained)
 	return true;
 }
 
+/* Call this before a message is added to the spool. */
+static void
+begin_waiting(Outbox *outbox)
+{
+	if (spool_get_length(outbox->spool) == 0)
+		outbox->confirmed_ms = vmq_now_ms();
+}
+
 static void
 send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
@@ -349,6 +357,7 @@ send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 	if (!send_message(outbox, msg, needs_ack ? spool_next_number(outbox->spool) : 0))
 		return;
 	if (needs_ack) {
+		begin_waiting(outbox);
 		spool_add_sent(outbox->spool, msg, grant);
 		flow_count(outbox->flow, msg);
 	}
@@ -400,8 +409,7 @@ send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	VmqAddr publisher = vmq_msg_get_publisher(msg);
 
-	if (spool_get_length(outbox->spool) == 0)
-		outbox->confirmed_ms = vmq_now_ms();
+	begin_waiting(outbox);
 	if (!outbox->is_kept ||
 	    !overflow_take(outbox->peer, outbox->spool, msg, grant, outbox->overflow_timer)) {
 		make_room(outbox, msg);
@@ -441,6 +449,7 @@ outbox_resume(Outbox *outbox, uint64_t number)
 	if (process == 0 || process != outbox->process ||
 	    reads_queues != outbox->peer->reads_queues) {
 		outbox->process = process;
+		outbox->confirmed_ms = vmq_now_ms();
 		outbox->peer->reads_queues = reads_queues;
 		outbox_write_note(outbox, false);
 	}
@@ -488,6 +497,12 @@ bool
 peer_is_full(const Peer *peer)
 {
 	return peer->outbox->is_full;
+}
+
+int64_t
+outbox_get_stall_ms(const Outbox *outbox)
+{
+	return spool_get_length(outbox->spool) > 0 ? vmq_now_ms() - outbox->confirmed_ms : 0;
 }
 
 /* A spool that stands still does not count, so two nodes that pass messages to each other cannot wait for ever. */
@@ -757,6 +772,7 @@ outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
 	*outbox = (Outbox){peer, cluster, received, to_group, .sink = VMQ_ADDR_NONE};
 	outbox->feed = cluster->is_early ? FEED_EARLY : FEED_FILTERS;
 	outbox->first_number = MAX((uint64_t) g_get_real_time(), cluster->next_number);
+	outbox->confirmed_ms = vmq_now_ms();
 	outbox->frame = g_byte_array_new();
 	outbox->spool = spool_new(cluster->max_spool_messages, cluster->max_spool_bytes);
 	spool_number_from(outbox->spool, cluster->next_number);

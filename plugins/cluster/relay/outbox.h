@@ -82,6 +82,9 @@ void outbox_send_spool(Outbox *outbox);        /* until the link has enough */
 void outbox_on_drained(Outbox *outbox);
 bool outbox_repeat(Outbox *outbox, const VmqMsg *retained); /* now; false: it is too large */
 
+/* For how long messages have waited while the peer has acknowledged none. 0: none waits. */
+int64_t outbox_get_stall_ms(const Outbox *outbox);
+
 /* Whether messages for sessions that have left come faster than their new node takes them. */
 bool outboxes_lag_passing(const Cluster *cluster);
 
