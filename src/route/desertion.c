@@ -7,9 +7,6 @@
 
 #include <vibemq/loop.h>
 
-/* After this time, other nodes know that a member has left this one. */
-#define NEWS_MS 1000
-
 /* One change of the router concerns at most one group. */
 static _Thread_local struct {
 	char    *group; /* NULL: none */
@@ -28,7 +25,7 @@ is_reported_elsewhere(const Router *router, const Group *group, VmqAddr last)
 	const MemberCapacity *node = choice_find_capacity(router->capacities, last, group->number);
 
 	return node != NULL && node->has_had_jobs && group->presence.has_connected &&
-	       vmq_now_ms() - group->presence.left_here_ms > NEWS_MS;
+	       vmq_now_ms() - group->presence.left_here_ms > GROUP_NEWS_MS;
 }
 
 void

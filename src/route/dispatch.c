@@ -282,6 +282,21 @@ update_pool(Router *router, Group *group, VmqAddr sink)
 	g_hash_table_add(router->pool_members, member);
 }
 
+/* A member that moves can count on two nodes until the news of both has arrived. */
+static void
+note_several(Group *group)
+{
+	const Members *members = &group->members;
+
+	if (members->connected.n > 1 ||
+	    (group->several_ms != 0 && vmq_now_ms() - group->several_ms >= GROUP_NEWS_MS))
+		group->has_had_several = true;
+	if (members->connected.n + members_count_elsewhere(members, true) < 2)
+		group->several_ms = 0;
+	else if (group->several_ms == 0)
+		group->several_ms = vmq_now_ms();
+}
+
 void
 dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node)
 {
@@ -290,6 +305,7 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 
 	update_pool(router, group, sink);
 	desertion_note_change(router, group, sink);
+	note_several(group);
 	if (!is_member)
 		g_hash_table_remove(router->capacities,
 		                    &(MemberKey){match_key(sink), group->number});

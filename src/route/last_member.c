@@ -29,6 +29,21 @@ is_first_node(const Router *router, const Group *group, const char *own_name)
 	return true;
 }
 
+/*
+ * Whether the group has another member than the one that is connected here, or has had one. Other
+ * nodes report the queue of a durable group as a member that is away, so that count says nothing.
+ */
+static bool
+expects_another(const Group *group)
+{
+	const Members *members = &group->members;
+
+	return group->has_had_several || members->disconnected.n > 0 ||
+	       members_count_elsewhere(members, true) > 0 ||
+	       (members_count_elsewhere(members, false) > 0 &&
+	        members_find_lasting_keeper(members) == NULL);
+}
+
 /* How long the member has to stay for this group. 0: another one stays. */
 static int64_t
 find_wait_ms(const Router *router, const Group *group, const ReleaseRequest *request)
@@ -36,7 +51,7 @@ find_wait_ms(const Router *router, const Group *group, const ReleaseRequest *req
 	if (group == NULL || group->members.connected.n > 1 ||
 	    grants_find(&group->members.connected, request->session) == NULL)
 		return 0;
-	if (request->node == NULL || group->most_members == 1)
+	if (request->node == NULL || !expects_another(group))
 		return ONLY_MEMBER_WAIT_MS;
 	if (members_count_elsewhere(&group->members, true) == 0)
 		return LAST_MEMBER_WAIT_MS;

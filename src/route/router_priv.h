@@ -34,6 +34,9 @@ typedef struct {
 	int64_t            left_here_ms; /* when the last member on this node left */
 } GroupPresence;
 
+/* After this time, other nodes know that a member has left a node. */
+#define GROUP_NEWS_MS 1000
+
 /* A shared group. Groups with one name on different filters have nothing to do with each other. */
 typedef struct Group Group;
 struct Group {
@@ -42,6 +45,10 @@ struct Group {
 	Group        *next, *prev; /* of the same filter */
 	Members       members;
 	GroupPresence presence;
+
+	/* dispatch.c notes these for last_member.c. */
+	bool    has_had_several; /* connected members at one time */
+	int64_t several_ms;      /* since when several members are connected; 0: they are not */
 
 	/* For dispatch.c. */
 	Pool             pool;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """deliveries.py - simulated clusters of whole brokers keep their promises to clients; see README.md"""
+import itertools
 import os
 
 from lib.machine import NO_FIXED_ADDRESSES
@@ -170,6 +171,49 @@ def a_move_waits_for_the_backlog_of_a_slow_subscriber_no_longer_than_catch_up_ti
         mover.leave(0)
         assert world.run_until(lambda: mover.is_online, timeout + 1000, step=10) and not ledger.faults, ledger.faults
         figure("CONNACK came after %d ms" % (world.now - began))
+
+
+def measure_drain(world, member):
+    """Returns how long a drain of its node keeps the member, which then stays away."""
+    node, began = member.node, world.now
+    member.home = None
+    member.retry = lambda: member.leave(None)
+    node.ask("drain")
+    assert world.run_until(lambda: not member.is_online, PATIENCE, step=50)
+    node.reload()
+    return world.now - began
+
+
+def join_group(world, member, node):
+    member.home = node
+    member.on_online = lambda: member.subscribe("jobs")
+    if member.connection:
+        member.leave(None, closes=False)
+    member.connect()
+    world.run(6000)
+    assert member.is_online and member.node is node
+
+
+@test
+@patiently
+def a_drain_keeps_the_only_member_of_a_group_briefly_also_after_it_has_moved():
+    for is_durable, is_clean in itertools.product((False, True), repeat=2):
+        with World(SEED) as world:
+            nodes = [world.add_node(lambda node: node.settings["limits"].update(durable_groups=is_durable), workers=1,
+                                    has_disk=True) for _ in range(3)]
+            world.run(8000)
+            world.network.delays[nodes[0].host, nodes[2].host] = 200    # the third node hears late that it has left
+            only, second = (Client(world, Ledger(), name, 1, is_clean, "pool") for name in ("only", "second"))
+            second.leave(None)
+            join_group(world, only, nodes[0])
+            for node in nodes[1], nodes[2], nodes[0]:
+                join_group(world, only, node)
+                assert 2000 <= measure_drain(world, only) < 4000, (is_durable, is_clean, node.name)
+            join_group(world, only, nodes[0])
+            join_group(world, second, nodes[1])
+            second.leave(None)
+            world.run(1000)
+            assert measure_drain(world, only) >= 15000, (is_durable, is_clean)
 
 
 run()
