@@ -54,7 +54,7 @@ class Client:
         self.name, self.qos, self.is_clean = name, qos, is_clean
         self.share = group and "$share/" + group
         self.properties = {"session_expiry_interval": 0 if is_clean else 86400}
-        self.connection, self.is_online = None, False
+        self.connection, self.is_online, self.has_quit = None, False, False
         self.home = home            # the only node that it dials
         self.node = None            # that it has dialled last
         self.awaited = None         # a node that it dials until that lets it in
@@ -76,7 +76,7 @@ class Client:
 
     def connect(self):
         nodes = [node for node in self.world.nodes if node.state != "down"]
-        if nodes:
+        if nodes and not self.has_quit:
             self.node = self.home or self.awaited or self.world.random.choice(nodes)
             self.connection = Connection(self, self.node.host)
             self.note("dials %s", self.node.name)
@@ -101,6 +101,12 @@ class Client:
             self.end_session()
         if pause is not None:
             self.world.after(pause, self.connect)
+
+    def quit(self):
+        """It never connects again."""
+        self.has_quit = True
+        if self.connection:
+            self.leave(None)
 
     def end_session(self):
         for subscription in self.subscriptions.values():

@@ -1,11 +1,12 @@
 # tests/sim: whole brokers in lock step. The simulator of the failover agent is in plugins/cluster/store/local.mk.
 dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queues.py
 dist_check_SCRIPTS += tests/sim/firmware.py
+dist_check_SCRIPTS += tests/sim/recovery.py
 dist_check_SCRIPTS += tests/sim/slow_disks.py
 dist_check_SCRIPTS += tests/sim/spools.py
 dist_check_SCRIPTS += tests/sim/steady.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
-	tests/sim/device.py tests/sim/story.py tests/sim/world.py
+	tests/sim/device.py tests/sim/pulse.py tests/sim/story.py tests/sim/world.py
 
 check_LTLIBRARIES += tests/sim/lockstep.la
 tests_sim_lockstep_la_SOURCES = tests/sim/lockstep.c tests/sim/lockstep.h \

@@ -3,10 +3,12 @@
 
 A host is the number of a node, or CLIENTS. Each direction between two hosts has its own delay, and connections
 overtake each other. A cut loses datagrams, and holds back the bytes of connections until it is repaired.
+An end that a firewall has forgotten sends nothing ever again. The connections of a node with a rate take turns.
 """
 import collections
 import contextlib
 import itertools
+import math
 import select
 import socket
 import struct
@@ -16,7 +18,9 @@ CLIENTS = 200
 LOOPBACK = 0x7F000001
 BALLAST_BYTES = 40000   # as in lockstep_sockets.c
 ADDRESS = struct.Struct("!2sH4B8x")
-RETRANSMIT = 200
+RETRANSMIT, SYN_RETRANSMIT = 200, 1000
+TURN_BYTES = 8192       # that a connection sends at a time, if its node has a rate
+SEND_BUFFER = 1 << 18   # that the kernel then takes from a process
 
 
 def address_of(host, port):
@@ -33,24 +37,42 @@ class End:
     def __init__(self, network, host, far_host):
         self.network, self.host, self.far_host = network, host, far_host
         self.other, self.on_the_way = None, collections.deque()
+        self.is_forgotten, self.n_retransmits = False, 0
+        self.n_unsent, self.has_had_turn = 0, False
 
-    def send(self, action, *arguments):
-        """The action happens at the other host, after all earlier ones."""
+    def send(self, action, *arguments, size=0):
+        """The action happens at the other host, after all earlier ones. It takes so many bytes of a rate."""
         self.on_the_way.append((self.network.world.now + self.network.delay(self.host, self.far_host),
-                                action, arguments))
+                                size, action, arguments))
+        self.n_unsent += size
         if len(self.on_the_way) == 1:
             self.network.world.at(self.on_the_way[0][0], self.arrive)
 
     def arrive(self):
-        world = self.network.world
-        if (self.host, self.far_host) in self.network.cuts:
-            world.after(RETRANSMIT, self.arrive)
+        network, world = self.network, self.network.world
+        if self.is_forgotten:
             return
+        if (self.host, self.far_host) in network.cuts:
+            first = RETRANSMIT if self.other else SYN_RETRANSMIT
+            world.after(first << self.n_retransmits if network.backs_off else RETRANSMIT, self.arrive)
+            self.n_retransmits += network.backs_off
+            return
+        self.n_retransmits = 0
         while self.on_the_way and self.on_the_way[0][0] <= world.now:
-            _, action, arguments = self.on_the_way.popleft()
+            _, size, action, arguments = self.on_the_way[0]
+            if size and not self.has_had_turn:
+                self.has_had_turn = True
+                world.at(network.take_turn(self.host, size), self.arrive)
+                return
+            self.on_the_way.popleft()
+            self.n_unsent, self.has_had_turn = self.n_unsent - size, False
             action(*arguments)
+            self.on_sent()
         if self.on_the_way:
             world.at(self.on_the_way[0][0], self.arrive)
+
+    def on_sent(self):
+        pass
 
     def dial(self, port):
         self.send(self.network.accept, self, port)
@@ -62,6 +84,7 @@ class Stream(End):
     def __init__(self, node, given, far_host):
         super().__init__(node.world.network, node.host, far_host)
         self.node, self.socket, self.unwritten, self.has_ended = node, given, b"", False
+        self.is_full = False
         self.network.add(self)
 
     def on_open(self):
@@ -71,13 +94,18 @@ class Stream(End):
             self.node.wake()
 
     def read(self):
+        is_limited = self.host in self.network.rates and self.far_host not in (CLIENTS, self.host)
+        if is_limited and self.n_unsent >= SEND_BUFFER:
+            self.is_full = True
+            self.network.ready.unregister(self.socket)
+            return
         try:
-            got = self.socket.recv(1 << 18)
+            got = self.socket.recv(TURN_BYTES if is_limited else 1 << 18)
         except ConnectionResetError:
             got = b""
         if got:
             self.network.n_bytes += len(got) * (self.far_host != CLIENTS)
-            self.send(self.other.on_bytes, got)
+            self.send(self.other.on_bytes, got, size=len(got) * is_limited)
             if len(got) > 2048:     # the process may wait for room
                 self.node.wake()
         else:
@@ -85,6 +113,12 @@ class Stream(End):
             self.send(self.other.on_end)
             if self.has_ended and not self.unwritten:
                 self.on_reset()
+
+    def on_sent(self):
+        if self.is_full and self.n_unsent < SEND_BUFFER // 2 and self in self.network.sockets:
+            self.is_full = False
+            self.network.watch(self)
+            self.node.wake()
 
     def on_bytes(self, got):
         self.unwritten += got
@@ -144,6 +178,8 @@ class Network:
     def __init__(self, world):
         self.world = world
         self.delays, self.cuts = {}, set()      # by (from, to)
+        self.backs_off = False                  # in a cut, the pauses between retransmissions double, as in TCP
+        self.rates, self.busy_until = {}, {}    # by host: the Mbit/s that it can send to all other nodes together
         self.ports, self.free_ports = {}, itertools.count(30000)
         self.sockets = {}                       # the open ones, with a number that orders them
         self.ready, self.by_fd = select.epoll(), {}
@@ -152,6 +188,14 @@ class Network:
     def delay(self, source, target):
         most = 0 if source == target else self.delays.get((source, target), 1)
         return int((most + 1) * (1 - 0.7 * self.world.random.random()))
+
+    def take_turn(self, host, size):
+        """Returns when so many bytes have left the host."""
+        begin = self.busy_until.get(host, 0)
+        if begin < self.world.now - 1:      # else it is still busy: times are rounded up
+            begin = self.world.now
+        self.busy_until[host] = begin + size / (125 * self.rates.get(host, math.inf))
+        return max(math.ceil(self.busy_until[host]), self.world.now)
 
     def add(self, one):
         one.socket.setblocking(False)

@@ -11,7 +11,8 @@ import itertools
 from model.broker import matches
 from sim.clients import Client
 from sim.ledger import Ledger, Outage
-from sim.world import World
+from sim.pulse import count_failovers, measure_recovery
+from sim.world import World, clock
 
 HOSTS = range(1, 6)
 TOPICS = ["%s/%s" % pair for pair in itertools.product("abc", "xyz")]
@@ -20,6 +21,7 @@ FILTERS = [*TOPICS, "a/+", "b/#", "+/x"]
 DELAYS = (1, 1, 3, 10, 40)      # of one direction; a few round trips fit into the wait for SUBACK
 REDIAL = 2000                   # after a repair, nodes have their links again within this time
 RECOVERY = 4000
+FLOW = 12000                    # after any fault, messages flow between all nodes within this time
 PATIENCE = 120000
 
 BULK_BYTES = 60000                          # a larger message would not be sealed while it is shared
@@ -155,6 +157,42 @@ class Story:
     def isolate(self, node, _):
         self.cut(node, None)
 
+    def forget(self, node, other):
+        """A firewall forgets connections: those of a node or of two, all or some, in one direction or both."""
+        far = self.random.choice(([other], [one for one in self.world.nodes if one is not node]))
+        streams = [stream for one in far for stream in self.network.streams(node.host, one.host)]
+        streams = self.random.sample(streams, self.random.choice((len(streams), self.random.randint(1, len(streams)))))
+        directions = self.random.choice(((0, 1), (0, 1), (0,), (1,)))
+        self.world.note("a firewall forgets %d connections in the directions %s", len(streams), directions)
+        with self.outage(node), self.no_failover():
+            for stream, direction in itertools.product(streams, directions):
+                (stream, stream.other)[direction].is_forgotten = True
+            self.stir()
+            self.expect_flow()
+            self.world.run(FLOW)    # a link that carried nothing is found, too
+
+    def blackout(self, last, _):
+        """No node hears another, as when a switch restarts. One of its ports comes up a little later."""
+        with contextlib.ExitStack() as outages, self.no_failover():
+            for node in self.world.nodes:
+                outages.enter_context(self.outage(node))
+            self.network.cuts, self.network.backs_off = set(itertools.permutations(HOSTS, 2)), True
+            self.world.run(self.random.randrange(2000, self.random.choice((10000, 30000))))
+            self.world.note("the network is repaired")
+            self.network.cuts = {pair for pair in self.network.cuts if last.host in pair}
+            self.world.run(self.random.randrange(1000))
+            self.network.cuts, self.network.backs_off = set(), False
+            self.stir()
+            self.expect_flow()
+            self.world.run(RECOVERY)
+
+    def narrow(self, node, _):
+        """The links are thin while a node freezes."""
+        self.network.rates = dict.fromkeys(HOSTS, self.random.choice((2, 10)))
+        self.freeze(node, None)
+        self.expect_flow()
+        self.network.rates = {}
+
     def freeze(self, node, _):
         with self.outage(node):
             node.change("up", "frozen")
@@ -228,12 +266,28 @@ class Story:
         if self.random.random() < 0.05:
             reader.leave(self.random.randrange(600))
 
+    # -- recovery
+
+    def expect_flow(self):
+        took = measure_recovery(self.world, FLOW)
+        self.world.note("messages flow after %s ms", took)
+        if took is None:
+            self.ledger.faults.append("stood still: until %s, for %d ms" % (clock(self.world.now), FLOW))
+
+    @contextlib.contextmanager
+    def no_failover(self):
+        before = count_failovers(self.world)
+        yield
+        if count_failovers(self.world) > before:
+            self.ledger.faults.append("needless failover: before " + clock(self.world.now))
+
     # -- the whole
 
     def play_chapter(self, event):
         self.network.delays = {pair: self.random.choice(DELAYS) for pair in itertools.permutations(HOSTS, 2)}
         self.stir()
         self.strike(event)
+        self.expect_flow()
         self.world.run(RECOVERY)
 
     def strike(self, event):
@@ -268,10 +322,10 @@ class Story:
         self.expect(lambda: all(node.state == "down" for node in self.world.nodes), "the nodes end")
 
 
-def play(seed, events, libraries=()):
+def play(seed, events, libraries=(), n_nodes=None):
     """Plays the events in a seeded order, and returns the story."""
     with World(seed, libraries) as world:
         has_disks = world.random.random() < 0.7 or "backlog" in events
-        story = Story(world, world.random.randint(3, len(HOSTS) - events.count("join")), has_disks)
+        story = Story(world, n_nodes or world.random.randint(3, len(HOSTS) - events.count("join")), has_disks)
         story.play(events)
     return story

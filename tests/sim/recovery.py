@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""recovery.py - simulated clusters recover as fast as their network; see README.md"""
+import itertools
+import os
+
+from lib import packet as p
+from lib.tap import figure, run, test, within
+from sim.clients import WINDOW, Client, QuietClient
+from sim.ledger import Ledger
+from sim.pulse import count_failovers, measure_recovery
+from sim.story import FLOW, PATIENCE, RECOVERY, play
+from sim.world import World
+
+SEED = int(os.environ.get("VMQ_SEED", "1"))
+
+patiently = within(600)
+
+
+def check(*events, n_nodes=None):
+    story = play(SEED, events, n_nodes=n_nodes)
+    assert not story.ledger.faults, "\n".join(["with VMQ_SEED=%d:" % SEED, *story.ledger.faults[:20]])
+    times = [int(text.split()[3]) for _, text in story.world.notes if text.startswith("messages flow")]
+    figure("%d nodes; messages flowed after %d ms at most" % (len(story.world.nodes), max(times)))
+
+
+@test
+@patiently
+def promises_hold_and_messages_flow_after_a_firewall_forgets():
+    check("forget", "forget", "forget")
+
+
+@test
+@patiently
+def promises_hold_and_no_node_fails_over_after_an_outage_of_all_links():
+    check("blackout", "blackout", "blackout")
+
+
+@test
+@patiently
+def promises_hold_and_two_nodes_recover():
+    check("forget", "blackout", "narrow", n_nodes=2)
+
+
+def found(world, n_nodes=3, prepare=lambda node: None, **options):
+    nodes = [world.add_node(prepare, workers=2, has_disk=True, **options) for _ in range(n_nodes)]
+    assert world.run_until(lambda: all("broker: ready" in node.log() for node in nodes), PATIENCE)
+    world.run(RECOVERY)
+    return nodes
+
+
+@test
+@patiently
+def an_idle_cluster_finds_each_single_connection_that_is_forgotten():
+    with World(SEED) as world:
+        one, other, _ = found(world)
+        for pair in (one.host, other.host), (other.host, one.host):
+            for stream in world.network.streams(*pair):
+                stream.is_forgotten = True
+                world.run(FLOW)
+                assert measure_recovery(world, 1000) is not None
+        assert not count_failovers(world)
+
+
+def outlast_outages(n_nodes, lengths, delays, straggle=0):
+    """The last node is cut off for `straggle` longer."""
+    with World(SEED) as world:
+        hosts = [node.host for node in found(world, n_nodes)]
+        for length in lengths:
+            world.network.delays = {pair: world.random.choice(delays) for pair in itertools.permutations(hosts, 2)}
+            world.network.cuts, world.network.backs_off = set(world.network.delays), True
+            world.run(length + world.random.randrange(1500))
+            world.network.cuts = {pair for pair in world.network.cuts if hosts[-1] in pair}
+            world.run(straggle)
+            world.network.cuts = set()
+            assert measure_recovery(world, FLOW) is not None, length
+            world.run(RECOVERY)
+            assert not count_failovers(world), length
+
+
+@test
+@patiently
+def five_idle_nodes_outlast_outages_of_any_length():
+    outlast_outages(5, range(2000, 22000, 4000), (1, 40))
+
+
+@test
+@patiently
+def a_failover_that_was_planned_during_an_outage_is_not_chosen_after_it():
+    """On long links, a ballot often begins after a link is up and before the first hello has come over it."""
+    outlast_outages(3, [10500] * 24, (250,), straggle=500)
+
+
+# ---- thin links
+
+def store(world, node, topic, megabytes, retain):
+    """What is sent here is in no ledger, and cannot be compressed."""
+    source = Client(world, Ledger(), "source at " + node.name, 1, True, home=node)
+    assert world.run_until(lambda: source.is_online, PATIENCE)
+    acknowledged = []
+    source.on_packet = acknowledged.append
+    for i in range(1, 10 * megabytes + 1):
+        source.connection.write(p.publish(5, "%s/%d" % (topic, i), world.random.randbytes(100000), 1, i, retain=retain))
+        assert world.run_until(lambda: len(acknowledged) > i - WINDOW, PATIENCE, step=5)
+    assert world.run_until(lambda: len(acknowledged) == 10 * megabytes, PATIENCE)
+    source.quit()
+
+
+def store_retained(world, nodes):
+    store(world, nodes[0], "pictures", 20, retain=True)
+
+
+def store_queues(world, nodes):
+    for node in nodes:
+        reader = Client(world, Ledger(), "reader at " + node.name, 1, False, home=node)
+        assert world.run_until(lambda: reader.subscribe(node.name + "/#") or reader.subscriptions and not reader.asked,
+                               PATIENCE)
+        reader.quit()
+        store(world, node, node.name, 20, retain=False)
+
+
+def pause_on_thin_links(fill, mbit, pause):
+    """Returns the longest time that a message has taken, while each node pauses once."""
+    with World(SEED) as world:
+        nodes = found(world, prepare=lambda node: node.settings["plugins"][1].pop("file_size"))
+        fill(world, nodes)
+        world.run(RECOVERY)
+        world.network.rates = {node.host: mbit for node in nodes}
+        quiet = [QuietClient(world, node, nodes[i - 1], "quiet%d" % i) for i, node in enumerate(nodes)]
+        for node in nodes:
+            node.change("up", "frozen")
+            world.run(pause)
+            node.change("frozen", "up")
+            world.run(15000)
+        assert not count_failovers(world)
+        longest = max(one.longest_delay() for one in quiet)
+    figure("%s, %d Mbit/s, pauses of %d ms: a message took %d ms" % (fill.__name__, mbit, pause, longest))
+    return longest
+
+
+@test
+@patiently
+def a_pause_costs_little_on_thin_links_beside_retained_messages():
+    for mbit in 10, 4:
+        assert pause_on_thin_links(store_retained, mbit, 2000) < FLOW
+
+
+@test
+@patiently
+def a_pause_costs_little_on_thin_links_beside_long_queues():
+    for mbit in 10, 4:
+        assert pause_on_thin_links(store_queues, mbit, 2000) < FLOW
+
+
+@test
+@patiently
+def a_thin_link_with_a_backlog_is_not_replaced():
+    with World(SEED) as world:
+        source, *_ = nodes = found(world)
+        world.network.rates = {source.host: 4}
+        store(world, source, "pictures", 10, retain=True)
+        assert measure_recovery(world, PATIENCE) is not None
+        assert not any("down:" in node.log() for node in nodes), world.trace()[-3000:]
+
+
+# ---- the verdict
+
+@test
+@patiently
+def the_verdict_names_a_peer_that_acknowledges_nothing():
+    with World(SEED) as world:
+        near, far = found(world, 2)
+        quiet = QuietClient(world, near, far, qos=1)
+
+        def find_stall():
+            return [line for line in near.ask("health") if line.get("cause") == "peer_stalled"]
+
+        world.run(20000)
+        assert not find_stall()
+        far.set_disk(sync=60000)
+        world.run(14000)
+        assert not find_stall()
+        assert world.run_until(find_stall, 3000, step=500)
+        assert "node2 has acknowledged none" in find_stall()[0]["reason"]
+        far.set_disk()
+        assert world.run_until(lambda: not find_stall(), 3000, step=500)
+        quiet.stop()
+        world.run(20000)
+        assert not find_stall()
+
+
+run()
