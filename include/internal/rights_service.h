@@ -22,8 +22,8 @@ typedef enum {
 	VMQ_RULING_BAD_TOPIC, /* the service works, but keeps failing for this packet's topic */
 
 	/*
-	 * A *bare 404* for a subscription that the session has: some services refuse so, but so does a
-	 * proxy whose service is away. The first of these says that other questions have just got a yes.
+	 * A *bare 404* for a subscription or will that the session has. Some services refuse so, but so does
+	 * a proxy whose service is away. With the first ruling, another question got a yes right afterwards.
 	 */
 	VMQ_RULING_NOT_FOUND,
 	VMQ_RULING_MAYBE_AWAY,

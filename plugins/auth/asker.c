@@ -383,10 +383,9 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	                         .retain = access->retain,
 	                         .is_review = !is_for_packet,
 	                         .is_recheck = purpose == VMQ_ASK_STILL_GRANTED};
-	query->text.was_granted =
-		is_for_packet
-			? answers_find_last_yes(asker->answers, access, &ends_ms)
-			: access->kind == VMQ_ACCESS_SUBSCRIBE && purpose != VMQ_ASK_STILL_REFUSED;
+	query->text.was_granted = is_for_packet
+	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
+	                                  : purpose != VMQ_ASK_STILL_REFUSED;
 	query->is_in_grace = is_for_packet && is_in_grace(asker, access);
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);

@@ -19,9 +19,6 @@
 #define MAX_ANSWER 65536u
 #define NO_ANSWER  "no useful answer from the HTTP service"
 
-/* A yes shows for this long that a bare 404 comes from the service itself. */
-#define YES_PROVES_MS 20000
-
 /* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
 typedef struct Service {
 	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
@@ -35,11 +32,11 @@ typedef struct Service {
 	Approvals *approvals, *superusers;
 	Outage     outages[N_ASK_KINDS];
 	Suspects   suspects[N_ASK_KINDS];
-	int64_t    works_until_ms; /* by the last yes from the URL for subscriptions */
 	bool was_unclear; /* the last failure about publishing had a body that was not understood */
 
 	/* The last two different questions about a topic that got a yes; all zero: none. */
 	Question controls[N_ASK_KINDS][2];
+	AskKind  last_yes; /* the kind of the newest one */
 } Service;
 
 typedef struct {
@@ -57,7 +54,6 @@ struct HttpAsk {
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
 	bool             is_review, is_recheck, needs_cause;
-	bool             follows_yes; /* it was sent before works_until_ms */
 	bool             is_certified;
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure; /* of its own question, while it asks a control */
@@ -243,14 +239,47 @@ send_control(HttpAsk *ask)
 }
 
 static void
+on_control_of_404(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
+{
+	HttpAsk *ask = data;
+
+	if (form_read(ask->service->form, &ask->question, status, body).kind == VERDICT_YES)
+		finish_ask(ask, RIGHTS_NOT_FOUND,
+		           "the HTTP service answers 404, and says yes to others");
+	else
+		finish_ask(ask, RIGHTS_MAYBE_AWAY, NO_ANSWER);
+}
+
+/* A bare 404 comes from the service itself if the same URL says yes to a control right afterwards. */
+static void
+send_control_of_404(HttpAsk *ask)
+{
+	const Service *service = ask->service;
+	AskKind        own = ask->question.kind, kind = service->last_yes;
+
+	if (g_strcmp0(service->targets[kind].url, service->targets[own].url) != 0)
+		kind = own;
+
+	const Question *controls = service->controls[kind];
+	const Question *other =
+		&controls[kind == own && is_same_question(controls, &ask->question)];
+
+	if (other->about.topic == NULL) {
+		finish_ask(ask, RIGHTS_MAYBE_AWAY, NO_ANSWER);
+		return;
+	}
+	question_copy(&ask->question, other);
+	send_question(ask, kind, on_control_of_404, ask);
+}
+
+static void
 note_topic_answer(const HttpAsk *ask, bool is_yes)
 {
 	const Question *question = &ask->question;
 	Question       *controls = ask->service->controls[question->kind];
-	const RequestTarget *targets = ask->service->targets;
 
-	if (is_yes && g_str_equal(targets[question->kind].url, targets[ASK_SUBSCRIBE].url))
-		ask->service->works_until_ms = vmq_now_ms() + YES_PROVES_MS;
+	if (is_yes)
+		ask->service->last_yes = question->kind;
 	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
 	                     is_yes);
 	if (!is_yes || is_same_question(&controls[0], question))
@@ -288,8 +317,7 @@ on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	VerdictKind kind = verdict.kind;
 
 	if (verdict.is_bare_404 && ask->is_review) {
-		finish_ask(ask, ask->follows_yes ? RIGHTS_NOT_FOUND : RIGHTS_MAYBE_AWAY,
-		           "the HTTP service keeps answering 404, and says yes to others");
+		send_control_of_404(ask);
 		return;
 	}
 	if (kind == VERDICT_UNCLEAR) {
@@ -333,7 +361,6 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	                                     is_publish && question->retain};
 	ask->is_review = question->is_review;
 	ask->is_recheck = question->is_recheck;
-	ask->follows_yes = vmq_now_ms() < rights->works_until_ms;
 	ask->needs_cause = question->needs_cause;
 	ask->done = done;
 	ask->data = data;

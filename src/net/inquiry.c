@@ -249,11 +249,12 @@ review_next(Inquiry *inquiry)
 		ask(inquiry, &inquiry->of_review, &access, VMQ_ASK_FOR_REVIEW);
 		return false;
 	}
-	if (ruling_is_failure(ruling)) {
+	if (ruling_is_failure(ruling) ||
+	    (ruling == VMQ_RULING_MAYBE_AWAY && access.kind == VMQ_ACCESS_PUBLISH)) {
 		pause_review(inquiry, access.why);
 		return false;
 	}
-	if (ruling == VMQ_RULING_DENY)
+	if (ruling == VMQ_RULING_DENY || ruling == VMQ_RULING_NOT_FOUND)
 		note_denial(inquiry, &access);
 	inquiry->pause_ms = 0;
 	rights_settle_doubt(inquiry->reviewed, ruling);

@@ -31,9 +31,6 @@ struct Recheck {
 	unsigned n_filters; /* of the whole pass; at least 1 */
 	int64_t  began_ms;  /* of the pass, or of its last new refusal */
 
-	/* The next pass asks about all filters, since a yes would show that the service is there. */
-	bool needs_yes;
-
 	const VmqRightsService *service;
 	VmqAsker               *asker; /* NULL: no question is on its way */
 	VmqAccess               access;
@@ -99,14 +96,13 @@ plan_question(Recheck *recheck)
 static void
 begin_pass(Recheck *recheck)
 {
-	bool with_granted = hooks_get_terms(recheck->client).rechecks_granted || recheck->needs_yes;
+	bool with_granted = hooks_get_terms(recheck->client).rechecks_granted;
 
 	if (with_granted || is_unsettled(recheck->session) ||
 	    has(recheck->session, CONSENT_WITHDRAWN))
 		rights_list_filters(recheck->session, with_granted, &recheck->filters);
 	recheck->n_filters = MAX(recheck->filters.length, 1);
 	recheck->began_ms = vmq_now_ms();
-	recheck->needs_yes = false;
 	recheck->refused_ms = MIN(2 * recheck->refused_ms, REFUSED_MOST_MS);
 }
 
@@ -116,7 +112,6 @@ settle(Recheck *recheck, const char *filter, VmqRuling ruling, const char *why)
 	if (ruling != VMQ_RULING_ALLOW &&
 	    consent_get(rights_get_consent(recheck->session), filter) == CONSENT_GRANTED)
 		recheck->began_ms = vmq_now_ms();
-	recheck->needs_yes |= ruling == VMQ_RULING_MAYBE_AWAY;
 	if (!rights_settle_recheck(recheck->session, filter, ruling))
 		return;
 	recheck->access.why = why;

@@ -13,7 +13,9 @@
 
 typedef struct {
 	ConsentState state;
-	int64_t      denied_ms, not_found_ms; /* of the first such answer since the last yes */
+	int64_t      first_ms;     /* of the first refusal since the last yes */
+	int64_t      denied_ms;    /* of the first no among these */
+	int64_t      not_found_ms; /* of the first bare 404 since the service was last away */
 } Refusal;
 
 void
@@ -51,7 +53,7 @@ need_refusal(Consent *consent, const char *filter)
 	if (consent->refusals == NULL)
 		consent->refusals =
 			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
-	refusal = g_memdup2(&(Refusal){CONSENT_CHALLENGED, NEVER, NEVER}, sizeof(Refusal));
+	refusal = g_memdup2(&(Refusal){CONSENT_CHALLENGED, NEVER, NEVER, NEVER}, sizeof(Refusal));
 	g_hash_table_insert(consent->refusals, g_strdup(filter), refusal);
 	consent->n[CONSENT_CHALLENGED]++;
 	return refusal;
@@ -66,6 +68,14 @@ set_state(Consent *consent, Refusal *refusal, ConsentState next)
 	refusal->state = next;
 }
 
+/* Sets *since_ms if it is NEVER. */
+static bool
+has_lasted(int64_t *since_ms, int64_t least_ms, int64_t now_ms)
+{
+	*since_ms = MIN(*since_ms, now_ms);
+	return now_ms - *since_ms >= least_ms;
+}
+
 ConsentState
 consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now_ms)
 {
@@ -76,17 +86,21 @@ consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now
 	}
 
 	Refusal *refusal = need_refusal(consent, filter);
-	bool     is_no = ruling == VMQ_RULING_DENY;
-	int64_t *first_ms = is_no ? &refusal->denied_ms : &refusal->not_found_ms;
+	bool     is_confirmed = false;
 
-	*first_ms = MIN(*first_ms, now_ms);
+	if (ruling == VMQ_RULING_DENY)
+		is_confirmed = has_lasted(&refusal->denied_ms, CONSENT_CONFIRM_MS, now_ms);
+	else if (ruling == VMQ_RULING_NOT_FOUND)
+		is_confirmed = has_lasted(&refusal->not_found_ms, CONSENT_NOT_FOUND_MS, now_ms);
+	else
+		refusal->not_found_ms = NEVER;
 
-	bool has_lasted = now_ms - *first_ms >= (is_no ? CONSENT_CONFIRM_MS : CONSENT_NOT_FOUND_MS);
+	bool suspends = has_lasted(&refusal->first_ms, CONSENT_NOT_FOUND_MS, now_ms) ||
+	                ruling == VMQ_RULING_DENY || consent->is_in_round;
 
-	if (has_lasted && ruling != VMQ_RULING_MAYBE_AWAY)
+	if (is_confirmed)
 		set_state(consent, refusal, CONSENT_WITHDRAWN);
-	else if (refusal->state == CONSENT_CHALLENGED &&
-	         (is_no || has_lasted || consent->is_in_round))
+	else if (suspends && refusal->state == CONSENT_CHALLENGED)
 		set_state(consent, refusal, CONSENT_SUSPENDED);
 	return refusal->state;
 }

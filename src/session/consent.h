@@ -11,8 +11,8 @@
  *	any -> GRANTED			a yes
  *	GRANTED -> CHALLENGED		a bare 404 outside a round
  *	these two -> SUSPENDED		a no; a bare 404 in a round, or CONSENT_NOT_FOUND_MS after the first one
- *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or a bare 404
- *					CONSENT_NOT_FOUND_MS after the first one, while the service works
+ *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or bare 404s for
+ *					CONSENT_NOT_FOUND_MS, all of them while the service works
  *	all but GRANTED -> CHALLENGED	the client disconnects
  *
  * Owner:   the session. With all fields 0, everything is granted. The caller passes the time.

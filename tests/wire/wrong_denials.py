@@ -137,6 +137,9 @@ def a_long_outage_of_a_proxy_stops_the_delivery_and_costs_no_message():
         await_questions(broker, "a/#", 4)
         ann.expect_quiet()
         assert ask(broker, "health")[0]["cause"] == "auth_service"
+        broker.decide = answer_topic("a/#", PROXY)      # the service returns, at first only for others
+        publish(login(broker, "sender"), "other")
+        await_questions(broker, "a/#", 4)
         broker.decide = lambda _: None
         for client in ann, bob:
             read_jobs(client)
@@ -145,7 +148,7 @@ def a_long_outage_of_a_proxy_stops_the_delivery_and_costs_no_message():
 
 @test
 @within(150)
-def a_404_for_one_subscription_withdraws_it_because_the_others_get_a_yes():
+def a_404_for_one_subscription_withdraws_it_because_others_get_a_yes():
     with started(GO_AUTH, rights_cache="1s") as connected, started("emqx4", rights_cache="1h") as returning:
         ann, sender = login(connected, "ann"), login(connected, "sender")
         ann.subscribed("a/#", "end")
@@ -155,6 +158,23 @@ def a_404_for_one_subscription_withdraws_it_because_the_others_get_a_yes():
         assert count_losses(returning) == (len(JOBS), 0)
         wait_until(lambda: connected.logged("subscribe denied: .* 404.*client=ann"), 60)
         assert not hears(sender, ann, "a")
+
+
+@test
+def at_a_reload_a_404_deletes_a_will_only_if_others_get_a_yes():
+    with started(GO_AUTH) as broker:
+        reader = login(broker, "reader")
+        reader.subscribed("will/#", qos=1)
+        devices = [login(broker, name, will=p.Will("will/" + name, b"offline", 1)) for name in ("ann", "bob")]
+        broker.decide = lambda members: PROXY if topic_of(members) else None
+        broker.reload()
+        await_questions(broker, "will/bob", 2)
+        broker.decide = answer_topic("will/ann", PROXY)
+        wait_until(lambda: broker.logged("publish denied: .*client=ann"), 30)
+        for device in devices:
+            device.drop()
+        assert reader.acknowledged(reader.expect(p.PUBLISH, 30)).topic == "will/bob"
+        reader.expect_quiet()
 
 
 # -- load
