@@ -6,7 +6,8 @@ import time
 
 from lib import packet as p
 from lib.control import ask
-from lib.habits import DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions, hears, publish, started, topic_of, topics
+from lib.habits import (DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions, hears, publish, started, topic_of,
+                        topics)
 from lib.layers import certified, tls
 from lib.secure import Authority
 from lib.tap import run, test

@@ -5,7 +5,8 @@ import threading
 
 from lib import packet as p
 from lib.control import ask
-from lib.habits import DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions, hears, publish, started, topic_of, topics
+from lib.habits import (DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions, hears, publish, started, topic_of,
+                        topics)
 from lib.shelves import counter
 from lib.tap import run, test, within
 from lib.users import LASTING, login, resume, take
