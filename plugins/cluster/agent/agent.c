@@ -145,6 +145,12 @@ agent_link_up(Agent *agent, uint64_t process, int64_t now_ms)
 	roster_set_time(&agent->roster, now_ms);
 	roster_set_link(&agent->roster, process, true, false);
 	agent_greet(agent, process);
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding *holding = agent->holdings->pdata[i];
+
+		if (holding->writer != NULL)
+			writer_rewind(holding->writer, process);
+	}
 	agent_continue(agent, process);
 }
 

@@ -374,6 +374,14 @@ writer_continue(Writer *writer, uint64_t process)
 }
 
 void
+writer_rewind(Writer *writer, uint64_t process)
+{
+	for (unsigned i = 0; i < writer->feeds->len; i++)
+		if (get_feed(writer, i)->process == process)
+			get_feed(writer, i)->sent = get_feed(writer, i)->confirmed;
+}
+
+void
 writer_renew(Writer *writer, int64_t now_ms)
 {
 	start_clocks(writer, now_ms);

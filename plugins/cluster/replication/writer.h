@@ -76,6 +76,12 @@ void writer_receive(Writer *writer, uint64_t process, const StreamReceipt *recei
 /* Resumes sending to a process whose link has room again. */
 void writer_continue(Writer *writer, uint64_t process);
 
+/*
+ * Call this for a new link: what the process has not confirmed is sent again. Otherwise parts behind
+ * a gap would fill a thin link, and leave no room for the probe that finds the gap.
+ */
+void writer_rewind(Writer *writer, uint64_t process);
+
 /* Makes all feeds start anew, with a new snapshot. */
 void writer_renew(Writer *writer, int64_t now_ms);
 
