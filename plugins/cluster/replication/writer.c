@@ -8,8 +8,11 @@
 /*
  * Units stay in memory until all feeds confirm them, so an unreachable replica would pin the whole
  * snapshot for a new replica. So we detach it once a COPYING feed is this many bytes ahead of it.
+ * It then needs a snapshot of its own, which takes long on a thin link. So the lead may grow by as
+ * much again in each of the first OVERTAKEN_S seconds.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
+#define OVERTAKEN_S     3
 
 /*
  * A feed that waits for a receipt asks for it PROBES times per ack_timeout, as parts may be lost.
@@ -253,13 +256,16 @@ writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms)
 }
 
 static bool
-is_overtaken(const Writer *writer, const Feed *feed)
+is_overtaken(const Writer *writer, const Feed *feed, int64_t now_ms)
 {
+	uint64_t waited_s = (uint64_t) (now_ms - feed->moved_ms) / 1000;
+	uint64_t lead = OVERTAKEN_BYTES * (1 + MIN(waited_s, OVERTAKEN_S));
+
 	for (unsigned i = 0; i < writer->feeds->len; i++) {
 		const Feed *other = get_feed(writer, i);
 
 		if (other->state == FEED_COPYING &&
-		    other->confirmed > MAX(feed->confirmed, other->start) + OVERTAKEN_BYTES)
+		    other->confirmed > MAX(feed->confirmed, other->start) + lead)
 			return true;
 	}
 	return false;
@@ -274,7 +280,7 @@ writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 		Feed    *feed = get_feed(writer, i);
 		uint64_t process = find(data, feed->disk);
 
-		if (process == 0 && is_overtaken(writer, feed))
+		if (process == 0 && is_overtaken(writer, feed, now_ms))
 			set_state(feed, FEED_DETACHED);
 		if (process != 0 && (feed->state == FEED_DETACHED || process != feed->process)) {
 			/* The timeout restarts only for a new process, not for each stream. */
