@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent.c - creates the agent, and handles the events that come from its host */
+/* agent.c - entry points of the agent, the state machine for membership, replicas and failover */
 #include "agent/agent_priv.h"
 
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* Hellos are paced as if ack_timeout were at most this, as other nodes may use a shorter one. */
+/* GREETINGS hellos are spread over at most this time, as peers may have a shorter ack_timeout. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -162,8 +162,8 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 }
 
 /*
- * Returns whether to accept votes from `process`. Not if it, or this node, was started from a copy
- * of a live member's folder: the same disk ID would then vote twice.
+ * Returns whether to accept votes from `process`. Returns false if that process or this node runs on a copy
+ * of a live member's data folder, because the same disk ID would then vote twice.
  */
 static bool
 may_vote_with(const Agent *agent, uint64_t process)
@@ -294,10 +294,10 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 	agent->has_segments = has_segments;
 }
 
-/* When a hang ends, other nodes get a full timeout again, as their disks may have hung, too. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {
+	/* After a hang, restart the other nodes' failure timeouts: their disks may have hung. */
 	if (agent->is_disk_hung && !is_hung)
 		roster_forgive(&agent->roster);
 	agent->is_disk_hung = is_hung;

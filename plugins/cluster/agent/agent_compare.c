@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_compare.c - checks that a copy found on disk is not outdated, before a writer opens it
+ * agent_compare.c - checks that this node's stored copy of a journal is not outdated, before it is opened
  *
- * A folder that was copied, restored or rolled back has the ID of a listed disk, but may lack
- * acknowledged units. It looks just like the folder of a crashed node. So the new writer first
- * raises the epoch, which fences the last writer. Then it waits until each listed disk has saved
- * that map, and has reported in a hello how far its copy reaches. A disk with a longer copy gets
- * the journal, since its extra units may have been acknowledged.
+ * A data folder that was copied, restored or rolled back may lack acknowledged writes, but looks just like
+ * the folder of a crashed node. So the journal's new writer first raises the epoch in the cluster map, which
+ * locks out the previous writer. Then it waits until each node with a *listed* (in-sync) copy has saved that
+ * map, and has reported the length of its copy in a hello (heartbeat). A node with a longer copy gets the
+ * journal, since its extra writes may have been acknowledged.
  *
- * The writer does not wait for a dead node, unless `sync: 1s` may have cut its own copy short; then
- * it waits up to takeover_after. A disk that has not answered is recorded in the map as *skipped*
- * before the journal is opened, so that its copy is checked when it returns (agent_damage.c).
+ * The writer waits up to takeover_after. It waits for a dead node only if `sync: 1s` may have cut the
+ * writer's own copy short. Before the journal is opened, the map marks each disk that has not answered as
+ * *skipped*, so that the copy on that disk is checked when its node returns (agent_damage.c).
  */
 #include "agent/agent_priv.h"
 
 /*
- * Returns whether a node has reported its copy's length since it saved the map that began this
- * comparison. A node with a newer map than ours does not count: it may be the journal's writer by
- * now, and a writer's hellos omit that length.
+ * Returns whether a node has told us the length of its copy, in a hello sent after it saved the map that
+ * began this comparison. A hello does not count if the sender has saved a newer map than we have: that map
+ * may have made the sender the journal's writer, and a writer does not report the length.
  */
 static bool
 has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)
@@ -93,7 +93,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
 
-	/* Once a next writer is chosen, keep it: our proposal to hand over may still succeed. */
+	/* We have already chosen a node to take over. Wait, as that proposal may still succeed. */
 	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)

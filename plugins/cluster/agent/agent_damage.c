@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_damage.c - what the agent does when a disk has lost data
+ * agent_damage.c - what a node does about a journal when a disk has lost data
  *
- * - A node that has lost its state does not add its old journal to the same cluster again.
- * - A writer that cannot read its copy hands the journal to another listed disk.
- * - A copy that a writer had to skip (agent_compare.c) is compared when its node returns. If it has
- *   a *surplus*, units beyond the copy that the writer opened, it is set aside instead of deleted.
+ * - A node that has lost its cluster state does not bring its old journal back into the same cluster.
+ * - A journal's writer that cannot read its copy hands the journal to another node with an in-sync copy.
+ * - A copy is *skipped* if a new writer went on without it (agent_compare.c). Its node checks it later. If it
+ *   has a *surplus*, units that the new writer lacked, it is kept for the operator instead of deleted.
  */
 #include "agent/agent_priv.h"
 
@@ -66,9 +66,9 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how far another copy must reach to replace ours without loss: normally to the last unit
- * that we know was acknowledged. If ours is unreadable and `sync: 1s` is set, it must reach our
- * end, as the other copy may be the former writer's, which a crash can have cut short.
+ * Returns how far another node's copy must reach to replace ours without a loss. Normally that is the last
+ * unit known to be acknowledged. If our copy is unreadable and `sync: 1s` is set, it is the end of our copy:
+ * the other copy may be the former writer's, from which a crash can have cut acknowledged units.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -108,8 +108,8 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 	}
 
 	/*
-	 * A copy that may lack acknowledged units is used only if it is not empty, and no disk that
-	 * has yet to answer could offer a longer one.
+	 * The longest of the other copies may still lack acknowledged units. In that case, choose no
+	 * successor if that copy is empty, or if a node that has not answered yet may have a longer one.
 	 */
 	if (replica_reaches_further(get_needed(agent, holding), comparison->extent) &&
 	    (comparison->awaited != 0 || comparison->extent.round == 0))
@@ -120,7 +120,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a writer skipped our copy, and opened one that is shorter than `extent`. */
+/* Returns whether a new writer went on without our copy, from a copy shorter than `extent`. */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {
@@ -133,7 +133,7 @@ exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 bool
 agent_has_surplus(const Agent *agent, const Holding *holding)
 {
-	/* The last units of a clean stop are never replicated, so they are not a surplus. */
+	/* A clean stop writes final units that no replica gets, so count only acknowledged ones. */
 	ReplicaExtent extent = holding->journal == agent->stopped_journal
 	                               ? get_needed(agent, holding)
 	                               : agent_get_extent(agent, holding);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_hello.c - sends hellos and other small messages to the other nodes */
+/* agent_hello.c - sends hellos (heartbeats) and other small messages to the other nodes */
 #include "agent/agent_priv.h"
 
 void

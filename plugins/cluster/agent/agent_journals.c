@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
+/* agent_journals.c - opens, closes and deletes journals to match this node's saved cluster map */
 #include "agent/agent_priv.h"
 
 /* A live node that ignores our replica stream gets no new replica for this many ack_timeouts. */
@@ -125,12 +125,13 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 		return true;
 
 	/*
-	 * If the map names an earlier run on this disk and lists no other disk, nobody can take
-	 * over. So we may start writing without a new epoch, unless: the journal is draining, so it
-	 * may have retired by now; our proposal to list a replica is open (`adding_in`), so it may
-	 * have succeeded; or failover is possible, so our map may be from a backup and omit a
-	 * replica. If there are other members, we first wait ack_timeout for a newer map, as an
-	 * operator may have removed this node.
+	 * A restarted node may write before the map names its new process, if the map names its previous run
+	 * and lists no replica: then nobody else can take over. But it must not do so if:
+	 * - the journal is draining, as a newer map may have removed it;
+	 * - our proposal to list a replica is unanswered (`adding_in`), as it may have succeeded;
+	 * - failover is possible, as our map may be from a backup and omit a replica;
+	 * - there are other members and we started less than ack_timeout ago, as they may yet send us a map
+	 *   from which an operator has removed this node.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -245,7 +246,7 @@ tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
 	writer_tick(holding->writer, find_process, agent, roster->now_ms);
 }
 
-/* Returns whether we may delete our copy. We keep it while we do not hear the writer. */
+/* Returns whether to delete our copy: the journal is gone, or its live writer has no use for it. */
 static bool
 tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 {
@@ -262,8 +263,8 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                                                   : roster->takeover_after_ms);
 
 	/*
-	 * A copy with a surplus (agent_damage.c) is never updated again. So it is stray as soon as
-	 * it is unlisted and the writer is heard, without the wait above.
+	 * Skip the wait above if our copy has units that the new writer lacked (agent_damage.c), as such a
+	 * copy is never updated again. It can go once the map no longer lists it and we hear the writer.
 	 */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_log.c - tells the operator what has changed in the map */
+/* agent_log.c - logs changes of the cluster map for the operator: members and failovers */
 #include "agent/agent_priv.h"
 
 typedef struct {
@@ -62,7 +62,8 @@ begin_failover(const Agent *agent, const Map *old, const MapJournal *entry)
 	note_failover(agent, AGENT_LOG_WARN, entry->origin, text);
 	if (!g_hash_table_contains(agent->failovers, &entry->id))
 		g_hash_table_add(agent->failovers, g_memdup2(&failover, sizeof(failover)));
-	if (entry->writer_disk != agent->self.disk) /* else agent_note_sessions() logs it */
+	/* The node that takes over logs this line later, in agent_note_sessions(). */
+	if (entry->writer_disk != agent->self.disk)
 		log_takeover(agent, entry, "sessions");
 }
 

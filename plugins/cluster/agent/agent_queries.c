@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_queries.c - read-only queries about the saved map and the copies of journals */
+/* agent_queries.c - read-only queries about the cluster map and the nodes' copies of journals */
 #include "agent/agent_priv.h"
 
 const MapJournal *
@@ -32,7 +32,7 @@ agent_has_orphan(const Agent *agent)
 	return false;
 }
 
-/* ---- how far the copies reach; nodes tell that in their hellos ---- */
+/* ---- extents: the lengths of the copies, which nodes report in their hellos (heartbeats) ---- */
 
 ReplicaExtent
 agent_get_extent(const Agent *agent, const Holding *holding)
@@ -69,7 +69,7 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 	}
 }
 
-/* Returns all zeros if the last hello omits the journal, as those of older releases always do. */
+/* Returns the length of a node's copy, or zeros if its last hello omits it, as old releases do. */
 ReplicaExtent
 agent_find_extent(const Contact *contact, uint64_t journal)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_report.c - passes the agent's log lines and reports of damage to its host */
+/* agent_report.c - formats log lines and reports of lost data, and passes them to callbacks */
 #include "agent/agent_priv.h"
 
 void

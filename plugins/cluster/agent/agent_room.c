@@ -2,10 +2,10 @@
 /*
  * agent_room.c - a node whose disk stays full gives up its journal, and waits for room
  *
- * The node asks the others to take over (HELLO_GIVES_WAY), and serves until one has done so. Unlike
- * a node with a hung disk it stays a member that is heard, so the cluster keeps its vote and its
- * segments. It gives up a journal at most once an hour. So that a restart cannot reset that limit,
- * the time of the takeover is saved together with the map that shows the takeover.
+ * The node asks the others to take over its journal (HELLO_GIVES_WAY), and serves clients until one has done
+ * so. Unlike a node with a hung disk, it keeps sending heartbeats, so it can still vote and supply its files
+ * of long queues. A node gives up a journal at most once an hour. The time of the takeover is saved together
+ * with the cluster map that shows it, so that a restart cannot reset this limit.
  */
 #include "agent/agent_priv.h"
 
@@ -15,12 +15,12 @@ get_wall_ms(const Agent *agent)
 	return agent->started_wall_ms + (uint64_t) (agent->roster.now_ms - agent->started_ms);
 }
 
-/* Uses the absolute difference of the times, as the wall clock may have been set back. */
 static bool
 has_given_up_lately(const Agent *agent)
 {
 	uint64_t then_ms = agent->room.gave_up_ms, now_ms = get_wall_ms(agent);
 
+	/* Take the absolute difference, as the wall clock may have been set back. */
 	return then_ms != 0 && MAX(then_ms, now_ms) - MIN(then_ms, now_ms) < AGENT_GIVE_UP_EVERY_MS;
 }
 
@@ -33,7 +33,7 @@ serves(const Map *map, uint64_t disk)
 	return false;
 }
 
-/* Each other member needs room for our data, as any of them may get the journal or a replica. */
+/* Returns whether the others can take our journal. All need room for it, as any may get a copy. */
 static bool
 can_others_take_over(const Agent *agent)
 {
@@ -90,8 +90,8 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 	room->has_asked |= room->asks;
 
 	/*
-	 * Take a new journal only once there is room, and our copy of the old journal is unlisted:
-	 * until then that copy takes up space.
+	 * End the wait, so that the node takes a new journal, once there is room and the cluster map no
+	 * longer lists our copy of the old journal. Before that, the copy cannot be deleted to free space.
 	 */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {

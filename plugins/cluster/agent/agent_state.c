@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_state.c - saves the agent's state, and holds back votes and swaps until it is on disk
+ * agent_state.c - saves this node's cluster state, and delays votes and proposed maps until it is on disk
  *
  * The state consists of "VMQN", the format (one byte: 1), the disk ID, Agent.adding_in, the ID and
  * epoch of Agent.carried, the node's name, the latest map, the vote, and a checksum (store/wire.h).
- * A node that has given up a journal for a full disk adds the saved fields of Room behind the
- * vote, where versions up to 0.5.0 ignore them.
+ * If the node has ever given up a journal because its disk was full, three fields of Room (agent_priv.h)
+ * follow the vote. Versions up to 0.5.0 ignore them.
  */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
@@ -14,7 +14,7 @@
 #define MAGIC_BYTES 4
 #define FORMAT      1
 
-/* A Letter is a vote or a swap that is held back until Agent.n_saved reaches `n_changes`. */
+/* A vote or a proposed map (`swap`) to be sent once `n_changes` state changes are saved. */
 typedef struct {
 	uint64_t n_changes;
 	uint64_t process; /* the receiver of the vote; 0 for all nodes */

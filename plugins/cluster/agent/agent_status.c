@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_status.c - the node's phase, the reason why acknowledgements wait, and slow disks */
+/* agent_status.c - tracks if the node joins, serves or stops, why clients wait, and slow disks */
 #include "agent/agent_priv.h"
 
 #define BIT(n) (1u << (n))
@@ -172,7 +172,7 @@ agent_get_phase(const Agent *agent)
 	return agent->phase;
 }
 
-/* ---- the hold ---- */
+/* ---- the hold: the reason why acknowledgements wait, or clients are refused ---- */
 
 static bool
 has_lasted(const Agent *agent, int64_t since_ms)
@@ -336,7 +336,6 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
-/* Does not suggest `cluster found` if a seed gossips, as that seed may found a cluster itself. */
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {
@@ -352,6 +351,7 @@ explain_silent_seeds(const Agent *agent, GString *text)
 		g_string_append_printf(text, " %s", seed->address);
 		does_one_gossip |= seed->process != 0;
 	}
+	/* A seed that answers gossip may found a cluster itself, so do not advise founding one. */
 	g_string_append(text, ": start them, open these ports in the firewall, and check ");
 	g_string_append(text, does_one_gossip
 	                              ? "each node's peer_advertise_addr"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_store.c - learns maps from the store and from other nodes, and proposes the next one */
+/* agent_store.c - learns new cluster maps, and proposes the next by compare-and-swap (a *swap*) */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"
 
@@ -152,9 +152,9 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * We have voted for a map that may have given our cluster a second member, so we must not
-	 * leave on our own. Move to `other` if our cluster's first member has moved there. Also
-	 * move if that member is dead and `other` has had several members, as it never joins ours.
+	 * We have voted for a map that may have added a second member to our cluster, so we cannot simply
+	 * leave. Move to `other` if our cluster's first member has already moved there. If that member is
+	 * dead, move if `other` has ever had several members, because such a cluster never joins ours.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -209,8 +209,8 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 	Agent *agent = data;
 
 	/*
-	 * The roll call (standing.h) must know whether the store is reachable. Report errors, and
-	 * reads that found the map unchanged. A new map, as after our own swap, does not count.
+	 * Tell the check for isolation (standing.h) whether the store is reachable. Only errors, and reads
+	 * that return the map we already know, count for that. A new map, as after our own swap, does not.
 	 */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
@@ -256,8 +256,8 @@ count_doublings(const Agent *agent)
 }
 
 /*
- * Called when this node's vote in the built-in store changes, so a ballot is running. Our own swap
- * is postponed, because slow nodes would otherwise keep aborting each other's ballots.
+ * Called when this node's vote in the built-in store changes. Marks the vote to be saved. Also postpones our
+ * own swap: a Paxos ballot is running, and slow nodes would otherwise keep aborting each other's ballots.
  */
 static void
 on_vote_changed(void *data)
@@ -389,7 +389,7 @@ try_founding(Agent *agent)
 
 	agent->founding = founding_decide(&view);
 
-	/* A former member may have no seeds. Wait join_timeout for its old cluster to find it. */
+	/* We were in a cluster before. Give it join_timeout to find us, as we may have no seeds. */
 	if (agent->founding == FOUNDING_NOW && agent->former.exists && !view.is_late)
 		agent->founding = FOUNDING_WAITS_FOR_FOUNDER;
 	if (agent->phase >= AGENT_STOPPING || view.is_cluster_known ||
@@ -412,9 +412,9 @@ try_founding(Agent *agent)
 }
 
 /*
- * Call this before proposing `next`. The swap may succeed without our learning of it, so our
- * writers must wait from now on for the replicas that `next` lists. `adding_in` is saved so that a
- * restarted node knows of the open proposal, too.
+ * Makes acknowledgements wait for the replicas that the map `next` lists. Call it before proposing `next`,
+ * because a swap can succeed without our learning of it. If `next` adds a replica, its version is saved in
+ * `adding_in`, so that the node still knows of the proposal after a restart.
  */
 static void
 expect_copies(Agent *agent, const Map *next)

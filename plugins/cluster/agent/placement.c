@@ -14,9 +14,9 @@ writes_journal(const Map *map, uint64_t disk)
 }
 
 /*
- * Counts the voters. If there are exactly three, one that is leaving and writes no journal is not
- * counted. The other two then see that they cannot fail over, and unlist their replicas. The
- * leaving one keeps its vote until they have done so (postpone_leaving() in plan.c).
+ * Counts the voters of the built-in store. If there are exactly three, omits one that is leaving and writes
+ * no journal. Two voters cannot fail over, so the other two then take their replicas out of the in-sync sets.
+ * The leaving voter keeps its vote until they have done so (postpone_leaving() in plan.c).
  */
 static unsigned
 count_voters(const Map *map)
@@ -150,7 +150,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may get a replica. `keeps_copies`: its replicas outlast its stop. */
+/* Returns whether `member` may get a replica. With `keeps_copies`, replicas stay if it stops. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -208,10 +208,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica: normally `best`, the caller's choice. But when all nodes
- * are overloaded, hellos come late, and that must not restart the copying or leave us without a
- * replica. So if `best` is 0, or is late itself and gets no copy yet, prefer a late member that is
- * already being sent a copy. If `best` is 0, any late member will do.
+ * Returns the disk for the first replica, normally the caller's choice `best`. On overloaded nodes heartbeats
+ * come late, which must neither restart a running copy nor leave us without a replica. So if `best` is late
+ * and we are not copying to it yet, prefer a late member to which we are. If the caller has found no disk
+ * (`best` is 0), any late member will do, but one to which we are copying comes first.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
@@ -278,7 +278,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 	return chosen;
 }
 
-/* Returns whether the writer should unlist the replica on `disk`, even if that is the last one. */
+/* Returns whether to drop the replica on `disk` from the in-sync set, even if it is the last. */
 static bool
 is_given_up(const Viewpoint *self, const Map *map, const Writer *writer, uint64_t disk)
 {

@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* A member with our disk ID is our previous run or, if heard, runs on a copied folder. */
+	/* A live process with our disk ID runs on a copied folder; a silent one is our last run. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -75,7 +75,10 @@ plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t 
 	return NULL;
 }
 
-/* Like plan_find_dependent(), but ignores member i if `goes[i]` is set. `goes` may be NULL. */
+/*
+ * Returns a journal for which `disk` is the only member with an in-sync copy, or NULL. Member i does not
+ * count if `goes[i]` says that it is being removed. `goes` may be NULL.
+ */
 static const MapJournal *
 find_dependent(const Map *map, uint64_t disk, const bool *goes)
 {
@@ -158,7 +161,7 @@ is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
-/* Returns whether this node will soon delete one of its copies. It stays a member until then. */
+/* Returns whether this node is about to delete a copy of a journal, which delays its leaving. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
@@ -221,9 +224,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * Marks stopping members as leaving in `view`, a scratch copy of the map, so that they get no vote.
- * Stopping voters are marked only once the real map has a leaving member with a successor. Then
- * they all lose their votes in one change of the map, as a stop may be too short for several.
+ * Marks stopping members as leaving in `view`, a scratch copy of the map, so that they get no vote. A member
+ * that already votes is marked only if the real map shows some member as leaving, and a node that stays can
+ * take over. All stopping voters then lose their votes in one change, as a stop may not last for several.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -263,9 +266,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Lets a leaving member keep its vote if only two voters would remain, as two can neither fail over
- * nor unlist a dead replica. It keeps it until its journal has retired and the two have unlisted
- * their replicas. This applies only if both are heard, as they are the majority once it exits.
+ * Lets a leaving member keep its vote if only two voters would remain. Two voters cannot change the map once
+ * one dies, not even to drop its replica. So the third vote stays until the leaving member's journal is gone
+ * and the two list no replicas. Both must be reachable, as they are the majority once that member exits.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -325,8 +328,8 @@ choose_voters(Plan *plan)
 /* ---- journals ---- */
 
 /*
- * Returns whether a leaving writer must list a replica before it drains. Without a listed replica
- * the journal cannot fail over if the node is killed, and a drain would delay the listing.
+ * Returns whether a leaving writer must add a replica to the in-sync set before it hands out its sessions.
+ * Without one, the journal cannot fail over if the node is killed, and the handover would delay adding it.
  */
 static bool
 awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
@@ -338,8 +341,8 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 			return false;
 
 	/*
-	 * A replica cannot be listed while the majority needs our vote. That vote can move only
-	 * once the map shows us as leaving, so wait at least until then.
+	 * No replica can be added while the majority needs our vote, and our vote moves to another node only
+	 * after the map shows us as leaving. So wait until then, and longer if failover is possible.
 	 */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
@@ -378,11 +381,12 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
-/* Raises the epoch, too, so that a skipped node must save this map before it accepts data. */
+/* Marks the disks whose copies the journal goes on without as *skipped* (agent_damage.c). */
 static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
 	for (unsigned i = 0; i < comparison->skipped.n; i++) {
+		/* Raise the epoch, so the skipped node takes no data until it saves this map. */
 		edit_journal(plan, entry);
 		map_add_skipped(plan->draft,
 		                (MapSkipped){entry->id, comparison->skipped.disks[i],
@@ -401,8 +405,8 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 		return false;
 
 	/*
-	 * Drop the record if our copy is unreadable, or if the skipped disk already has a new copy.
-	 * The latter happens only with versions up to 0.4.0, which accept data while skipped.
+	 * The writer removes another disk's *skipped* mark if its own copy is unreadable, or if that disk
+	 * already has a new copy. Only versions up to 0.4.0 accept a new copy while they are marked.
 	 */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }
@@ -465,9 +469,9 @@ take_over(Plan *plan, const MapJournal *entry)
 }
 
 /*
- * Returns whether this node should become the writer. A live writer may ask to be replaced. We do
- * that only if our copy was received during this run. An older copy would be compared first
- * (agent_compare.c), which might hand the journal back to the old writer again and again.
+ * Returns whether this node should become the journal's writer, normally because the old one is dead. If a
+ * live writer asks to be replaced, we take over only with a copy received since our start. An older copy
+ * would first be compared (agent_compare.c), which might hand the journal back again and again.
  */
 static bool
 should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
@@ -555,7 +559,7 @@ needs_journal(const Plan *plan)
 	       plan_find_apart(plan->self, plan->map, 0, UINT64_MAX) == NULL;
 }
 
-/* Adds this node's journal. A new one lists its replicas at once, as it has nothing to copy. */
+/* Adds this node's journal to the map. A new journal is empty, so its replicas start in sync. */
 static void
 add_journal(Plan *plan)
 {

@@ -2,7 +2,7 @@
 /* roster.c - the failure detector: tracks the other nodes, and guesses which are dead */
 #include "agent/roster.h"
 
-/* The most entries in each of a hello's two lists: the heard processes, and the ended ones. */
+/* A hello (heartbeat) names at most this many live processes, and as many that have ended. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
 /* After a gap in its hellos, a process counts as slow for this many ack_timeouts. */

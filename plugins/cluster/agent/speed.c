@@ -2,28 +2,21 @@
 /* speed.c - finds out whether this node's disk is much slower than those of the other members */
 #include "agent/speed.h"
 
-/* A probe that takes less than this counts as quick, however fast the other disks are. */
+/* A *probe* is a timed test write. Below this time it is quick, however fast other disks are. */
 #define QUICK_MS 100
 
-/*
- * A disk is slow if its probe takes at least SLOW_MS, and also at least SLOW_FACTOR times as long
- * as the probes of most other nodes.
- */
+/* A slow disk's probe takes at least SLOW_MS, and SLOW_FACTOR times as long as on most nodes. */
 #define SLOW_MS     300
 #define SLOW_FACTOR 8
 
-/* A probe also counts as quick unless most other disks are at least this many times as fast. */
+/* A probe is also quick if it takes less than this multiple of the other nodes' median time. */
 #define QUICK_FACTOR 4
 
 /* After its own probe, a node waits this long for the results of the others. */
 #define COMPARE_MS 1000
 
-/*
- * The pause between probes stays within these limits. While another node keeps asking for a probe,
- * this node repeats it every MOST_PAUSE_MS.
- */
-#define LEAST_PAUSE_MS 1000
-#define MOST_PAUSE_MS  10000
+#define LEAST_PAUSE_MS 1000  /* The shortest pause between two probes. */
+#define MOST_PAUSE_MS  10000 /* The longest pause, also used while a peer asks for probes. */
 
 /* The pause after a probe is this multiple of its duration, so that probes add little load. */
 #define PAUSE_FACTOR 8
@@ -31,14 +24,14 @@
 /* A disk that is still slow after this time is reported to the operator (SPEED_LASTING). */
 #define LASTING_MS 3000
 
-/* A slow disk has recovered once it has been quick for as long as it was slow, or this long. */
+/* To recover, a slow disk must be quick for as long as it was slow, but for at most this time. */
 #define PROBATION_MS  5000
 #define MAX_DOUBLINGS 6 /* Each relapse doubles the time to recover, up to this many times. */
 
 /* It is a *relapse* if a disk is slow again within this time after it has recovered. */
 #define RELAPSE_MS 600000
 
-/* Counts only the other members that are heard and can probe their disks. */
+/* `n` other live members can probe their disks, and `n_asking` of them ask us for a probe. */
 typedef struct {
 	unsigned n, n_asking;
 	/* How many disks are at least QUICK_FACTOR, and SLOW_FACTOR, times as fast as ours. */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* standing.c - decides whether a node that reaches too few others is isolated, or the survivor */
+/* standing.c - decides whether a node that reaches too few others is cut off, or they are dead */
 #include "agent/standing.h"
 
 /*
- * A node answers an open roll call itself once it has waited OPEN_FOR ack_timeouts for an answer,
- * and has read the store OPEN_FOR_READS times meanwhile.
+ * A node that reaches too few members writes a *roll call* into the cluster map, for live nodes to answer. If
+ * no answer comes in OPEN_FOR ack_timeouts and OPEN_FOR_READS reads of the map, the node takes the others for
+ * dead, and answers the call itself.
  */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* absent.c - admits new clients while the sessions of a dead node cannot fail over */
+/* absent.c - if a dead node cannot fail over, admits the clients that have no session on it */
 #include "failover/absent.h"
 
 #include "ownership/peer_claims.h"

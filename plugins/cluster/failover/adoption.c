@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* adoption.c - takes over the journals of dead nodes when a cluster gets its first map */
+/* adoption.c - adds dead nodes' journals to the first cluster map, or gives them back (a recall) */
 #include "failover/adoption.h"
 
 #include "failover/identity.h"
@@ -11,13 +11,13 @@
 
 #define PART_BYTES ((size_t) 128 * 1024)
 
-/* If a node that is fetching its journal stays unreachable this long, we adopt the journal. */
+/* How long we postpone adopting a journal if its node began to fetch it, but lost its link. */
 #define LENT_MS 60000
 
 typedef enum {
 	RECALL_NONE,
 	RECALL_ASKING,
-	RECALL_SAVING, /* The broker runs from the received copy; no replica is listed yet. */
+	RECALL_SAVING, /* We run from the fetched journal; the map lists no replica of it yet. */
 	RECALL_ENDING,
 } RecallState;
 
@@ -25,8 +25,9 @@ typedef struct {
 	RecallState          state;
 	const Introductions *introductions;
 	uint64_t             own_version;
-	GArray              *answered, *lenders; /* processes that replied; those with a copy */
-	int64_t              due_ms;             /* when to give up; 0 restarts the timeout */
+	/* The IDs of the processes that have replied, and of those that offered us our journal. */
+	GArray              *answered, *lenders;
+	int64_t              due_ms; /* when we stop waiting; new data resets it to 0 (unset) */
 
 	/* These describe the newest copy of this node's journal that another node has offered. */
 	VmqJournalCopy *copy;
@@ -39,7 +40,7 @@ typedef struct {
 	char       *name;
 	GBytes     *units;
 	OrphanState state;
-	uint64_t    journal; /* its ID for the map; 0 until write_replica() chooses one */
+	uint64_t    journal; /* the journal's ID in the map; 0 until write_replica() chooses it */
 	uint64_t    version;
 	uint64_t    borrower; /* the process of node `name` while it fetches the journal; else 0 */
 	int64_t     lent_ms;  /* when the borrower last had a link to this node */
@@ -50,7 +51,7 @@ struct Adoption {
 	Keeper   *keeper;
 	Agent    *agent;
 	Contacts *contacts;
-	GQueue    orphans; /* the first one is being adopted */
+	GQueue    orphans; /* the dead nodes' journals; only the head is being adopted */
 	int64_t   again_ms;
 	Recall    recall;
 };
@@ -89,9 +90,9 @@ on_written(void *data, uint64_t journal, bool has_failed)
 }
 
 /*
- * Stores the dead node's journal as a local replica. Its ID is normally the hash of that node's
- * name, since peers have queued messages under that name. A random ID is used instead if that node
- * is a member again, if the map already has that ID, or if this is a retry.
+ * Stores the dead node's journal as a local replica, and chooses its ID. That is normally a hash of the
+ * node's name, so that the journal gets the messages which peers have queued for that name. The ID is
+ * random instead if the node is a member again, if the map already has the hash, or if this is a retry.
  */
 static void
 write_replica(Adoption *adoption, Orphan *orphan)
@@ -109,7 +110,7 @@ write_replica(Adoption *adoption, Orphan *orphan)
 	keeper_sync(adoption->keeper, orphan->journal, on_written, adoption);
 }
 
-/* Returns whether the journal's node is back and fetches it, or is starting and may yet do so. */
+/* Returns whether the dead node is back, and is fetching this journal or may soon ask for it. */
 static bool
 is_wanted(const Adoption *adoption, Orphan *orphan)
 {
@@ -163,7 +164,7 @@ send_message(const Adoption *adoption, uint64_t process, RecallMessage message)
 	return contacts_send(adoption->contacts, process, wire_view_array(out), is_bulk);
 }
 
-/* Returns the journal left for node `name`, or NULL if there is none or its adoption has begun. */
+/* Returns the journal of node `name`, or NULL if we have none or have begun to adopt it. */
 static Orphan *
 find_orphan(const Adoption *adoption, VmqBytes name)
 {
@@ -329,9 +330,9 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 }
 
 /*
- * Advances the recall, and ends it with a RECALL_END to each node that offered a copy. If we have
- * started from a copy, that message makes them delete theirs. So we first wait until the map lists
- * a replica of our journal, which proves that the journal is fully written.
+ * Repeats unanswered requests for our journal, and finally sends RECALL_END to each node that offered a
+ * copy. If we have started from such a copy, RECALL_END makes those nodes delete theirs. So we then send
+ * it only after the map lists a replica of our journal, which proves that the journal is fully written.
  */
 static void
 tend_recall(Adoption *adoption)

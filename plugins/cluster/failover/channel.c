@@ -21,7 +21,7 @@ struct Channel {
 	VmqStream           *stream; /* NULL after channel_free() */
 	const ChannelEvents *events;
 	void                *data;
-	GQueue               unsent; /* GBytes; queued here, as a stream's buffer never shrinks */
+	GQueue               unsent; /* GBytes; kept out of `stream`, whose buffer never shrinks */
 };
 
 static size_t

@@ -201,7 +201,7 @@ on_accepted_up(Link *link, void *all)
 	use_link(all, link, false);
 }
 
-/* An accepted link is at the end of its handshake, so on_up is its only possible next event. */
+/* Only on_up is needed, as contacts_accept() gets a link at the very end of its handshake. */
 static const LinkEvents accepting_events = {.on_up = on_accepted_up};
 
 void
@@ -369,7 +369,7 @@ contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 	if (link_get_sent(contact->best) >= contact->bulk_end)
 		contact->bulk_bytes = 0;
 
-	/* Count only journal data toward BULK_BYTES, so that queued segments do not block it. */
+	/* BULK_BYTES counts only journal data, so that queued segments do not delay the journal. */
 	size_t unsent = link_get_unsent(contact->best);
 
 	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||

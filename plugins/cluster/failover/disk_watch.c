@@ -11,10 +11,10 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* With `sync: 1s`, a sync is delayed on purpose, so this much of a write's wait is ignored. */
+/* With `sync: 1s` the journal syncs late on purpose, so its writes may take this much longer. */
 #define LAG_MS 1000
 
-/* A probe is large enough to reveal low throughput, and not only slow syncs. */
+/* A probe is a timed test write. It is large enough to reveal low throughput, not just latency. */
 #define PROBE_BYTES ((size_t) 384 * 1024)
 #define PROBE_FILE  "disk-probe"
 
@@ -23,7 +23,7 @@
 /* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* We give up our journal only if each peer has room for copies: over PEER_FACTOR times its size. */
+/* If our disk is full, we fail over only if each peer has room for our journal this many times. */
 #define PEER_FACTOR 2
 
 /* A full disk has room again once either 1/ENOUGH_DIVISOR of it or ENOUGH_BYTES are free. */
@@ -34,8 +34,8 @@
 #define BLAME_DIVISOR 3
 
 /*
- * Retained messages take up to 4 times their size in the journal's files. So if their total size is
- * below 1/RETAINED_DIVISOR of the files' size, they fill less than half of the files.
+ * We assume that retained messages fill less than half of the journal's files if their total size is below
+ * 1/RETAINED_DIVISOR of the files' size. This is because a message takes up to 4 times its size in the files.
  */
 #define RETAINED_DIVISOR 8
 
@@ -83,7 +83,7 @@ disk_watch_note_commit(DiskWatch *watch, uint64_t end)
 		(Requests){1, vmq_now_ms() + (vmq_journal_disk_lags(watch->host) ? LAG_MS : 0)};
 }
 
-/* Runs on the watch's thread. The file is unlinked first, so that a crash leaves no data behind. */
+/* Times a test write, on the watch's thread. The early unlink() keeps a crash from leaving data. */
 static void
 run_probe(void *data)
 {
@@ -127,7 +127,7 @@ disk_watch_probe(DiskWatch *watch)
 	run_on_thread(watch, run_probe);
 }
 
-/* Runs on the watch's thread, as statvfs() may block. */
+/* Reads the disk's size and free space. Runs on the watch's thread, as statvfs() may block. */
 static void
 measure(void *data)
 {
@@ -144,9 +144,8 @@ measure(void *data)
 }
 
 /*
- * Returns whether replacing the journal with a new one would free the disk. It does if the
- * journal's files take much of the disk, unless they hold mostly retained messages, which the peers
- * would send again.
+ * Returns whether starting a new journal would free the disk. The present journal must take much of the
+ * disk, and must not consist mostly of retained messages, because the peers would send us those again.
  */
 static bool
 does_new_journal_help(uint64_t all_bytes, uint64_t file_bytes)

@@ -163,9 +163,9 @@ on_timer(void *data)
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
 	/*
-	 * peers_forward() gives another node what is queued for peers that have no map and no link,
-	 * but drops the queued records of moving sessions. So a stopping node calls it only after
-	 * its sessions have moved: if it died during a move, its stand-in would need those records.
+	 * Give another node the messages for unreachable peers that have no cluster map. This also drops
+	 * the queued records of moving sessions, which our stand-in would need if we died during a move.
+	 * So a stopping node does this only after its sessions have moved.
 	 */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))

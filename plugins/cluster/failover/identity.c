@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* identity.c - decides at the start whether this node's disk may keep its ID */
+/* identity.c - at the start, gives this node's disk a new ID if its data cannot be trusted */
 #include "failover/identity.h"
 
 #include "relay/directory.h"
@@ -52,9 +52,9 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Use the ID in the saved state if damage may have erased it, or
-	 * if the journal was written without a map, added to one, and not opened since. Otherwise
-	 * derive the ID from the node's name.
+	 * The journal stores no ID. Normally it was written without a map, and gets a hash of the node's
+	 * name. But use the ID from the saved state in two cases: damage may have erased the ID in the
+	 * journal, or the journal has been added to a map and has not been opened since.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
@@ -98,9 +98,8 @@ identity_decide(const DiskFacts *facts)
 }
 
 /*
- * Finds out whether the journal has ever been in a cluster map. There are three signs: it stores
- * its own ID, it stores a cluster's ID, or its ID is random, not a hash of the node's name. Damage
- * may erase some signs, so one is enough.
+ * Finds out whether the journal has ever been in a cluster map. As damage may erase signs of that, any of
+ * three is enough: the journal stores its ID, it stores a cluster's ID, or its ID is not a hash of a name.
  */
 static FormerCluster
 find_former_cluster(VmqHost *host, const Identity *identity)
@@ -124,7 +123,7 @@ remember_old_disk(AgentSetup *setup, const Agent *old, uint64_t journal)
 	setup->damaged_disk = agent_get_disk(old);
 }
 
-/* Reports the loss at once: a lone node will found a new cluster, whose map lacks the journal. */
+/* Reports the lost journal now: if this node founds a new cluster, no map will show the loss. */
 static void
 report_missing(const char *name)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* introductions.c - what the agent learns from gossip */
+/* introductions.c - tells the failover agent which other nodes gossip has discovered */
 #include "failover/introductions.h"
 
 #include "gossip/udp.h"
@@ -42,9 +42,8 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 }
 
 /*
- * Returns whether a seed is this node. A loopback address with this node's port counts, too,
- * because Debian resolves the host's own name to 127.0.1.1, where nothing answers. That rule is off
- * if this node is bound to loopback.
+ * Returns whether a seed is this node. Debian resolves the host's own name to 127.0.1.1, where nothing
+ * answers. So any loopback address with our port counts as this node, unless we are bound to loopback.
  */
 static bool
 is_own_address(const Cluster *cluster, const NodeAddress *address)
@@ -57,8 +56,8 @@ is_own_address(const Cluster *cluster, const NodeAddress *address)
 }
 
 /*
- * A dual-stack node answers at only one of its addresses. So if any seed has the IP version of this
- * node, the seeds of the other version are ignored.
+ * Replaces the list of seeds. If any seed has this node's IP version, seeds of the other version are
+ * ignored, because a node with both an IPv4 and an IPv6 address answers at only one of them.
  */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
@@ -269,7 +268,7 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		/* Judge by the newest process: an old stand-in may outlive the node's upgrade. */
+		/* Only a node's newest process counts: its old stand-in may outlive an upgrade. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&

@@ -22,8 +22,8 @@
 #include <vibemq/move.h>
 
 /*
- * After this percentage of drain_timeout, a stopping node decides whether to extend its stop. That
- * must come before 50%, when it may abandon its session moves.
+ * A stopping node may extend its stop once this percentage of drain_timeout has passed. The value must be
+ * below 50, because at half of drain_timeout the broker may give up moving its sessions to other nodes.
  */
 #define OVERTIME_FROM_PERCENT 40
 
@@ -48,10 +48,7 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	/*
-	 * From this time on, the stop may be extended once. 0 before a stop, after the extension,
-	 * or if stop_overtime is 0.
-	 */
+	/* When we may extend the stop; 0 before a stop, once extended, or if stop_overtime is 0. */
 	int64_t     overtime_from_ms;
 	bool        is_stale; /* cluster->directory, the list of journals, may be outdated. */
 	bool        is_tending;
@@ -127,9 +124,9 @@ give_up(Member *member)
 }
 
 /*
- * Detects that this process was frozen for so long that its sessions may have failed over. A client
- * that resumed such a stale session could get messages twice. So until doubts_until_ms, connecting
- * clients wait for the peers to say who has their session, and do not time out.
+ * Detects that this process was frozen for so long that its sessions may have failed over. If so, connecting
+ * clients wait for the peers to say who has their session, and that wait cannot time out before
+ * doubts_until_ms. Otherwise a client could resume an outdated session here, and get messages twice.
  */
 static void
 note_standstill(Member *member)
@@ -383,7 +380,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* If our own journal was taken over, we restart soon: keep all copies, and decide after that. */
+/* Discards our copy of a journal. If we were taken for dead, we keep it and decide on restart. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -470,9 +467,9 @@ on_random(void *data)
 }
 
 /*
- * Returns the ID for a new journal. It normally has 64 bits. A 32-bit ID marks a journal that nodes
- * without a map can address by its node's name. We use one while such nodes exist, unless the map
- * already has a 32-bit journal for our name.
+ * Returns a random ID for a new journal, normally of 64 bits. While some nodes run without a map, the ID has
+ * 32 bits, which marks a journal that those nodes can address by this node's name. Only one journal can
+ * have that name, so the ID still has 64 bits if the map already has such a journal.
  */
 static uint64_t
 on_draw_journal(void *data)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_journal.c - starts and ends this broker's own journal; own_journal.h defines the terms */
+/* own_journal.c - starts and ends the journal that the cluster map assigns to this broker */
 #include "failover/own_journal.h"
 
 #include "failover/drain.h"
@@ -20,7 +20,7 @@
 
 #define VACATE_AGAIN_MS 2000
 
-/* While the found journal is turned into a replica, buffers may take 1/16 of the memory limit. */
+/* While our last run's journal is made a replica, buffers may take 1/16 of the memory limit. */
 #define UNWRITTEN_DIVISOR 16
 
 #define BIT(n) (1u << (n))
@@ -32,18 +32,19 @@ struct OwnJournal {
 	Tap      tap;
 	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
-	/* The steps of note_identity(), which waits until the journal has its ID on the disk. */
-	uint64_t mark;     /* Step 1: the ID is written, and this mark must become safe; or 0. */
-	uint64_t flushed;  /* Step 2: this position must reach the local disk; 0 in step 1. */
-	bool     is_noted; /* The keeper has been told the journal's ID. */
+	/* note_identity() uses these to wait until the journal's ID is on the local disk. */
+	uint64_t mark;     /* Step 1 waits until this vmq_journal_mark() is safe; 0 before that. */
+	uint64_t flushed;  /* Step 2 waits until this position is on the disk; 0 before that. */
+	bool     is_noted; /* The wait is over, and the keeper has been told the ID. */
 
 	Identity at_start;
-	uint64_t found; /* the found journal's ID; 0 once it is restored, vacated or discarded */
+	/* The ID of our last run's journal; 0 once it is restored, made a replica or discarded. */
+	uint64_t found;
 
-	/* These three are used while the found journal is turned into a replica. */
+	/* These three are used while our last run's journal is turned into a replica. */
 	VmqJournalCopy *copy;
 	int64_t         again_ms;   /* when to retry writing the replica; 0 unless that failed */
-	bool            has_stream; /* The journal's new writer sends a copy, too. */
+	bool            has_stream; /* The journal's new writer will send us a fresh replica. */
 };
 
 static void
@@ -74,7 +75,7 @@ own_journal_get_id(const OwnJournal *own)
 	return own->tap.journal;
 }
 
-/* ---- the found journal ---- */
+/* ---- our last run's journal, which was found on disk at the start ---- */
 
 static void
 forget_found(OwnJournal *own)
@@ -85,7 +86,7 @@ forget_found(OwnJournal *own)
 	keeper_set_own(own->keeper, 0);
 }
 
-/* Returns whether the found journal was written with a map, which no longer lists this copy. */
+/* Returns whether we may drop our last run's journal, as the map no longer lists our copy. */
 static bool
 is_dispensable(const OwnJournal *own)
 {
@@ -115,8 +116,8 @@ typedef struct {
 } Writing;
 
 /*
- * Adds a part of the found journal to its replica. Now and then it waits for the writes, so that
- * the journal is not in memory twice. Blocking is harmless, as there are no clients yet.
+ * Adds a part of our last run's journal to the replica that is made from it. Now and then it waits for the
+ * disk, so that the journal is not in memory twice. Blocking is harmless, as there are no clients yet.
  */
 static void
 write_part(VmqBytes part, void *data)
@@ -169,7 +170,7 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 	keeper_sync(own->keeper, journal, on_vacated, own);
 }
 
-/* Retries a failed vacating. If the journal's new writer sends a copy, waits for that instead. */
+/* Retries making a replica of our last run's journal, or waits for its new writer to send one. */
 static void
 vacate_again(OwnJournal *own)
 {
@@ -193,12 +194,12 @@ own_journal_get_extent(const OwnJournal *own, uint64_t journal)
 	return (ReplicaExtent){extent.round, extent.n_units};
 }
 
-/* A replica made by vacating does not say what was acknowledged, so ask the found journal. */
 ReplicaExtent
 own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
 	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
 
+	/* If we made the replica from our own journal, only that journal records the extent. */
 	if (extent.round == 0 && journal == own->at_start.found)
 		extent = own->at_start.stored.stopped_at;
 	if (extent.round == 0 && journal == own->at_start.found)
@@ -314,7 +315,10 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	/* Overwrite the found journal only after its ID is gone from the keeper's saved state. */
+	/*
+	 * If the map assigns us our last run's journal, restore it. A new journal would overwrite the old
+	 * one, so first make the old one a replica, and wait until its ID is gone from the saved state.
+	 */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->copy == NULL)

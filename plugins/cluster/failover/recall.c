@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* recall.c - encodes and decodes the messages with which a node fetches its journal back */
+/* recall.c - encodes and decodes the messages that fetch a newer copy of a node's own journal */
 #include "failover/recall.h"
 
 void

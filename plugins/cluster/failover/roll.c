@@ -127,9 +127,9 @@ get_awaited(AgentHold hold)
 }
 
 /*
- * Describes what delays this node's readiness, or returns NULL. That is an AgentHold (agent.h), or
- * the replacement of lost replicas. If the node were ready before they are replaced, a rolling
- * update would stop the next node, which may have the last copy of a journal.
+ * Returns a phrase for what keeps this node from being ready, or NULL. The cause is an AgentHold (agent.h),
+ * or that a dead node's replicas are not replaced yet. We wait for new replicas because a rolling update
+ * stops the next node as soon as we are ready, and that node may have the last copy of a journal.
  */
 static const char *
 find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
@@ -222,7 +222,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG ||
 	                hold == HOLD_DISK_FULL;
 
-	/* Refuse clients from when the node becomes unfit until it has no hold of any kind. */
+	/* Once unfit, the node refuses clients until the agent reports no problem (HOLD_NONE). */
 	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stand_ins.c - the processes that drain the journals which this node has taken over */
+/* stand_ins.c - supervises the stand-ins: child processes that hand out dead nodes' sessions */
 #include "failover/stand_ins.h"
 
 #include "failover/channel.h"
@@ -28,7 +28,7 @@
 #define BIT(n) (1u << (n))
 
 typedef enum {
-	PROCESS_WAITING, /* waits until `start_ms`, and until `is_asking` is false */
+	PROCESS_WAITING, /* starts at `start_ms`, once no keeper request is pending */
 	PROCESS_READING,
 	PROCESS_SALVAGING, /* the keeper reads what is left of a damaged replica */
 	PROCESS_RUNNING,
@@ -75,7 +75,7 @@ struct StandIns {
 	VmqCounter  n_running;
 	Replicator *repl;
 
-	GHashTable *arrivals; /* by journal, an Arrival: when its replica here last received data */
+	GHashTable *arrivals; /* journal ID -> Arrival: when our replica last received data */
 };
 
 static void
@@ -240,7 +240,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* The stand-in that asked for a segment. It may exit before the answer, so this is no pointer. */
+/* Identifies the stand-in that asked for a segment by IDs, as it may exit before the answer. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -317,7 +317,7 @@ tell_directory(const Process *process)
 	             wire_view(packed));
 }
 
-/* Returns 0 or an errno. `copy` is the replica's fd, or -1 if nothing was ever acknowledged. */
+/* Starts the stand-in, and returns 0 or an errno. `copy` is the replica's fd, or -1 if none. */
 static int
 spawn(Process *process, int copy)
 {
@@ -394,7 +394,7 @@ on_read(void *data, uint64_t journal, int fd)
 		close(fd);
 }
 
-/* Returns whether the replica is damaged, and no other listed copy is left. */
+/* Returns whether our replica is damaged, and the cluster map lists no other in-sync copy. */
 static bool
 must_salvage(const Process *process)
 {
@@ -424,7 +424,7 @@ prepare(Process *process)
 	if (process->is_asking)
 		keeper_read(keeper, process->tap.journal, on_read, process);
 	else
-		start(process, -1);
+		start(process, -1); /* Having no replica means that nothing was acknowledged. */
 }
 
 void
@@ -462,8 +462,8 @@ check_progress(Process *process)
 }
 
 /*
- * Checks at most once per AGENT_TICK_MS. Each check adds at most that much to `still_ms`, so a
- * pause of the whole node is not blamed on a stand-in.
+ * Looks for frozen stand-ins, at most once per AGENT_TICK_MS. Each check counts as only that much time,
+ * however late it comes, so that a pause of the whole node does not make a stand-in seem frozen.
  */
 void
 stand_ins_tick(StandIns *all)
@@ -566,7 +566,8 @@ stand_ins_reload(const StandIns *all)
 	for (guint i = 0; i < all->processes->len; i++) {
 		const Process *process = all->processes->pdata[i];
 
-		if (process->address != NULL) /* SIGHUP might kill one that is still starting. */
+		/* A stand-in without an address is still starting, and SIGHUP might kill it. */
+		if (process->address != NULL)
 			kill(process->pid, SIGHUP);
 	}
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tap.c - passes the units of a journal to the agent, and translates its positions back */
+/* tap.c - passes a journal's new data to the agent, and tracks how much of it is replicated */
 #include "failover/tap.h"
 
 #include <vibemq/loop.h>

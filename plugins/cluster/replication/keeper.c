@@ -2,14 +2,14 @@
 /*
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
- * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few
- * threads, its *lane*. The agent's state is saved on another thread. Saves and jobs are unordered,
- * with one exception: the save that keeper_set_own() starts runs after all earlier jobs, and later
- * jobs change or sync a replica only after it. As all wait for earlier work, nothing can deadlock.
+ * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few threads, its
+ * *lane*. A *save* writes the agent's state, on another thread. Saves and jobs are independent, except for
+ * the save that keeper_set_own() starts: it waits for all earlier jobs, and later jobs wait for it after
+ * appending their units. Work only ever waits for earlier work, so nothing can deadlock.
  *
- * keeper_add() buffers units until another kind of request comes, so that a sync needs only one
- * commit. The buffers are bounded, as a writer limits how much it sends without a confirmation. A
- * new copy is refused while over STALE_BYTES of that journal are still waiting for the disk.
+ * keeper_add() buffers units until another kind of request comes, so that a sync needs only one commit.
+ * Memory is bounded: a journal's writer sends only a limited amount without a confirmation, and a new copy
+ * is refused while more than STALE_BYTES of that journal are still waiting for the disk.
  */
 #include "replication/keeper.h"
 
@@ -56,7 +56,7 @@ typedef struct {
 	VmqWatermarks    marks;
 
 	/* While the journal has jobs, only the lane's thread may use these two fields. */
-	void *handle; /* from ops->hold(); NULL before the first job */
+	void *handle; /* the backend's handle for this journal; NULL before the first job */
 	bool  has_failed;
 } Held;
 
@@ -126,7 +126,7 @@ typedef struct {
 	Keeper        *keeper;
 	Held          *held;
 	uint64_t       own_save;
-	GByteArray    *units; /* If not NULL, every kind of job appends these first. */
+	GByteArray    *units; /* buffered units that the job writes first, or NULL */
 	size_t         n_bytes;
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;
@@ -244,7 +244,7 @@ run_job(void *data)
 
 /* ---- the part of a job that runs on the control thread ---- */
 
-/* Frees `held`, which must have no job left. This blocks only if the replica's file is open. */
+/* Frees `held`, whose jobs must all have ended. May block if the replica's file is still open. */
 static void
 held_free(Keeper *keeper, Held *held)
 {
@@ -559,7 +559,7 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/* If a replica cannot be kept, the state is dropped too, so the next run gets a new disk ID. */
+/* If passing on a replica fails, the state is withheld, so the node rejoins as an empty one. */
 void
 keeper_hand_over(Keeper *keeper)
 {
@@ -576,7 +576,7 @@ keeper_hand_over(Keeper *keeper)
 		          error->message);
 }
 
-/* Takes what a run without a disk left in memory across execve(). A run with a disk ignores it. */
+/* Restores one item that keeper_hand_over() saved before execve(), unless we now have a disk. */
 static void
 on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 {
@@ -705,7 +705,7 @@ keeper_keep_damaged(Keeper *keeper)
 	}
 }
 
-/* If the old state cannot be set aside, that is only logged, as the first save tries again. */
+/* A failure to set the old state aside is only logged, as the first save will try that again. */
 void
 keeper_renew(Keeper *keeper)
 {

@@ -2,9 +2,9 @@
 /*
  * keeper.h - stores the agent's state, and this node's replicas of journals
  *
- * The *keeper* stores them on disk if the persist plugin is loaded, and otherwise in memory. A
- * replica holds the units since the start of its last complete snapshot. A *new copy* is still
- * being received, and will replace the replica. store/map.h defines the other terms.
+ * The *keeper* writes to disk if the persist plugin is loaded, and otherwise keeps everything in memory. A
+ * replica holds a journal's units (atomic groups of records) since the start of its last complete snapshot.
+ * A *new copy* is a replacement for the replica that is still being received. store/map.h has more terms.
  *
  * Requests run on background threads, in order for each journal. A callback never runs before the
  * requesting call has returned, or after keeper_free().
@@ -29,19 +29,19 @@ bool keeper_has_disk(const Keeper *keeper);
 
 GBytes *keeper_get_state(const Keeper *keeper); /* NULL if none was saved */
 
-/* Both return journal IDs (uint64_t). A *whole* replica is intact, a *lost* one damaged or gone. */
+/* These return the journal IDs (uint64_t) of intact replicas, and of damaged or missing ones. */
 const GArray *keeper_get_whole(const Keeper *keeper);
 const GArray *keeper_get_lost(const Keeper *keeper);
 
 /*
- * Moves the lost replicas to the list of whole ones, so that their files are kept until replaced or
- * salvaged. keeper_read() still fails for them. Call it before any request.
+ * Keeps the damaged replicas for salvage, by moving all IDs from keeper_get_lost() to keeper_get_whole().
+ * A plain keeper_read() still fails for these replicas. Call this function before any request.
  */
 void keeper_keep_damaged(Keeper *keeper);
 
 uint64_t keeper_get_own(const Keeper *keeper); /* what keeper_set_own() had saved, or 0 */
 
-/* Sets the state and all replicas aside, so the node starts empty. Call it before any request. */
+/* Starts the node empty, setting its old state and replicas aside. Call it before any request. */
 void keeper_renew(Keeper *keeper);
 
 /* ---- requests ---- */
@@ -53,7 +53,7 @@ void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *da
 void keeper_set_own(Keeper *keeper, uint64_t journal);
 bool keeper_is_own_saved(const Keeper *keeper);
 
-/* These implement ReplicaDiskOps. Each unit has a size prefix; `units` may end within a unit. */
+/* See ReplicaDiskOps in replica.h. Each unit has a size prefix, and may span several calls. */
 void            keeper_begin(Keeper *keeper, uint64_t journal);
 ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
@@ -72,7 +72,7 @@ bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 /* Returns where the replica of a journal ends, or all zeros if there is none. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
-/* Returns how far the writer had acknowledged the journal, as far as this replica records it. */
+/* Returns up to where the journal is known to be acknowledged, judging by this replica. */
 VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
 
 /* Deletes any new copy and the replica. With `sets_aside`, the replica is kept for the operator. */
@@ -89,13 +89,13 @@ void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *da
 /* Returns why the replica could not be read. Call it only in a KeeperReadFunc whose `fd` is -1. */
 const GError *keeper_get_read_error(const Keeper *keeper);
 
-/* keeper_read() reads the replica with this instead of ops->read(), if set. It may skip units. */
+/* An optional function that keeper_read() calls in place of ops->read(), to leave out units. */
 typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
                              GError **error);
 
 void keeper_set_filter(Keeper *keeper, KeeperFilter filter);
 
-/* Blocks until all started writes have ended. Units that are still buffered are not written. */
+/* Blocks until all started writes have ended. It does not flush the buffers of keeper_add(). */
 void keeper_wait(const Keeper *keeper);
 
 /*

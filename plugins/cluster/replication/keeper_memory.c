@@ -44,7 +44,7 @@ typedef struct {
 } Copy;
 
 typedef struct {
-	Copy *replica, *new_copy; /* each NULL if it does not exist; keeper.h defines them */
+	Copy *replica, *new_copy; /* either may be NULL; a new copy will replace the replica */
 } Handle;
 
 static void

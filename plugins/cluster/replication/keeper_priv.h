@@ -7,7 +7,7 @@
 /* A *packed* unit is prefixed with its size, in little-endian order. */
 #define KEEPER_HEAD_BYTES sizeof(uint32_t)
 
-/* This backend keeps each replica in memory until its handle is released. It has no save(). */
+/* The backend for a node without a disk. Releasing a handle frees its replica. save is NULL. */
 extern const VmqReplicasOps keeper_memory_ops;
 
 /* Takes the first unit off `packed`. Returns false if no complete unit is there. */
@@ -18,9 +18,9 @@ bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter fil
                        GError **error);
 
 /*
- * A *bequest* is a memfd that stays open across execve(), so that a node without a disk keeps its
- * data over a restart. Its name has the kind and a journal's ID (0 for KEEPER_STATE). KEEPER_OWN is
- * an empty file, whose name passes on the ID of the node's own journal.
+ * A *bequest* is a memfd that stays open across execve(), so that a node without a disk keeps its data.
+ * KEEPER_STATE holds the agent's state. KEEPER_REPLICA holds a replica, with the journal's ID in the file's
+ * name. KEEPER_OWN is empty; only its name matters, which has the ID of the node's own journal.
  */
 typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } KeeperKind;
 

@@ -14,7 +14,7 @@ typedef struct {
 	void         *data;
 } Waiter;
 
-/* This is reference-counted, as a running save may end after saves_free(). */
+/* Saves is reference-counted, as a save's completion callback may run after saves_free(). */
 struct Saves {
 	const VmqReplicasOps *ops;
 	void                 *store;

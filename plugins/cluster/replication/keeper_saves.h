@@ -23,7 +23,7 @@ typedef struct {
 /* If `store` is NULL, each save succeeds without writing. `failures` counts the failed saves. */
 Saves *saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures);
 
-/* Drops the pending callbacks of saves_notify() without calling them. */
+/* Waits for the started saves, and frees `saves`. Pending callbacks are not called. */
 void saves_free(Saves *saves);
 
 /* Starts to save `state` (may be NULL) and this node's journal ID. Returns the save's number. */

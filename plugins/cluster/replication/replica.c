@@ -34,7 +34,7 @@ set_state(Replica *replica, StreamState next)
 	replica->is_witnessed = replica->is_witnessed || next == STREAM_WHOLE;
 }
 
-/* Sends a receipt. It promises the writer that the copy is kept until the map has a later epoch. */
+/* Tells the writer how much is synced. We must then keep the copy until the epoch has risen. */
 static void
 send_receipt(Replica *replica, const MapJournal *entry, bool has_gap)
 {
@@ -145,7 +145,7 @@ replica_end_stream(Replica *replica)
 	return true;
 }
 
-/* Sends a receipt with `has_gap` and `synced` 0, which the writer answers with a new stream. */
+/* To ask for a new stream, we send the writer a receipt with `has_gap` set and `synced` 0. */
 void
 replica_request_renewal(Replica *replica, const MapJournal *entry)
 {

@@ -2,13 +2,14 @@
 /*
  * replica.h - the receiving end of replication: this node's copy of one journal
  *
- * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
+ * A journal's *writer* streams it to replicas, which confirm it with *receipts* (stream.h). The cluster map
+ * (store/map.h) names the writer, and *lists* the copies that are in sync. Each change to these raises
+ * the journal's *epoch*. These rules ensure that nothing is lost:
  *
- *  - A replica accepts data only from the writer and epoch in the map *on this node's disk*. So
- *    once this node has taken a journal over, it confirms nothing to the old writer, even after a
- *    restart or after the copy is deleted.
- *  - It confirms only what is synced.
- *  - It keeps its old copy until a new one is complete.
+ *  - A replica accepts data only from the writer and epoch named in the map that this node has saved. So
+ *    after taking a journal over, this node never confirms anything to the old writer, even if it restarts
+ *    or deletes the copy.
+ *  - A replica confirms only what is synced to disk, and keeps its old copy until a new one is complete.
  *  - The copy may be deleted only if the map does not list it, and the journal's epoch in that map
  *    is later than the epoch of the last part received.
  *
@@ -74,17 +75,17 @@ typedef struct {
 	void *send_data;
 } ReplicaHost;
 
-/* `has_copy` says that the disk already has a copy, from `epoch`. `host` must stay valid. */
+/* `has_copy` says that a copy from `epoch` or earlier is on disk. `host` must stay valid. */
 Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *host,
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */
 
-/* These handle a received part and a finished sync. `entry` must come from the saved map. */
+/* These handle a received part and a finished sync. `entry` must be from the map on our disk. */
 void replica_receive(Replica *replica, const MapJournal *entry, uint64_t process,
                      const StreamPart *part, int64_t now_ms);
 void replica_synced(Replica *replica, const MapJournal *entry);
 
-/* Ends the stream, so later parts are ignored. Fails if it is not WHOLE or a sync is pending. */
+/* Ends the stream, ignoring later parts. Returns false if it is not WHOLE, or still syncing. */
 bool replica_end_stream(Replica *replica);
 
 /* Asks the writer for a new stream, if the current one is WHOLE. The request may be lost. */
@@ -96,7 +97,7 @@ void replica_fail(Replica *replica);
 /* Notes that this node is the journal's writer in `epoch`, and ends the incoming stream. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
 
-/* Returns whether this process received or wrote the copy. If not, it may be from an old backup. */
+/* Returns whether the copy was received or written in this run, and so is not an old backup. */
 bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);

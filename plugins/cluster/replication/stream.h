@@ -2,10 +2,10 @@
 /*
  * stream.h - what the writer of a journal and a replica tell each other
  *
- * A *stream* carries all units of a journal (store/map.h) from some position on. They include a
- * snapshot, so a replica needs nothing older. The writer sends the stream in *parts* to one
- * process, whose replica answers with *receipts*. Both may be lost, late or repeated. A later
- * stream has a higher number, even if it comes from a new writer.
+ * A *stream* carries all units (atomic groups of records) of a journal from some byte position on. It
+ * includes a snapshot of the whole state, so a replica needs nothing older. The writer sends the stream in
+ * *parts*, and the replica confirms them with *receipts*. Both may be lost, late or repeated. A later stream
+ * has a higher number, even if it comes from a new writer. Each stream goes to one process (store/map.h).
  */
 #pragma once
 

@@ -6,19 +6,18 @@
 #define CAUGHT_UP_BYTES (256 * 1024)
 
 /*
- * Units stay in memory until all feeds confirm them, so an unreachable replica would pin the whole
- * snapshot for a new replica. So we detach it once a COPYING feed is this many bytes ahead of it.
+ * The stream to an unreachable replica is given up once a replica that is getting a snapshot is this many
+ * bytes ahead. Otherwise that whole snapshot would stay in memory, as units are kept until all confirm them.
  * It then needs a snapshot of its own, which takes long on a thin link. So the lead may grow by as
  * much again in each of the first OVERTAKEN_S seconds.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 #define OVERTAKEN_S     3
 
-/*
- * A feed that waits for a receipt asks for it PROBES times per ack_timeout, as parts may be lost.
- * An idle feed still asks IDLE_PROBES times, so that the replica does not delete its copy.
- */
-#define PROBES      10
+/* While a confirmation is missing, ask for it this often per ack_timeout, as data may be lost. */
+#define PROBES 10
+
+/* Ask an idle replica this often per ack_timeout, so it does not delete its copy as unused. */
 #define IDLE_PROBES 2
 
 /* A snapshot waits for a silent feed for this many ack_timeouts, as its link may only be slow. */
@@ -35,11 +34,11 @@ typedef struct {
 typedef struct {
 	FeedState state;
 	uint64_t  disk, process;
-	uint64_t  proposed_for; /* the map version proposed to list `disk`; 0 if none is pending */
+	uint64_t  proposed_for; /* the pending map version that would list `disk`, or 0 */
 	uint64_t  stream, start;
 	uint64_t  sent, confirmed; /* positions; the replica has synced up to `confirmed` */
 	uint64_t  confirmed_in;    /* the epoch of the last receipt */
-	int64_t   moved_ms;        /* when the wait for a receipt began, or last progressed */
+	int64_t   moved_ms;        /* when progress was last made, or the wait for it began */
 	int64_t   probed_ms;
 } Feed;
 
@@ -52,7 +51,7 @@ struct Writer {
 	uint64_t         last_stream;
 	uint64_t         end, released;
 	GArray          *feeds;   /* of Feed */
-	GPtrArray       *backlog; /* consecutive Chunks that a feed may still need, up to `end` */
+	GPtrArray       *backlog; /* of Chunk: the journal's tail, which replicas may still need */
 };
 
 static Feed *
@@ -91,7 +90,7 @@ owes_receipt(const Writer *writer, const Feed *feed)
 	       feed->confirmed_in != writer->epoch;
 }
 
-/* Restarts the timeout of each feed that owes no receipt. Call it before making a receipt due. */
+/* Restarts the timeouts of up-to-date replicas. Call it before giving them more to confirm. */
 static void
 start_clocks(Writer *writer, int64_t now_ms)
 {
@@ -339,7 +338,7 @@ writer_append(Writer *writer, VmqBytes units, uint64_t end, int64_t now_ms)
 static void
 take_receipt(Writer *writer, Feed *feed, const StreamReceipt *receipt, int64_t now_ms)
 {
-	/* Ignore a stale receipt. But one with `has_gap` is a request for a new stream. */
+	/* A receipt that goes backwards is stale or, with `has_gap`, asks for a new stream. */
 	if (receipt->synced < feed->confirmed) {
 		if (receipt->has_gap)
 			set_state(feed, FEED_DETACHED);

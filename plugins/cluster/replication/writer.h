@@ -2,27 +2,27 @@
 /*
  * writer.h - sends a journal to its replicas, and says how much of it may be acknowledged
  *
- * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
+ * Replicas confirm what they have synced with *receipts* (stream.h). The cluster map (store/map.h) *lists*
+ * the copies that are in sync, and raises the journal's *epoch* with each change. To lose nothing:
  *
- *  - A position is *released*, and may be acknowledged, when every *required* copy has confirmed
- *    it. Each must also have confirmed a complete snapshot from this writer. So a new writer first
- *    sends a snapshot to every replica.
+ *  - A position is *released*, and may be acknowledged, when every *required* copy has confirmed both that
+ *    position and a complete snapshot from this writer. So a new writer first sends snapshots to all.
  *  - A copy is required for as long as the map lists it. No timeout changes that.
- *  - A copy is also required from just before the writer proposes to list it, until the map has
- *    reached the proposed version, because an unanswered proposal may still succeed.
- *  - A copy may be proposed only if it has confirmed all that was released, in the current epoch. A
- *    replica that has confirmed only in an earlier epoch may have deleted its copy.
+ *  - A copy is also required while the writer's proposal to list it is undecided, as even an unanswered
+ *    proposal may succeed. That lasts from just before proposing until the map has the proposed version.
+ *  - The writer may propose a copy only if it has confirmed, in the current epoch, all that was released.
+ *    A replica whose last receipt is from an earlier epoch may have deleted its copy since.
  *
- * A *feed* is the stream to one replica. It is *silent* if the replica has owed a receipt for
- * ack_timeout without making progress. Its state is:
+ * A *feed* is the stream to one replica. A feed is *silent* if it has waited ack_timeout for a receipt
+ * that shows progress. The states of a feed are:
  *
  *   DETACHED    while the replica's process is unknown, or after it has fallen too far behind
  *   COPYING     until the snapshot is complete, and the replica has nearly caught up
  *   FOLLOWING   from then on. Every release waits for such a feed, even if it is not required.
  *
  * This module does no I/O and reads no clock. Owner: the agent. Threads: one.
- * Memory: units are kept until all feeds have confirmed them, up to max_backlog. So a replica can
- *         resume after a broken link, unless another replica gets a large snapshot meanwhile.
+ * Memory: units are kept until all feeds have confirmed them, up to max_backlog, so that a replica can
+ *         resume after a broken link. For an exception, see OVERTAKEN_BYTES in writer.c.
  */
 #pragma once
 
@@ -35,7 +35,7 @@ typedef struct {
 	/* Returns false if the link is full or down. writer_continue() resumes sending. */
 	bool (*send)(void *data, uint64_t process, const StreamPart *part);
 
-	/* See AgentOps.snapshot and AgentOps.release in agent/agent.h. */
+	/* snapshot() requests a snapshot. release() allows acknowledging up to `position`. */
 	void (*snapshot)(void *data, uint64_t journal);
 	void (*release)(void *data, uint64_t journal, uint64_t position);
 
@@ -48,7 +48,7 @@ typedef struct {
 	uint64_t max_backlog; /* bytes; 0: no limit */
 } WriterConfig;
 
-/* The journal's positions count from 0 for each new writer. */
+/* Creates a writer. Its positions start at 0, whatever earlier writers have appended. */
 Writer *writer_new(const MapJournal *entry, const WriterConfig *config, const WriterOps *ops,
                    void *data);
 void    writer_free(Writer *writer); /* accepts NULL */
@@ -56,13 +56,13 @@ void    writer_free(Writer *writer); /* accepts NULL */
 /* Call this for each new `version` of the map. `entry->writer_disk` must not have changed. */
 void writer_set_entry(Writer *writer, const MapJournal *entry, uint64_t version, int64_t now_ms);
 
-/* Makes `copies` required. Call it before proposing to list them in that `version` of the map. */
+/* Makes releases wait for `copies`. Call it before proposing to list them in map `version`. */
 void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
 void writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms);
 
-/* Returns the process of the node with `disk`; 0 if none answers. A new one gets a new stream. */
+/* Returns the process using `disk`, or 0 if none answers. A new process gets a new stream. */
 typedef uint64_t (*WriterFindFunc)(void *data, uint64_t disk);
 
 /* Starts streams and asks for receipts. Call it after a change of the feeds, and periodically. */
@@ -98,8 +98,8 @@ unsigned writer_count_following(const Writer *writer, int64_t now_ms); /* omits 
 bool writer_has_feed(const Writer *writer, uint64_t disk);
 bool writer_may_list(const Writer *writer, uint64_t disk);
 
-/* Returns how long the replica on `disk` has owed a receipt without progress; 0 if it owes none. */
+/* Returns how long we have waited for the replica on `disk` to make progress; 0 if up to date. */
 int64_t writer_get_silence_ms(const Writer *writer, uint64_t disk, int64_t now_ms);
 
-/* Returns a required disk that is silent or has no complete copy yet, or 0 if there is none. */
+/* Returns a disk that blocks acknowledgements, as its feed is silent or not FOLLOWING; or 0. */
 uint64_t writer_get_obstacle(const Writer *writer, int64_t now_ms);
