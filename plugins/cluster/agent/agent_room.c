@@ -59,7 +59,7 @@ can_others_take_over(const Agent *agent)
 	return true;
 }
 
-/* Returns whether no other live member serves clients. If so, we must, even with a full disk. */
+/* Returns whether we are the last live member that serves clients, so that we cannot give up. */
 static bool
 is_needed(const Agent *agent)
 {

@@ -209,8 +209,8 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 	Agent *agent = data;
 
 	/*
-	 * Tell the check for isolation (standing.h) whether the store is reachable. Only errors, and reads
-	 * that return the map we already know, count for that. A new map, as after our own swap, does not.
+	 * A roll call (standing.h) counts as unanswered only after several reads have found the map
+	 * unchanged. Report such a read, or an error, which restarts the wait.
 	 */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);

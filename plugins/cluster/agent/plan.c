@@ -386,7 +386,7 @@ static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
 	for (unsigned i = 0; i < comparison->skipped.n; i++) {
-		/* Raise the epoch, so the skipped node takes no data until it saves this map. */
+		/* This call raises the epoch, so that node takes no data until it has this map. */
 		edit_journal(plan, entry);
 		map_add_skipped(plan->draft,
 		                (MapSkipped){entry->id, comparison->skipped.disks[i],

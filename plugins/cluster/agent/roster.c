@@ -36,7 +36,7 @@ roster_clear(Roster *roster)
 	g_clear_pointer(&roster->contacts, g_ptr_array_unref);
 }
 
-/* This node could not hear for so long, so that time does not count as the others' silence. */
+/* This node could not receive for `deaf_ms`. Does not count that time as the others' silence. */
 static void
 excuse_silence(Roster *roster, int64_t deaf_ms)
 {

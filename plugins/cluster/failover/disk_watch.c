@@ -34,8 +34,8 @@
 #define BLAME_DIVISOR 3
 
 /*
- * We assume that retained messages fill less than half of the journal's files if their total size is below
- * 1/RETAINED_DIVISOR of the files' size. This is because a message takes up to 4 times its size in the files.
+ * A new journal frees space only if retained messages, which it stores again, fill less than half of the old
+ * one. A message takes up to 4 times its size on disk, so their size must be below 1/8 of the files' size.
  */
 #define RETAINED_DIVISOR 8
 

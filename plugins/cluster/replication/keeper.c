@@ -559,7 +559,7 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/* If passing on a replica fails, the state is withheld, so the node rejoins as an empty one. */
+/* If a replica cannot be kept over execve(), the state is not either, so the node rejoins empty. */
 void
 keeper_hand_over(Keeper *keeper)
 {

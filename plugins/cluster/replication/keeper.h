@@ -53,7 +53,7 @@ void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *da
 void keeper_set_own(Keeper *keeper, uint64_t journal);
 bool keeper_is_own_saved(const Keeper *keeper);
 
-/* See ReplicaDiskOps in replica.h. Each unit has a size prefix, and may span several calls. */
+/* These begin a new copy, append size-prefixed units in any pieces, and make it the replica. */
 void            keeper_begin(Keeper *keeper, uint64_t journal);
 ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
