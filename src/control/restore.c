@@ -163,8 +163,12 @@ load_setting(const VmqRequest *request, const BackupEntry *entry, VmqAnswer *ans
 
 	if (setting.forget_ms != 0 && setting.forget_ms <= clock_wall_ms())
 		return true;
-	if (vmq_request_get(request, "merge") != NULL && vmq_registry_find(setting.key, "") != NULL)
+	if (vmq_request_get(request, "merge") != NULL &&
+	    vmq_registry_find(setting.key, "") != NULL) {
+		if (vmq_request_get(request, "check") == NULL)
+			vmq_answer_line(answer, "kept");
 		return true;
+	}
 	if (vmq_request_get(request, "check") != NULL
 	            ? vmq_registry_check(setting.key, setting.value, &error)
 	            : vmq_registry_add(setting.key, setting.value, setting.forget_ms, &error))

@@ -8,7 +8,8 @@
  * "restore-write" loads a *batch* of whole backup entries (journal/backup.h), which the argument
  * `data` holds in base64. A batch that is too large for one request is sent in pieces. Each piece
  * has the total `size`, a random name for the `batch`, and its own `offset`. The answer has a line
- * "skipped" for each part of a session that was not loaded.
+ * "skipped" for each part of a session that was not loaded, and a line "kept" for each user, role or
+ * ban that `merge` has left as it is.
  *
  * "restore-sync" answers when the journal has safely stored all that was loaded.
  *

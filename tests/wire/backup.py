@@ -11,7 +11,7 @@ import struct
 import subprocess
 
 from lib import backups, packet as p
-from lib.accounts import add, change, users
+from lib.accounts import LET_IN, add, change, try_login, users
 from lib.backups import END_BYTES, START, entry, persistent, read, sealed, summary, write
 from lib.cluster import all_retained
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
@@ -192,11 +192,66 @@ def users_alone_come_back_and_a_merge_keeps_later_changes(_):
         retain(broker, a=b"new")
         change(broker, "user-remove", user="eve")
         change(broker, "unban", client="intruder")
-        vibemqctl(broker, "restore", path, "--only", "users", "--merge")
+        text = vibemqctl(broker, "restore", path, "--only", "users", "--merge")
+        assert "Restored" not in text and "count what was read from the file" in text and "4 were not restored" in text
+        assert summary(broker, "restore", path, "--user", "eve", "--merge")["kept"] == 1
         assert users(broker) == [] and len(ask(broker, "bans")) == 1
         assert summary(broker, "restore", path, "--only", "users").items() >= backups.USER_COUNTS.items()
         backups.check_users([broker])
         assert all_retained(broker, "#") == {"a": b"new"}
+
+
+@test
+def a_pattern_brings_back_some_users_or_roles_and_nothing_else(_):
+    with backups.with_users(new_broker()) as broker:
+        gone = ["eve", "evelyn", "jürgen"]
+        for user in gone + ["ann"]:
+            add(broker, user)
+        change(broker, "role-set", role="eve", publish="a")
+        change(broker, "ban", user="eve")
+        retain(broker, eve=b"old")
+        path = saved(broker)
+        for user in gone:
+            change(broker, "user-remove", user=user)
+        change(broker, "user-passwd", user="ann", password="a new password")
+        change(broker, "role-remove", role="eve")
+        change(broker, "unban", user="eve")
+        retain(broker, eve=b"new")
+        error = vibemqctl(broker, "restore", path, "--user", "eve", "--user", "bob*", status=1)
+        assert "nothing was restored" in error and 'no user that matches --user "bob*"' in error
+        assert summary(broker, "restore", path, "--user", "eve*", "--check")["users"] == 2
+        assert users(broker) == ["ann"]
+        line = summary(broker, "restore", path, "--only", "users", "--user", "eve", "--user", "jü?gen")
+        assert [line[key] for key in ("users", "roles", "bans", "retained")] == [2, 0, 0, 0]
+        assert users(broker) == ["ann", "eve", "jürgen"] and not ask(broker, "bans") and not ask(broker, "role-list")
+        assert try_login(broker, "eve") == try_login(broker, "ann", "a new password") == LET_IN
+        assert summary(broker, "restore", path, "--role", "e*")["roles"] == len(ask(broker, "role-list")) == 1
+        assert "evelyn" not in users(broker) and all_retained(broker, "#") == {"eve": b"new"}
+
+
+@test
+@config(limits=backups.LIMITS)
+def a_pattern_brings_back_some_topics_or_sessions_into_a_broker_in_use(broker):
+    backups.fill_group(broker)
+    retain(broker, **{"a/1/x": b"old", "a/2/x": b"old", "a/1/y": b"old"})
+    for name in "pump1", "pump2", "valve":
+        queue(broker, name, backups.LARGE, b"small", topic="to/" + name)
+    path = saved(broker)
+    retain(broker, **{"a/1/x": b"", "a/2/x": b"new", "a/1/y": b"new"})
+    for name in "pump1", "valve":
+        vibemqctl(broker, "kick", name, "--end-session")
+    for words, why in [(["--client", "pump*"], 'the client "pump2" has a session'),
+                       (["--client", "*jobs*"], "no session that matches"),
+                       (["--topic", "b/#"], "no retained message that matches")]:
+        error = vibemqctl(broker, "restore", path, "--topic", "#", *words, status=1)
+        assert "nothing was restored" in error and why in error, error
+    assert all_retained(broker, "#") == {"a/2/x": b"new", "a/1/y": b"new"} and not backups.session(broker, "pump1")
+    line = summary(broker, "restore", path, "--topic", "a/+/x", "--client", "pump1")
+    assert [line[key] for key in ("retained", "sessions", "subscriptions", "queued")] == [2, 1, 1, 2]
+    assert all_retained(broker, "#") == {"a/1/x": b"old", "a/2/x": b"old", "a/1/y": b"new"}
+    assert backups.session(broker, "pump2")["queued"] == 2 and not backups.session(broker, "valve")
+    assert [one.payload for one in backups.take_all(persistent(broker, "pump1", 1), 2)] == [backups.LARGE, b"small"]
+    assert summary(broker, "restore", path, "--client", "pump2", "--merge")["sessions"] == 1
 
 
 @test
@@ -250,6 +305,9 @@ def a_backup_that_fails_leaves_the_old_file(broker):
 def mistakes_in_the_command_line_are_named(broker):
     for words, why in [(["backup"], "name one FILE"), (["restore", "a", "b"], "name one FILE"),
                        (["backup", "a", "--all"], "--all"), (["restore", "a", "--only", "sessions"], "--only takes"),
+                       (["restore", "a", "--topic", "a/#/b"], "takes a topic filter"),
+                       (["restore", "a", "--user", "\udcff"], "not UTF-8"),
+                       (["restore", "a", "--only", "retained", "--user", "eve"], "--only names other parts"),
                        (["-n", "node1", "restore", "a"], "takes no --node")]:
         assert why in vibemqctl(broker, *words, status=2)
     assert "--only PART" in vibemqctl(broker, "restore", "--help")

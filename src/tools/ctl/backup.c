@@ -426,7 +426,7 @@ backup_run(const BackupOptions *options, char **words)
 	report_end_progress();
 	if (status == EXIT_SUCCESS)
 		report_summary(g_str_equal(path, "-") ? stderr : stdout, "Saved", "backup",
-		               &backup.summary, options->is_json);
+		               &backup.summary, 0, options->is_json);
 	else
 		fprintf(stderr, "vibemqctl: no backup was made: %s\n", error->message);
 	archive_close(backup.writer);

@@ -45,7 +45,7 @@ format_time(int64_t time_ms)
 
 void
 report_summary(FILE *out, const char *verb, const char *type, const ArchiveSummary *summary,
-               bool is_json)
+               uint64_t n_kept, bool is_json)
 {
 	const BackupCounts *counts = &summary->counts;
 	const struct {
@@ -79,6 +79,8 @@ report_summary(FILE *out, const char *verb, const char *type, const ArchiveSumma
 			fprintf(out, "  %-18s %10" G_GUINT64_FORMAT "\n", rows[i].heading,
 			        rows[i].n);
 	}
+	if (is_json && n_kept > 0)
+		fprintf(out, ",\"kept\":%" G_GUINT64_FORMAT, n_kept);
 	if (is_json)
 		fputs("}\n", out);
 }

@@ -11,6 +11,9 @@
 void report_progress(const char *what, uint64_t done, uint64_t total, uint64_t bytes);
 void report_end_progress(void); /* removes the bar */
 
-/* `verb` says what was done, such as "Saved"; `type` is that of the line if `is_json` is set. */
+/*
+ * `verb` says what was done, such as "Saved". With `is_json`, the line has the `type`, and the number
+ * of users, roles and bans that a merge has not restored, unless that is 0.
+ */
 void report_summary(FILE *out, const char *verb, const char *type, const ArchiveSummary *summary,
-                    bool is_json);
+                    uint64_t n_kept, bool is_json);

@@ -11,6 +11,8 @@
 #include "tools/ctl/nodes.h"
 #include "tools/ctl/report.h"
 
+#include <vibemq/broker.h>
+
 #include <signal.h>
 #include <stdlib.h>
 
@@ -27,6 +29,26 @@ typedef enum {
 	PART_ALL = PART_USERS | PART_RETAINED | PART_SESSIONS,
 } Parts;
 
+typedef enum { BY_USER, BY_ROLE, BY_TOPIC, BY_CLIENT, N_SELECTORS } Selector;
+
+static const struct {
+	const char *option, *what;
+	const char *prefix; /* of the keys in the registry */
+	Parts       part;
+} selectors[N_SELECTORS] = {
+	[BY_USER] = {"user", "user", "user/", PART_USERS},
+	[BY_ROLE] = {"role", "role", "role/", PART_USERS},
+	[BY_TOPIC] = {"topic", "retained message", NULL, PART_RETAINED},
+	[BY_CLIENT] = {"client", "session", NULL, PART_SESSIONS},
+};
+
+/* The value of an option such as --user. */
+typedef struct {
+	Selector    by;
+	const char *text;
+	bool        has_matched;
+} Pattern;
+
 typedef struct {
 	const char *node; /* interned; NULL: all */
 	Buf         entries;
@@ -41,8 +63,9 @@ typedef enum {
 typedef struct {
 	Nodes          nodes;
 	FILE          *file;
-	ArchiveSummary summary;
+	ArchiveSummary summary; /* counts only the selected entries */
 	Parts          parts;
+	GArray        *patterns; /* of Pattern; if there are none, the whole parts are selected */
 	bool           merges;
 	RestoreState   state;
 
@@ -52,6 +75,7 @@ typedef struct {
 	Batch       shared;   /* what is not a session */
 	BackupKind  kind;     /* of the entries there */
 	GHashTable *skipped;  /* a set of the clients whose sessions were left out */
+	uint64_t    n_kept;   /* users, roles and bans that a merge has not restored */
 	bool        is_only_in_memory;
 
 	unsigned n_open_homes; /* the first ones, which accept clients */
@@ -62,6 +86,81 @@ typedef struct {
 	bool     has_retained;          /* of any kind: they stay if they are newer */
 } Restore;
 
+/* ---- which entries are selected ---- */
+
+static bool
+matches(const Pattern *pattern, const BackupEntry *entry)
+{
+	const char *prefix = selectors[pattern->by].prefix;
+
+	if (prefix != NULL) {
+		const char *key = backup_read_setting(entry).key;
+
+		return g_str_has_prefix(key, prefix) && g_utf8_validate(key, -1, NULL) &&
+		       g_pattern_match_simple(pattern->text, key + strlen(prefix));
+	}
+
+	Record           first = backup_first_record(entry);
+	g_autofree char *client_id = record_dup(first.client_id);
+
+	if (pattern->by == BY_TOPIC)
+		return vmq_filter_matches(pattern->text, first.topic);
+	/* The queues of groups, exports and bridges have a mount point that begins with $. */
+	return client_id != NULL && (first.mount.size == 0 || first.mount.data[0] != '$') &&
+	       g_pattern_match_simple(pattern->text, client_id);
+}
+
+/* Also marks the patterns that match the entry. */
+static bool
+select_entry(Restore *restore, const BackupEntry *entry)
+{
+	Parts part = entry->kind == BACKUP_SETTING    ? PART_USERS
+	             : entry->kind == BACKUP_RETAINED ? PART_RETAINED
+	                                              : PART_SESSIONS;
+	bool  is_selected = restore->patterns->len == 0;
+
+	if (entry->kind == BACKUP_TIMES || !(restore->parts & part))
+		return false;
+	for (unsigned i = 0; i < restore->patterns->len; i++) {
+		Pattern *pattern = &g_array_index(restore->patterns, Pattern, i);
+
+		if (selectors[pattern->by].part == part && matches(pattern, entry))
+			is_selected = pattern->has_matched = true;
+	}
+	return is_selected;
+}
+
+static bool
+on_count(const BackupEntry *entry, G_GNUC_UNUSED uint64_t offset, void *data,
+         G_GNUC_UNUSED GError **error)
+{
+	Restore *restore = data;
+
+	if (select_entry(restore, entry))
+		backup_check(entry, &restore->summary.counts);
+	return true;
+}
+
+/* Fails if a pattern matches nothing. */
+static bool
+count_selected(Restore *restore, GError **error)
+{
+	if (restore->parts == PART_ALL && restore->patterns->len == 0)
+		return true;
+	restore->summary.counts = (BackupCounts){0};
+	if (!archive_foreach(restore->file, on_count, restore, error))
+		return false;
+	for (unsigned i = 0; i < restore->patterns->len; i++) {
+		const Pattern *pattern = &g_array_index(restore->patterns, Pattern, i);
+
+		if (!pattern->has_matched)
+			return nodes_fail(error, "it has no %s that matches --%s \"%s\"",
+			                  selectors[pattern->by].what,
+			                  selectors[pattern->by].option, pattern->text);
+	}
+	return true;
+}
+
 /* ---- the nodes ---- */
 
 static uint64_t
@@ -69,7 +168,7 @@ count_settings(const Restore *restore)
 {
 	const BackupCounts *counts = &restore->summary.counts;
 
-	return restore->parts & PART_USERS ? counts->users + counts->roles + counts->bans : 0;
+	return counts->users + counts->roles + counts->bans;
 }
 
 /* `key` is the member of the line that has the value of the option. */
@@ -92,7 +191,7 @@ on_target(JsonObject *line, void *data, GError **error)
 	Restore    *restore = data;
 	const char *node = line_text(line, "node");
 	uint64_t    stamp = g_ascii_strtoull(line_text(line, "stamp"), NULL, 10);
-	uint64_t n_retained = restore->parts & PART_RETAINED ? restore->summary.counts.retained : 0;
+	uint64_t    n_retained = restore->summary.counts.retained;
 
 	if (!fits(line, "max_retained", "limits.max_retained_messages", n_retained, error) ||
 	    !fits(line, "max_settings", "limits.max_registry_entries", count_settings(restore),
@@ -158,6 +257,10 @@ check_nodes(Restore *restore, GError **error)
 	json_object_set_string_member(request, "what", "keys");
 	if (!nodes_ask(nodes, request, on_existing, restore, error))
 		return false;
+	if (restore->patterns->len > 0) { /* The broker is in use, and --topic overwrites. */
+		restore->has_retained = false;
+		return true;
+	}
 	for (unsigned i = 0; i < nodes->found->len; i++)
 		n_retained = MAX(n_retained, nodes_get(nodes, i)->n_retained);
 	if (restore->has_retained) /* before 0.3, nodes tell only the number of all */
@@ -174,11 +277,12 @@ check_nodes(Restore *restore, GError **error)
 
 /* Clients choose their identifiers, which must not steer the terminal. */
 static bool
-on_skipped(JsonObject *line, void *data, GError **error)
+on_written(JsonObject *line, void *data, GError **error)
 {
-	const Restore *restore = data;
+	Restore *restore = data;
 
 	(void) error;
+	restore->n_kept += line_is(line, "kept");
 	if (!line_is(line, "skipped") ||
 	    !g_hash_table_add(restore->skipped, g_strdup(line_text(line, "client"))))
 		return true;
@@ -223,7 +327,7 @@ send_batch(Restore *restore, Batch *batch, GError **error)
 			json_object_set_int_member(request, "size", (gint64) all.size);
 			json_object_set_int_member(request, "offset", (gint64) offset);
 		}
-		if (!nodes_ask(&restore->nodes, request, on_skipped, restore, error))
+		if (!nodes_ask(&restore->nodes, request, on_written, restore, error))
 			return false;
 	}
 	buf_clear(&batch->entries);
@@ -257,14 +361,22 @@ choose_home(const Restore *restore, const BackupEntry *entry)
 	return &g_array_index(restore->homes, Batch, g_str_hash(key.text) % restore->n_open_homes);
 }
 
+/* A saved session is added to the one that its client has now, which can queue messages twice. */
 static bool
-is_wanted(const Restore *restore, BackupKind kind)
+check_session(const Restore *restore, const BackupEntry *entry, GError **error)
 {
-	if (kind == BACKUP_SETTING)
-		return restore->parts & PART_USERS;
-	if (kind == BACKUP_TIMES || restore->state == RESTORE_CHECKING)
-		return false;
-	return restore->parts & (kind == BACKUP_RETAINED ? PART_RETAINED : PART_SESSIONS);
+	Record    first = backup_first_record(entry);
+	BackupKey key = backup_key(first.client_id, first.mount);
+
+	if (restore->merges || restore->patterns->len == 0 ||
+	    !g_hash_table_contains(restore->existing, key.text))
+		return true;
+
+	g_autofree char *client_id = record_dup(first.client_id);
+	g_autofree char *escaped = g_strescape(client_id, NULL);
+
+	return nodes_fail(error, "the client \"%s\" has a session; end it, or use --merge",
+	                  escaped);
 }
 
 /* Retained messages are stored before there are sessions, which would get them as new ones. */
@@ -278,8 +390,10 @@ on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
 	if (entry->kind != restore->kind && !send_batch(restore, &restore->shared, error))
 		return false;
 	restore->kind = entry->kind;
-	if (!is_wanted(restore, entry->kind))
+	if (!select_entry(restore, entry))
 		return true;
+	if (restore->state == RESTORE_CHECKING && entry->kind != BACKUP_SETTING)
+		return entry->kind != BACKUP_SESSION || check_session(restore, entry, error);
 	if (entry->kind == BACKUP_SESSION || entry->kind == BACKUP_MORE)
 		return add_entry(restore, choose_home(restore, entry), entry, error);
 	restore->shared.node = entry->kind == BACKUP_SETTING ? restore->nodes.nearest->name : NULL;
@@ -298,7 +412,7 @@ load(Restore *restore, const char *socket, GError **error)
 	if (!check_nodes(restore, error))
 		return false;
 	/* Only the broker knows which users, roles and bans it accepts. */
-	if (count_settings(restore) > 0 &&
+	if ((count_settings(restore) > 0 || restore->patterns->len > 0) &&
 	    !archive_foreach(restore->file, on_entry, restore, error))
 		return false;
 	restore->state = RESTORE_LOADING;
@@ -313,16 +427,15 @@ load(Restore *restore, const char *socket, GError **error)
 static void
 report(const Restore *restore, bool is_json)
 {
-	ArchiveSummary summary = restore->summary;
-	BackupCounts  *counts = &summary.counts;
-
-	if (!(restore->parts & PART_USERS))
-		counts->users = counts->roles = counts->bans = 0;
-	if (!(restore->parts & PART_RETAINED))
-		counts->retained = 0;
-	if (!(restore->parts & PART_SESSIONS))
-		counts->sessions = counts->subscriptions = counts->messages = 0;
-	report_summary(stdout, "Restored from", "restored", &summary, is_json);
+	report_summary(stdout, restore->merges ? "Merged" : "Restored from", "restored",
+	               &restore->summary, restore->n_kept, is_json);
+	if (!is_json)
+		printf("These figures count what was read from the file, not what has changed.%s\n",
+		       restore->merges ? " Newer data in the broker stays." : "");
+	if (!is_json && restore->n_kept > 0)
+		printf("Of these users, roles and bans, %" G_GUINT64_FORMAT
+		       " were not restored: the broker has them, or has removed them.\n",
+		       restore->n_kept);
 	fflush(stdout);
 	if (restore->is_only_in_memory)
 		fputs("vibemqctl: the broker has no journal, so all this is lost when it ends; see "
@@ -385,14 +498,47 @@ read_parts(char *const *only)
 	return (Parts) parts;
 }
 
+/* Sets the patterns and their parts. Returns what is wrong, or NULL. */
+static const char *
+read_patterns(Restore *restore, GStrv values[N_SELECTORS])
+{
+	unsigned parts = 0;
+
+	for (Selector by = 0; by < N_SELECTORS; by++) {
+		for (char **text = values[by]; text != NULL && *text != NULL; text++) {
+			if (!g_utf8_validate(*text, -1, NULL))
+				return "a pattern is not UTF-8";
+			if (by == BY_TOPIC && !vmq_filter_is_valid(*text))
+				return "--topic takes a topic filter, such as \"a/#\"";
+			g_array_append_val(restore->patterns, ((Pattern){.by = by, .text = *text}));
+			parts |= selectors[by].part;
+		}
+	}
+	if (parts == 0)
+		return NULL;
+	if (restore->parts != PART_ALL && restore->parts != parts)
+		return "--only names other parts than the patterns do; leave it out";
+	restore->parts = (Parts) parts;
+	return NULL;
+}
+
 int
 restore_run(const BackupOptions *options, char **words)
 {
-	g_auto(GStrv) only = NULL;
+	g_auto(GStrv) only = NULL, users = NULL, roles = NULL, topics = NULL, clients = NULL;
+	g_autoptr(GArray) patterns = g_array_new(FALSE, FALSE, sizeof(Pattern));
 	gboolean           merges = FALSE, only_checks = FALSE;
 	const GOptionEntry entries[] = {
 		{"only", 0, 0, G_OPTION_ARG_STRING_ARRAY, &only,
 	         "only \"retained\" messages, or \"users\" with roles and bans", "PART"},
+		/* As file names, the patterns are not converted from the locale. */
+		{"user", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &users,
+	         "only these users; * stands for any text", "PATTERN"},
+		{"role", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &roles, "only these roles", "PATTERN"},
+		{"topic", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &topics,
+	         "only these retained messages, such as \"a/#\"", "FILTER"},
+		{"client", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &clients,
+	         "only the sessions of these clients", "PATTERN"},
 		{"merge", 0, 0, G_OPTION_ARG_NONE, &merges,
 	         "into a broker that is in use: keep what it has, and merge sessions", NULL},
 		{"check", 0, 0, G_OPTION_ARG_NONE, &only_checks,
@@ -401,22 +547,32 @@ restore_run(const BackupOptions *options, char **words)
 	};
 	int              status;
 	g_autofree char *path = arguments_read("restore", words, entries, &status);
-	Restore          restore = {.parts = read_parts(only), .merges = merges};
+	Restore restore = {.parts = read_parts(only), .patterns = patterns, .merges = merges};
 	g_autoptr(GError) error = NULL;
 
 	if (path == NULL)
 		return status;
 	if (restore.parts == 0)
 		return arguments_refuse("restore", "--only takes \"retained\" or \"users\"");
+
+	const char *fault = read_patterns(&restore, (GStrv[]){users, roles, topics, clients});
+
+	if (fault != NULL)
+		return arguments_refuse("restore", fault);
+	if (only_checks && patterns->len == 0)
+		restore.parts = PART_ALL;
 	if (options->node != NULL)
 		return arguments_refuse("restore", "it concerns all nodes, and takes no --node");
 	restore.file = archive_open(path, &error);
-	if (restore.file == NULL || !archive_check(restore.file, &restore.summary, &error)) {
+	if (restore.file == NULL || !archive_check(restore.file, &restore.summary, &error) ||
+	    !count_selected(&restore, &error)) {
 		fprintf(stderr, "vibemqctl: %s%s: %s\n",
 		        only_checks ? "" : "nothing was restored: ", path, error->message);
 		status = EXIT_FAILURE;
 	} else if (only_checks) {
-		report_summary(stdout, "Checked", "backup", &restore.summary, options->is_json);
+		report_summary(stdout, "Checked", "backup", &restore.summary, 0, options->is_json);
+		if (patterns->len > 0 && !options->is_json)
+			puts("These figures count only what matches.");
 	} else {
 		status = restore_file(&restore, options);
 	}
