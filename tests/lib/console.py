@@ -59,6 +59,28 @@ def open_page(broker, page, token=None):
     return browser
 
 
+def press(browser, key):
+    """Tab, Enter or Escape, as from a keyboard."""
+    code = {"Tab": 9, "Enter": 13, "Escape": 27}[key]
+    for kind in "keyDown", "keyUp":
+        browser.call("Input.dispatchKeyEvent", type=kind, key=key, windowsVirtualKeyCode=code,
+                     text="\r" if key == "Enter" else "")
+
+
+def press_copy(browser, selector, text):
+    """Presses a button as on a page without HTTPS, which lacks navigator.clipboard unless it is on localhost."""
+    browser.evaluate("Object.defineProperty(navigator, 'clipboard', {}), 0")
+    browser.act(selector, text, "e.focus()")
+    press(browser, "Enter")
+
+
+def paste(browser, selector):
+    """Returns what the input holds afterwards."""
+    browser.act(selector, "", "e.select()")
+    browser.call("Input.dispatchKeyEvent", type="keyDown", commands=["paste"])
+    return browser.evaluate("document.activeElement.value")
+
+
 def look(browser, name):
     """No text has become an element, no script has failed, and the page is not wider than a desk or a phone."""
     assert browser.evaluate("document.querySelectorAll('img').length") == 0

@@ -14,7 +14,7 @@ from lib import packet as p
 from lib.accounts import add, add_operator, change
 from lib.browser import DESK
 from lib.cluster import await_map, free_port
-from lib.console import get_browser, given, look, open_page
+from lib.console import get_browser, given, look, open_page, paste, press_copy
 from lib.control import ask
 from lib.daemon import Daemon
 from lib.exports import Hook
@@ -749,11 +749,14 @@ def a_generated_password_is_shown_until_its_dialog_is_closed(broker):
         browser.submit("dialog", **values)
         browser.lists("dialog h2", ["The password of lamp"])
         password, = browser.texts("dialog code")
+        press_copy(browser, "dialog button", "Copy")
+        browser.sees("dialog .note", "Copied")
         look(browser, "generated-password")
         broker.client("c", username="lamp", password=password).disconnect()
         browser.click("dialog button", "Done")
         wait_until(lambda: password not in browser.evaluate("document.body.textContent"), 60)
-        assert password not in broker.log()
+        assert password not in broker.log() and paste(browser, ".heading input") == password
+        browser.fill(".heading input", "")
     change(broker, "user-console", user="lamp", rights="change")
     change(broker, "user-passwd", user="lamp", password=PASSWORD)
     browser.leave()

@@ -7,7 +7,7 @@ import re
 
 from lib import packet as p
 from lib.accounts import add_operator, change
-from lib.console import given, look, open_page
+from lib.console import given, look, open_page, paste, press, press_copy
 from lib.tap import run, test, within
 from lib.wait import wait_until
 from lib.web import log_in
@@ -90,6 +90,90 @@ def rows_stand_still_under_the_pointer_and_a_frozen_broker_is_not_live(broker):
 
 @test
 @within(240)
+def rows_stand_still_for_the_keyboard_and_escape_closes_a_message(broker):
+    browser, publisher = watch(broker, "#"), broker.client("p")
+    publisher.published("t", b"meant", 1)
+    browser.sees(".entry", "meant")
+    browser.act(".stream a", "Retained", "e.focus()")
+    press(browser, "Tab")
+    browser.evaluate("performance.now = () => 1e9, 0")      # no time ends this hold
+    publisher.published("t", b"later", 1)
+    assert "paused" in browser.sees(".status", "2 messages")
+    press(browser, "Enter")
+    browser.lists(".topic:focus .payload", ["meant"])
+    publisher.published("t", b"last", 1)
+    browser.sees(".status", "3 messages")
+    look(browser, "stream-keyboard")
+    press(browser, "Escape")
+    browser.lists(".topic", [])
+    assert browser.texts(".entry:focus .value") == ["meant"]
+    browser.act(".stream input", "", "e.focus()")
+    browser.lists(".entry .value", ["last", "later", "meant"])
+
+
+@test
+@within(240)
+def the_tree_and_the_last_messages_have_the_panel_of_the_stream(broker):
+    publisher = broker.client("p")
+    publisher.published("t", b"kept", 1, retain=True)
+    browser = open_page(broker, "Topics")
+    browser.click(".pick", "kept")
+    browser.click(".chip", "Hex")
+    browser.lists(".payload", [b"kept".hex(" ")])
+    for payload in b'{"a":1}', b'{"a":2}', b"\0\xff":
+        publisher.published("t", payload, 1)
+    browser.lists(".payload", ["00 ff", b"kept".hex(" ")])
+    browser.click(".chip", "Text")
+    browser.sees(".payload", "kept")
+    look(browser, "topic-and-retained")
+    browser.click(".topic button", "Clear retained")
+    browser.sees("dialog")
+    press(browser, "Escape")
+    browser.lists("dialog", [])
+    browser.act(".recent button", '{"a":2}', "e.focus()")
+    press(browser, "Enter")
+    browser.lists(".payload", ['{\n  "a": 2\n}'])
+    browser.lists(".changes > *", ["a", "1 → 2"])
+    look(browser, "topic-last-message")
+    press(browser, "Escape")
+    browser.sees(".recent :focus", '{"a":2}')
+    press_copy(browser, ".topic button", "Copy topic")
+    browser.sees(".toast", "Copied")
+    press(browser, "Escape")
+    browser.lists(".topic", [])
+    assert paste(browser, ".heading input") == "t"
+
+
+@test
+@within(240)
+def the_stream_of_a_filter_links_to_its_retained_messages(broker):
+    publisher, topics = broker.client("p"), ["a/%d/x" % i for i in range(60)] + ["a/%s/x" % HTML]
+    for topic in topics + ["a/1/y", "b"]:
+        publisher.published(topic, b"kept", 1, retain=True)
+    browser = watch(broker, "a/+/x")
+    browser.click(".stream a", "Retained")
+    browser.sees(".pager", "1–50")
+    found = browser.texts(".pick .name")
+    browser.click(".pager button", "Next")
+    browser.sees(".pager", "51–61")
+    assert sorted(found + browser.texts(".pick .name")) == sorted(topics)
+    browser.click(".pick")
+    browser.lists(".payload", ["kept"])
+    assert not any(browser.texts(".pick .rate"))
+    look(browser, "stream-retained")
+    browser.click(".note a", "Watch new messages")
+    browser.sees(".status .pill", "live")
+    browser.fill(".heading input", "$share/g/%s/#" % HTML)
+    browser.until(lambda: "share" in browser.evaluate("location.hash"), "the new filter")
+    browser.click(".stream a", "Retained")
+    browser.sees(".tree", "There are none")
+    browser.lists(".note code", [HTML + "/#"])
+    browser.click(".heading button", "Show the tree")
+    browser.lists(".pick .name", ["$SYS", "a", "b"])
+
+
+@test
+@within(240)
 def the_list_is_paused_searched_copied_and_downloaded(broker):
     browser, publisher = open_page(broker, "Overview"), broker.client("p")
     browser.evaluate("location.hash = '#/topics?filter=+/b/#'")
@@ -112,14 +196,10 @@ def the_list_is_paused_searched_copied_and_downloaded(broker):
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert [(line["client"], line["value"]) for line in lines] == [("p", "one (1)"), ("p", "ONE (again)")]
 
-    # A page that is neither on localhost nor has HTTPS lacks navigator.clipboard.
-    browser.evaluate("Object.defineProperty(navigator, 'clipboard', {}), 0")
     browser.click(".entry")
-    browser.call("Runtime.evaluate", expression="document.querySelector('.topic footer button').click()",
-                 userGesture=True)
+    press_copy(browser, ".topic button", "Copy payload")
     browser.sees(".toast", "Copied")
-    browser.act(".stream input", "", "e.select()")
-    browser.call("Input.dispatchKeyEvent", type="keyDown", commands=["paste"])
+    assert paste(browser, ".stream input") == "ONE (again)"
     browser.lists(".entry .value", ["ONE (again)"])
     browser.click(".stream button", "Clear")
     browser.lists(".entry", [])

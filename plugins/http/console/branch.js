@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* branch.js - one open level of the tree of topics: a page of its retained messages, merged with its live traffic */
 import {ask, may} from './api.js';
-import {sum} from './format.js';
+import {by, sum} from './format.js';
 import {Paging} from './paging.js';
 
 /* Retained messages are counted by visiting them, so they are asked for seldom. What changes comes as traffic. */
@@ -45,12 +45,12 @@ export class Branch {
 			child.forget_retained();
 	}
 
-	async ask_retained(values) {
+	async ask_retained(command, values) {
 		const started = performance.now();
-		if (this.stored && this.stored.after === values.after && started < this.stored.until)
+		if (this.stored && this.stored.after === this.paging.after && started < this.stored.until)
 			return this.stored.answer;
-		const stored = this.stored = {after: values.after, until: 0};
-		stored.answer = await ask('topics', values);
+		const stored = this.stored = {after: this.paging.after, until: 0};
+		stored.answer = await ask(command, values);
 		stored.until = performance.now() + Math.max(RETAINED_MS, RETAINED_PAUSE * (performance.now() - started));
 		return stored.answer;
 	}
@@ -58,7 +58,7 @@ export class Branch {
 	/* Also updates the open children that are on the page. */
 	async update() {
 		const values = {branch: this.topic, text: this.text, after: this.paging.after, count: this.paging.count, values: may('payloads')};
-		const live = await ask('traffic', values), stored = await this.ask_retained(values);
+		const live = await ask('traffic', values), stored = await this.ask_retained('topics', values);
 		const topics = new Map();
 		for (const line of [...stored.of('topic'), ...live.of('traffic')])
 			topics.set(line.topic, [...topics.get(line.topic) || [], line]);
@@ -81,5 +81,16 @@ export class Branch {
 			branch.toggle(topic.slice(0, end));
 			branch = branch.open.get(topic.slice(0, end));
 		}
+	}
+}
+
+/* The retained messages that match the filter in `text`. The command has no pages, so each request begins with the first message. */
+export class RetainedList extends Branch {
+	async update() {
+		const first = this.paging.keys.length * this.paging.count;
+		const answer = await this.ask_retained('retained', {filter: this.text, limit: first + this.paging.count + 1, values: may('payloads')});
+		this.answers = [answer];
+		this.page = this.paging.cut(answer.of('retained').slice(first).map((line) => ({topic: line.topic, retained: line, per_minute: 0})), (row) => row.topic);
+		this.page.rows.sort(by('topic'));
 	}
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* dialogs.js - asks before a change, and says afterwards what has happened */
 import {h} from './dom.js';
-import {button, form} from './parts.js';
+import {button, form, note} from './parts.js';
 import {explain} from './remedy.js';
 
 const TOAST_MS = 6000;
@@ -13,11 +13,25 @@ export function toast(level, text) {
 		setTimeout(() => element.remove(), TOAST_MS);
 }
 
+/* tell(level, text) shows the result. navigator.clipboard exists only with HTTPS or on localhost. */
+export async function copy(text, tell = toast) {
+	const on_copy = (event) => (event.clipboardData.setData('text/plain', text), event.preventDefault());
+	document.addEventListener('copy', on_copy);
+	const is_done = document.execCommand('copy');
+	document.removeEventListener('copy', on_copy);
+	if (is_done || await navigator.clipboard?.writeText(text).then(() => true, () => false))
+		tell('good', 'Copied.');
+	else
+		tell('warn', 'The browser does not allow copying. Select the text instead.');
+}
+
 /* The secret leaves the page when the dialog is closed. */
 export function show_secret(title, secret) {
+	/* A toast would lie behind the dialog. */
+	const result = h('div', {role: 'status'}), tell = (level, text) => result.replaceChildren(note(level, text));
 	const dialog = h('dialog.card', {onclose: () => dialog.remove()}, form('stack', () => dialog.close(),
-		h('h2.name', title), h('p.soft', 'Copy it now. It cannot be shown again.'), h('p', h('code', secret)),
-		h('footer', h('button.primary', 'Done'))));
+		h('h2.name', title), h('p.soft', 'Copy it now. It cannot be shown again.'), h('div.secret', h('code', secret), result),
+		h('footer', button('Copy', () => copy(secret, tell)), h('button.primary', 'Done'))));
 	document.body.append(dialog);
 	dialog.showModal();
 }

@@ -1,28 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message.js - one message of the live list: its payload, its properties, and what has changed */
+/* message.js - the panel beside the tree or the stream, and a message in it: its payload, its properties, and what has changed */
 import {may} from './api.js';
-import {toast} from './dialogs.js';
+import {copy} from './dialogs.js';
 import {difference} from './difference.js';
 import {h, patch} from './dom.js';
-import {bytes, clock} from './format.js';
+import {ago, bytes, clock} from './format.js';
 import {is_cut} from './message_log.js';
 import {button, client_link, facts, note} from './parts.js';
-import {as_hex, as_text, hex, indent, is_json} from './payload.js';
+import {as_hex, as_text, has_value, hex, indent, is_json} from './payload.js';
 import {publish_again} from './publish.js';
 
 const FORMS = {JSON: (message) => indent(message.value), Text: as_text, Hex: as_hex};
 
-/* navigator.clipboard exists only with HTTPS or on localhost. */
-async function copy(text) {
-	const on_copy = (event) => (event.clipboardData.setData('text/plain', text), event.preventDefault());
-	document.addEventListener('copy', on_copy);
-	const is_done = document.execCommand('copy');
-	document.removeEventListener('copy', on_copy);
-	if (is_done || await navigator.clipboard?.writeText(text).then(() => true, () => false))
-		toast('good', 'Copied.');
-	else
-		toast('warn', 'The browser does not allow copying. Select the text instead.');
-}
+/* The first one is shown until another is chosen. */
+const forms_of = (message) => is_json(message) ? ['JSON', 'Text', 'Hex'] : 'value' in message ? ['Text', 'Hex'] : ['Hex', 'Text'];
 
 function draw_properties(message) {
 	const pairs = [
@@ -33,26 +24,65 @@ function draw_properties(message) {
 	return [list('Properties', pairs), list('User Properties', message.user_properties?.split(',').map((pair) => pair.split('=').map(decodeURIComponent)))];
 }
 
-/* `previous` is the message before it with the same topic, if the list has one. `has_gaps`: the list lacks some messages. */
-export function show_message(message, previous, has_gaps, on_close) {
-	const names = Object.keys(FORMS).filter((name) => name !== 'JSON' || is_json(message)), body = h('div');
-	let form;
-	function draw_payload(name) {
-		form = name;
-		patch(body, h('div.chips', names.map((one) => h('button.chip', {'aria-pressed': String(one === name), onclick: () => draw_payload(one)}, one))),
-			h('pre.payload', {tabindex: 0, key: name}, FORMS[name](message)));
-	}
-	draw_payload('value' in message ? names[0] : 'Hex');
-	return h('article.card.topic', h('header', h('h2.name.code', message.topic), button('Close', on_close, 'small')), h('div.stack',
-		facts({Time: clock(message.at_ms), [message.will ? 'Will of' : 'Client']: message.client ? client_link(message.client) : 'the broker', User: message.user,
-			Node: message.node, QoS: String(message.qos), Retain: message.retain ? 'yes' : 'no', Size: bytes(message.payload_bytes)}),
+function draw_payload(message, form, view) {
+	if (!message.payload_bytes)
+		return h('p.soft', 'The message is empty.');
+	if (!has_value(message))
+		return h('p.soft', 'Values are hidden: they need the right “payloads”.');
+	const pick = (name) => () => {
+		view.form = name;
+		view.redraw();
+	};
+	return h('div', h('div.chips', forms_of(message).map((name) => h('button.chip', {'aria-pressed': String(name === form), onclick: pick(name)}, name))),
+		h('pre.payload.' + (form === 'JSON' && !isNaN(message.value) ? 'large' : ''), {tabindex: 0, key: form}, FORMS[form](message)),
+		!('value' in message) && h('small.soft', 'Not text.'));
+}
+
+/*
+ * Only a message of the stream (type "message") has a client and properties. `view` keeps the `form` that was chosen for
+ * the payload, and has redraw(). `more` are further facts, and `changes` stand below the payload.
+ */
+export function draw_message(message, view, more, changes) {
+	const forms = forms_of(message), form = forms.includes(view.form) ? view.form : forms[0];
+	const time = message.ago_s == null ? {Time: clock(message.at_ms)} : {[message.retain ? 'Retained' : 'Published']: ago(message.ago_s)};
+	const origin = message.type === 'message' && {[message.will ? 'Will of' : 'Client']: message.client ? client_link(message.client) : 'the broker',
+		User: message.user, Retain: message.retain ? 'yes' : 'no'};
+	return [facts({...time, ...origin, QoS: String(message.qos), Size: bytes(message.payload_bytes), ...more, Node: message.node}),
 		message.value_is_cut && note('warn', 'This is only the beginning of the payload.'),
 		message.header_is_cut && note('warn', 'Its topic, the names of its client or its properties are too long to be shown in full.'),
-		message.payload_bytes ? body : h('p.soft', 'The message is empty.'),
-		previous ? [h('h3', 'Changes ', h('span.soft', 'since ' + clock(previous.at_ms))), difference(previous, message),
-			has_gaps && h('small.soft', 'The list may lack messages between these two.')] : h('small.soft', 'The list has no earlier message of this topic.'),
-		draw_properties(message),
-		h('footer', button('Copy payload', () => copy(form === 'Hex' ? as_hex(message) : as_text(message)), 'small'),
+		draw_payload(message, form, view), changes, draw_properties(message),
+		has_value(message) && h('footer', button('Copy payload', () => copy(form === 'Hex' ? as_hex(message) : as_text(message)), 'small'),
 			button('Copy topic', () => copy(message.topic), 'small'),
-			may('change') && !is_cut(message) && button('Publish', () => publish_again(message), 'small'))));
+			may('change') && !is_cut(message) && button('Publish again', () => publish_again(message), 'small'))];
+}
+
+/* If a button opens the panel by the keyboard, it gets the focus back when the panel is closed. */
+export function panel(topic, body, on_close) {
+	/** @type {HTMLElement} */
+	const opener = document.querySelector('button:focus-visible');
+	function close() {
+		on_close();
+		opener?.focus();
+	}
+	return h('article.card.topic', {tabindex: -1}, h('header', h('h2.name.code', topic), button('Close', close, 'small.close')), body);
+}
+
+/* Escape closes the visible panel, unless it is meant for a dialog or clears a search. */
+export function close_on_escape({key, target}) {
+	/** @type {HTMLElement} */
+	const close = document.querySelector('.topic:not([hidden]) .close');
+	if (key === 'Escape' && !target.value && !document.querySelector('dialog'))
+		close?.click();
+}
+
+/* A panel for a message of a list. `previous` is the one before it with the same topic, if any. `has_gaps`: the list lacks some messages. */
+export function show_message(message, previous, has_gaps, on_close) {
+	const changes = () => previous ? [h('h3', 'Changes ', h('span.soft', 'since ' + clock(previous.at_ms))), difference(previous, message),
+		has_gaps && h('small.soft', 'The list may lack messages between these two.')] : h('small.soft', 'The list has no earlier message of this topic.');
+	const body = h('div.stack'), card = panel(message.topic, body, on_close);
+	const view = {redraw: () => patch(body, draw_message(message, view, null, has_value(message) && changes()))};
+	view.redraw();
+	if (document.querySelector('button:focus-visible'))
+		queueMicrotask(() => card.focus({preventScroll: true}));
+	return card;
 }

@@ -3,7 +3,6 @@
 import {h} from './dom.js';
 import {bytes} from './format.js';
 
-const HEX_BYTES = 512;
 const PREVIEW_CHARACTERS = 200;
 const MAX_INDENT = 20;
 const MAX_SERIES = 12;
@@ -52,18 +51,6 @@ export function preview(line) {
 	if (!line.payload_bytes || !has_value(line))
 		return h('i', line.payload_bytes ? bytes(line.payload_bytes) : 'empty');
 	return line.value?.slice(0, PREVIEW_CHARACTERS) ?? hex(line.value_base64, 24);
-}
-
-export function payload(line) {
-	if (!line.payload_bytes)
-		return h('p.soft', 'The message is empty.');
-	if (!has_value(line))
-		return h('p.soft', 'Values are hidden: they need the right “payloads”.');
-	const is_text = 'value' in line, value = is_text ? parse(line) : undefined;
-	const is_cut = line.value_is_cut || (!is_text && line.payload_bytes > HEX_BYTES);
-	return [h('pre.payload.' + (typeof value === 'number' ? 'large' : ''), {tabindex: 0},
-		!is_text ? hex(line.value_base64, HEX_BYTES) : value instanceof Object ? indent(line.value) : line.value),
-	(is_cut || !is_text) && h('small.soft', is_text ? '' : 'Not text. ', is_cut && 'This is the beginning of ' + bytes(line.payload_bytes) + '.')];
 }
 
 /* The numbers in a payload by their paths, such as "air.humidity". A plain number has the path "". */

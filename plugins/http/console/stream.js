@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stream.js - the live list of messages on the page Topics */
-import {describe} from './api.js';
+import {describe, link} from './api.js';
 import {h, patch} from './dom.js';
 import {clock, count, number} from './format.js';
 import {show_message} from './message.js';
@@ -45,12 +45,14 @@ export function show_stream(filter, signal) {
 	const notes = h('div'), status = h('p.status'), list = h('div'), side = h('div.side');
 	/* While the list is paused or held, it keeps `shown`, and the log goes on. */
 	let shown = [], is_paused = false, held_until = 0, pattern = null, chosen = null, first = 0, timer = null;
+	let uses_keyboard = false;
 	const get_found = () => shown.filter(({topic, client, value}) => !pattern || [topic, client, value].some((text) => pattern.test(text ?? '')));
 
 	function draw() {
 		if (log.state === 'forbidden')
 			return root.replaceChildren(note('idle', 'Watching messages needs the right “payloads”.'));
-		const is_held = !is_paused && performance.now() < held_until;
+		const has_focus = uses_keyboard && (list.contains(document.activeElement) || side.contains(document.activeElement));
+		const is_held = !is_paused && (has_focus || performance.now() < held_until);
 		if (is_held)
 			draw_soon();
 		else if (!is_paused)
@@ -59,10 +61,11 @@ export function show_stream(filter, signal) {
 		pause.textContent = is_paused ? 'Resume' : 'Pause';
 		split.hidden = log.state === 'refused' && !log.n_received;
 		patch(notes, [...new Set([...log.errors.values()].map((line) => line.code || state !== 'refused' ? describe(line) : line.error))].map((text) => note('bad', text)));
-		patch(status, pill(STATES[state], state), ' ', h('small.soft', pattern && `${number(found.length)} found · `, summarize(log)));
+		patch(status, pill(STATES[state], state), ' ', h('small.soft', is_held && has_focus && 'until the focus leaves the list · ',
+			pattern && `${number(found.length)} found · `, summarize(log)));
 		patch(list, h('ul.entries', found.slice(first, first + PAGE_ROWS).map((one) => draw_row(one, one === chosen, () => choose(one)))),
 			!found.length && empty(pattern ? 'No message in the list has this text.' :
-				'Waiting for messages. Those that were retained earlier are in the tree, and denied ones on the Overview.'),
+				'Waiting for messages. Those that were retained earlier are under “Retained”, and denied ones on the Overview.'),
 			found.length > PAGE_ROWS && h('div.pager', h('span.soft', `From ${number(first + 1)} of ${number(found.length)}`),
 				first > 0 && button('Newer', () => turn_page(-1), 'small'), first + PAGE_ROWS < found.length && button('Older', () => turn_page(1), 'small')));
 	}
@@ -84,7 +87,8 @@ export function show_stream(filter, signal) {
 		split.classList.toggle('in-front', Boolean(message));
 		side.replaceChildren(message ? show_message(message, previous, log.n_left_out + log.n_interruptions > 0, () => choose(null)) :
 			h('div.card.hint', empty('Choose a message to see all of it.')));
-		draw();
+		/* A closed panel first returns the focus to its row, which holds the list. */
+		queueMicrotask(draw);
 	}
 	/* Returns a handler that makes a change, and shows the first page. */
 	const from_top = (change) => (value) => {
@@ -95,10 +99,13 @@ export function show_stream(filter, signal) {
 	const pause = button('Pause', from_top(() => is_paused = !is_paused));
 	const split = h('div.split', h('div.card.tree.stream', h('div.tools',
 		search('Search the list', null, from_top((text) => pattern = text && new RegExp(text.replace(/[^\w\s]/g, '\\$&'), 'i'))),
-		pause, button('Clear', from_top(() => (log.clear(), shown = []))), button('Download', () => download(get_found()))), status, list), side);
+		pause, button('Clear', from_top(() => (log.clear(), shown = []))), button('Download', () => download(get_found())),
+		h('a.button', {href: link('topics', {filter: filter.replace(/^\$share\/[^/]*\//, ''), retained: true})}, 'Retained')), status, list), side);
 	const root = h('div', notes, split);
 	list.onpointermove = list.onpointerdown = () => void (held_until = shown.length && performance.now() + HOLD_MS);
 	list.onmouseleave = () => held_until = 0;
+	split.addEventListener('focusin', ({target}) => uses_keyboard = target.matches(':focus-visible'));
+	split.onpointerdown = () => void (uses_keyboard = false);
 	log.run(signal, draw_soon);
 	choose(null);
 	return root;

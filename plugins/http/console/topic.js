@@ -5,9 +5,10 @@ import {merge_traffic} from './branch.js';
 import {chart} from './chart.js';
 import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
-import {ago, by, bytes, clock, count, duration, number, rate} from './format.js';
-import {button, client_link, errors, facts, field} from './parts.js';
-import {numbers, payload, preview} from './payload.js';
+import {by, clock, count, duration, number, rate} from './format.js';
+import {draw_message, panel, show_message} from './message.js';
+import {button, client_link, errors, field} from './parts.js';
+import {numbers, preview} from './payload.js';
 import {poll} from './poll.js';
 import {explain} from './remedy.js';
 
@@ -24,7 +25,7 @@ function ask_to_clear(topic, has_own, then) {
 		done: (answer) => count(answer.of('retained').length, 'retained message') + ' cleared.'});
 }
 
-function draw_chart(view, redraw) {
+function draw_chart(view) {
 	const paths = [...view.samples.at(-1)?.numbers.keys() || []];
 	if (!paths.length)
 		return null;
@@ -33,7 +34,7 @@ function draw_chart(view, redraw) {
 	const least = Math.min(...values), most = Math.max(...values), span_ms = samples.at(-1).at_ms - samples[0].at_ms;
 	const pick = (one) => () => {
 		view.path = one;
-		redraw();
+		view.redraw();
 	};
 	return h('div.series',
 		paths[0] !== '' && h('div.chips', paths.map((one) => h('button.chip', {'aria-pressed': String(one === path), onclick: pick(one)}, one))),
@@ -43,8 +44,9 @@ function draw_chart(view, redraw) {
 			h('small.soft', 'A chart begins with the next message.'));
 }
 
-const draw_recent = (lines) => lines.length > 1 && [h('h3', 'Last messages'), h('ul.lines.recent', lines.map((line) =>
-	h('li', h('small.soft', clock(line.at_ms).slice(0, 8)), h('span.value', preview(line)), h('small.soft', 'QoS ' + line.qos))))];
+const draw_recent = (lines, open) => lines.length > 1 && [h('h3', 'Last messages'), h('ul.lines.recent', lines.map((line, i) =>
+	h('li', h('button', {onclick: () => open(line, lines[i + 1])},
+		h('small.soft', clock(line.at_ms).slice(0, 8)), h('span.value', preview(line)), h('small.soft', 'QoS ' + line.qos)))))];
 
 function draw_subscribers(answer) {
 	const lines = answer.of('subscription').sort(by('client'));
@@ -55,20 +57,18 @@ function draw_subscribers(answer) {
 		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', explain('There are more; `vibemqctl subscriptions --topic TOPIC` lists all.')))];
 }
 
-function draw(view, {topic, redraw, on_cleared}) {
+function draw(view, {topic, open, on_cleared}) {
 	const {live, retained} = view, last = live || retained;
 	const is_same = retained && last.payload_bytes === retained.payload_bytes && last.value === retained.value &&
 		last.value_base64 === retained.value_base64;
 	return [
 		errors(...view.answers),
-		last ? [facts({[live ? 'Published' : 'Retained']: ago(last.ago_s), QoS: String(last.qos), Size: bytes(last.payload_bytes),
-			Rate: live && rate(live.per_minute), Seen: live && number(live.messages), Node: live?.node}), payload(last)] :
+		last ? draw_message(last, view, live && {Rate: rate(live.per_minute), Seen: number(live.messages)}) :
 			h('p.soft', 'Nothing has been published to this topic itself while you watched.'),
-		draw_chart(view, redraw),
-		retained && live && (is_same ? h('small.soft', 'This message is retained.') :
-			[h('h3', 'Retained ', h('span.soft', ago(retained.ago_s))), payload(retained)]),
+		draw_chart(view),
+		retained && live && (is_same ? h('small.soft', 'This message is retained.') : [h('h3', 'Retained message'), draw_message(retained, view)]),
 		retained?.expires_after_s != null && h('small.soft', 'The retained message expires in ', duration(retained.expires_after_s), '.'),
-		draw_recent(view.recent), view.subscribers && draw_subscribers(view.subscribers),
+		draw_recent(view.recent, open), view.subscribers && draw_subscribers(view.subscribers),
 		h('footer',
 			may('payloads') && h('a.button.small', {href: link('topics', {filter: last ? topic : topic + '/#'})}, 'Watch messages'),
 			may('change') && h('a.button.small', {href: link('publish', {topic})}, 'Publish'),
@@ -79,8 +79,17 @@ function draw(view, {topic, redraw, on_cleared}) {
 }
 
 export function show_topic(topic, signal, on_change, on_close) {
-	const view = {samples: []}, body = h('div.stack.loads');
-	const redraw = () => view.answers && patch(body, draw(view, {topic, redraw, on_cleared}));
+	const body = h('div.stack.loads'), card = panel(topic, body, on_close), root = h('div', card);
+	const redraw = () => view.answers && patch(body, draw(view, {topic, open, on_cleared})), view = {samples: [], redraw};
+	/* One of the last messages covers the topic until it is closed. */
+	function open(line, previous) {
+		root.append(show_message({...line, topic}, previous, false, () => {
+			root.lastChild.remove();
+			card.hidden = false;
+		}));
+		card.hidden = true;
+		root.parentElement.scrollTop = 0;
+	}
 	function on_cleared() {
 		update();
 		on_change();
@@ -91,7 +100,7 @@ export function show_topic(topic, signal, on_change, on_close) {
 			ask('recent', {topic, values})]);
 		view.recent = view.answers[2].of('recent').sort((a, b) => b.at_ms - a.at_ms).slice(0, MAX_RECENT);
 		view.live = merge_traffic(view.answers[0].of('traffic'));
-		view.retained = view.answers[1].of('retained')[0];
+		view.retained = view.answers[1].of('retained').map((line) => ({...line, retain: true, node: null}))[0];
 		const last = view.live || view.retained, messages = view.live?.messages || 0;
 		if (last && messages !== view.samples.at(-1)?.messages)
 			view.samples = [...view.samples.slice(1 - MAX_SAMPLES), {messages, at_ms: performance.now(), numbers: numbers(last)}];
@@ -101,5 +110,5 @@ export function show_topic(topic, signal, on_change, on_close) {
 		view.subscribers = await ask('subscriptions', {topic, limit: MAX_SUBSCRIBERS + 1});
 		redraw();
 	});
-	return h('article.card.topic', h('header', h('h2.name.code', topic), button('Close', on_close, 'small')), body);
+	return root;
 }

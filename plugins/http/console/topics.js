@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* topics.js - the page with the tree of topics, or with the messages of a filter. Only the branches that are open are asked for. */
 import {link} from './api.js';
-import {Branch} from './branch.js';
+import {Branch, RetainedList} from './branch.js';
 import {h, patch} from './dom.js';
 import {number, rate} from './format.js';
 import {icon} from './icons.js';
+import {close_on_escape} from './message.js';
 import {button, empty, errors, heading, note, search} from './parts.js';
 import {preview} from './payload.js';
 import {poll} from './poll.js';
@@ -45,18 +46,19 @@ function draw(view) {
 	const root = view.found || view.root;
 	if (!root.page)
 		return;
-	patch(view.notes, errors(...root.answers), root.left_out > 0 &&
-		note('warn', explain('Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.')));
+	patch(view.notes, errors(...root.answers), view.filter && note('idle', 'The retained messages that match ', h('code', view.filter), '. ',
+		(root.page.next || root.paging.after) && 'Each page is sorted by itself. ', h('a.link', {href: link('topics', {filter: view.filter})}, 'Watch new messages')),
+	root.left_out > 0 && note('warn', explain('Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.')));
 	patch(view.tree, root.page.rows.length || root.paging.after ? draw_branch(view, root) :
-		empty(root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
+		empty(view.filter ? 'There are none.' : root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
 }
 
-/* Returns the elements of the tree, and a function that searches it. */
-function show_tree(topic, signal) {
+/* Returns the elements of the tree, and a function that searches it. With a `filter`, a list of its retained messages replaces the tree. */
+function show_tree(topic, filter, signal) {
 	const side = h('div.side'), split = h('div.split');
 	let detail = new AbortController();
 	const view = {
-		root: new Branch(), found: null, tree: h('div.card.tree'), notes: h('div'),
+		root: new Branch(), filter, found: filter && new RetainedList(undefined, filter), tree: h('div.card.tree'), notes: h('div'),
 		toggle(branch, topic) {
 			branch.toggle(topic);
 			draw(view);
@@ -65,7 +67,7 @@ function show_tree(topic, signal) {
 		/* On a phone the details cover the tree, so there they only open for a topic with a message. */
 		choose(topic, is_in_front) {
 			view.chosen = topic || undefined;
-			history.replaceState(null, '', link('topics', {topic: view.chosen}));
+			history.replaceState(null, '', link('topics', {topic: view.chosen, filter, retained: Boolean(filter)}));
 			detail.abort();
 			detail = new AbortController();
 			split.classList.toggle('in-front', is_in_front);
@@ -91,31 +93,32 @@ function show_tree(topic, signal) {
 	view.root.reveal(topic || '');
 	view.choose(topic, Boolean(topic));
 	split.append(view.tree, side);
-	return {elements: [view.notes, split], on_search};
+	return {elements: [view.notes, split], on_search, filter};
 }
 
-export function show({topic, filter}, signal) {
+export function show({topic, filter, retained}, signal) {
 	const body = h('div');
 	let shown = new AbortController(), tree = null;
-	/* Shows the messages of a filter, or without one the tree. */
-	function open(filter) {
+	/* Shows the new or the retained messages of a filter, or without one the tree. */
+	function open(filter, is_retained) {
 		shown.abort();
 		shown = new AbortController();
-		tree = filter ? null : show_tree(topic, shown.signal);
+		tree = filter && !is_retained ? null : show_tree(topic, filter, shown.signal);
 		body.replaceChildren(...tree?.elements ?? [show_stream(filter, shown.signal)]);
 		toggle.textContent = filter ? 'Show the tree' : 'Watch all';
-		if (filter)
+		if (!tree)
 			history.replaceState(null, '', link('topics', {filter}));
 	}
 	/* No topic has a wildcard, so a text with one is a filter. */
 	function on_search(text) {
 		const is_filter = /[+#]/.test(text ?? '');
-		if (!signal.aborted && (is_filter || !tree))
+		if (!signal.aborted && (is_filter || !tree || tree.filter))
 			open(is_filter && text);
 		tree?.on_search(text);
 	}
-	const input = search('Find a topic, or watch sensors/#', filter, on_search), toggle = button('', () => on_search(input.value = tree ? '#' : ''));
+	const input = search('Find a topic, or watch sensors/#', filter, on_search), toggle = button('', () => on_search(input.value = tree && !tree.filter ? '#' : ''));
 	signal.addEventListener('abort', () => shown.abort());
-	open(filter);
+	addEventListener('keydown', close_on_escape, {signal});
+	open(filter, Boolean(retained));
 	return [heading('Topics', 'Retained messages, and what is published while you watch.', input, toggle), body];
 }
