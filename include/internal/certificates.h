@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * certificates.h - tells the log, the verdict and the metrics which certificates a plugin presents
+ * certificates.h - tells the log, the verdict and the metrics which certificates a plugin presents,
+ * and changes which ones it accepts
  *
  * `kind` is a word such as "bridge", and `name` tells those of one kind apart. Both are copied.
  *
@@ -18,3 +19,9 @@ VMQ_EXPORT void vmq_certificates_add_file(const char *kind, const char *name, co
 
 /* Call this before adding those of a new configuration. NULL stands for all kinds. */
 VMQ_EXPORT void vmq_certificates_remove(const char *kind);
+
+/*
+ * Lets a VmqTls of vmq_tls_new_for_server() accept a certificate for any host. Its authority and its
+ * dates are still checked. Call this before the first stream uses it.
+ */
+VMQ_EXPORT void vmq_tls_accept_any_host(VmqTls *tls);

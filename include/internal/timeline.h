@@ -13,7 +13,7 @@ typedef enum {
 	VMQ_EVENT_LOSS, /* the subject is the queue, and the count its lost messages */
 	VMQ_EVENT_RELOAD,
 	VMQ_EVENT_CHANGE, /* the subject is the command and who gave it */
-	VMQ_EVENT_LOGIN,  /* a login at the console has failed; the count is 1 */
+	VMQ_EVENT_LOGIN, /* a login at the console has failed (count 1), or refusals of clients begin */
 	VMQ_EVENT_DENIAL, /* denials of messages or subscriptions begin; the subject is the client */
 	VMQ_N_EVENT_KINDS,
 } VmqEventKind;

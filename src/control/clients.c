@@ -2,6 +2,7 @@
 /* clients.c - the commands about clients */
 #include "control/clients.h"
 
+#include "base/clock.h"
 #include "control/commands.h"
 #include "control/groups.h"
 #include "control/paging.h"
@@ -12,6 +13,7 @@
 #include "net/listener.h"
 #include "net/recent.h"
 #include "net/subnet.h"
+#include "net/tls.h"
 #include "session/consumer.h"
 #include "session/rights.h"
 
@@ -326,6 +328,19 @@ put_publishing(VmqAnswer *answer, const SessionInfo *info)
 }
 
 static void
+put_certificate(VmqAnswer *answer, const Certificate *certificate)
+{
+	CertificateText text;
+
+	if (certificate == NULL)
+		return;
+	tls_describe(certificate, &text);
+	vmq_answer_text(answer, "certificate_subject", text.subject);
+	vmq_answer_text(answer, "certificate_issuer", text.issuer);
+	vmq_answer_number(answer, "certificate_expires_s", text.end_s - clock_wall_ms() / 1000);
+}
+
+static void
 put_details(VmqAnswer *answer, const Session *session)
 {
 	const ClientLimits *limits = session_limits(session);
@@ -344,6 +359,7 @@ put_details(VmqAnswer *answer, const Session *session)
 			vmq_answer_text(answer, "held",
 			                "until the HTTP service has confirmed its subscriptions");
 		put_publishing(answer, &info);
+		put_certificate(answer, conn_inspect(info.client).certificate);
 	}
 	vmq_answer_number(answer, "queued_max", session_get_max_queued(session));
 	if (limits->max_publish_rate != 0)

@@ -14,14 +14,34 @@
 /* The most clients that a node lists for each action. */
 #define MAX_CLIENTS 10
 
+/* Logins come last, as they have a table of their own. */
 static int
 most_denied_first(gconstpointer a, gconstpointer b)
 {
 	const DeniedClient *one = a, *other = b;
 
+	if ((one->action == DENIED_LOGIN) != (other->action == DENIED_LOGIN))
+		return one->action == DENIED_LOGIN ? 1 : -1;
 	if (one->n != other->n)
 		return one->n > other->n ? -1 : 1;
 	return (one->last_ms < other->last_ms) - (one->last_ms > other->last_ms);
+}
+
+static void
+put_client(VmqAnswer *answer, const DeniedClient *client)
+{
+	bool is_login = client->action == DENIED_LOGIN;
+
+	vmq_answer_line(answer, is_login ? "refused_login" : "denied");
+	vmq_answer_text(answer, "client", client->id);
+	vmq_answer_text(answer, "mount_point", client->mount);
+	vmq_answer_text(answer, "user", *client->user != '\0' ? client->user : NULL);
+	if (!is_login)
+		vmq_answer_text(answer, "action",
+		                client->action == DENIED_PUBLISH ? "publish" : "subscribe");
+	vmq_answer_number(answer, is_login ? "refusals" : "denials", (int64_t) client->n);
+	vmq_answer_number(answer, "ago_s", (vmq_now_ms() - client->last_ms) / 1000);
+	vmq_answer_text(answer, is_login ? "why" : "topic", client->detail);
 }
 
 static VmqAnswerState
@@ -35,21 +55,14 @@ run_denials(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 	vmq_answer_line(answer, "denials");
 	vmq_answer_number(answer, "messages", (int64_t) totals[DENIED_PUBLISH]);
 	vmq_answer_number(answer, "subscriptions", (int64_t) totals[DENIED_SUBSCRIBE]);
+	if (totals[DENIED_LOGIN] > 0)
+		vmq_answer_number(answer, "logins", (int64_t) totals[DENIED_LOGIN]);
 	g_array_sort(clients, most_denied_first);
 	for (unsigned i = 0; i < clients->len; i++) {
 		const DeniedClient *client = &g_array_index(clients, DeniedClient, i);
 
-		if (n_listed[client->action]++ >= MAX_CLIENTS)
-			continue;
-		vmq_answer_line(answer, "denied");
-		vmq_answer_text(answer, "client", client->id);
-		vmq_answer_text(answer, "mount_point", client->mount);
-		vmq_answer_text(answer, "user", *client->user != '\0' ? client->user : NULL);
-		vmq_answer_text(answer, "action",
-		                client->action == DENIED_PUBLISH ? "publish" : "subscribe");
-		vmq_answer_number(answer, "denials", (int64_t) client->n);
-		vmq_answer_number(answer, "ago_s", (vmq_now_ms() - client->last_ms) / 1000);
-		vmq_answer_text(answer, "topic", client->topic);
+		if (n_listed[client->action]++ < MAX_CLIENTS)
+			put_client(answer, client);
 	}
 	return VMQ_ANSWER_DONE;
 }
@@ -129,7 +142,7 @@ static const VmqArgument arguments[] = {
 
 const VmqCommand denials_commands[] = {
 	{.name = "denials",
-         .help = "lists the clients whose messages or subscriptions were denied lately",
+         .help = "lists the clients whose messages, subscriptions or logins were denied lately",
          .run = run_denials},
 	{.name = "may-subscribe",
          .help = "tells whether a client may read all topics of a filter",

@@ -223,7 +223,14 @@ check_resources(VmqHealth *health)
 			"the broker has no free file descriptors for clients, so new "
 			"connections are refused");
 	for (unsigned i = 0; certificates_get(i, &owner); i++)
-		if (owner.expires_s < 0)
+		if (owner.expires_s < 0 && owner.is_client_ca)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "certificate",
+				"put a root authority that is valid now into the file, and reload",
+				"client_ca of the listener %s has no valid authority, so all "
+				"certificates of clients are refused",
+				owner.name);
+		else if (owner.expires_s < 0)
 			vmq_health_report(
 				health, VMQ_DEGRADED, "certificate",
 				"renew it, and reload; look at every certificate of the chain",

@@ -35,6 +35,8 @@
 	        "Authentications that a plugin did not decide within connect_timeout") \
 	COUNTER(connects, "vibemq_connects_total", "Clients that were connected") \
 	COUNTER(connects_refused, "vibemq_connects_refused_total", "Clients that were refused") \
+	COUNTER(logins_refused, "vibemq_logins_refused_total", \
+	        "Clients refused because of their password, token, certificate or name") \
 	COUNTER(banned, "vibemq_banned_total", "Connections refused or closed because of a ban") \
 	COUNTER(flapping, "vibemq_flapping_total", \
 	        "Times that a client or an address began to connect again and again") \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* denial_stats.c - counts the messages and subscriptions that were denied in the last five minutes */
+/* denial_stats.c - counts the messages, subscriptions and logins that were denied in the last five minutes */
 #include "core/denial_stats.h"
 
 #include "base/quote.h"
@@ -51,8 +51,26 @@ typedef struct {
 	int64_t      milestone_ms;
 } ActionStats;
 
+typedef struct {
+	const char       *things, *verb;
+	const VmqCounter *counter;
+	VmqEventKind      event;
+	unsigned          table;
+} ActionKind;
+
+/* Anybody can be refused a login. Logins have a table of their own, so that they displace no others. */
+#define N_TABLES 2
+
+/* clang-format off */
+static const ActionKind kinds[N_DENIED_ACTIONS] = {
+	[DENIED_PUBLISH]   = {"messages",      "denied",  &core.counters.publishes_denied,  VMQ_EVENT_DENIAL, 0},
+	[DENIED_SUBSCRIBE] = {"subscriptions", "denied",  &core.counters.subscribes_denied, VMQ_EVENT_DENIAL, 0},
+	[DENIED_LOGIN]     = {"logins",        "refused", &core.counters.logins_refused,    VMQ_EVENT_LOGIN,  1},
+};
+/* clang-format on */
+
 static Lock        lock = LOCK_INIT;
-static Entry      *entries[N_SETS * SET_SIZE]; /* Each is allocated at its first use. */
+static Entry      *entries[N_TABLES * N_SETS * SET_SIZE]; /* Each is allocated at its first use. */
 static ActionStats actions[N_DENIED_ACTIONS];
 
 /* Moves the window to the present, adds `n`, and returns the sum. */
@@ -75,7 +93,8 @@ slide(SlidingCount *count, uint32_t n)
 static Entry *
 find_entry(const DeniedClient *client)
 {
-	Entry **set = &entries[(size_t) (vmq_str_hash(client->id) % N_SETS) * SET_SIZE];
+	size_t  number = kinds[client->action].table * N_SETS + vmq_str_hash(client->id) % N_SETS;
+	Entry **set = &entries[number * SET_SIZE];
 	Entry  *least = set[0];
 
 	for (unsigned i = 0; i < SET_SIZE; i++) {
@@ -111,31 +130,38 @@ reach_milestone(ActionStats *stats, uint64_t total, int64_t now_ms)
 	return true;
 }
 
+static void
+append_field(GString *text, const char *name, const char *value)
+{
+	if (*value == '\0')
+		return;
+	g_string_append_printf(text, " %s=", name);
+	quote_value(text, value, strlen(value));
+}
+
 /* `milestone` is 0 for the first denial of a client. */
 static void
 add_event(const DeniedClient *client, uint64_t milestone)
 {
-	bool        is_publish = client->action == DENIED_PUBLISH;
-	const char *fields[][2] = {{"client", client->id},
-	                           {"user", client->user},
-	                           {is_publish ? "topic" : "filter", client->topic}};
+	const ActionKind *kind = &kinds[client->action];
 	g_autoptr(GString) text = g_string_new(NULL);
-	const char *what = is_publish ? "messages" : "subscriptions";
 
 	if (milestone > 0)
-		g_string_printf(text,
-		                "%" G_GUINT64_FORMAT
-		                " %s were denied within five minutes, the last with",
-		                milestone, what);
+		g_string_printf(
+			text, "%" G_GUINT64_FORMAT " %s were %s within five minutes, the last with",
+			milestone, kind->things, kind->verb);
 	else
-		g_string_printf(text, "%s are being denied, beginning with", what);
-	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++) {
-		if (*fields[i][1] == '\0')
-			continue;
-		g_string_append_printf(text, " %s=", fields[i][0]);
-		quote_value(text, fields[i][1], strlen(fields[i][1]));
+		g_string_printf(text, "%s are being %s, beginning with", kind->things, kind->verb);
+	append_field(text, "client", client->id);
+	if (client->action == DENIED_LOGIN) {
+		/* The timeline is stored, and a refused user name may be a misplaced password. */
+		g_string_append_printf(text, ": %s", client->detail);
+	} else {
+		append_field(text, "user", client->user);
+		append_field(text, client->action == DENIED_PUBLISH ? "topic" : "filter",
+		             client->detail);
 	}
-	vmq_timeline_add(VMQ_EVENT_DENIAL, VMQ_LOG_WARN, client->id, 0, "%s", text->str);
+	vmq_timeline_add(kind->event, VMQ_LOG_WARN, client->id, 0, "%s", text->str);
 }
 
 /* `zeroed` is one of the texts of a new DeniedClient. */
@@ -146,7 +172,7 @@ copy_text(char *zeroed, VmqBytes text)
 }
 
 void
-denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes topic)
+denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes detail)
 {
 	int64_t      now_ms = vmq_now_ms();
 	DeniedClient denied = {.action = action, .last_ms = now_ms, .mount = client->mount};
@@ -154,10 +180,8 @@ denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes topic)
 
 	copy_text(denied.id, vmq_bytes(client->id));
 	copy_text(denied.user, vmq_bytes(client->username != NULL ? client->username : ""));
-	copy_text(denied.topic, topic);
-	vmq_counter_add(action == DENIED_PUBLISH ? core.counters.publishes_denied
-	                                         : core.counters.subscribes_denied,
-	                1);
+	copy_text(denied.detail, detail);
+	vmq_counter_add(*kinds[action].counter, 1);
 	lock_take(&lock);
 
 	Entry *entry = find_entry(&denied);

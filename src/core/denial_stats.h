@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * denial_stats.h - counts the messages and subscriptions that were denied in the last five minutes
+ * denial_stats.h - counts the messages, subscriptions and logins that were denied in the last five minutes
  *
  * The totals are exact. The table of clients has a fixed size, and forgets first those with the
  * fewest denials. The timeline notes when denials begin, but the verdict ignores them, because any
@@ -13,7 +13,7 @@
 #include <vibemq/client.h>
 #include <vibemq/types.h>
 
-typedef enum { DENIED_PUBLISH, DENIED_SUBSCRIBE, N_DENIED_ACTIONS } DeniedAction;
+typedef enum { DENIED_PUBLISH, DENIED_SUBSCRIBE, DENIED_LOGIN, N_DENIED_ACTIONS } DeniedAction;
 
 /* Longer texts are cut. */
 #define DENIED_TEXT_BYTES 255
@@ -26,11 +26,11 @@ typedef struct {
 	char         id[DENIED_TEXT_BYTES + 1];
 
 	/* Those of the last denial. The user name of an anonymous client is empty. */
-	char user[DENIED_TEXT_BYTES + 1], topic[DENIED_TEXT_BYTES + 1];
+	char user[DENIED_TEXT_BYTES + 1], detail[DENIED_TEXT_BYTES + 1];
 } DeniedClient;
 
-/* `topic` is a topic or filter without the client's mount point. */
-void denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes topic);
+/* `detail` is a topic or filter without the client's mount point, or why a login was refused. */
+void denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes detail);
 
 /* Returns a new array of DeniedClient in no order, and sets the total of each action. */
 GArray *denial_stats_list(uint64_t totals[N_DENIED_ACTIONS]);

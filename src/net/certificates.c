@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* certificates.c - when the certificates expire that listeners and plugins present */
+/* certificates.c - when the certificates expire that listeners and plugins present or trust */
 #include "net/certificates.h"
 
 #include "base/clock.h"
@@ -12,12 +12,13 @@
 #define WARNING_S (14 * DAY_S)
 #define REREAD_MS 60000 /* only a file that expires within WARNING_S is read again */
 
-typedef enum { VALID, SPARE_EXPIRES, SPARE_EXPIRED, EXPIRES, EXPIRED } State;
+typedef enum { VALID, SPARE_EXPIRES, SPARE_EXPIRED, EXPIRES, EXPIRED, NOT_YET_VALID } State;
 
 typedef struct {
 	char     *kind, *name;
 	char     *path; /* NULL: only a reload renews it */
 	TlsExpiry expiry;
+	bool      is_client_ca;
 	State     logged;
 	int64_t   logged_ms, read_ms;
 } Owner;
@@ -35,6 +36,8 @@ get_state(TlsExpiry expiry)
 {
 	int64_t needed_s = get_left_s(expiry.needed_s), any_s = get_left_s(expiry.any_s);
 
+	if (get_left_s(expiry.start_s) > 0)
+		return NOT_YET_VALID;
 	if (needed_s < WARNING_S)
 		return needed_s < 0 ? EXPIRED : EXPIRES;
 	return any_s < 0 ? SPARE_EXPIRED : any_s < WARNING_S ? SPARE_EXPIRES : VALID;
@@ -46,13 +49,21 @@ log_state(Owner *owner)
 	State       state = get_state(owner->expiry);
 	int64_t     left_s = get_left_s(owner->expiry.needed_s);
 	bool        is_listener = g_str_equal(owner->kind, CERTIFICATE_OF_LISTENER);
-	const char *what = is_listener ? "a certificate or the crl" : "a certificate";
+	const char *what = owner->is_client_ca ? "the last authority in client_ca"
+	                   : is_listener       ? "a certificate or the crl"
+	                                       : "a certificate";
 
 	if (state == owner->logged && vmq_now_ms() - owner->logged_ms < DAY_S * INT64_C(1000))
 		return;
 	owner->logged = state;
 	owner->logged_ms = vmq_now_ms();
-	if (state == EXPIRED)
+	if (state == NOT_YET_VALID)
+		vmq_error(
+			owner->kind,
+			"%s: client_ca has no root authority that is valid now, so clients cannot "
+			"connect: add the root and send SIGHUP, or correct the clock",
+			owner->name);
+	else if (state == EXPIRED)
 		vmq_error(owner->kind, "%s: %s has expired, so %s: renew it and send SIGHUP",
 		          owner->name, what,
 		          is_listener ? "clients cannot connect" : "new connections fail");
@@ -68,10 +79,10 @@ log_state(Owner *owner)
 }
 
 static void
-add(const char *kind, const char *name, const char *path, TlsExpiry expiry)
+add(const char *kind, const char *name, const char *path, TlsExpiry expiry, bool is_client_ca)
 {
-	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path), expiry,
-	               .read_ms = vmq_now_ms()};
+	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path),
+	               expiry,         is_client_ca,   .read_ms = vmq_now_ms()};
 
 	log_state(&owner);
 	owners = g_slist_append(owners, g_memdup2(&owner, sizeof(owner)));
@@ -81,7 +92,9 @@ void
 vmq_certificates_add(const char *kind, const char *name, const VmqTls *tls)
 {
 	if (tls != NULL && tls->expiry.needed_s != INT64_MAX)
-		add(kind, name, NULL, tls->expiry);
+		add(kind, name, NULL, tls->expiry, false);
+	if (tls != NULL && tls->client_ca.needed_s != INT64_MAX)
+		add(kind, name, NULL, tls->client_ca, true);
 }
 
 /* The owner reports a file that cannot be used, when it connects. */
@@ -91,7 +104,7 @@ vmq_certificates_add_file(const char *kind, const char *name, const char *path)
 	TlsExpiry expiry;
 
 	if (path != NULL && tls_expiry_read_file(path, &expiry))
-		add(kind, name, path, expiry);
+		add(kind, name, path, expiry, false);
 }
 
 void
@@ -118,7 +131,8 @@ certificates_get(unsigned i, CertificateInfo *info)
 
 	if (owner != NULL)
 		*info = (CertificateInfo){owner->kind, owner->name,
-		                          get_left_s(owner->expiry.needed_s)};
+		                          tls_expiry_get_left_s(owner->expiry),
+		                          owner->is_client_ca};
 	return owner != NULL;
 }
 

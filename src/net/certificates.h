@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * certificates.h - when the certificates expire that listeners and plugins present
+ * certificates.h - when the certificates expire that listeners and plugins present or trust
  *
  * Threads: control.
  */
@@ -12,7 +12,8 @@
 
 typedef struct {
 	const char *kind, *name;
-	int64_t     expires_s; /* from now; negative when one has expired */
+	int64_t     expires_s;    /* from now; negative when one has expired */
+	bool        is_client_ca; /* it stands for the authorities that a listener trusts */
 } CertificateInfo;
 
 /* The certificates of the owner with the number `i`, counted from 0. False: there are no more. */

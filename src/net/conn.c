@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "core/client.h"
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/retained.h"
@@ -334,6 +335,7 @@ conn_inspect(const VmqClient *client)
 	return (ConnInfo){.is_slowed = pause_is_slowed(conn->rare->watch),
 	                  .paused_by = pause_get_cause(conn->paused, conn->rare->watch),
 	                  .refusals = conn->rare->refusals,
+	                  .certificate = stream_get_certificate(conn->stream),
 	                  .keep_alive_s = conn->keep_alive_s};
 }
 
@@ -602,6 +604,17 @@ last_before_leaving(const Conn *conn)
 	return noted != 0 ? noted : newest;
 }
 
+/* Limits, outages and bans are no mistake in a client's login. */
+static void
+note_refusal(const Conn *conn, VmqReason reason, const char *why)
+{
+	recent_note_refusal(&conn->client, conn->mount, why);
+	if (reason == VMQ_REASON_BAD_USER_NAME_OR_PASSWORD || reason == VMQ_REASON_NOT_AUTHORIZED ||
+	    reason == VMQ_REASON_BAD_AUTHENTICATION_METHOD ||
+	    reason == VMQ_REASON_CLIENT_ID_NOT_VALID)
+		denial_stats_add(DENIED_LOGIN, &conn->client, vmq_bytes(why));
+}
+
 void
 conn_close(Conn *conn, VmqReason reason, const char *why)
 {
@@ -632,7 +645,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		                conn->rare->refusals != NULL ? conn->rare->refusals->n : 0,
 		                outage_is_hidden(conn->outage, &conn->client));
 	else if (conn->client.id != NULL)
-		recent_note_refusal(&conn->client, conn->mount, why);
+		note_refusal(conn, reason, why);
 	if (trace_is_on())
 		conn_trace_closed(conn, why);
 	conn_set_state(conn, CONN_CLOSING);

@@ -13,6 +13,8 @@
  */
 #pragma once
 
+#include "net/stream_certificate.h"
+
 #include <internal/rights_service.h>
 #include <vibemq/client.h>
 #include <vibemq/stream.h>
@@ -29,6 +31,7 @@ typedef struct {
 	bool is_slowed; /* by a rate or a slow receiver, now or within the last second */
 	const char         *paused_by; /* see pause_get_cause(); NULL: nothing */
 	const ConnRefusals *refusals; /* NULL: none; valid until the end of the turn */
+	const Certificate  *certificate; /* NULL: none; valid as long */
 	uint16_t            keep_alive_s;
 } ConnInfo;
 

@@ -3,8 +3,10 @@
 #include "net/layers.h"
 
 #include "core/core.h"
+#include "core/denial_stats.h"
 #include "net/networks.h"
 #include "net/proxy.h"
+#include "net/recent.h"
 #include "net/stream.h"
 #include "net/websocket.h"
 
@@ -39,6 +41,22 @@ check_proxy_identity(const LayerSettings *settings, GError **error)
 	return false;
 }
 
+/* The client has sent no CONNECT, so its subject stands for its identifier. */
+static void
+on_tls_refused(const TlsRefusal *refusal)
+{
+	g_autofree char *id = g_strdup_printf("(%s) %s", refusal->kind, refusal->subject);
+	g_autofree char *subject = g_strdup(refusal->subject);
+	VmqClient client = {.id = id, .username = refusal->user, .address = refusal->address};
+
+	/* The log would escape each "=". */
+	vmq_warn_limited(10000, "tls", "a client is refused: %s: subject=%s address=%s",
+	                 refusal->why, g_strdelimit(subject, "=", ':'), refusal->address);
+	vmq_counter_add(core.counters.connects_refused, 1);
+	recent_note_refusal(&client, NULL, refusal->why);
+	denial_stats_add(DENIED_LOGIN, &client, vmq_bytes(refusal->why));
+}
+
 Layers *
 layers_new(const LayerSettings *settings, GError **error)
 {
@@ -54,6 +72,7 @@ layers_new(const LayerSettings *settings, GError **error)
 		TlsSettings tls = settings->tls;
 
 		tls.certificates = settings->certificates;
+		tls.on_refused = on_tls_refused;
 		tls.records = settings->has_websocket ? TLS_RECORDS_SMALL : TLS_RECORDS_PACKETS;
 		is_good = (layers->tls = tls_context_new(&tls, error)) != NULL;
 	}

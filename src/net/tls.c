@@ -8,8 +8,6 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-#include <vibemq/log.h>
-
 /* The most that is encrypted before it is sent. */
 #define ENCRYPT_AT_ONCE (64 * 1024)
 
@@ -42,6 +40,11 @@ typedef struct {
 	bool        is_complete;    /* the handshake */
 	TlsKey      key;            /* the one that the connecting end uses */
 	char       *user;
+
+	/* What a client has offered. OpenSSL forgets a certificate that it refuses. */
+	X509 *offered;
+	char *offered_key; /* its identity */
+	bool  has_bad_authority;
 } Tls;
 
 /* ---- between OpenSSL and the transport below ---- */
@@ -472,15 +475,52 @@ why_nameless(const Tls *tls)
 	       "is not the most specific part of its subject";
 }
 
-static void
-log_nameless(X509 *cert, const char *why)
+int
+tls_verify_client(X509_STORE_CTX *chain, G_GNUC_UNUSED void *unused)
 {
-	char *subject = X509_NAME_oneline(X509_get_subject_name(cert), NULL, 0);
+	Tls *tls = SSL_get_app_data(
+		X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+	bool is_valid = X509_verify_cert(chain) == 1;
 
-	/* The log would escape each "=". */
-	vmq_warn_limited(10000, "tls", "a client is refused: %s: subject=%s", why,
-	                 subject != NULL ? g_strdelimit(subject, "=", ':') : "");
-	OPENSSL_free(subject);
+	X509_free(tls->offered);
+	tls->offered = X509_STORE_CTX_get0_cert(chain);
+	X509_up_ref(tls->offered);
+	tls->has_bad_authority = !is_valid && X509_STORE_CTX_get_error_depth(chain) > 0;
+	return is_valid;
+}
+
+/* Port scans and health checks offer neither a certificate nor a key. Call this before fail(). */
+static bool
+has_tried_to_log_in(const Tls *tls)
+{
+	return tls->offered != NULL || tls->offered_key != NULL ||
+	       (SSL_get_state(tls->ssl) == TLS_ST_SR_CERT &&
+	        ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_EXCESSIVE_MESSAGE_SIZE);
+}
+
+/* Reports the refusal of a client for the cause in `transport.why`. Returns the handshake's errno. */
+static int
+refuse(const Tls *tls)
+{
+	CertificateText  text = {0};
+	g_autofree char *user = NULL;
+	g_autofree char *why =
+		g_strconcat(tls->has_bad_authority ? "an authority above its certificate: " : "",
+	                    tls->transport.why, NULL);
+	TlsRefusal refusal = {tls->transport.address, why, "certificate", text.subject, NULL};
+
+	if (tls->offered != NULL) {
+		tls_describe(tls->offered, &text);
+		refusal.user = user = tls->context->identity == TLS_IDENTITY_SAN
+		                              ? alternative_name(tls->offered)
+		                              : common_name(tls->offered);
+	} else if (tls->offered_key != NULL) {
+		refusal.kind = "key";
+		refusal.subject = refusal.user = tls->offered_key;
+	}
+	if (tls->context->on_refused != NULL)
+		tls->context->on_refused(&refusal);
+	return EPROTO;
 }
 
 /* They have been verified, and take more memory than an idle connection otherwise. */
@@ -517,6 +557,9 @@ tls_handshake(Transport *transport)
 
 	transport->has_unread = tls->lower->has_unread;
 	transport->wants_room = !is_sent;
+	/* The client may have left before it could be told. */
+	if (error == SSL_ERROR_SSL && has_tried_to_log_in(tls))
+		return fail(tls), refuse(tls);
 	/* A client that has not waited for its ticket may have sent all that it has. */
 	if (!is_sent && errno != EAGAIN && (status != 1 || !SSL_is_server(tls->ssl)))
 		return errno;
@@ -536,9 +579,9 @@ tls_handshake(Transport *transport)
 	if (tls->user == NULL && tls->context->identity != TLS_IDENTITY_NONE &&
 	    SSL_get0_peer_certificate(tls->ssl) != NULL) {
 		transport->why = why_nameless(tls);
-		log_nameless(SSL_get0_peer_certificate(tls->ssl), transport->why);
-		return EPROTO;
+		return refuse(tls);
 	}
+	g_clear_pointer(&tls->offered_key, g_free);
 	forget_authorities(tls->ssl);
 	tls->is_complete = true;
 	transport->wants_room = false;
@@ -581,7 +624,15 @@ tls_close(Transport *transport)
 	buf_free(&tls->encrypted);
 	g_free(tls->key.identity);
 	g_free(tls->user);
+	X509_free(tls->offered);
+	g_free(tls->offered_key);
 	g_free(tls);
+}
+
+static const Certificate *
+tls_get_certificate(const Transport *transport)
+{
+	return SSL_get0_peer_certificate(((const Tls *) transport)->ssl);
 }
 
 static const TransportOps tls_ops = {
@@ -591,6 +642,7 @@ static const TransportOps tls_ops = {
 	.is_at_end = tls_is_at_end,
 	.end = tls_end,
 	.close = tls_close,
+	.get_certificate = tls_get_certificate,
 };
 
 /* ---- pre-shared keys ---- */
@@ -622,7 +674,11 @@ tls_context_has_key(const VmqTls *context, const TlsKey *key)
 static unsigned
 find_key(SSL *ssl, const char *identity, uint8_t *key, unsigned room)
 {
-	return copy_key(SSL_get_app_data(ssl), identity, key, room);
+	Tls *tls = SSL_get_app_data(ssl);
+
+	g_free(tls->offered_key);
+	tls->offered_key = g_utf8_make_valid(identity, -1);
+	return copy_key(tls, identity, key, room);
 }
 
 static unsigned

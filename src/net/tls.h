@@ -33,6 +33,25 @@ typedef struct {
 	const char *cert, *key; /* PEM files; the first has the chain, too */
 } TlsCertificate;
 
+/* A stranger may have chosen the names, so longer ones are cut. */
+#define CERTIFICATE_NAME_BYTES 255
+
+/* The names are UTF-8, like "O=Example,CN=meter17". They are for people, and may be ambiguous. */
+typedef struct {
+	char    subject[CERTIFICATE_NAME_BYTES + 1], issuer[CERTIFICATE_NAME_BYTES + 1];
+	int64_t end_s; /* in Unix time */
+} CertificateText;
+
+void tls_describe(const Certificate *certificate, CertificateText *text);
+
+/* A client whose certificate or pre-shared key was refused. It has chosen the names, and proved none. */
+typedef struct {
+	const char *address, *why;
+	const char *kind;    /* "certificate" or "key" */
+	const char *subject; /* of the certificate, or the identity of the key; may be empty */
+	const char *user;    /* the name that it would have had; NULL: none */
+} TlsRefusal;
+
 /* vibemqd.yaml(5), tls of a listener. NULL: not set. */
 typedef struct {
 	const TlsCertificate *certificates; /* a client gets the first that suits it best */
@@ -45,6 +64,9 @@ typedef struct {
 	bool        ignores_uid;
 	TlsIdentity identity;
 	TlsRecords  records;
+
+	/* Called on the client's worker, but not for one that shows neither. May be NULL. */
+	void (*on_refused)(const TlsRefusal *refusal);
 } TlsSettings;
 
 /* Reads all files. NULL with `error`, which names the file, if one cannot be used. */
@@ -62,7 +84,10 @@ char *tls_doubt_ciphers(const char *list, bool is_1_3);
 
 bool tls_context_has_key(const VmqTls *context, const TlsKey *key);
 
-/* Seconds until the first certificate expires that the other end needs; negative when one has. */
+/*
+ * Returns the seconds until the first certificate expires that the other end needs, or the last
+ * authority of client_ca. The result is negative if that has happened, or no authority is valid yet.
+ */
 int64_t tls_context_expires_s(const VmqTls *context);
 
 /*

@@ -2,6 +2,7 @@
 /* tls_context.c - what the TLS connections of a listener, or of a plugin, have in common */
 #include "net/tls_priv.h"
 
+#include <internal/certificates.h>
 #include <vibemq/log.h>
 
 #include <openssl/err.h>
@@ -66,6 +67,8 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		return true;
 	if (!tls_read_authorities(ssl, "client_ca", settings->client_ca, error))
 		return false;
+	context->client_ca = tls_expiry_of_authorities(store);
+	SSL_CTX_set_cert_verify_callback(ssl, tls_verify_client, NULL);
 	SSL_CTX_set_verify(
 		ssl,
 		SSL_VERIFY_PEER |
@@ -160,7 +163,7 @@ make_context(TlsIdentity identity)
 	context->keys = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                      (GDestroyNotify) g_bytes_unref);
 	context->bio = tls_bio_method();
-	context->expiry = TLS_NO_EXPIRY;
+	context->expiry = context->client_ca = TLS_NO_EXPIRY;
 	context->identity = identity;
 	return context;
 }
@@ -205,6 +208,7 @@ tls_context_new(const TlsSettings *settings, GError **error)
 
 	context->records = settings->records;
 	context->ignores_uid = settings->ignores_uid;
+	context->on_refused = settings->on_refused;
 	ERR_clear_error();
 	for (unsigned i = 0; is_good && i < n; i++) {
 		SSL_CTX *ssl = make_ssl(context, settings);
@@ -306,6 +310,15 @@ vmq_tls_new_for_server(const VmqTlsServer *server, GError **error)
 	return context;
 }
 
+void
+vmq_tls_accept_any_host(VmqTls *context)
+{
+	X509_VERIFY_PARAM *param = SSL_CTX_get0_param(context->ssl->pdata[0]);
+
+	X509_VERIFY_PARAM_set1_host(param, NULL, 0);
+	X509_VERIFY_PARAM_set1_ip(param, NULL, 0);
+}
+
 VmqTls *
 vmq_tls_new_with_certificate(const char *cert, const char *key, GError **error)
 {
@@ -351,5 +364,6 @@ vmq_tls_free(VmqTls *context)
 int64_t
 tls_context_expires_s(const VmqTls *context)
 {
-	return context->expiry.needed_s - g_get_real_time() / G_USEC_PER_SEC;
+	return MIN(tls_expiry_get_left_s(context->expiry),
+	           tls_expiry_get_left_s(context->client_ca));
 }

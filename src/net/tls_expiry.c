@@ -2,21 +2,41 @@
 /* tls_expiry.c - when a chain of certificates stops working */
 #include "net/tls_priv.h"
 
+#include "base/clock.h"
+
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-void
-tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end, bool is_needed)
+int64_t
+tls_expiry_to_unix(const ASN1_TIME *time)
 {
 	struct tm date;
 
-	if (end == NULL || ASN1_TIME_to_tm(end, &date) != 1)
-		return;
+	if (ASN1_TIME_to_tm(time, &date) != 1)
+		return 0;
 
 	g_autoptr(GDateTime) utc =
 		g_date_time_new_utc(date.tm_year + 1900, date.tm_mon + 1, date.tm_mday,
 	                            date.tm_hour, date.tm_min, date.tm_sec);
-	int64_t end_s = utc != NULL ? g_date_time_to_unix(utc) : 0;
+
+	return utc != NULL ? g_date_time_to_unix(utc) : 0;
+}
+
+int64_t
+tls_expiry_get_left_s(TlsExpiry expiry)
+{
+	int64_t now_s = clock_wall_ms() / 1000;
+
+	return now_s < expiry.start_s ? -1 : expiry.needed_s - now_s;
+}
+
+void
+tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end, bool is_needed)
+{
+	if (end == NULL)
+		return;
+
+	int64_t end_s = tls_expiry_to_unix(end);
 
 	expiry->any_s = MIN(expiry->any_s, end_s);
 	if (is_needed)
@@ -68,6 +88,37 @@ tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl)
 		tls_expiry_note(expiry, X509_get0_notAfter(cert), true);
 		cert = find_issuer(chain, cert);
 	}
+}
+
+static int
+compare_starts(const X509 *const *one, const X509 *const *other)
+{
+	return ASN1_TIME_compare(X509_get0_notBefore(*one), X509_get0_notBefore(*other));
+}
+
+/* Intermediate authorities do not count: OpenSSL accepts none without a valid root above it. */
+TlsExpiry
+tls_expiry_of_authorities(X509_STORE *store)
+{
+	STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
+	int64_t now_s = clock_wall_ms() / 1000, from_s = INT64_MAX, until_s = INT64_MIN;
+
+	sk_X509_set_cmp_func(all, compare_starts);
+	sk_X509_sort(all);
+	for (int i = 0; i < sk_X509_num(all); i++) {
+		X509   *cert = sk_X509_value(all, i);
+		int64_t start_s = tls_expiry_to_unix(X509_get0_notBefore(cert));
+
+		if (X509_check_trust(cert, X509_TRUST_SSL_CLIENT, 0) != X509_TRUST_TRUSTED)
+			continue;
+		if (start_s > until_s && until_s >= now_s)
+			break;
+		if (start_s > until_s)
+			from_s = start_s;
+		until_s = MAX(until_s, tls_expiry_to_unix(X509_get0_notAfter(cert)));
+	}
+	sk_X509_pop_free(all, X509_free);
+	return (TlsExpiry){MAX(until_s, 0), INT64_MAX, from_s};
 }
 
 bool

@@ -18,9 +18,18 @@
 typedef struct {
 	int64_t needed_s; /* of those without which the other end certainly refuses the connection */
 	int64_t any_s;    /* also of old copies, and of what may be a cross-signature */
+	int64_t start_s; /* only for authorities: before this time none is valid; INT64_MAX: no root */
 } TlsExpiry;
 
-#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX})
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0})
+
+int64_t tls_expiry_to_unix(const ASN1_TIME *time); /* 0: it is malformed */
+
+/* Returns the seconds until `needed_s`, which are negative after it, and -1 before `start_s`. */
+int64_t tls_expiry_get_left_s(TlsExpiry expiry);
+
+/* Returns the present or next period in which the store always has a valid root, or else the last one. */
+TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
 
 void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,
                      bool is_needed);                           /* `end` may be NULL */
@@ -35,10 +44,12 @@ struct VmqTls {
 	char *server_name; /* of the server to connect to; NULL: it is an address, or none */
 	BIO_METHOD     *bio;
 	TlsExpiry       expiry;
+	TlsExpiry       client_ca;
 	TlsIdentity     identity;
 	TlsRecords      records;
 	char           *checksum; /* of settings and certificates; NULL: no session is resumed */
 	bool            ignores_uid;
+	void (*on_refused)(const TlsRefusal *refusal);
 };
 
 /* These fail with an `error` that names the option and the file. */
@@ -53,6 +64,9 @@ bool tls_parse_shared_keys(GHashTable *keys, VmqText *text, const char *path, GE
 
 /* Sets `error` to what OpenSSL has found wrong with the value of an option, and returns false. */
 bool tls_refuse(GError **error, const char *option, const char *value);
+
+/* For SSL_CTX_set_cert_verify_callback(): also keeps the certificate, so that a refusal can name it. */
+int tls_verify_client(X509_STORE_CTX *chain, void *unused);
 
 /* For SSL_CTX_set_cert_cb(); `data` is a VmqTls with several certificates. */
 int tls_choose_certificate(SSL *ssl, void *data);

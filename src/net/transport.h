@@ -19,6 +19,8 @@
 typedef struct Transport Transport;
 typedef struct TlsKey    TlsKey; /* a pre-shared key, with its identity */
 
+typedef struct x509_st Certificate; /* OpenSSL's X509 */
+
 typedef struct {
 	/* As read(2): the number of bytes, 0 at the end of the stream, or -1 and errno. */
 	ssize_t (*read)(Transport *transport, void *into, size_t room);
@@ -43,6 +45,9 @@ typedef struct {
 
 	/* Closes the descriptor and frees the transport. */
 	void (*close)(Transport *transport);
+
+	/* Returns the verified certificate of the other side, or NULL. The function may be missing. */
+	const Certificate *(*get_certificate)(const Transport *transport);
 } TransportOps;
 
 struct Transport {
@@ -63,6 +68,13 @@ struct Transport {
 
 	const TlsKey *key; /* that the client has proved */
 };
+
+static inline const Certificate *
+transport_get_certificate(const Transport *transport)
+{
+	return transport->ops->get_certificate != NULL ? transport->ops->get_certificate(transport)
+	                                               : NULL;
+}
 
 /* Copies what the lower transport knows of the client to the one above it. */
 static inline void

@@ -523,6 +523,18 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	return true;
 }
 
+/* Returns whether the parser has refused these bytes only because they fill the buffer. */
+static bool
+is_too_large(VmqBytes bytes)
+{
+	VmqHttpRequest request;
+	size_t         size;
+
+	return bytes.size == VMQ_HTTP_HEAD_MAX &&
+	       vmq_http_parse((VmqBytes){bytes.data, bytes.size - 1}, &request, &size) ==
+	               VMQ_HTTP_NEED_MORE;
+}
+
 /* 0: a response was written, and `is_open` says which; EAGAIN; else an errno. */
 static int
 read_request(Websocket *websocket)
@@ -550,8 +562,13 @@ read_request(Websocket *websocket)
 	case VMQ_HTTP_INVALID:
 		break;
 	}
-	answer(websocket, "400 Bad Request", "",
-	       "it sent no HTTP request, which websocket requires");
+	if (is_too_large(buf_bytes(&websocket->in)))
+		answer(websocket, "431 Request Header Fields Too Large", "",
+		       "its HTTP request is too large: the URL and the header fields, such as "
+		       "cookies, may have 8 KiB together");
+	else
+		answer(websocket, "400 Bad Request", "",
+		       "it sent no HTTP request, which websocket requires");
 	return 0;
 }
 
@@ -638,6 +655,12 @@ websocket_close(Transport *transport)
 	g_free(websocket);
 }
 
+static const Certificate *
+websocket_get_certificate(const Transport *transport)
+{
+	return transport_get_certificate(((const Websocket *) transport)->lower);
+}
+
 static const TransportOps websocket_ops = {
 	.read = websocket_read,
 	.write = websocket_write,
@@ -645,6 +668,7 @@ static const TransportOps websocket_ops = {
 	.is_at_end = websocket_is_at_end,
 	.end = websocket_end,
 	.close = websocket_close,
+	.get_certificate = websocket_get_certificate,
 };
 
 Transport *

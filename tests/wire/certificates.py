@@ -1,19 +1,23 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""certificates.py - the log, the verdict and the metrics tell of every certificate that the broker presents"""
+"""certificates.py - the log, the verdict and the metrics tell of the certificates that the broker presents or trusts"""
 import pathlib
 import re
 import socket
+import time
 
+from lib.clock import set_clock, with_clock
 from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.secure import Authority
 from lib.tap import run, test
 from lib.verdicts import await_metrics, check_alerts
+from lib.wait import wait_until
 from lib.web import add_http
 
 EXPIRED, SOON, LONG = -1, 5, 100       # days
+DAY_S = 86400
 CA = "basicConstraints=CA:TRUE"
 
 
@@ -92,6 +96,54 @@ def an_alert_fires_before_the_intermediate_certificate_of_a_bridge_expires():
         with broker:
             check_alerts(broker, await_metrics(broker, 'vibemq_plugin_certificate_seconds{owner="bridge far"}'),
                          "VibemqCertificateExpires")
+
+
+def make_root(files, name, from_s, until_s):
+    """Returns the text of an authority that is valid between these times, counted from now."""
+    dates = [time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + s)) for s in (from_s, until_s)]
+    files.run("req", "-new", *files.new_key(name), "-subj", "/CN=" + name, "-out", "request")
+    return files.run("ca", *files.new_signer()[:2], "-selfsign", "-keyfile", name + ".key", "-batch", "-notext",
+                     "-rand_serial", "-in", "request", "-startdate", dates[0], "-enddate", dates[1], "-outdir", ".")
+
+
+def trusting(files, *authorities):
+    pathlib.Path(files.path("trusted.pem")).write_text("".join(authorities), encoding="utf-8")
+    tls = {**files.certificate("server", days=LONG), "client_ca": files.path("trusted.pem")}
+    return {"listeners": [{"address": "127.0.0.1:0"}, {"address": "127.0.0.2:0", "tls": tls}]}
+
+
+@test
+def a_client_ca_without_a_valid_root_changes_the_verdict_until_a_reload_mends_it():
+    with Authority() as files:
+        old, ending, next_one, late, valid = (
+            make_root(files, "root%d" % i, start * DAY_S, end * DAY_S)
+            for i, (start, end) in enumerate([(-9, -1), (-9, SOON), (2, LONG), (9, LONG), (-9, LONG)]))
+        below_old = issue(files, "middle", "ca", LONG)
+        with with_control(Daemon(trusting(files, valid))) as broker:
+            for authorities, days, line in (
+                    ([old], -1, "error .*the last authority in client_ca has expired"), ([valid, old], LONG, None),
+                    ([old, below_old], -1, "error .*has expired"), ([below_old], -1, "error .*no root authority"),
+                    ([old, next_one], -1, "error .*no root authority"), ([next_one, ending], LONG, None),
+                    ([late, old, ending], SOON, "warn .*the last authority in client_ca expires in [45] days")):
+                trusting(files, *authorities)
+                before = len(broker.log())
+                broker.reload()
+                assert ["client_ca" in reason for reason in reasons(broker)] == [True] * (days < 0), (days, line)
+                left_s = ask(broker, "listeners")[1]["certificate_expires_s"]
+                assert left_s < 0 if days < 0 else round(left_s / DAY_S) == days, (days, left_s)
+                assert re.search(line, broker.log()[before:]) if line else "client_ca" not in broker.log()[before:]
+
+
+@test
+def the_verdict_follows_a_client_ca_that_expires_while_the_broker_runs():
+    with Authority() as files:
+        broker = with_clock(with_control(Daemon({**trusting(files, make_root(files, "root", -DAY_S, DAY_S)),
+                                                 "limits": {"health_window": "1s"}})))
+        with broker:
+            assert reasons(broker) == []
+            set_clock(broker, 2 * DAY_S)
+            wait_until(lambda: broker.logged("error .*client_ca has expired"), 20, broker.log)
+            assert "has no valid authority" in reasons(broker)[0]
 
 
 run()

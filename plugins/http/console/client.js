@@ -39,6 +39,9 @@ const kick_button = (one, mount_point, then) => may('change') && button(
 const describe = (one) => h('div.card', facts({
 	State: one.connected ? pill('good', 'connected for ' + duration(one.connected_for_s)) : pill('idle', 'away for ' + duration(one.away_s)),
 	User: one.user, Node: one.node, Address: one.address, Listener: one.listener, 'Mount point': one.mount_point, MQTT: one.protocol,
+	Certificate: one.certificate_subject, 'Issued by': one.certificate_issuer,
+	'Certificate ends': one.certificate_expires_s < 0 ? pill('bad', 'expired ' + ago(-one.certificate_expires_s)) :
+		one.certificate_expires_s >= 0 && 'in ' + duration(one.certificate_expires_s),
 	'Keep Alive': one.keep_alive_s === 0 ? 'off' : one.keep_alive_s && one.keep_alive_s + ' s',
 	'Messages in': one.connected && number(one.received), 'Messages out': one.connected && number(one.sent),
 	Queued: number(one.queued) + (one.queued_max ? ' of ' + number(one.queued_max) : '') + (one.queue_bytes ? ', ' + bytes(one.queue_bytes) : ''),

@@ -46,7 +46,7 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	check_nodes(add, nodes);
 	for (const {node, listener, certificate_expires_s: s} of listeners)
 		if (s >= 0 && s < CERTIFICATE_WARNING_S)
-			add('warn', node, `the certificate of ${listener} expires in ${duration(s)}`, 'cluster');
+			add('warn', node, `a certificate, crl or client_ca of ${listener} expires in ${duration(s)}`, 'cluster');
 	for (const bridge of bridges.filter((bridge) => bridge_level(bridge) === 'bad'))
 		add('bad', bridge.node, `the bridge ${bridge.bridge} is not connected`, 'bridges');
 	if (flapping.length)

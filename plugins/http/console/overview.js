@@ -22,7 +22,7 @@ function waiting_letters(all) {
 		owners.map((of) => row(all.filter((line) => line.of === of), of, of));
 }
 
-/* So many clients are listed for publishing, and as many for subscribing. */
+/* So many clients are listed for each of publishing, subscribing and logging in. */
 const MAX_DENIED = 5;
 
 const why_denied = ({action, client, user, topic}) => link('why', {topic, [action === 'publish' ? 'from' : 'to']: client, user});
@@ -42,6 +42,21 @@ function recent_denials(answer) {
 			{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
 			{title: '', kind: 'bare.number', get: (line) => h('a.link', {href: why_denied(line)}, 'Why')},
 		], ['publish', 'subscribe'].flatMap((action) => lines.filter((line) => line.action === action).slice(0, MAX_DENIED))))];
+}
+
+function refused_logins(answer) {
+	const n = sum(answer.of('denials'), 'logins');
+	return n === 0 ? [] : [h('div.card.list.denials.logins',
+		h('p.note.warn', h('b', count(n, 'login'), ' refused'), ' in the last five minutes. ',
+			h('a.link', {href: link('clients', {state: 'refused'})}, 'All refusals\u00a0→')),
+		table([
+			{title: 'Client', kind: 'main', get: (line) => client_link(line.client)},
+			{title: 'User', kind: 'text', get: (line) => line.user},
+			{title: 'Mount point', kind: 'soft', get: (line) => line.mount_point}, NODE,
+			{title: 'Refused', kind: 'bare', get: (line) => count(line.refusals, 'time')},
+			{title: 'Why', kind: 'text', get: (line) => explain(line.why)},
+			{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
+		], answer.of('refused_login').sort((a, b) => b.refusals - a.refusals).slice(0, MAX_DENIED)))];
 }
 
 function verdict({health, nodes, problems}, notes) {
@@ -92,7 +107,8 @@ export function show(_, signal) {
 	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops');
 	poll(signal, 5000, async () => {
 		const [state, letters, denials] = await Promise.all([examine(), ask('dead-letters'), ask('denials')]);
-		patch(top, verdict(state, [...waiting_letters(letters.of('dead_letters')), ...recent_denials(denials)]), figures(state));
+		const notes = [...waiting_letters(letters.of('dead_letters')), ...refused_logins(denials), ...recent_denials(denials)];
+		patch(top, verdict(state, notes), figures(state));
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));

@@ -151,6 +151,15 @@ groups:
           summary: "{{ $labels.instance }} keeps denying messages or subscriptions"
           description: "Clients of MQTT 3 are not told that their messages are discarded. \"vibemqctl denials\" names them; check their roles."
 
+      - alert: VibemqLoginsRefused
+        expr: >
+          increase(vibemq_logins_refused_total[5m]) > 10
+          or changes(vibemq_logins_refused_total[1h]) >= 3 and increase(vibemq_logins_refused_total[20m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing logins"
+          description: "Devices may be locked out by a wrong password or an expired certificate. \"vibemqctl refused\" names them, and says why."
+
       - alert: VibemqQueueFillsUp
         expr: predict_linear(vibemq_queue_full_percent[10m], 3600) > 100 and vibemq_queue_full_percent > 20
         for: 2m
@@ -205,7 +214,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The certificate of {{ $labels.listener }}{{ $labels.owner }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Renew it, and reload the broker."
+          description: "Renew it, and reload the broker. For a listener, check its crl and client_ca, too."
 
       - alert: VibemqJournalDiskFull
         expr: increase(vibemq_persist_disk_full_total[15m]) > 0 or increase(vibemq_journal_refused_total[15m]) > 0
