@@ -8,6 +8,7 @@
 
 #include <gio/gio.h>
 
+#include <internal/certificates.h>
 #include <vibemq/broker.h>
 #include <vibemq/text.h>
 
@@ -41,6 +42,8 @@ const VmqOption remote_options[] = {
 	{.key = "ca_file", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "with TLS: the authorities whose certificates are accepted; default: those of the "
 		 "system"},
+	{.key = "check_hostname", .type = VMQ_OPTION_BOOL, .fallback = "true", .reload = true,
+	 .help = "with TLS: whether the certificate of the other broker must name its host"},
 	{.key = "cert", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "with TLS: the certificate of this broker as a client"},
 	{.key = "key", .type = VMQ_OPTION_STRING, .reload = true, .help = "its private key"},
@@ -231,6 +234,8 @@ read_tls(RemoteSettings *settings, const VmqConf *conf, bool has_tls, GError **e
 	settings->tls = vmq_tls_new_for_server(&server, &cause);
 	if (settings->tls == NULL)
 		vmq_conf_set_error(conf, error, NULL, "%s", cause->message);
+	else if (!vmq_conf_get_bool(conf, "check_hostname"))
+		vmq_tls_accept_any_host(settings->tls);
 	return settings->tls != NULL;
 }
 

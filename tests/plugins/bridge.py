@@ -179,6 +179,22 @@ def with_tls_the_certificate_of_the_other_broker_must_be_valid():
 
 
 @test
+def without_check_hostname_only_the_name_in_the_certificate_may_be_wrong():
+    with Authority() as authority, Authority() as stranger:
+        server = authority.certificate("server", "SN0042", "DNS:printer")
+        with Mosquitto("allow_anonymous true", "certfile " + server["cert"], "keyfile " + server["key"]) as far:
+            for host in "localhost", "127.0.0.1":
+                right = {"address": "mqtts://%s:%d" % (host, far.port), "ca_file": authority.path("ca.pem"),
+                         "check_hostname": False}
+                for wrong, why in (({"ca_file": stranger.path("ca.pem")}, "unable to get"),
+                                   ({"check_hostname": True}, "mismatch")):
+                    with bridged(far, *ONE_WAY_EACH, **dict(right, **wrong)) as near:
+                        wait_until(lambda: near.logged("cannot connect to .*" + why), 10, near.log)
+                with bridged(far, *ONE_WAY_EACH, **right) as near:
+                    await_state(near)
+
+
+@test
 def with_a_user_name_and_a_password_from_a_file():
     with tempfile.TemporaryDirectory() as folder:
         users, word = os.path.join(folder, "users"), os.path.join(folder, "word")
