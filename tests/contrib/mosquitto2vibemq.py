@@ -2,9 +2,11 @@
 """mosquitto2vibemq.py - translates configurations of mosquitto, and lets the daemon check the result"""
 import os
 import re
+import socket
 import sys
 
 from contrib.mosquitto_translation import PROGRAM, TOP, Translation, assert_equal, example_files, translated, write
+from lib import packet as p
 from lib.cluster import free_port
 from lib.daemon import Daemon
 from lib.secure import Authority
@@ -121,6 +123,7 @@ limits:
   queue_qos0: true
   retained_available: true
   check_retain_source: false
+  topic_alias_maximum: 50
 plugins:
   - name: auth
     allow_anonymous: true
@@ -348,6 +351,27 @@ listeners:
 
 
 # ---- single lines
+
+@test
+def topic_aliases_are_used_as_by_that_version_of_mosquitto(folder):
+    for version, line, n_in, is_aliased in (("2.0", "", 10, False), ("2.0", "max_topic_alias 50", 50, False),
+                                            ("2.1", "", 10, True), ("2.1", "max_topic_alias_broker 0", 10, False)):
+        conf = "allow_anonymous true\nlistener %d 127.0.0.1\n%s\n" % (free_port(socket.SOCK_STREAM), line)
+        with translated(folder, conf, "--mosquitto", version).daemon(folder) as broker:
+            screen = broker.open(5)
+            screen.connect("screen", properties={"topic_alias_maximum": 10})
+            assert screen.expect(p.CONNACK).properties["topic_alias_maximum"] == n_in
+            screen.subscribed("home/#")
+            broker.client("sensor").publish("home/kitchen/temperature", b"")
+            assert ("topic_alias" in screen.expect(p.PUBLISH).properties) == is_aliased
+
+
+@test
+def long_names_and_large_wills_are_accepted_as_by_mosquitto(folder):
+    conf = "allow_anonymous true\nlistener %d 127.0.0.1\n" % free_port(socket.SOCK_STREAM)
+    with translated(folder, conf).daemon(folder) as broker:
+        broker.client("c" * 5000, will=p.Will("gone", bytes(65000))).pinged()
+
 
 @test
 def without_a_listener_only_this_machine_can_connect(folder):

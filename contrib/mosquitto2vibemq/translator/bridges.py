@@ -211,7 +211,7 @@ class Bridge:
         elif self.switches["bridge_require_ocsp"]:
             self.leave_out(self.lines["bridge_require_ocsp"], "a bridge does not ask for OCSP")
         elif self.switches["bridge_insecure"]:
-            self.report.change(self.lines["bridge_insecure"], "the certificate must name the host")
+            self.plain["check_hostname"] = False
 
     def finish_state(self) -> None:
         """mosquitto publishes the state here and at the other broker, by default under the client identifier."""

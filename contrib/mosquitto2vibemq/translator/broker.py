@@ -17,6 +17,7 @@ SYNC = ("by default the plugin persist writes each change to the disk before it 
 OBSOLETE = "mosquitto ignores it, too"
 WEBSOCKET_REQUEST_BYTES = 8 * KIB
 LONGEST_EXPIRY_S = 4294967294
+DEFAULT_ALIASES = 16        # of vibemqd, for all listeners
 MOST_BYTES = 1024 * 1024 * MIB
 
 
@@ -44,7 +45,8 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
 
 # The limits of mosquitto where those of vibemqd differ. mosquitto sends no reason code when it restarts or its disk is
 # full, so its clients may take one as final.
-DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_topic_levels": 200, "hide_outages": True}
+DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_inflight_bytes": 0, "max_topic_levels": 200, "max_name_size": 0,
+                           "max_connect_size": "1MiB", "hide_outages": True}
 
 # Options that no client notices, and the note about them.
 HARMLESS = {
@@ -204,6 +206,10 @@ class Broker:
         # By default only its bytes limit a queue on disk.
         if not self.is_persistent or "max_queued_messages" in self.limits:
             self.limits.setdefault("max_queued_bytes", 0)
+
+    def allow_aliases(self, n: int) -> None:
+        if n > DEFAULT_ALIASES:
+            self.limits["topic_alias_maximum"] = n
 
     def sections(self) -> Section:
         return {"limits": self.limits, **self.top, **({"log": self.log} if self.log else {})}

@@ -246,6 +246,7 @@ class Conversion:
             listener.finish(self.common)
             listener.left_out = listener.left_out or self.left_out
         self.check_addresses()
+        self.broker.allow_aliases(max(listener.set_default_aliases(self.version) for listener in self.listeners))
         names = Counter(bridge.name for bridge in self.bridges)
         for bridge in self.bridges:
             if self.host:

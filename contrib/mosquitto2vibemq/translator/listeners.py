@@ -318,6 +318,11 @@ class Listener:
         if not self.is_anonymous:
             self.plain["allow_anonymous"] = False
 
+    def set_default_aliases(self, version: str) -> int:
+        """mosquitto sends no topic aliases before 2.1. Returns the most in one direction."""
+        defaults = {"topic_alias_maximum": 10, "topic_alias_maximum_out": 10 if version == "2.1" else 0}
+        return max(int(str(self.plain.setdefault(key, n))) for key, n in defaults.items())
+
     def find_files(self, common: Security) -> None:
         self.files = {**common.files, **self.security.files}
         for plugin in common.plugins + self.security.plugins:
