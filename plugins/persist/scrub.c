@@ -10,14 +10,14 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include <internal/scrub_pause.h>
 #include <vibemq/loop.h>
 
-/* That is 4 MiB a second, so a log of the usual size is checked about once a minute. */
+/* That is 4 MiB a second. */
 #define STEP_BYTES (UINT64_C(256) * 1024)
 #define STEP_MS    60
 
 #define FIRST_PASS_MS 5000
-#define PAUSE_MS      30000 /* between two passes over one log */
 
 struct ScrubLog {
 	Scrubber *scrubber;
@@ -32,7 +32,8 @@ struct ScrubLog {
 	WalExtent *extents;
 	WalPlace   next;
 	CommitScan scan;
-	int64_t    due_ms;
+	int64_t    due_ms;         /* 0: the log has had no step yet. */
+	int64_t    clean_since_ms; /* the time of the first step, or of the last damage */
 };
 
 /* A step has a reference, as it may end after scrubber_free(). */
@@ -101,9 +102,13 @@ check_next(ScrubLog *log, Step *step)
 		log->next = (WalPlace){extent.segment, 0};
 		log->scan = (CommitScan){0};
 	}
-	log->due_ms = step->now_ms + (extent.segment == 0 ? PAUSE_MS : 0);
-	if (extent.segment == 0)
+	if (log->due_ms == 0)
+		log->clean_since_ms = step->now_ms;
+	log->due_ms = step->now_ms;
+	if (extent.segment == 0) {
+		log->due_ms += scrub_get_pause_ms(step->now_ms - log->clean_since_ms);
 		return;
+	}
 
 	g_autofree char *path = g_strdup_printf("%s/" WAL_FILE_FORMAT, log->folder, extent.file);
 	size_t           size = (size_t) MIN(STEP_BYTES, extent.size - log->next.offset);
@@ -121,6 +126,7 @@ check_next(ScrubLog *log, Step *step)
 		step->damaged_path = g_steal_pointer(&path);
 		step->id = log->id;
 		step->segment = extent.segment;
+		log->clean_since_ms = step->now_ms;
 	}
 	log->next.offset = UINT64_MAX;
 }
@@ -155,7 +161,9 @@ run_step(void *data)
 	for (GList *link = step->scrubber->logs.head; link != NULL; link = link->next)
 		if (first == NULL || ((const ScrubLog *) link->data)->due_ms < first->due_ms)
 			first = link->data;
-	step->next_ms = first != NULL ? first->due_ms : step->now_ms + PAUSE_MS;
+	/* A new log must not wait for the long pauses of the others. */
+	step->next_ms =
+		MIN(first != NULL ? first->due_ms : INT64_MAX, step->now_ms + SCRUB_MIN_PAUSE_MS);
 	if (first != NULL && first->due_ms <= step->now_ms)
 		check_next(first, step);
 }

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/scrub_pause.h>
 #include <internal/segment.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -33,7 +34,6 @@
 #define SCRUB_BYTES_PER_MS 1024
 #define SCRUB_FILE_MS      30 /* at least */
 #define SCRUB_FIRST_MS     5000
-#define SCRUB_PAUSE_MS     60000 /* between two passes */
 
 typedef struct {
 	VmqSegmentName name;
@@ -103,6 +103,7 @@ static struct {
 static struct {
 	GArray           *names; /* that this pass has yet to read; NULL: none is under way */
 	VmqTimer         *timer;
+	int64_t           clean_since_ms; /* when the first file came, or new damage was found */
 	VmqShelfScrubFunc func;
 	void             *data;
 } scrub;
@@ -276,8 +277,10 @@ add_entry(const VmqSegmentName *name, uint64_t size, void *unused)
 	Entry entry = {.name = *name, .size = round_up(size), .n_puts = ++shelf.n_puts};
 
 	(void) unused;
-	if (g_hash_table_size(shelf.entries) == 0)
+	if (g_hash_table_size(shelf.entries) == 0) {
+		scrub.clean_since_ms = vmq_now_ms();
 		vmq_timer_set(scrub.timer, SCRUB_FIRST_MS);
+	}
 	shelf.n_files += find(name) == NULL;
 	shelf.n_needed++;
 	shelf.file_bytes += entry.size - forget(find(name));
@@ -445,6 +448,7 @@ account_scrub(const Job *job)
 	if (entry == NULL || entry->n_puts > job->n_puts)
 		return;
 	if (is_damaged && !entry->is_damaged) {
+		scrub.clean_since_ms = vmq_now_ms();
 		vmq_counter_add(counters.damaged, 1);
 		vmq_warn_limited(
 			LOG_MS, "persist",
@@ -640,7 +644,7 @@ on_scrub_timer(G_GNUC_UNUSED void *unused)
 	}
 	g_clear_pointer(&scrub.names, g_array_unref);
 	if (g_hash_table_size(shelf.entries) > 0)
-		vmq_timer_set(scrub.timer, SCRUB_PAUSE_MS);
+		vmq_timer_set(scrub.timer, scrub_get_pause_ms(vmq_now_ms() - scrub.clean_since_ms));
 }
 
 void
