@@ -150,9 +150,6 @@ durable_copy(VmqMsg *msg)
 	last.unit = journal_unit();
 }
 
-/* A retained message for which the journal had no room. Rounds have none for it either. */
-#define ROUND_UNWRITTEN (UINT32_MAX - 1)
-
 bool
 durable_is_deferred(VmqMsg *msg)
 {

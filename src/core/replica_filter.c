@@ -5,6 +5,7 @@
  * The first pass makes an image without any content, which tells what sessions and sinks still wait for. The
  * second pass leaves the other messages out, unless they are retained and this node lacks them.
  */
+#include "base/clock.h"
 #include "base/hash.h"
 #include "core/core.h"
 #include "core/durable.h"
@@ -92,6 +93,9 @@ is_retained_here(const Record *message)
 		return false;
 	if (own->stamp != message->stamp)
 		return own->stamp > message->stamp;
+	/* Only the tombstone is left of a message that has expired. */
+	if (message->time_ms != 0 && msg_is_expired(own, clock_monotonic_ms()))
+		return true;
 	return own->payload_size == message->payload.size &&
 	       (own->payload_size == 0 ||
 	        memcmp(msg_payload(own).data, message->payload.data, own->payload_size) == 0);

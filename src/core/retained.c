@@ -162,11 +162,14 @@ number_of(const VmqMsg *msg)
  * The time at which a topic was cleared. For a new tombstone this is the present time of our own
  * clock, because the clocks of nodes may differ by days. For one that another node sends again it
  * is the time in the stamp: otherwise the tombstone would seem new each time, and would never be
- * removed.
+ * removed. The tombstone of an expired message counts from the expiry.
  */
 static int64_t
 cleared_ms(const VmqMsg *msg)
 {
+	if (msg_is_expired(msg, clock_monotonic_ms()))
+		return msg->expires_ms;
+
 	int64_t age_ms =
 		msg->repeat != VMQ_REPEAT_NO ? clock_wall_ms() - (int64_t) (msg->stamp >> 16) : 0;
 
@@ -227,8 +230,11 @@ remove_msg(Retained *store, TreeNode *node)
 }
 
 static void
-remove_oldest_tombstone(Retained *store)
+limit_tombstones(Retained *store)
 {
+	if (store->max_messages == 0 || store->tombstones.length <= store->max_messages)
+		return;
+
 	TREE_PATH(path, msg_topic(store->tombstones.head->data));
 	TreeNode *node = tree_find(store->root, path);
 
@@ -302,8 +308,7 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 		store_msg(store, node, msg);
 	else if (node != NULL)
 		tree_prune(node);
-	if (store->max_messages != 0 && store->tombstones.length > store->max_messages)
-		remove_oldest_tombstone(store);
+	limit_tombstones(store);
 	return RETAINED_CHANGED;
 }
 
@@ -354,10 +359,54 @@ retained_set_will(Retained *store, VmqMsg *msg, uint64_t newest)
 	return set(store, msg, MSG_WILL, newest);
 }
 
+/* `tombstone` takes the place and the number of the message; NULL: nothing stays. */
+static void
+remove_if_current(Retained *store, const VmqMsg *msg, VmqMsg *tombstone)
+{
+	VmqMsg *old = NULL;
+
+	TREE_PATH(path, msg_topic(msg));
+	brlock_write(store->lock);
+	TreeNode *node = tree_find(store->root, path);
+	uint64_t  number = number_of(msg);
+
+	if (node != NULL && node->value == msg) {
+		old = remove_msg(store, node);
+		if (tombstone != NULL) {
+			store_msg(store, node, tombstone);
+			set_number(tombstone, number);
+			limit_tombstones(store);
+		} else {
+			tree_prune(node);
+		}
+	}
+	brlock_write_done(store->lock);
+	vmq_msg_unref(old);
+}
+
+/*
+ * The tombstone has the stamp and origin of the message, and so its checksum. Therefore a node that
+ * still has the message sees no difference. The journal needs no record, as it has the time of expiry.
+ */
+static void
+remove_if_expired(Retained *store, const VmqMsg *msg, int64_t now_ms)
+{
+	/* While the journal lacks the message, it has an older one that a restart would bring back. */
+	if (!msg_is_expired(msg, now_ms) || is_tombstone(msg) || msg->round == ROUND_UNWRITTEN)
+		return;
+
+	g_autoptr(VmqMsg) tombstone = needs_tombstone(msg, msg) ? make_tombstone(msg) : NULL;
+
+	if (tombstone != NULL)
+		tombstone->expires_ms = msg->expires_ms;
+	remove_if_current(store, msg, tombstone);
+}
+
 void
 retained_restore(Retained *store, VmqMsg *msg)
 {
 	set(store, msg, MSG_RESTORED, 0);
+	remove_if_expired(store, msg, clock_monotonic_ms());
 }
 
 uint64_t
@@ -622,23 +671,6 @@ dead_since(Retained *store, const VmqMsg *msg)
 	return since_ms;
 }
 
-static void
-remove_if_current(Retained *store, const VmqMsg *msg)
-{
-	VmqMsg *old = NULL;
-
-	TREE_PATH(path, msg_topic(msg));
-	brlock_write(store->lock);
-	TreeNode *node = tree_find(store->root, path);
-
-	if (node != NULL && node->value == msg) {
-		old = remove_msg(store, node);
-		tree_prune(node);
-	}
-	brlock_write_done(store->lock);
-	vmq_msg_unref(old);
-}
-
 #define SWEEP_STEPS  500 /* the most that are taken at a time */
 #define REMOVE_STEPS 4   /* for removing one message */
 
@@ -653,10 +685,14 @@ sweep_some(Retained *store)
 
 	worker_take_steps(worker_here(), n);
 	for (guint i = 0; i < some->len; i++) {
-		if (dead_since(store, some->pdata[i]) > now_ms - store->ttl_ms)
-			continue;
-		remove_if_current(store, some->pdata[i]);
-		worker_take_steps(worker_here(), REMOVE_STEPS);
+		const VmqMsg *msg = some->pdata[i];
+
+		if (dead_since(store, msg) <= now_ms - store->ttl_ms)
+			remove_if_current(store, msg, NULL);
+		else
+			remove_if_expired(store, msg, now_ms);
+		if (!retained_is_current(msg))
+			worker_take_steps(worker_here(), REMOVE_STEPS);
 	}
 	return n > 0;
 }

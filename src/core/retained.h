@@ -5,9 +5,9 @@
  * The store keeps one message per topic, the one with the latest stamp. So nodes that receive the
  * same messages keep the same ones, in whatever order they come.
  *
- * On a node of a cluster, a topic that was cleared keeps a tombstone: a message without payload. It
- * prevents older messages from coming back from other nodes. retained_sweep() removes old
- * tombstones, and there are never more of them than `max_messages`.
+ * On a node of a cluster, a topic that was cleared or whose message has expired keeps a tombstone: a
+ * message without payload. It prevents older messages from coming back from other nodes.
+ * retained_sweep() removes old tombstones, and there are never more of them than `max_messages`.
  *
  * Stored messages are numbered in ascending order. So a new subscription can tell the messages that
  * were stored before it from later ones.
@@ -24,6 +24,9 @@
 #include <vibemq/broker.h>
 
 typedef struct Retained Retained;
+
+/* VmqMsg.round of a retained message for which the journal had no room. Rounds have none for it either. */
+#define ROUND_UNWRITTEN (UINT32_MAX - 1)
 
 Retained *retained_new(unsigned n_workers, unsigned max_messages); /* 0: no limit */
 
@@ -56,7 +59,7 @@ RetainedResult retained_set_will(Retained *store, VmqMsg *msg, uint64_t newest);
 
 /*
  * Stores a message that the broker had before it was restarted. No limit applies, because it was
- * accepted then.
+ * accepted then. If it has expired, at most its tombstone stays.
  */
 void retained_restore(Retained *store, VmqMsg *msg);
 
@@ -102,7 +105,7 @@ void retained_cursor_return_to(RetainedCursor *cursor, VmqBytes topic);
 GPtrArray *retained_collect(Retained *store, const char *filter, uint64_t newest);
 
 /*
- * Removes topics that were cleared, or whose message expired, more than `ttl_ms` ago. This
+ * Removes expired messages, and the tombstones of what was cleared or expired `ttl_ms` ago. This
  * continues in later turns of this worker. Does nothing while an earlier call has not finished.
  */
 void retained_sweep(Retained *store, int64_t ttl_ms);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "core/durable.h"
 #include "core/retained.h"
 #include "core_fixture.h"
 #include "journal/image.h"
@@ -118,6 +119,30 @@ START_TEST(a_retained_message_passes_unless_this_node_has_it_or_a_later_one)
 }
 END_TEST
 
+START_TEST(a_message_that_has_expired_here_does_not_pass)
+{
+	Record expired = {.type = RECORD_MESSAGE,
+	                  .message = 10,
+	                  .stamp = 10,
+	                  .time_ms = 1,
+	                  .flags = RECORD_RETAIN,
+	                  .topic = vmq_bytes("t"),
+	                  .payload = vmq_bytes("x")};
+
+	setup();
+	core.node_id = "node";
+	add(expired);
+
+	g_autoptr(VmqMsg) msg = durable_make(10, &expired);
+
+	retained_restore(core.retained, msg);
+	ck_assert_uint_eq(retained_count(core.retained), 0);
+	ck_assert(read_needed());
+	ck_assert(!has_content(10));
+	teardown();
+}
+END_TEST
+
 START_TEST(another_message_passes_only_if_somebody_waits_for_it)
 {
 	setup();
@@ -143,5 +168,6 @@ START_TEST(the_reader_still_learns_of_a_malformed_unit)
 END_TEST
 
 UNIT_MAIN("replica_filter", a_retained_message_passes_unless_this_node_has_it_or_a_later_one,
+          a_message_that_has_expired_here_does_not_pass,
           another_message_passes_only_if_somebody_waits_for_it,
           the_reader_still_learns_of_a_malformed_unit)

@@ -440,6 +440,7 @@ END_TEST
 START_TEST(a_sweep_removes_old_tombstones_and_expired_messages)
 {
 	VmqDraft draft = draft_of("expired", "x", 0);
+	uint64_t before[VMQ_RETAINED_PARTS], after[VMQ_RETAINED_PARTS];
 
 	setup(0);
 	draft.expiry_s = 1;
@@ -451,20 +452,44 @@ START_TEST(a_sweep_removes_old_tombstones_and_expired_messages)
 	set("alive", "x", clock_stamp_new());
 	set("dead/deep/down", "", clock_stamp_new());
 	fake_clock_advance(9999);
+	retained_sums(store, before);
 	retained_sweep(store, 10000);
-	expect(NULL, "alive=x dead/deep/down= expired=x");
+	expect(NULL, "alive=x dead/deep/down= expired=");
+	retained_sums(store, after);
+	ck_assert_mem_eq(before, after,
+	                 sizeof(before)); /* as at a node that still has the message */
+	ck_assert_int_eq(set("expired", "older", draft.stamp - 1), RETAINED_STALE);
 	set("younger", "", clock_stamp_new());
 	fake_clock_advance(1);
 	retained_sweep(store, 10000);
-	expect(NULL, "alive=x expired=x younger=");
+	expect(NULL, "alive=x expired= younger=");
 	fake_clock_advance(999);
 	retained_sweep(store, 10000);
-	expect(NULL, "alive=x expired=x younger=");
+	expect(NULL, "alive=x expired= younger=");
 	fake_clock_advance(1);
 	retained_sweep(store, 10000);
 	expect(NULL, "alive=x younger=");
 	ck_assert_uint_eq(retained_count(store), 1);
 	ck_assert(!retained_is_current(msg));
+	teardown();
+}
+END_TEST
+
+START_TEST(an_expired_message_stays_until_the_journal_has_it)
+{
+	setup(0);
+	core.node_id = NULL;
+
+	g_autoptr(VmqMsg) msg = make("t", "x", 10, NULL);
+
+	msg->expires_ms = clock_monotonic_ms();
+	msg->round = ROUND_UNWRITTEN;
+	retained_set(store, msg, false);
+	retained_sweep(store, 10000);
+	expect(NULL, "t=x");
+	msg->round = 1;
+	retained_sweep(store, 10000);
+	expect(NULL, "");
 	teardown();
 }
 END_TEST
@@ -708,5 +733,6 @@ UNIT_MAIN("retained", nodes_with_the_same_messages_have_equal_checksums,
           a_cursor_counts_the_dollar_topics_that_it_passes,
           a_cursor_stops_when_it_has_found_many_bytes, expired_messages_are_not_found,
           a_sweep_removes_old_tombstones_and_expired_messages,
+          an_expired_message_stays_until_the_journal_has_it,
           a_node_whose_clock_is_ahead_keeps_tombstones_as_long_as_others,
           a_repeated_tombstone_keeps_its_age, random_messages_are_found_as_by_a_simple_search)
