@@ -54,7 +54,7 @@ static atomic_uint      n_admitted;     /* since then */
 static _Atomic uint64_t scratch_bytes, before_scratch;
 
 static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
-static VmqTimer    *timer;
+static VmqTimer    *timer, *spare_timer;
 static int64_t      next_trim_ms, next_early_trim_ms;
 static bool         is_trimming;
 static uint64_t     most_seen;
@@ -319,6 +319,56 @@ trim(void)
 	vmq_offload(on_trim, on_trimmed, NULL);
 }
 
+/* ---- returning memory after a peak ---- */
+
+/*
+ * mallinfo2() and malloc_trim() visit each free block, and a thread that needs its heap waits meanwhile.
+ * With 2 GB in one heap, both together took 0.4 s for 25,000 free blocks, and 2 s for 2.5 million.
+ * A visit takes 0.4 microseconds, so with these pauses the looks take a 10,000th of the time.
+ */
+#define SPARE_MIN_PAUSE_MS   60000
+#define SPARE_MAX_PAUSE_MS   (UINT64_C(24) * 3600 * 1000)
+#define SPARE_BLOCK_PAUSE_MS 4
+
+/* A trim is due when the spare memory has grown by this part of the allocated memory. */
+#define SPARE_DIVISOR 4
+
+/* Spare memory is resident, but not allocated. One job of vmq_offload() at a time uses these. */
+static int64_t  least_spare_bytes; /* since the last trim, which could not return that much */
+static uint64_t n_free_blocks;
+
+static void
+trim_spare(G_GNUC_UNUSED void *unused)
+{
+#ifdef HAVE_MALLOC_TRIM
+	struct mallinfo2 heap = mallinfo2();
+	int64_t          allocated = (int64_t) (heap.uordblks + heap.hblkhd);
+	int64_t          spare = (int64_t) read_resident("/proc/self/statm", false) - allocated;
+
+	n_free_blocks = heap.ordblks + heap.smblks;
+	least_spare_bytes = MIN(least_spare_bytes, spare);
+	if (spare - least_spare_bytes > allocated / SPARE_DIVISOR) {
+		malloc_trim(0);
+		least_spare_bytes = (int64_t) read_resident("/proc/self/statm", false) - allocated;
+	}
+#endif
+}
+
+static void
+on_spare_trimmed(G_GNUC_UNUSED void *unused)
+{
+	if (spare_timer != NULL)
+		vmq_timer_set(spare_timer,
+		              (unsigned) CLAMP(n_free_blocks * SPARE_BLOCK_PAUSE_MS,
+		                               SPARE_MIN_PAUSE_MS, SPARE_MAX_PAUSE_MS));
+}
+
+static void
+on_spare_timer(G_GNUC_UNUSED void *unused)
+{
+	vmq_offload(trim_spare, on_spare_trimmed, NULL);
+}
+
 /* ---- measuring regularly ---- */
 
 static void
@@ -403,8 +453,11 @@ memory_look(void)
 void
 memory_watch(void)
 {
-	if (timer == NULL)
+	if (timer == NULL) {
 		timer = vmq_timer_new(on_look, NULL);
+		spare_timer = vmq_timer_new(on_spare_timer, NULL);
+		vmq_timer_set(spare_timer, SPARE_MIN_PAUSE_MS);
+	}
 	installed_bytes = 0;
 	on_look(NULL);
 }
@@ -413,6 +466,7 @@ void
 memory_unwatch(void)
 {
 	g_clear_pointer(&timer, vmq_timer_free);
+	g_clear_pointer(&spare_timer, vmq_timer_free);
 	is_tight = is_short = is_exhausted = false;
 	set_levels(0, 0);
 }

@@ -37,7 +37,7 @@ void memory_keep_blocks(size_t size);
 /* For a failover: the kernel gets large blocks back as soon as they are freed. */
 void memory_return_large_blocks(void);
 
-/* Begins to measure if there is a limit. Call it again after core_set_limits(). */
+/* Begins to measure if there is a limit, and to trim after peaks. Call it again after core_set_limits(). */
 void memory_watch(void);
 void memory_unwatch(void);
 
