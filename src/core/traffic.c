@@ -210,11 +210,17 @@ traffic_record(const VmqMsg *msg, int64_t now_ms)
 const Traffic *
 traffic_begin(int64_t now_ms)
 {
+	uint64_t most = core_limits()->max_traffic_bytes;
+
+	if (traffic_here != NULL && most != traffic_here->max_bytes && most != 0 &&
+	    used_bytes > most)
+		traffic_end();
 	if (traffic_here == NULL) {
 		traffic_here = of_worker[vmq_worker_here()] = g_new0(Traffic, 1);
 		traffic_here->root = tree_new();
 		traffic_here->topics = g_ptr_array_new();
 		traffic_here->since_ms = now_ms;
+		traffic_here->max_bytes = most;
 	}
 	return traffic_here;
 }

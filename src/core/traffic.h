@@ -60,14 +60,16 @@ typedef struct {
 	TreeNode  *root;
 	GPtrArray *topics; /* of TrafficTopic, each after its parent */
 	int64_t    since_ms;
+	uint64_t   max_bytes;  /* limits.max_traffic_bytes at that time */
 	uint64_t   n_left_out; /* messages of topics for which there was no room */
 } Traffic;
 
 extern _Thread_local Traffic *traffic_here; /* NULL: nobody watches */
 
-const Traffic *traffic_begin(int64_t now_ms); /* unless it has begun already */
-void           traffic_end(void);             /* frees the tree in the next turns */
-void           traffic_stop(void);            /* when the workers have ended */
+/* Keeps a tree that has begun already, unless the trees exceed a limit that a reload has lowered. */
+const Traffic *traffic_begin(int64_t now_ms);
+void           traffic_end(void);  /* frees the tree in the next turns */
+void           traffic_stop(void); /* when the workers have ended */
 
 /* To be called only if there is a `traffic_here`. */
 const TrafficRecent *traffic_follow(VmqBytes topic);

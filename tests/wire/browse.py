@@ -102,6 +102,20 @@ def traffic_takes_limited_memory(broker):
     assert broker.logged("limits.max_traffic_bytes is reached")
 
 
+def count_live_topics(broker):
+    return sum(line["total"] for line in ask(broker, "traffic", branch="t") if line["type"] == "page")
+
+
+@test
+def traffic_begins_anew_when_a_reload_lowers_its_limit(broker):
+    ask(broker, "traffic")
+    publish_all(broker.client("p"), ["t/%d" % i for i in range(2000)])
+    broker.reload(limits={"max_traffic_bytes": "1MiB"})
+    assert count_live_topics(broker) == 2000
+    broker.reload(limits={"max_traffic_bytes": "64KiB"})
+    assert count_live_topics(broker) < 500
+
+
 @test
 def an_operator_publishes_and_reads_retained_values(broker):
     reader = broker.client("reader")
