@@ -4,7 +4,7 @@ dist_check_SCRIPTS += tests/sim/firmware.py
 dist_check_SCRIPTS += tests/sim/recovery.py
 dist_check_SCRIPTS += tests/sim/slow_disks.py
 dist_check_SCRIPTS += tests/sim/spools.py
-dist_check_SCRIPTS += tests/sim/steady.py
+dist_check_SCRIPTS += tests/sim/steady.py tests/sim/years.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
 	tests/sim/device.py tests/sim/pulse.py tests/sim/story.py tests/sim/world.py
 

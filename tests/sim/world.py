@@ -189,9 +189,11 @@ class Node:
 
     def ask(self, command, **arguments):
         """The lines with which this node answers at its control socket. The world goes on meanwhile."""
+        if any(plugin["name"] == "cluster" for plugin in self.settings["plugins"]):
+            arguments["node"] = self.name
         with socket.socket(socket.AF_UNIX) as operator:
             operator.connect(self.path + ".sock")
-            operator.sendall(json.dumps(dict(arguments, command=command, node=self.name)).encode() + b"\n")
+            operator.sendall(json.dumps(dict(arguments, command=command)).encode() + b"\n")
             answer, deadline = b"", self.world.now + 10000
             while not re.search(rb'"type":"end".*\n', answer):
                 assert self.world.now < deadline, "%s does not answer %s" % (self.name, command)
