@@ -19,6 +19,18 @@
 /* Returns whether the answer is such a stream. */
 VMQ_EXPORT bool vmq_ask_streams_payloads(const VmqAsk *ask);
 
+/* For VmqCommand.flags: it changes nothing, but is only for operators with the right to change. */
+#define VMQ_COMMAND_PRIVILEGED (1u << 28)
+
+/* For VmqAskFlags: such commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
+#define VMQ_ASK_PRIVILEGED (1u << 28)
+
+/*
+ * Tells the command "config" that the plugin does not apply the new value of an option until a
+ * restart, although its table allows that. Call it only in on_reload().
+ */
+VMQ_EXPORT void vmq_option_keep(const char *key);
+
 /*
  * Returns the memory in which a command keeps its state between the calls of run() on one worker.
  * It is zeroed at first. When the worker has answered, or the command is cancelled, the control

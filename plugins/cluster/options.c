@@ -9,6 +9,7 @@
 #include "link/protection.h"
 #include "store/coordinator.h"
 
+#include <internal/control.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
@@ -170,14 +171,17 @@ check_allows_reload(const VmqConf *conf, bool has_map)
 {
 	bool is_open = !has_secret(conf) || !is_enforced(conf);
 
-	if (has_map && is_open)
+	if (has_map && is_open) {
+		vmq_option_keep("secret_file");
+		vmq_option_keep("secret_mode");
 		vmq_warn("cluster",
 		         "a node with a cluster map needs secret_file and secret_mode: enforce, so "
 		         "these stay as they are: this needs a restart");
-	else if (!has_map && check_has_map(conf))
+	} else if (!has_map && check_has_map(conf)) {
 		vmq_warn("cluster",
 		         "secret_file was added, which turns on move_sessions, copy and takeover: this "
 		         "needs a restart; until then nothing else changes than the encryption");
+	}
 	return !has_map || !is_open;
 }
 

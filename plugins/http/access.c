@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <internal/control.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/text.h>
@@ -329,11 +330,19 @@ access_may_publish(const Holder *holder, const char *topic)
 	return holder->rights & ACCESS_CHANGE;
 }
 
+unsigned
+access_get_ask_flags(const Holder *holder)
+{
+	return (holder->rights & ACCESS_PAYLOADS ? VMQ_ASK_PAYLOADS : 0) |
+	       (holder->rights & ACCESS_CHANGE ? VMQ_ASK_PRIVILEGED : 0);
+}
+
 const char *
 access_explain(const Holder *holder)
 {
 	if (holder->token == NULL)
-		return "without the option token_file or a login, nothing can be changed";
+		return "without the option token_file or a login, nothing can be changed, and no "
+		       "options are shown";
 	if (holder->user != NULL)
 		return "this user does not have the right \"change\"";
 	if (holder->rights == ACCESS_PUBLISH)

@@ -32,6 +32,9 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Holder, access_clear_holder)
 
 bool access_may_publish(const Holder *holder, const char *topic);
 
+/* The VmqAskFlags for what the holder may see. */
+unsigned access_get_ask_flags(const Holder *holder);
+
 /* What to tell a holder who lacks the right to read or to change. */
 const char *access_explain(const Holder *holder);
 

@@ -7,11 +7,13 @@
 #include "login_pace.h"
 #include "metrics.h"
 #include "page.h"
+#include "schema.h"
 #include "server.h"
 #include "strict.h"
 #include "v1.h"
 
 #include <internal/certificates.h>
+#include <internal/control.h>
 #include <vibemq/plugin.h>
 
 #define TEXT "Content-Type: text/plain; charset=utf-8\r\n"
@@ -178,19 +180,31 @@ refuse_change(const Asked *asked)
 	exchange_refuse(asked->exchange, "403 Forbidden", "", why);
 }
 
+static bool
+is_privileged(const Asked *asked)
+{
+	g_autofree char *name = g_strndup((const char *) asked->rest.data, asked->rest.size);
+
+	name[strcspn(name, "?")] = '\0';
+
+	const VmqCommand *command = schema_find_command(asked->http->host, name);
+
+	return command != NULL && command->flags & VMQ_COMMAND_PRIVILEGED;
+}
+
 static void
 answer_api(const Asked *asked)
 {
 	const Holder *holder = asked->holder;
 	bool          may_change = vmq_http_equals(asked->request->method, "POST");
 
-	if (!(holder->rights & (may_change ? ACCESS_CHANGE : ACCESS_READ)) &&
+	if (!(holder->rights &
+	      (may_change || is_privileged(asked) ? ACCESS_CHANGE : ACCESS_READ)) &&
 	    !(may_change && api_is_allowed_publish(asked->exchange, asked->rest, holder)))
 		refuse_change(asked);
 	else
 		api_answer(asked->http->host, asked->exchange, asked->rest, holder->name,
-		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) |
-		                   (holder->rights & ACCESS_PAYLOADS ? VMQ_ASK_PAYLOADS : 0));
+		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) | access_get_ask_flags(holder));
 }
 
 static void
@@ -619,6 +633,7 @@ reload_tls(Http *http, const VmqConf *conf)
 		return;
 	}
 	vmq_warn("http", "only a restart can add or remove tls, so it stays as it is");
+	vmq_option_keep("tls");
 	vmq_tls_free(tls);
 }
 

@@ -8,6 +8,7 @@
 #include "reply.h"
 #include "strict.h"
 
+#include <internal/control.h>
 #include <vibemq/log.h>
 
 #define BAD_REQUEST "400 Bad Request"
@@ -118,7 +119,8 @@ publishes(const Call *call)
 static bool
 check_right(const Call *call)
 {
-	unsigned needed = call->changes ? ACCESS_CHANGE : ACCESS_READ;
+	bool     is_privileged = call->command->flags & VMQ_COMMAND_PRIVILEGED;
+	unsigned needed = call->changes || is_privileged ? ACCESS_CHANGE : ACCESS_READ;
 
 	if (call->holder->rights & (publishes(call) ? needed | ACCESS_PUBLISH : needed))
 		return true;
@@ -171,7 +173,7 @@ run(const Call *call, JsonObject *given, const char *request)
 	               .request = request,
 	               .name = call->holder->name,
 	               .flags = (call->changes ? VMQ_ASK_MAY_CHANGE : 0) |
-	                        (call->holder->rights & ACCESS_PAYLOADS ? VMQ_ASK_PAYLOADS : 0)};
+	                        access_get_ask_flags(call->holder)};
 
 	if (schema_is_paged(call->command))
 		order.merge = merge_new((unsigned) json_object_get_int_member_with_default(

@@ -394,6 +394,12 @@ is_allowed(VmqAsk *ask, unsigned flags)
 		                 request->command->command->name);
 		return false;
 	}
+	if (request->command->command->flags & VMQ_COMMAND_PRIVILEGED &&
+	    !(flags & (VMQ_ASK_PRIVILEGED | VMQ_ASK_MAY_CHANGE | VMQ_ASK_ONLY_HERE))) {
+		vmq_answer_error(&ask->answer, "%s needs the right \"change\"",
+		                 request->command->command->name);
+		return false;
+	}
 	if (!(flags & (VMQ_ASK_PAYLOADS | VMQ_ASK_ONLY_HERE)) &&
 	    vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL) {
 		vmq_answer_error(&ask->answer,

@@ -26,8 +26,10 @@
 #include "core/throttle.h"
 #include "daemon/auto_limits.h"
 #include "daemon/drain.h"
+#include "daemon/in_force.h"
 #include "daemon/in_use.h"
 #include "daemon/notify.h"
+#include "daemon/old_confs.h"
 #include "daemon/operate.h"
 #include "daemon/relief.h"
 #include "daemon/reload_health.h"
@@ -90,7 +92,6 @@ typedef enum {
 static struct {
 	BrokerState state;
 	VmqConf    *conf;
-	GPtrArray  *old_confs; /* replaced by reloads; plugins may still use them */
 	Settings    settings;
 	BrokerLoad  load;
 	bool        is_interrupted; /* by a signal during the start */
@@ -265,7 +266,7 @@ apply(VmqConf *conf, Settings *settings)
 	listeners_apply(conn_accept); /* now, as plugins have their new rules */
 	conns_check_listeners();
 	listeners_note_certificates();
-	g_ptr_array_add(broker.old_confs, broker.conf);
+	old_confs_add(broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
 	operate_warn_unchanged(unchanged);
@@ -666,6 +667,7 @@ start(GError **error)
 	memory_watch();
 	control_start();
 	operate_start(&operations);
+	in_force_start(broker.conf, &broker.conf, settings);
 	reload_health_start();
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		health_watch();
@@ -745,7 +747,7 @@ tear_down(void)
 	rights_stop();
 	plugins_unload();
 	core_stop();
-	g_ptr_array_unref(broker.old_confs);
+	old_confs_free();
 	vmq_conf_free(broker.conf);
 }
 
@@ -769,7 +771,6 @@ broker_run(VmqConf *conf, const Settings *settings, BrokerLoad load)
 	g_autoptr(GError) error = NULL;
 
 	broker.conf = conf;
-	broker.old_confs = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_conf_free);
 	broker.settings = *settings;
 	broker.load = load;
 	signals_block();

@@ -9,8 +9,10 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/check_config.c src/daemon/check_config.h \
 	src/daemon/drain.c src/daemon/drain.h \
 	src/daemon/file_watch.c src/daemon/file_watch.h \
+	src/daemon/in_force.c src/daemon/in_force.h \
 	src/daemon/in_use.c src/daemon/in_use.h \
 	src/daemon/notify.c src/daemon/notify.h \
+	src/daemon/old_confs.c src/daemon/old_confs.h \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
 	src/daemon/reload_health.c src/daemon/reload_health.h \
@@ -29,6 +31,7 @@ vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_O
 vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
 dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
 dist_check_SCRIPTS += tests/wire/version.py tests/cluster/config_in_use.py
+dist_check_SCRIPTS += tests/wire/old_configurations.py
 
 # The file is written only if its text changes. A tarball may lie in the repository of another project, so
 # git is asked only if the source has a .git of its own.

@@ -56,7 +56,7 @@ notify_extend(unsigned timeout_ms)
 	notify_send(state);
 }
 
-static const char *status_file;
+static const char *status_file; /* interned, as reloads free the configuration */
 static char       *last_line; /* of the status file; NULL: none was written */
 
 /*
@@ -84,7 +84,7 @@ notify_set_file(const char *path)
 		return;
 	if (status_file != NULL)
 		g_unlink(status_file);
-	status_file = path;
+	status_file = g_intern_string(path);
 	if (status_file != NULL && last_line != NULL)
 		write_file(last_line);
 }

@@ -9,6 +9,7 @@
 
 #include <gio/gio.h>
 #include <gmodule.h>
+#include <internal/control.h>
 #include <internal/logins.h>
 
 #define MAX_PLUGINS 32
@@ -20,7 +21,8 @@ struct VmqHost {
 	const char      *file;
 	VmqOption       *options;     /* those of the plugin, and `path` if that names the file */
 	Abi3Plugin       abi3;        /* used if the plugin has that version */
-	VmqConf         *section;     /* at the start; broker.c keeps that configuration */
+	VmqConf         *section;     /* at the start; the daemon keeps that configuration */
+	GPtrArray       *in_force;    /* for each option, the section from which it has its value */
 	void            *state;       /* NULL before init() and after exit() */
 	const char      *waiting_for; /* vmq_set_waiting() */
 	bool             delays_stop; /* vmq_stop_hold() */
@@ -30,6 +32,7 @@ static VmqHost  hosts[MAX_PLUGINS];
 static unsigned n_hosts;
 static void (*on_change)(void);
 static const VmqConf *whole_conf; /* during on_check and on_reload */
+static GHashTable    *kept_keys;  /* during on_reload; see vmq_option_keep() */
 static bool           checks_all;
 static const char    *default_listener;
 
@@ -238,7 +241,10 @@ open_plugin(VmqHost *host, VmqConf *section, GError **error)
 	                  .module = module,
 	                  .file = file,
 	                  .options = g_steal_pointer(&options),
-	                  .section = section};
+	                  .section = section,
+	                  .in_force = g_ptr_array_new()};
+	for (const VmqOption *option = host->options; option->key != NULL; option++)
+		g_ptr_array_add(host->in_force, section);
 	return true;
 }
 
@@ -387,6 +393,7 @@ plugins_unload(void)
 
 		g_module_close(host->module);
 		g_clear_pointer(&host->options, g_free);
+		g_clear_pointer(&host->in_force, g_ptr_array_unref);
 	}
 }
 
@@ -445,6 +452,26 @@ note_options(const VmqHost *host, const VmqConf *section, GPtrArray *unchanged)
 }
 
 void
+vmq_option_keep(const char *key)
+{
+	g_hash_table_add(kept_keys, (char *) key);
+}
+
+static void
+reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section)
+{
+	whole_conf = conf;
+	kept_keys = g_hash_table_new(g_str_hash, g_str_equal);
+	hooks_reload((unsigned) (host - hosts), section);
+	for (unsigned i = 0; i < host->in_force->len; i++)
+		if (host->options[i].reload &&
+		    !g_hash_table_contains(kept_keys, host->options[i].key))
+			host->in_force->pdata[i] = section;
+	g_clear_pointer(&kept_keys, g_hash_table_unref);
+	whole_conf = NULL;
+}
+
+void
 plugins_reload(VmqConf *conf, GPtrArray *unchanged)
 {
 	const VmqConf *list = vmq_conf_get(conf, "plugins");
@@ -464,13 +491,48 @@ plugins_reload(VmqConf *conf, GPtrArray *unchanged)
 		is_listed[host - hosts] = true;
 		previous = host;
 		note_options(host, section, unchanged);
-		whole_conf = conf;
-		hooks_reload((unsigned) (host - hosts), section);
-		whole_conf = NULL;
+		reload_host(host, conf, section);
 	}
 	for (unsigned i = 0; i < n_hosts; i++)
 		if (!is_listed[i])
 			note(unchanged, "plugins (%s was removed)", hosts[i].name);
+}
+
+/* Returns NULL if the configuration does not list the plugin. */
+static const VmqConf *
+find_section(const VmqHost *host, const VmqConf *conf)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++)
+		if (find_host(vmq_conf_at(list, i)) == host)
+			return vmq_conf_at(list, i);
+	return NULL;
+}
+
+bool
+plugins_use(const VmqConf *conf)
+{
+	for (unsigned i = 0; i < n_hosts; i++)
+		if (g_ptr_array_find(hosts[i].in_force, find_section(&hosts[i], conf), NULL))
+			return true;
+	return false;
+}
+
+bool
+plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
+{
+	if (i >= n_hosts)
+		return false;
+
+	const VmqHost *host = &hosts[i];
+
+	*info = (PluginInfo){.name = host->name,
+	                     .kind = host->plugin->name != NULL ? host->plugin->name : "",
+	                     .options = host->options,
+	                     .in_force = (const VmqConf *const *) host->in_force->pdata,
+	                     .section = find_section(host, conf)};
+	return true;
 }
 
 /* ---- waiting for plugins when the broker starts and stops ---- */

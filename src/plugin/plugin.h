@@ -54,5 +54,21 @@ void plugins_stop_done(void);
 bool plugins_check_reload(VmqConf *conf, GError **error);
 void plugins_reload(VmqConf *conf, GPtrArray *unchanged);
 
+/* Whether a plugin has an option in force from this configuration, which must then stay. */
+bool plugins_use(const VmqConf *conf);
+
+typedef struct {
+	const char      *name; /* in the configuration */
+	const char      *kind; /* the name that the plugin gives itself */
+	const VmqOption *options;
+	const VmqConf   *section; /* in `conf`; NULL: that does not list the plugin */
+
+	/* For each option, the section from which it has its value. */
+	const VmqConf *const *in_force;
+} PluginInfo;
+
+/* Describes the running plugin with the number `i`, counted from 0. False: there are no more. */
+bool plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info);
+
 void plugins_exit(void);   /* calls exit() in reverse order; after hooks_close() */
 void plugins_unload(void); /* after the workers have ended */

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * in_force.h - the commands "config" and "limits", which list the options in force
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "daemon/settings.h"
+
+/*
+ * Adds the commands. `first` is the configuration of the start. The owner updates `*latest` and
+ * `*settings` in each reload. All three must last until the commands have stopped.
+ */
+void in_force_start(const VmqConf *first, VmqConf *const *latest, const Settings *settings);
