@@ -32,6 +32,7 @@ vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
 dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
 dist_check_SCRIPTS += tests/wire/version.py tests/cluster/config_in_use.py
 dist_check_SCRIPTS += tests/wire/old_configurations.py
+dist_check_SCRIPTS += tests/wire/options_in_force.py tests/cluster/options_in_force.py tests/plugins/console_limits.py
 
 # The file is written only if its text changes. A tarball may lie in the repository of another project, so
 # git is asked only if the source has a .git of its own.

@@ -9,6 +9,7 @@ vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/c
 	src/tools/ctl/report.h src/tools/ctl/restore.c
 vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl/line.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
+vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
 	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c
 vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)

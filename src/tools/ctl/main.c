@@ -3,7 +3,8 @@
  * vibemqctl - looks into a broker that is running, and gives it commands
  *
  * The broker tells which commands there are, so plugins can add some, and this program need not know them. Only
- * the answer of "top" is shown in a way of its own, and "backup", "restore" and "user import" run here.
+ * the answer of "top" is shown in a way of its own, and "backup", "restore", "user import", "reload --all"
+ * and "help" run here.
  */
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/backup.h"
@@ -13,6 +14,7 @@
 #include "tools/ctl/import.h"
 #include "tools/ctl/line.h"
 #include "tools/ctl/password.h"
+#include "tools/ctl/reload.h"
 #include "tools/ctl/status.h"
 #include "tools/ctl/table.h"
 #include "tools/ctl/top.h"
@@ -27,10 +29,16 @@
 
 #define DEFAULT_SOCKET "/run/vibemq/control.sock"
 
+#define HELP_HELP "lists the commands, or explains the one that follows"
+
 static struct {
 	char    *socket, *node, *sort;
 	gboolean is_json, is_version, is_help;
+
+	const char *topic; /* after "help": the name of a command, or ""; otherwise NULL */
 } options;
+
+static char *only_help[] = {(char *) "--help", NULL};
 
 static const GOptionEntry entries[] = {
 	{"socket", 's', 0, G_OPTION_ARG_FILENAME, &options.socket,
@@ -52,6 +60,7 @@ typedef struct {
 	bool        is_found, is_record, is_live;
 	JsonArray  *arguments;
 	GString    *verbs; /* with the name "user": "add, list" for user-add and user-list */
+	bool        is_explained; /* "help" prints its line of the list, and those of its verbs */
 } Command;
 
 /* ---- the command line ---- */
@@ -65,9 +74,13 @@ note_command(Command *command, const char *name, const char *help)
 
 	/* This hyphen is part of a word; the others stand before verbs. */
 	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
-	if (command->name == NULL)
+
+	bool is_verb = command->name != NULL && g_str_has_prefix(words, group);
+
+	if (command->name == NULL ||
+	    (command->is_explained && (is_verb || g_str_equal(name, command->name))))
 		printf("  %-20s %s\n", words, help);
-	else if (g_str_has_prefix(words, group))
+	if (is_verb)
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
 }
@@ -102,7 +115,8 @@ learn_command(Connection *connection, Command *command, GError **error)
 	if (problem != NULL)
 		g_propagate_error(error, problem);
 	else if (command->name == NULL)
-		printf("  %-20s %s\n  %-20s %s\n", "backup", BACKUP_HELP, "restore", RESTORE_HELP);
+		printf("  %-20s %s\n  %-20s %s\n  %-20s %s\n", "backup", BACKUP_HELP, "restore",
+		       RESTORE_HELP, "help", HELP_HELP);
 	return problem == NULL;
 }
 
@@ -121,6 +135,8 @@ print_arguments(const Command *command)
 
 		printf("  %-22s %s\n", text, line_text(argument, "help"));
 	}
+	if (g_str_equal(command->name, "reload"))
+		printf("  %-22s %s\n", "--all", RELOAD_ALL_HELP);
 }
 
 /* The argument with this name, or the one that needs none if `name` is NULL. */
@@ -232,6 +248,27 @@ add_gathered(Table *table, const Command *command, GPtrArray *lines)
 			table_add(table, lines->pdata[i], false);
 }
 
+static void
+print_error(JsonObject *line)
+{
+	const char *node = line_text(line, "node");
+
+	fprintf(stderr, "vibemqctl: %s%s%s\n", node, *node != '\0' ? ": " : "",
+	        line_text(line, "error"));
+}
+
+static void
+explain_empty_answer(const Command *command)
+{
+	fprintf(stderr, "vibemqctl: %s\n",
+	        asks_for_client(command) ? "this client is not connected, and has no session"
+	                                 : "nothing found");
+	if (g_str_equal(command->name, "kick"))
+		fputs("vibemqctl: a pattern needs --away, and matches only clients that "
+		      "have been away for so long\n",
+		      stderr);
+}
+
 /* Returns the exit status. */
 static int
 print_answer(Connection *connection, const Command *command, JsonObject *request, GError **error)
@@ -246,6 +283,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	bool is_stream = g_str_equal(command->name, "trace") && line_switch(request, "values");
 	g_autoptr(GPtrArray) gathered =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
+	g_autoptr(GPtrArray) answered = g_ptr_array_new_with_free_func(g_free);
 	JsonObject *line;
 
 	warn_of_artifacts(command, request, warnings);
@@ -256,11 +294,10 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			n += fputs(text, stdout) > 0;
 		if (g_str_equal(type, "health"))
 			status = status_of_health(line);
+		if (is_status && g_str_equal(type, "status"))
+			g_ptr_array_add(answered, g_strdup(line_text(line, "node")));
 		if (g_str_equal(type, "error")) {
-			const char *node = line_text(line, "node");
-
-			fprintf(stderr, "vibemqctl: %s%s%s\n", node, *node != '\0' ? ": " : "",
-			        line_text(line, "error"));
+			print_error(line);
 			status = EXIT_FAILURE;
 		} else if (warnings_take(warnings, line) || options.is_json) {
 			if (command->is_live)
@@ -284,19 +321,15 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	}
 	add_gathered(table, command, gathered);
 	n += table_end(table, problem == NULL ? &problem : NULL);
+	if (problem == NULL)
+		status_compare_limits(connection, answered, warnings);
 	warnings_print(warnings);
 	if (problem != NULL) {
 		g_propagate_error(error, problem);
 		return EXIT_FAILURE;
 	}
 	if (n == 0 && status == EXIT_SUCCESS) {
-		fprintf(stderr, "vibemqctl: %s\n",
-		        asks_for_client(command) ? "this client is not connected, and has no session"
-		                                 : "nothing found");
-		if (g_str_equal(command->name, "kick"))
-			fputs("vibemqctl: a pattern needs --away, and matches only clients that "
-			      "have been away for so long\n",
-			      stderr);
+		explain_empty_answer(command);
 		return EXIT_FAILURE;
 	}
 	return status;
@@ -345,6 +378,43 @@ learn_history(Connection *connection, Command *command, char ***words, GError **
 }
 
 static int
+refuse_unknown(const Command *command, GError **error)
+{
+	g_autofree char *verbs = g_strconcat("add one of these: ", command->verbs->str, NULL);
+
+	fail(error, command->name,
+	     command->verbs->len > 0 ? verbs
+	     : g_str_equal(command->name, "user") || g_str_equal(command->name, "role")
+	             ? "there is no such command without the plugin auth"
+	             : "there is no such command; \"vibemqctl\" lists them");
+	return EXIT_USAGE;
+}
+
+static int
+run_reload_all(Connection *connection, char **words, GError **error)
+{
+	if (words[1] == NULL && options.node == NULL)
+		return reload_all(connection, options.is_json, error) ? EXIT_SUCCESS : EXIT_FAILURE;
+	fail(error, "--all", "it takes neither --node nor other arguments");
+	return EXIT_USAGE;
+}
+
+/* Prints what the command does and its arguments, or the commands that begin with this word. */
+static int
+explain(Connection *connection, Command *command, GError **error)
+{
+	command->is_explained = true;
+	if (!learn_command(connection, command, error))
+		return EXIT_FAILURE;
+	if (g_str_equal(command->name, "user-import"))
+		return import_run(&(ImportOptions){.connection = connection}, only_help);
+	if (!command->is_found && command->verbs->len == 0)
+		return refuse_unknown(command, error);
+	print_arguments(command);
+	return EXIT_SUCCESS;
+}
+
+static int
 run(Connection *connection, Command *command, char **words, GError **error)
 {
 	g_autoptr(JsonObject) request = json_object_new();
@@ -356,21 +426,14 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	if (g_str_equal(command->name, "user-import"))
 		return import_run(&(ImportOptions){connection, options.node, options.is_json},
 		                  words);
-	if (!command->is_found) {
-		g_autofree char *verbs =
-			g_strconcat("add one of these: ", command->verbs->str, NULL);
-
-		fail(error, command->name,
-		     command->verbs->len > 0 ? verbs
-		     : g_str_equal(command->name, "user") || g_str_equal(command->name, "role")
-		             ? "there is no such command without the plugin auth"
-		             : "there is no such command; \"vibemqctl\" lists them");
-		return EXIT_USAGE;
-	}
+	if (!command->is_found)
+		return refuse_unknown(command, error);
 	if (*words != NULL && g_str_equal(*words, "--help")) {
 		print_arguments(command);
 		return EXIT_SUCCESS;
 	}
+	if (g_str_equal(command->name, "reload") && g_strcmp0(*words, "--all") == 0)
+		return run_reload_all(connection, words, error);
 	if (g_str_equal(command->name, "top") && !options.is_json && *words == NULL)
 		return top_run(connection, options.node, error) ? EXIT_SUCCESS : EXIT_FAILURE;
 	json_object_set_string_member(request, "command", command->name);
@@ -386,6 +449,32 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	               : EXIT_FAILURE;
 }
 
+/* Help that needs no broker is given without one. Returns the exit status. */
+static int
+run_help(const char *path, Command *command, GError **error)
+{
+	bool is_backup = g_str_equal(options.topic, "backup");
+
+	if (is_backup || g_str_equal(options.topic, "restore")) {
+		printf("  %-20s %s\n", options.topic, is_backup ? BACKUP_HELP : RESTORE_HELP);
+		return (is_backup ? backup_run : restore_run)(&(BackupOptions){path, NULL, false},
+		                                              only_help);
+	}
+
+	Connection *connection = connection_open(path, error);
+	int         status = *options.topic == '\0' ? EXIT_SUCCESS : EXIT_FAILURE;
+
+	command->name = *options.topic != '\0' ? options.topic : NULL;
+	if (connection == NULL)
+		g_prefix_error(error, "only a running broker can tell its commands: ");
+	else if (command->name != NULL)
+		status = explain(connection, command, error);
+	else if (puts("Commands:") < 0 || !learn_command(connection, command, error))
+		status = EXIT_FAILURE;
+	connection_close(connection);
+	return status;
+}
+
 /* Takes the options of this program out of the words. What is left is the command and its arguments. */
 static bool
 parse(int *argc, char ***argv, GError **error)
@@ -394,8 +483,8 @@ parse(int *argc, char ***argv, GError **error)
 
 	g_option_context_set_summary(context,
 	                             "Looks into a broker that is running, and gives it commands. "
-	                             "Without a command, it lists them; COMMAND --help lists the "
-	                             "arguments of one.");
+	                             "Without a command, it lists them; \"help COMMAND\" "
+	                             "explains one.");
 	g_option_context_add_main_entries(context, entries, NULL);
 	g_option_context_set_ignore_unknown_options(context, TRUE);
 	g_option_context_set_help_enabled(context, FALSE); /* a command has a help of its own */
@@ -403,7 +492,13 @@ parse(int *argc, char ***argv, GError **error)
 		return false;
 	options.is_help =
 		*argc > 1 && (g_str_equal((*argv)[1], "--help") || g_str_equal((*argv)[1], "-h"));
-	if (options.is_help) {
+	if (g_strcmp0((*argv)[1], "help") == 0) {
+		g_autofree char *name = g_strjoinv("-", *argv + 2);
+		bool is_general = *name == '\0' || *name == '-' || g_str_equal(name, "help");
+
+		options.topic = g_intern_string(is_general ? "" : name);
+	}
+	if (options.is_help || g_strcmp0(options.topic, "") == 0) {
 		g_autofree char *help = g_option_context_get_help(context, TRUE, NULL);
 
 		fputs(help, stdout);
@@ -441,12 +536,14 @@ main(int argc, char **argv)
 	if (g_strcmp0(argv[1], "restore") == 0)
 		return restore_run(&of_backup, argv + 2);
 
-	Connection *connection = connection_open(path, &error);
+	Connection *connection = options.topic == NULL ? connection_open(path, &error) : NULL;
 
 	command.name = argv[1];
 	command.arguments = json_array_new();
 	command.verbs = g_string_new(NULL);
-	if (connection == NULL)
+	if (options.topic != NULL)
+		status = run_help(path, &command, &error);
+	else if (connection == NULL)
 		status = EXIT_FAILURE;
 	else if (command.name == NULL)
 		status = learn_command(connection, &command, &error) ? EXIT_SUCCESS : EXIT_FAILURE;

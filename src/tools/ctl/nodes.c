@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* nodes.c - asks the nodes of a cluster on behalf of a backup or a restore */
+/* nodes.c - asks the nodes of a cluster for commands that need all of them, such as a backup */
 #include "tools/ctl/nodes.h"
 
 #include "tools/ctl/report.h"
@@ -111,6 +111,24 @@ nodes_ask(const Nodes *nodes, JsonObject *request, NodesFunc func, void *data, G
 	return problem == NULL;
 }
 
+GPtrArray *
+nodes_collect(Connection *connection, const char *command, const char *node, GError **error)
+{
+	g_autoptr(JsonObject) request = nodes_request(command, node);
+	g_autoptr(GPtrArray) lines =
+		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
+	GError *problem = NULL;
+
+	if (!connection_ask(connection, request, error))
+		return NULL;
+	for (JsonObject *line; (line = connection_read(connection, NULL, &problem)) != NULL;)
+		g_ptr_array_add(lines, json_object_ref(line));
+	if (problem == NULL)
+		return g_steal_pointer(&lines);
+	g_propagate_error(error, problem);
+	return NULL;
+}
+
 /* ---- which nodes there are ---- */
 
 static void
@@ -159,6 +177,12 @@ on_peer(JsonObject *line, void *data, GError **error)
 	}
 	return nodes_fail(error, "%s: this node does not answer; for %s it is \"%s\"", peer,
 	                  line_text(line, "node"), state);
+}
+
+int
+nodes_compare_names(gconstpointer a, gconstpointer b)
+{
+	return g_strcmp0(*(const char *const *) a, *(const char *const *) b);
 }
 
 static int

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * nodes.h - asks the nodes of a cluster on behalf of a backup or a restore, which need all of them
+ * nodes.h - asks the nodes of a cluster for commands that need all of them, such as a backup
  *
  * A broker that is in no cluster counts as one node, whose name is empty.
  *
@@ -58,8 +58,17 @@ JsonObject *nodes_request(const char *command, const char *node);
 typedef bool (*NodesFunc)(JsonObject *line, void *data, GError **error);
 bool nodes_ask(const Nodes *nodes, JsonObject *request, NodesFunc func, void *data, GError **error);
 
+/*
+ * Runs a command without arguments on this node, or on all if that is NULL, and returns the lines,
+ * also those of errors. NULL: the connection has failed.
+ */
+GPtrArray *nodes_collect(Connection *connection, const char *command, const char *node,
+                         GError **error);
+
 /* False if the line is an error of a node that counts. */
 bool nodes_check_line(const Nodes *nodes, JsonObject *line, GError **error);
+
+int nodes_compare_names(gconstpointer a, gconstpointer b); /* for g_ptr_array_sort() */
 
 bool line_has_code(JsonObject *line, const char *code); /* of "status" or "peers" */
 

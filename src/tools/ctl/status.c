@@ -85,6 +85,66 @@ status_add_tables(Table *table, const GPtrArray *lines)
 	g_tree_foreach(reasons, add_record, table);
 }
 
+/* `limits` maps the name of a limit to a tree of its values, and that to the names of the nodes. */
+static void
+note_limit(GTree *limits, JsonObject *line)
+{
+	const char *limit = line_text(line, "limit"), *value = line_text(line, "value");
+	GTree      *values = g_tree_lookup(limits, limit);
+
+	if (values == NULL) {
+		values = g_tree_new_full(compare_texts, NULL, g_free, g_free);
+		g_tree_insert(limits, g_strdup(limit), values);
+	}
+
+	const char *others = g_tree_lookup(values, value), *node = line_text(line, "node");
+
+	g_tree_insert(values, g_strdup(value),
+	              others != NULL ? g_strjoin(", ", others, node, NULL) : g_strdup(node));
+}
+
+static gboolean
+append_value(gpointer value, gpointer nodes, gpointer data)
+{
+	GString *text = data;
+
+	g_string_append_printf(text, "%s%s on %s", text->len > 0 ? "; " : "", (char *) value,
+	                       (char *) nodes);
+	return FALSE;
+}
+
+static gboolean
+warn_if_different(gpointer limit, gpointer values, gpointer warnings)
+{
+	g_autoptr(GString) text = g_string_new(NULL);
+
+	g_tree_foreach(values, append_value, text);
+	if (g_tree_nnodes(values) > 1)
+		warnings_add(warnings, "the nodes differ in limits.%s: %s", (char *) limit,
+		             text->str);
+	return FALSE;
+}
+
+void
+status_compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings)
+{
+	g_autoptr(GTree) limits =
+		g_tree_new_full(compare_texts, NULL, g_free, (GDestroyNotify) g_tree_unref);
+
+	g_ptr_array_sort(nodes, nodes_compare_names);
+	for (unsigned i = 0; nodes->len > 1 && i < nodes->len; i++) {
+		g_autoptr(GPtrArray) lines =
+			nodes_collect(connection, "limits", nodes->pdata[i], NULL);
+
+		if (lines == NULL)
+			break;
+		for (unsigned k = 0; k < lines->len; k++)
+			if (line_is(lines->pdata[k], "limit"))
+				note_limit(limits, lines->pdata[k]);
+	}
+	g_tree_foreach(limits, warn_if_different, warnings);
+}
+
 int
 status_of_health(JsonObject *line)
 {

@@ -2,7 +2,15 @@
 /* status.h - shows the verdicts of "status" and "health" */
 #pragma once
 
+#include "tools/ctl/connection.h"
 #include "tools/ctl/table.h"
+#include "tools/ctl/warnings.h"
+
+/*
+ * Warns of each limit that differs between these nodes, whose names it sorts. It asks them one by
+ * one, so that it does not wait again for a silent node. An older node tells no limits.
+ */
+void status_compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings);
 
 /* A row for each node, also for those that are down; then each reason once. Changes the lines. */
 void status_add_tables(Table *table, const GPtrArray *lines);

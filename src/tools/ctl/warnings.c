@@ -83,6 +83,18 @@ warnings_print_now(Warnings *warnings, const char *text)
 	warnings->n_printed = warnings->texts->len;
 }
 
+void
+warnings_add(Warnings *warnings, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	g_autofree char *text = g_strdup_vprintf(format, arguments);
+
+	va_end(arguments);
+	append_line(warnings->texts, text);
+}
+
 bool
 warnings_take(Warnings *warnings, JsonObject *line)
 {

@@ -18,6 +18,9 @@ void      warnings_free(Warnings *warnings);
 /* Prints one at once, as a trace may never end. The same text in the answer is then left out. */
 void warnings_print_now(Warnings *warnings, const char *text);
 
+/* Adds one that warnings_print() prints. */
+void warnings_add(Warnings *warnings, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
 /* Takes out of a line what is not for a table. Returns whether that is the whole line. */
 bool warnings_take(Warnings *warnings, JsonObject *line);
 

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""options_in_force.py - limits that differ between nodes, "config", "reload --all", and new addresses"""
+import json
+import pathlib
+import subprocess
+
+from lib.cluster import await_whole, gossip_address, start_together, stop_together
+from lib.control import ask, start_vibemqctl, vibemqctl
+from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
+from lib.tap import config, run, test, within
+from lib.wait import wait_until
+
+
+def call(node, *words):
+    with start_vibemqctl(node, *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        return *process.communicate(), process.returncode
+
+
+def reloads(nodes):
+    return [node.log().count("configuration reloaded") for node in nodes.nodes]
+
+
+@test
+def status_names_the_limits_that_differ(nodes):
+    nodes[1].reload(limits={"max_packet_size": "1024KiB", "queue_qos0": "no",
+                            "memory_limit": "2GiB", "queue_memory": "1GiB"})
+    nodes[2].reload(limits={"memory_limit": "2048MiB", "max_traffic_bytes": "1MiB"})
+    nodes[3].reload(limits={"max_qos": 2})
+    table, warnings, _ = call(nodes[1], "status")
+    assert warnings == ""
+    nodes[1].reload(limits={"memory_limit": "2GiB", "clients": [{"user": "ann", "max_inflight": 1}]})
+    nodes[2].reload(limits={"max_packet_size": "64KiB", "clients": [{"user": "ann", "max_inflight": 2}]})
+    after, warnings, status = call(nodes[3], "status")
+    clients, size = warnings.splitlines()
+    assert size.endswith("the nodes differ in limits.max_packet_size: 1MiB on node1, node3; 64KiB on node2"), size
+    assert "limits.clients" in clients and clients.count("1 entry") == 2 and "none on node3" in clients, clients
+    assert status == 0 and after.splitlines()[0].split() == table.splitlines()[0].split()
+    assert {(line["type"], line["health"]) for line in ask(nodes[1], "status")} == {("status", "healthy")}
+    assert {line["node"]: line["value"] for line in ask(nodes[1], "config", option="max_packet_size")} == {
+        "node1": "1MiB", "node2": "64KiB", "node3": "1MiB"}
+
+
+@test
+def a_secret_mode_that_the_node_refuses_is_not_in_force(nodes):
+    nodes[2].options["secret_mode"] = "accept"
+    nodes[2].reload()
+    line, = ask(nodes[1], "config", node="node2", option="secret_mode")
+    assert line["source"] == "default" and line["after_restart"] == "accept", line
+
+
+@test
+def reload_all_stops_at_a_failure_and_skips_a_draining_node(nodes):
+    nodes[3].settings["workers"] = 3
+    nodes[3].write_settings()
+    table, warnings, status = call(nodes[2], "reload", "--all")
+    assert (status, table.count("reloaded"), reloads(nodes)) == (0, 3, [1, 1, 1])
+    assert "node3: only a restart" in warnings
+
+    nodes[2].settings["nonsense"] = 1
+    nodes[2].write_settings()
+    table, warnings, status = call(nodes[3], "reload", "--all")
+    assert (status, reloads(nodes)) == (1, [2, 1, 1]) and "node1" in table
+    assert "node2: the old configuration stays" in warnings and "node3: skipped" in warnings, warnings
+
+    ask(nodes[2], "drain")
+    lines, warnings, status = call(nodes[1], "--json", "reload", "--all")
+    assert (status, reloads(nodes)) == (0, [3, 1, 2]) and "node2: skipped" in warnings
+    assert [(line["node"], line["type"]) for line in map(json.loads, lines.splitlines())] == [
+        ("node1", "reloaded"), ("node2", "skipped"), ("node3", "reloaded"), ("node3", "warning")]
+    assert nodes[2].status()["code"] == "draining"
+
+
+@test
+@within(180)
+def reload_all_replaces_the_secret_although_that_interrupts_the_links(nodes):
+    old, new = pathlib.Path(nodes[1].options["secret_file"]).read_text(), "the next key of the test cluster: 22\n"
+    for asked, keys in zip(nodes.nodes, (old + new, new + old, new)):
+        for node in nodes.nodes:
+            pathlib.Path(node.options["secret_file"]).write_text(keys)
+        table, warnings, status = call(asked, "reload", "--all")
+        assert (status, table.count("reloaded")) == (0, 3), warnings
+    await_whole(nodes.nodes)
+
+
+@test
+@within(180)
+def reload_all_names_a_dead_node(nodes):
+    nodes.crash(nodes[2])
+    settled = ["down", "down", "status", "status"]
+    wait_until(lambda: sorted(line["type"] for line in ask(nodes[1], "status")) == settled, 120)
+    table, warnings, status = call(nodes[1], "reload", "--all")
+    assert (status, table.count("reloaded")) == (0, 2) and "node2: skipped, because it is down" in warnings, warnings
+
+
+def move(node):
+    node.move(node.i + 10)
+    node.options["seeds"] = [gossip_address(i) for i in (11, 12, 13)]
+
+
+@test
+@within(300)
+@config(on_disk=True)
+def the_nodes_get_new_addresses_as_the_guide_says(nodes):
+    leave_session(nodes[3], "meter", qos=2)
+    publish(nodes[3], b"kept")
+    vibemqctl(nodes[1], "cluster", "freeze")
+    stop_together(*nodes.nodes)
+    for node in nodes.nodes:
+        move(node)
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    for node in nodes.nodes:        # and back, one at a time
+        node.stop()
+        node.move(node.i)
+        node.options["seeds"] = [gossip_address(i) for i in (1, 2, 3, 11, 12, 13)]
+        node.start()
+        await_whole(nodes.nodes)
+    take(find_session(nodes[1], "meter"), b"kept")
+
+
+run(lambda one: Nodes(**one.config))
