@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """refused_logins.py - a refused certificate is counted and named like a wrong password"""
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -78,7 +79,7 @@ def each_refused_certificate_is_counted_and_listed_with_its_subject_and_cause():
         causes = {"old": "certificate has expired", "early": "not yet valid", "revoked": "certificate revoked",
                   "purpose": "purpose", "foreign": "issuer", "rival": "UID"}
         options = for_devices(files, crl=files.revoke("revoked"))
-        for version, more in zip(VERSIONS * 2, ({}, {}, {"websocket": {"path": "/mqtt"}}, {"websocket": {"path": "/mqtt"}})):
+        for version, more in itertools.product(VERSIONS, ({}, {"websocket": {"path": "/mqtt"}})):
             with with_listener(options, **more) as broker:
                 for name in causes:
                     knock(broker, tls(context_of(stranger if name == "foreign" else files, name, files, version)),
