@@ -5,7 +5,7 @@
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* GREETINGS hellos are spread over at most this time, as peers may have a shorter ack_timeout. */
+/* Send GREETINGS hellos within this time at least, as a peer may have a short ack_timeout. */
 #define GREET_WITHIN_MS 1000
 
 static void
@@ -297,7 +297,7 @@ agent_set_has_segments(Agent *agent, bool has_segments)
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)
 {
-	/* After a hang, restart the other nodes' failure timeouts: their disks may have hung. */
+	/* The other nodes may have hung on the same storage, so restart their failure timeouts. */
 	if (agent->is_disk_hung && !is_hung)
 		roster_forgive(&agent->roster);
 	agent->is_disk_hung = is_hung;

@@ -66,9 +66,9 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how far another node's copy must reach to replace ours without a loss. Normally that is the last
- * unit known to be acknowledged. If our copy is unreadable and `sync: 1s` is set, it is the end of our copy:
- * the other copy may be the former writer's, from which a crash can have cut acknowledged units.
+ * Returns how far another node's copy must reach to replace ours without a loss: normally to the last unit
+ * that is known to be acknowledged. If our copy is unreadable and `sync: 1s` is set, the other copy must
+ * be as long as ours, because with that option a crash can cut acknowledged units from it.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -120,7 +120,7 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a new writer went on without our copy, from a copy shorter than `extent`. */
+/* Returns whether a new writer skipped our copy, and opened one that ends before `extent`. */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {

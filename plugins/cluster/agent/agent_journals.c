@@ -263,8 +263,8 @@ tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
 	                                                   : roster->takeover_after_ms);
 
 	/*
-	 * Skip the wait above if our copy has units that the new writer lacked (agent_damage.c), as such a
-	 * copy is never updated again. It can go once the map no longer lists it and we hear the writer.
+	 * A copy with units that the new writer lacked (agent_damage.c) is never updated again. So it is
+	 * stray without a timeout, as soon as the map no longer lists it and we hear the writer.
 	 */
 	holding->is_stray |= holding->has_surplus && holding->useful_ms < roster->now_ms;
 	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);

@@ -59,7 +59,7 @@ can_others_take_over(const Agent *agent)
 	return true;
 }
 
-/* Returns whether we are the last live member that serves clients, so that we cannot give up. */
+/* Returns whether no other live member serves clients. We then do not wait for room. */
 static bool
 is_needed(const Agent *agent)
 {
@@ -90,8 +90,8 @@ agent_tend_space(Agent *agent, const AgentSpace *space, int64_t now_ms)
 	room->has_asked |= room->asks;
 
 	/*
-	 * End the wait, so that the node takes a new journal, once there is room and the cluster map no
-	 * longer lists our copy of the old journal. Before that, the copy cannot be deleted to free space.
+	 * Stop waiting for room, and take a new journal, once the disk has room and the map no longer lists
+	 * our copy of the old journal. A listed copy cannot be deleted to free space.
 	 */
 	if (room->journal != 0 && agent_count_listed(agent, room->journal) == 0 &&
 	    (!space->may_give_up || space->free >= room->awaited_bytes)) {

@@ -14,7 +14,7 @@
 #define MAGIC_BYTES 4
 #define FORMAT      1
 
-/* A vote or a proposed map (`swap`) to be sent once `n_changes` state changes are saved. */
+/* A vote or a proposed map. It is sent once the saved state includes change number `n_changes`. */
 typedef struct {
 	uint64_t n_changes;
 	uint64_t process; /* the receiver of the vote; 0 for all nodes */

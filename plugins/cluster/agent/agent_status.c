@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_status.c - tracks if the node joins, serves or stops, why clients wait, and slow disks */
+/* agent_status.c - tracks the node's phase, the reason why clients wait, and slow disks */
 #include "agent/agent_priv.h"
 
 #define BIT(n) (1u << (n))

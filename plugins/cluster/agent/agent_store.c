@@ -49,7 +49,7 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 	if (!was_heard)
 		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
 
-	/* But what was planned in a minority takes nodes for dead that may only have been cut off. */
+	/* Withdraw a proposal made in a minority: its "dead" nodes may only have been cut off. */
 	if (!was_heard && agent->roster.is_minority && agent->builtin != NULL)
 		builtin_withdraw(agent->builtin);
 	if (own.id == 0)
@@ -152,9 +152,9 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * We have voted for a map that may have added a second member to our cluster, so we cannot simply
-	 * leave. Move to `other` if our cluster's first member has already moved there. If that member is
-	 * dead, move if `other` has ever had several members, because such a cluster never joins ours.
+	 * We have voted for a map that may have added a second member, so our cluster may be in use. Leave it
+	 * for `other` only if our cluster's founder has already moved there. If the founder is dead, also leave
+	 * if `other` has ever had several members, because such a cluster never joins ours.
 	 */
 	const MapMember *first = &own->members[0];
 
@@ -210,7 +210,7 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 
 	/*
 	 * A roll call (standing.h) counts as unanswered only after several reads have found the map
-	 * unchanged. Report such a read, or an error, which restarts the wait.
+	 * unchanged. Count such a read. An error restarts the count.
 	 */
 	if (error != NULL || (map != NULL && map->version == known))
 		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);

@@ -14,9 +14,9 @@ writes_journal(const Map *map, uint64_t disk)
 }
 
 /*
- * Counts the voters of the built-in store. If there are exactly three, omits one that is leaving and writes
- * no journal. Two voters cannot fail over, so the other two then take their replicas out of the in-sync sets.
- * The leaving voter keeps its vote until they have done so (postpone_leaving() in plan.c).
+ * Counts the voters of the built-in store. Two voters cannot fail over, so they must list no replicas. To get
+ * the replicas unlisted in time, the last step from three to two is counted early: a leaving voter is omitted
+ * once it writes no journal. It keeps its vote until the others are done (postpone_leaving() in plan.c).
  */
 static unsigned
 count_voters(const Map *map)
@@ -150,7 +150,7 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may get a replica. With `keeps_copies`, replicas stay if it stops. */
+/* Returns whether `member` may get a replica. `keeps_copies`: it keeps replicas over a stop. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -208,10 +208,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica, normally the caller's choice `best`. On overloaded nodes heartbeats
- * come late, which must neither restart a running copy nor leave us without a replica. So if `best` is late
- * and we are not copying to it yet, prefer a late member to which we are. If the caller has found no disk
- * (`best` is 0), any late member will do, but one to which we are copying comes first.
+ * Returns the disk for the first replica, normally the caller's choice `best`. A member is *slow* if overload
+ * delays its heartbeats. That must neither restart a running copy nor leave us without a replica. So if `best`
+ * is slow and has no feed yet, prefer a slow member that has a feed. If the caller has found no disk (`best`
+ * is 0), take any slow member, preferably one that has a feed.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,

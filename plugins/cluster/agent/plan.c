@@ -51,7 +51,7 @@ plan_find_rival(const Viewpoint *self, const Map *map)
 {
 	const MapMember *member = map_find_disk(map, self->disk);
 
-	/* A live process with our disk ID runs on a copied folder; a silent one is our last run. */
+	/* If we hear another process with our disk ID, one of us runs on a copied data folder. */
 	if (member != NULL)
 		return member->process != self->process &&
 		                       roster_is_heard(self->roster,
@@ -224,9 +224,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * Marks stopping members as leaving in `view`, a scratch copy of the map, so that they get no vote. A member
- * that already votes is marked only if the real map shows some member as leaving, and a node that stays can
- * take over. All stopping voters then lose their votes in one change, as a stop may not last for several.
+ * Keeps stopping members from getting a vote, by marking them as leaving in `view`, a scratch copy of the map.
+ * Present voters are marked only once some member really leaves and has a successor. Then all stopping voters
+ * lose their votes at once, because they may exit before the map can be changed a second time.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -266,9 +266,9 @@ does_staying_voter_list(const Map *map)
 }
 
 /*
- * Lets a leaving member keep its vote if only two voters would remain. Two voters cannot change the map once
- * one dies, not even to drop its replica. So the third vote stays until the leaving member's journal is gone
- * and the two list no replicas. Both must be reachable, as they are the majority once that member exits.
+ * Lets a leaving member keep its vote if only two voters would remain, and both are reachable. If one of two
+ * voters dies, the other cannot change the map, not even to unlist a dead replica. So the leaving member
+ * votes until its own journal is gone, and the map lists no replicas for the journals of the other two.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -341,8 +341,9 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 			return false;
 
 	/*
-	 * No replica can be added while the majority needs our vote, and our vote moves to another node only
-	 * after the map shows us as leaving. So wait until then, and longer if failover is possible.
+	 * A replica is listed only if the voters of the map would keep a majority without us. That may need a
+	 * new voter, who is chosen once the map shows us as leaving. So wait for that map. After that, wait
+	 * only if failover is possible.
 	 */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
@@ -381,12 +382,12 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 	next->writer_disk = comparison->further;
 }
 
-/* Marks the disks whose copies the journal goes on without as *skipped* (agent_damage.c). */
+/* Marks disks as *skipped* (agent_damage.c): the journal goes on without their copies. */
 static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
 	for (unsigned i = 0; i < comparison->skipped.n; i++) {
-		/* This call raises the epoch, so that node takes no data until it has this map. */
+		/* Raise the epoch. The skipped node then takes no data until it has this map. */
 		edit_journal(plan, entry);
 		map_add_skipped(plan->draft,
 		                (MapSkipped){entry->id, comparison->skipped.disks[i],
@@ -405,8 +406,8 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 		return false;
 
 	/*
-	 * The writer removes another disk's *skipped* mark if its own copy is unreadable, or if that disk
-	 * already has a new copy. Only versions up to 0.4.0 accept a new copy while they are marked.
+	 * The writer removes the *skipped* mark of another disk if the writer's copy is unreadable, or
+	 * if that disk already has a new copy. The latter happens only with nodes up to version 0.4.0.
 	 */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }

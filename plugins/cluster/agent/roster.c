@@ -36,7 +36,7 @@ roster_clear(Roster *roster)
 	g_clear_pointer(&roster->contacts, g_ptr_array_unref);
 }
 
-/* This node could not receive for `deaf_ms`. Does not count that time as the others' silence. */
+/* Subtracts `deaf_ms`, a time in which this node could not receive, from the others' silence. */
 static void
 excuse_silence(Roster *roster, int64_t deaf_ms)
 {
@@ -211,8 +211,8 @@ note_apart(const Roster *roster, Contact *contact)
 }
 
 /*
- * After an outage of all links, the first nodes that meet again must give the others time to dial.
- * Only the outage is excused, so a flapping link cannot put off the failover of a dead node for ever.
+ * Time that we spend in a minority does not count as the others' silence, so that they have time to dial again.
+ * Earlier silence still counts, or a flapping link could put off the failover of a dead node for ever.
  */
 static void
 set_minority(Roster *roster, bool is_minority)

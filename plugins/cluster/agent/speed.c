@@ -16,7 +16,7 @@
 #define COMPARE_MS 1000
 
 #define LEAST_PAUSE_MS 1000  /* The shortest pause between two probes. */
-#define MOST_PAUSE_MS  10000 /* The longest pause, also used while a peer asks for probes. */
+#define MOST_PAUSE_MS  10000 /* The longest pause, also between probes that a peer asks for. */
 
 /* The pause after a probe is this multiple of its duration, so that probes add little load. */
 #define PAUSE_FACTOR 8
@@ -34,7 +34,7 @@
 /* `n` other live members can probe their disks, and `n_asking` of them ask us for a probe. */
 typedef struct {
 	unsigned n, n_asking;
-	/* How many disks are at least QUICK_FACTOR, and SLOW_FACTOR, times as fast as ours. */
+	/* The disks that are faster than ours by QUICK_FACTOR, and those faster by SLOW_FACTOR. */
 	unsigned n_quicker, n_much_quicker;
 } Others;
 

@@ -3,9 +3,9 @@
 #include "agent/standing.h"
 
 /*
- * A node that reaches too few members writes a *roll call* into the cluster map, for live nodes to answer. If
- * no answer comes in OPEN_FOR ack_timeouts and OPEN_FOR_READS reads of the map, the node takes the others for
- * dead, and answers the call itself.
+ * A node that reaches too few members may still reach the coordinator. It then writes a *roll call* into the
+ * cluster map, which live nodes answer. If none does for OPEN_FOR ack_timeouts and OPEN_FOR_READS reads of
+ * the map, the node concludes that they are dead. It closes the call, and may serve clients.
  */
 #define OPEN_FOR       7
 #define OPEN_FOR_READS 3

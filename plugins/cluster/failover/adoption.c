@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* adoption.c - adds dead nodes' journals to the first cluster map, or gives them back (a recall) */
+/* adoption.c - adopts and recalls journals from before the cluster had a map; see adoption.h */
 #include "failover/adoption.h"
 
 #include "failover/identity.h"
@@ -27,7 +27,7 @@ typedef struct {
 	uint64_t             own_version;
 	/* The IDs of the processes that have replied, and of those that offered us our journal. */
 	GArray              *answered, *lenders;
-	int64_t              due_ms; /* when we stop waiting; new data resets it to 0 (unset) */
+	int64_t              due_ms; /* deadline for answers; 0: the next check sets it */
 
 	/* These describe the newest copy of this node's journal that another node has offered. */
 	VmqJournalCopy *copy;
@@ -331,8 +331,8 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 
 /*
  * Repeats unanswered requests for our journal, and finally sends RECALL_END to each node that offered a
- * copy. If we have started from such a copy, RECALL_END makes those nodes delete theirs. So we then send
- * it only after the map lists a replica of our journal, which proves that the journal is fully written.
+ * copy. If we have started from such a copy, that message makes those nodes delete theirs. In that case it
+ * waits until the map lists a replica of our journal, which proves that the journal is fully written.
  */
 static void
 tend_recall(Adoption *adoption)

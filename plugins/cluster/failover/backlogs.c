@@ -77,9 +77,9 @@ on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
 }
 
 /*
- * Answers the replicator's sync request: OK if it now knows every segment that this node needs, else AWAY.
- * It may miss some while the node starts (old replicas of our journal may name other segments), while the
- * node stops, or while the records of a session that has moved away are still queued for a peer.
+ * Answers OK if the replicator now knows every segment that this node needs. Answers AWAY while some may be
+ * unknown to it: while the node starts (old replicas of our journal may name other segments), while the
+ * node stops, and while the records of a session that has moved away are still queued for a peer.
  */
 static void
 on_synced(void *data)
@@ -113,7 +113,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 	const Agent *agent = ((const Backlogs *) data)->agent;
 	uint64_t     process = agent_find_heard(agent, member, is_stopping);
 
-	/* Report no stop after `cluster freeze`: the member stays in the map with its segments. */
+	/* After `cluster freeze`, a stopping member keeps its segments, so treat it as staying. */
 	*is_stopping &= !agent_is_stop_prepared(agent);
 	return process;
 }

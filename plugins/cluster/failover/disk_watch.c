@@ -23,7 +23,7 @@
 /* A disk with fewer free inodes than this counts as full, even if it has free bytes. */
 #define LEAST_INODES 64
 
-/* If our disk is full, we fail over only if each peer has room for our journal this many times. */
+/* With a full disk, fail over only if each peer has this multiple of our journal's size free. */
 #define PEER_FACTOR 2
 
 /* A full disk has room again once either 1/ENOUGH_DIVISOR of it or ENOUGH_BYTES are free. */
@@ -34,8 +34,8 @@
 #define BLAME_DIVISOR 3
 
 /*
- * A new journal frees space only if retained messages, which it stores again, fill less than half of the old
- * one. A message takes up to 4 times its size on disk, so their size must be below 1/8 of the files' size.
+ * A new journal stores the retained messages again, so it helps only if they fill less than half of the old
+ * journal. On disk a message takes up to 4 times its size in memory, so the divisor is 2 * 4.
  */
 #define RETAINED_DIVISOR 8
 

@@ -163,9 +163,9 @@ on_timer(void *data)
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
 	/*
-	 * Give another node the messages for unreachable peers that have no cluster map. This also drops
-	 * the queued records of moving sessions, which our stand-in would need if we died during a move.
-	 * So a stopping node does this only after its sessions have moved.
+	 * Pass to another node the spools of unreachable peers that run without a map. A stopping node does
+	 * so only after its sessions have moved, because this drops their queued records, which a failover of
+	 * this node would need. A stand-in does so at once.
 	 */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))

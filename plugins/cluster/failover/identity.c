@@ -52,9 +52,9 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Normally it was written without a map, and gets a hash of the node's
-	 * name. But use the ID from the saved state in two cases: damage may have erased the ID in the
-	 * journal, or the journal has been added to a map and has not been opened since.
+	 * The journal stores no ID. Normally it was written without a map, and its ID is the hash of the
+	 * node's name. Use the ID from the saved state instead if that is such a hash already, or if damage
+	 * may have erased the ID in the journal.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))

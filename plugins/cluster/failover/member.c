@@ -48,7 +48,7 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
-	/* When we may extend the stop; 0 before a stop, once extended, or if stop_overtime is 0. */
+	/* From this time on, a stop may be extended by stop_overtime; 0 if it may not. */
 	int64_t     overtime_from_ms;
 	bool        is_stale; /* cluster->directory, the list of journals, may be outdated. */
 	bool        is_tending;
@@ -380,7 +380,7 @@ on_damage(G_GNUC_UNUSED void *data, const char *text)
 	vmq_damage_report(NULL, "%s", text);
 }
 
-/* Discards our copy of a journal. If we were taken for dead, we keep it and decide on restart. */
+/* Discards our copy of a journal. If we were taken for dead, that is left to our next start. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
 {
@@ -467,9 +467,9 @@ on_random(void *data)
 }
 
 /*
- * Returns a random ID for a new journal, normally of 64 bits. While some nodes run without a map, the ID has
- * 32 bits, which marks a journal that those nodes can address by this node's name. Only one journal can
- * have that name, so the ID still has 64 bits if the map already has such a journal.
+ * Returns a random 64-bit ID for a new journal. Nodes without a map address a journal by the name of its node,
+ * which works only if the ID fits in 32 bits. So while such nodes run, the ID is that short. The exception
+ * is that the map already has a journal of this node with a short ID, as a name can address only one.
  */
 static uint64_t
 on_draw_journal(void *data)

@@ -33,8 +33,8 @@ struct OwnJournal {
 	uint64_t named_cluster; /* the cluster's ID, once it is written to the journal; else 0 */
 
 	/* note_identity() uses these to wait until the journal's ID is on the local disk. */
-	uint64_t mark;     /* Step 1 waits until this vmq_journal_mark() is safe; 0 before that. */
-	uint64_t flushed;  /* Step 2 waits until this position is on the disk; 0 before that. */
+	uint64_t mark;     /* First it waits for vmq_journal_is_safe(mark); 0: not yet begun. */
+	uint64_t flushed;  /* Then it waits until this position is on disk; 0: not yet begun. */
 	bool     is_noted; /* The wait is over, and the keeper has been told the ID. */
 
 	Identity at_start;
@@ -199,7 +199,9 @@ own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 {
 	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
 
-	/* If we made the replica from our own journal, only that journal records the extent. */
+	/*
+	 * A replica made from our last run's journal has no such record, so use what the start found.
+	 */
 	if (extent.round == 0 && journal == own->at_start.found)
 		extent = own->at_start.stored.stopped_at;
 	if (extent.round == 0 && journal == own->at_start.found)
@@ -316,8 +318,9 @@ try_to_start(OwnJournal *own)
 	if (entry == NULL)
 		return;
 	/*
-	 * If the map assigns us our last run's journal, restore it. A new journal would overwrite the old
-	 * one, so first make the old one a replica, and wait until its ID is gone from the saved state.
+	 * If the map assigns us our last run's journal, restore it. If it assigns us a new one, that would
+	 * overwrite the old one. So first make the old one a replica, and wait until its ID is gone from the
+	 * saved state.
 	 */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);

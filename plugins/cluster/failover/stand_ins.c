@@ -240,7 +240,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* Identifies the stand-in that asked for a segment by IDs, as it may exit before the answer. */
+/* Names the stand-in that asked for a segment by its pid, as it may exit before the answer. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;

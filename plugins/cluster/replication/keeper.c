@@ -3,9 +3,9 @@
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
  * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few threads, its
- * *lane*. A *save* writes the agent's state, on another thread. Saves and jobs are independent, except for
- * the save that keeper_set_own() starts: it waits for all earlier jobs, and later jobs wait for it after
- * appending their units. Work only ever waits for earlier work, so nothing can deadlock.
+ * *lane*. A *save* writes the agent's state, on another thread. Only the save of keeper_set_own() is ordered
+ * with the jobs: it runs after all earlier jobs. A later job may append its units at once, but finishes
+ * only after that save. Work only ever waits for earlier work, so nothing can deadlock.
  *
  * keeper_add() buffers units until another kind of request comes, so that a sync needs only one commit.
  * Memory is bounded: a journal's writer sends only a limited amount without a confirmation, and a new copy
@@ -559,7 +559,7 @@ hand_over_replicas(Keeper *keeper, GError **error)
 	return true;
 }
 
-/* If a replica cannot be kept over execve(), the state is not either, so the node rejoins empty. */
+/* If a replica cannot be kept over execve(), drop the state too, so that the node rejoins empty. */
 void
 keeper_hand_over(Keeper *keeper)
 {

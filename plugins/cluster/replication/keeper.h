@@ -19,7 +19,7 @@
 
 typedef struct Keeper Keeper;
 
-/* Loads and checks the state and all replicas. It blocks. Call it after VmqFollowerOps.fetch. */
+/* Loads and checks the state and all replicas; blocks. The broker must have read its journal. */
 Keeper *keeper_new(VmqHost *host, GError **error);
 void    keeper_free(Keeper *keeper); /* accepts NULL */
 
@@ -53,7 +53,7 @@ void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *da
 void keeper_set_own(Keeper *keeper, uint64_t journal);
 bool keeper_is_own_saved(const Keeper *keeper);
 
-/* These begin a new copy, append size-prefixed units in any pieces, and make it the replica. */
+/* These build a new replica. keeper_add() takes size-prefixed units, split at any byte. */
 void            keeper_begin(Keeper *keeper, uint64_t journal);
 ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
@@ -72,7 +72,7 @@ bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 /* Returns where the replica of a journal ends, or all zeros if there is none. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
-/* Returns up to where the journal is known to be acknowledged, judging by this replica. */
+/* Returns the last position of the journal that this replica shows to be acknowledged. */
 VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
 
 /* Deletes any new copy and the replica. With `sets_aside`, the replica is kept for the operator. */

@@ -7,7 +7,7 @@
 /* A *packed* unit is prefixed with its size, in little-endian order. */
 #define KEEPER_HEAD_BYTES sizeof(uint32_t)
 
-/* The backend for a node without a disk. Releasing a handle frees its replica. save is NULL. */
+/* The backend for a node without a disk. Its .release frees the replica, and it has no .save. */
 extern const VmqReplicasOps keeper_memory_ops;
 
 /* Takes the first unit off `packed`. Returns false if no complete unit is there. */

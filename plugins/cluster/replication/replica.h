@@ -75,7 +75,7 @@ typedef struct {
 	void *send_data;
 } ReplicaHost;
 
-/* `has_copy` says that a copy from `epoch` or earlier is on disk. `host` must stay valid. */
+/* If `has_copy`, a copy is on disk, and it is no newer than `epoch`. `host` must stay valid. */
 Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *host,
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */

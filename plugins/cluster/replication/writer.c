@@ -6,21 +6,21 @@
 #define CAUGHT_UP_BYTES (256 * 1024)
 
 /*
- * The stream to an unreachable replica is given up once a replica that is getting a snapshot is this many
- * bytes ahead. Otherwise that whole snapshot would stay in memory, as units are kept until all confirm them.
- * It then needs a snapshot of its own, which takes long on a thin link. So the lead may grow by as
- * much again in each of the first OVERTAKEN_S seconds.
+ * Units stay in memory until all replicas confirm them. So one unreachable replica could keep the whole
+ * snapshot for a second replica in memory. We give up the unreachable one when the second is OVERTAKEN_BYTES
+ * ahead. Giving up costs a new snapshot, which takes long on a thin link. So we add OVERTAKEN_BYTES to the
+ * limit for each second of silence, for at most OVERTAKEN_S seconds.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 #define OVERTAKEN_S     3
 
-/* While a confirmation is missing, ask for it this often per ack_timeout, as data may be lost. */
+/* Ask for a missing receipt this many times per ack_timeout, as data may have been lost. */
 #define PROBES 10
 
 /* Ask an idle replica this often per ack_timeout, so it does not delete its copy as unused. */
 #define IDLE_PROBES 2
 
-/* A snapshot waits for a silent feed for this many ack_timeouts, as its link may only be slow. */
+/* writer_get_lag() counts a silent feed for this many ack_timeouts, as its link may be slow. */
 #define AWAITED_FOR 5
 
 typedef enum { FEED_DETACHED, FEED_COPYING, FEED_FOLLOWING } FeedState;

@@ -62,7 +62,7 @@ void writer_expect(Writer *writer, const MapCopies *copies, uint64_t version);
 /* Adds feeds for the disks in `wanted`, and ends all others that are not required. */
 void writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms);
 
-/* Returns the process using `disk`, or 0 if none answers. A new process gets a new stream. */
+/* Returns the random ID of the process that runs on `disk`, or 0. A new ID gets a new stream. */
 typedef uint64_t (*WriterFindFunc)(void *data, uint64_t disk);
 
 /* Starts streams and asks for receipts. Call it after a change of the feeds, and periodically. */
@@ -77,8 +77,8 @@ void writer_receive(Writer *writer, uint64_t process, const StreamReceipt *recei
 void writer_continue(Writer *writer, uint64_t process);
 
 /*
- * Call this for a new link: what the process has not confirmed is sent again. Otherwise parts behind
- * a gap would fill a thin link, and leave no room for the probe that finds the gap.
+ * Call this for a new link, to send again all that the process has not confirmed. The old link may have lost
+ * parts. Later parts would then be useless, but fill a thin link and delay the receipt that reports the loss.
  */
 void writer_rewind(Writer *writer, uint64_t process);
 
@@ -86,7 +86,7 @@ void writer_rewind(Writer *writer, uint64_t process);
 void writer_renew(Writer *writer, int64_t now_ms);
 
 /*
- * Returns how many bytes the slowest feed has yet to confirm. The host paces snapshots by this.
+ * Returns how many bytes the slowest feed has yet to confirm. The caller paces snapshots by this.
  * While any feed is COPYING, only COPYING feeds count; otherwise a replica that has just died would
  * slow the snapshot for its replacement. Silent feeds count only if no other one answers, and only
  * for a few ack_timeouts.
