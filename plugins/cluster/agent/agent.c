@@ -5,7 +5,10 @@
 /* A node sends this many hellos (heartbeats) per ack_timeout. */
 #define GREETINGS 4
 
-/* Send GREETINGS hellos within this time at least, as a peer may have a short ack_timeout. */
+/*
+ * Even with a longer ack_timeout, we send GREETINGS hellos in this time. A peer with a short ack_timeout
+ * would otherwise find us silent.
+ */
 #define GREET_WITHIN_MS 1000
 
 static void

@@ -66,9 +66,10 @@ get_acknowledged(const Agent *agent, const Holding *holding)
 }
 
 /*
- * Returns how far another node's copy must reach to replace ours without a loss: normally to the last unit
- * that is known to be acknowledged. If our copy is unreadable and `sync: 1s` is set, the other copy must
- * be as long as ours, because with that option a crash can cut acknowledged units from it.
+ * Returns how far another node's copy must reach to replace ours without a loss. Normally that is the last
+ * unit that we know to be acknowledged. The rule is stricter if our copy is unreadable and `sync: 1s` is set.
+ * The other copy may then be the journal of a crashed node, and lack its last acknowledged units. So all
+ * units of our copy count as needed.
  */
 static ReplicaExtent
 get_needed(const Agent *agent, const Holding *holding)
@@ -120,7 +121,10 @@ agent_find_whole_copy(const Agent *agent, const MapJournal *entry, Holding *hold
 
 /* ---- a copy that was skipped ---- */
 
-/* Returns whether a new writer skipped our copy, and opened one that ends before `extent`. */
+/*
+ * Returns whether the journal's new writer has skipped our copy, although its own copy was shorter. `extent`
+ * is where our copy ends. The map records where the writer's copy ended.
+ */
 static bool
 exceeds_opened(const Agent *agent, uint64_t journal, ReplicaExtent extent)
 {

@@ -152,9 +152,10 @@ may_change_cluster(const Agent *agent, const Map *other)
 		return true;
 
 	/*
-	 * We have voted for a map that may have added a second member, so our cluster may be in use. Leave it
-	 * for `other` only if our cluster's founder has already moved there. If the founder is dead, also leave
-	 * if `other` has ever had several members, because such a cluster never joins ours.
+	 * Our map shows only the cluster's founder. But we have voted for a next map, which may have added a
+	 * second member, and a cluster with two members must not be given up. So we leave for `other` in just
+	 * two cases. Either the founder has moved there. Or the founder is dead, and `other` has had several
+	 * members: such a cluster never joins ours, so we would wait for ever.
 	 */
 	const MapMember *first = &own->members[0];
 

@@ -14,9 +14,10 @@ writes_journal(const Map *map, uint64_t disk)
 }
 
 /*
- * Counts the voters of the built-in store. Two voters cannot fail over, so they must list no replicas. To get
- * the replicas unlisted in time, the last step from three to two is counted early: a leaving voter is omitted
- * once it writes no journal. It keeps its vote until the others are done (postpone_leaving() in plan.c).
+ * Counts the voters of the built-in store, to decide whether replicas may be listed. Two voters must list
+ * none: if one died, the other could not change the map to unlist the dead replica. So when one of three
+ * voters leaves, the other two must unlist their replicas while it still votes (postpone_leaving() in
+ * plan.c). To make them do so, we stop counting it as soon as it writes no journal.
  */
 static unsigned
 count_voters(const Map *map)
@@ -150,7 +151,10 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
-/* Returns whether `member` may get a replica. `keeps_copies`: it keeps replicas over a stop. */
+/*
+ * Returns whether `member` may hold a replica of our journal. A stopping member normally gets no new one. It
+ * does if we are stopping too and have no disk, and if it `keeps_copies` until it is started again.
+ */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
              const MapMember *member, bool keeps_copies)
@@ -208,10 +212,10 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 }
 
 /*
- * Returns the disk for the first replica, normally the caller's choice `best`. A member is *slow* if overload
- * delays its heartbeats. That must neither restart a running copy nor leave us without a replica. So if `best`
- * is slow and has no feed yet, prefer a slow member that has a feed. If the caller has found no disk (`best`
- * is 0), take any slow member, preferably one that has a feed.
+ * Corrects the caller's choice for the first replica, `best`. An overloaded member is *slow*: its heartbeats
+ * have gaps. The caller overlooks it during each gap, which could abort a running copy, or leave us without a
+ * replica. So if `best` is 0, take a slow member, preferably one that we are already copying to. If `best` is
+ * slow itself and we are not copying to it, stay with the slow member that we are copying to.
  */
 static uint64_t
 bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,

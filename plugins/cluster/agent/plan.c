@@ -224,9 +224,11 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * Keeps stopping members from getting a vote, by marking them as leaving in `view`, a scratch copy of the map.
- * Present voters are marked only once some member really leaves and has a successor. Then all stopping voters
- * lose their votes at once, because they may exit before the map can be changed a second time.
+ * A member that shuts down is first *stopping*, which only its hellos say. Later the map may mark it as
+ * *leaving*, and a leaving member gets no vote. We set that mark early in `view`, a scratch copy of the map.
+ * A stopping member without a vote is always marked. Stopping voters are marked once the real map shows any
+ * member as leaving, and a successor is heard. They all lose their votes in one change, because they may exit
+ * before a second one.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -341,9 +343,9 @@ awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
 			return false;
 
 	/*
-	 * A replica is listed only if the voters of the map would keep a majority without us. That may need a
-	 * new voter, who is chosen once the map shows us as leaving. So wait for that map. After that, wait
-	 * only if failover is possible.
+	 * None of the wanted replicas is listed. Whether one can be depends on the voters, and those are
+	 * chosen anew when the map shows us as leaving. Until then, wait. From then on, wait only if the new
+	 * voters allow a failover.
 	 */
 	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
 	                         placement_may_fail_over(plan->self, map));
@@ -387,7 +389,10 @@ static void
 record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
 	for (unsigned i = 0; i < comparison->skipped.n; i++) {
-		/* Raise the epoch. The skipped node then takes no data until it has this map. */
+		/*
+		 * Our stream must not overwrite the skipped copy. A node with this map refuses the stream
+		 * because of the mark. Raise the epoch, so that a node with an older map refuses it, too.
+		 */
 		edit_journal(plan, entry);
 		map_add_skipped(plan->draft,
 		                (MapSkipped){entry->id, comparison->skipped.disks[i],
@@ -406,8 +411,9 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 		return false;
 
 	/*
-	 * The writer removes the *skipped* mark of another disk if the writer's copy is unreadable, or
-	 * if that disk already has a new copy. The latter happens only with nodes up to version 0.4.0.
+	 * Normally the skipped node removes its own mark. We, the writer, remove it if our copy has proved
+	 * unreadable. We also remove it if that node has already replaced its copy with our stream, which
+	 * only versions up to 0.4.0 do.
 	 */
 	return holding->load == LOAD_FAILED || writer_may_list(holding->writer, skipped->disk);
 }

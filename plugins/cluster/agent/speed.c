@@ -16,7 +16,7 @@
 #define COMPARE_MS 1000
 
 #define LEAST_PAUSE_MS 1000  /* The shortest pause between two probes. */
-#define MOST_PAUSE_MS  10000 /* The longest pause, also between probes that a peer asks for. */
+#define MOST_PAUSE_MS  10000 /* The longest pause between two probes. */
 
 /* The pause after a probe is this multiple of its duration, so that probes add little load. */
 #define PAUSE_FACTOR 8

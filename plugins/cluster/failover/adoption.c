@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* adoption.c - adopts and recalls journals from before the cluster had a map; see adoption.h */
+/* adoption.c - handles the journals that stand-ins wrote before the cluster had a map */
 #include "failover/adoption.h"
 
 #include "failover/identity.h"
@@ -330,9 +330,9 @@ adoption_lets_start(Adoption *adoption, OwnJournal *own)
 }
 
 /*
- * Repeats unanswered requests for our journal, and finally sends RECALL_END to each node that offered a
- * copy. If we have started from such a copy, that message makes those nodes delete theirs. In that case it
- * waits until the map lists a replica of our journal, which proves that the journal is fully written.
+ * Repeats unanswered requests for our journal. When the recall is over, sends RECALL_END to each node that
+ * offered a copy. If we have started from one of these copies, the nodes then delete theirs. So we first wait
+ * until the map lists a replica of our journal, which proves that the journal is fully written.
  */
 static void
 tend_recall(Adoption *adoption)

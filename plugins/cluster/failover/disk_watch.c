@@ -34,8 +34,9 @@
 #define BLAME_DIVISOR 3
 
 /*
- * A new journal stores the retained messages again, so it helps only if they fill less than half of the old
- * journal. On disk a message takes up to 4 times its size in memory, so the divisor is 2 * 4.
+ * Replacing the journal frees a full disk only if retained messages take less than half of its files, because
+ * the new journal stores them again. We know only their size in memory, and in the files they can take 4
+ * times as much. So their size in memory must be below 1/(2 * 4) of the size of the files.
  */
 #define RETAINED_DIVISOR 8
 

@@ -163,9 +163,10 @@ on_timer(void *data)
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
 	/*
-	 * Pass to another node the spools of unreachable peers that run without a map. A stopping node does
-	 * so only after its sessions have moved, because this drops their queued records, which a failover of
-	 * this node would need. A stand-in does so at once.
+	 * We may hold messages for a peer that has no map and is unreachable. peers_forward() gives these to
+	 * another node, but discards the records of sessions that were moving to that peer. A failover would
+	 * need those records if we were killed. So a stopping node first waits until all its sessions have
+	 * moved.
 	 */
 	if (cluster->stage == CLUSTER_STARTED &&
 	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))

@@ -52,9 +52,10 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Normally it was written without a map, and its ID is the hash of the
-	 * node's name. Use the ID from the saved state instead if that is such a hash already, or if damage
-	 * may have erased the ID in the journal.
+	 * The journal stores no ID. Normally it was written without a map, and its ID is a hash of the node's
+	 * name. But we take it for the journal that our saved state expects in two cases: the expected ID is
+	 * a short one, as journals from before the map have; or the journal is damaged, and may have lost its
+	 * ID.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))

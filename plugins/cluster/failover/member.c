@@ -467,9 +467,9 @@ on_random(void *data)
 }
 
 /*
- * Returns a random 64-bit ID for a new journal. Nodes without a map address a journal by the name of its node,
- * which works only if the ID fits in 32 bits. So while such nodes run, the ID is that short. The exception
- * is that the map already has a journal of this node with a short ID, as a name can address only one.
+ * Returns a random ID for a new journal. Nodes without a map know only node names, and a journal goes by its
+ * node's name only if its ID fits in 32 bits. So the ID is that short if such a node is running, and no other
+ * journal in the map goes by our name. Otherwise it has 64 bits.
  */
 static uint64_t
 on_draw_journal(void *data)

@@ -200,7 +200,8 @@ own_journal_get_acknowledged(const OwnJournal *own, uint64_t journal)
 	VmqJournalExtent extent = keeper_get_acknowledged(own->keeper, journal);
 
 	/*
-	 * A replica made from our last run's journal has no such record, so use what the start found.
+	 * A replica that was made from our last run's journal does not know how much was acknowledged. So use
+	 * what we read from that journal at the start: where a clean stop ended it, or else its watermarks.
 	 */
 	if (extent.round == 0 && journal == own->at_start.found)
 		extent = own->at_start.stored.stopped_at;

@@ -240,7 +240,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* Names the stand-in that asked for a segment by its pid, as it may exit before the answer. */
+/* A stand-in's request for a segment. It may exit before the answer, so we keep only its IDs. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;

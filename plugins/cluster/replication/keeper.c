@@ -3,9 +3,10 @@
  * keeper.c - stores the agent's state, and this node's replicas of journals
  *
  * Each request for a journal becomes a job. All jobs of a journal run in order on one of a few threads, its
- * *lane*. A *save* writes the agent's state, on another thread. Only the save of keeper_set_own() is ordered
- * with the jobs: it runs after all earlier jobs. A later job may append its units at once, but finishes
- * only after that save. Work only ever waits for earlier work, so nothing can deadlock.
+ * *lane*. A *save* writes the agent's state on another thread, and is normally independent of the jobs.
+ *
+ * The save of keeper_set_own() is the exception, and waits for all earlier jobs. Later jobs may append units
+ * meanwhile, but finish only after that save. Nothing waits for later work, so there is no deadlock.
  *
  * keeper_add() buffers units until another kind of request comes, so that a sync needs only one commit.
  * Memory is bounded: a journal's writer sends only a limited amount without a confirmation, and a new copy

@@ -53,7 +53,7 @@ void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *da
 void keeper_set_own(Keeper *keeper, uint64_t journal);
 bool keeper_is_own_saved(const Keeper *keeper);
 
-/* These build a new replica. keeper_add() takes size-prefixed units, split at any byte. */
+/* Begin a new copy, append size-prefixed units (split at any byte), and make it the replica. */
 void            keeper_begin(Keeper *keeper, uint64_t journal);
 ReplicaProgress keeper_add(Keeper *keeper, uint64_t journal, VmqBytes units);
 void            keeper_replace(Keeper *keeper, uint64_t journal);
@@ -72,7 +72,7 @@ bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 /* Returns where the replica of a journal ends, or all zeros if there is none. */
 VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
 
-/* Returns the last position of the journal that this replica shows to be acknowledged. */
+/* Returns how far the journal is known to be acknowledged, by the watermarks in this replica. */
 VmqJournalExtent keeper_get_acknowledged(const Keeper *keeper, uint64_t journal);
 
 /* Deletes any new copy and the replica. With `sets_aside`, the replica is kept for the operator. */

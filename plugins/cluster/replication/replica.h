@@ -75,7 +75,10 @@ typedef struct {
 	void *send_data;
 } ReplicaHost;
 
-/* If `has_copy`, a copy is on disk, and it is no newer than `epoch`. `host` must stay valid. */
+/*
+ * Creates the receiving end for a journal. `has_copy` says that a copy is already on disk. `epoch` is then
+ * the latest epoch in which that copy may have been written. `host` must outlive the Replica.
+ */
 Replica *replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *host,
                      int64_t now_ms);
 void     replica_free(Replica *replica); /* accepts NULL */

@@ -6,10 +6,11 @@
 #define CAUGHT_UP_BYTES (256 * 1024)
 
 /*
- * Units stay in memory until all replicas confirm them. So one unreachable replica could keep the whole
- * snapshot for a second replica in memory. We give up the unreachable one when the second is OVERTAKEN_BYTES
- * ahead. Giving up costs a new snapshot, which takes long on a thin link. So we add OVERTAKEN_BYTES to the
- * limit for each second of silence, for at most OVERTAKEN_S seconds.
+ * Units stay in memory until every replica has confirmed them. Suppose that replica A is unreachable, and we
+ * send a snapshot to a new replica B. The whole snapshot would stay in memory for A. So we detach A once B
+ * has confirmed OVERTAKEN_BYTES more than A. But then A needs a new snapshot if it returns, which takes long
+ * on a thin link. So the allowed lead grows by OVERTAKEN_BYTES for each second of A's silence, for up to
+ * OVERTAKEN_S seconds.
  */
 #define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
 #define OVERTAKEN_S     3
@@ -20,7 +21,10 @@
 /* Ask an idle replica this often per ack_timeout, so it does not delete its copy as unused. */
 #define IDLE_PROBES 2
 
-/* writer_get_lag() counts a silent feed for this many ack_timeouts, as its link may be slow. */
+/*
+ * If no feed answers, a silent one still sets the pace of snapshots, as its link may only be slow. That ends
+ * after this many ack_timeouts without progress.
+ */
 #define AWAITED_FOR 5
 
 typedef enum { FEED_DETACHED, FEED_COPYING, FEED_FOLLOWING } FeedState;

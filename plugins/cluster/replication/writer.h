@@ -77,8 +77,9 @@ void writer_receive(Writer *writer, uint64_t process, const StreamReceipt *recei
 void writer_continue(Writer *writer, uint64_t process);
 
 /*
- * Call this for a new link, to send again all that the process has not confirmed. The old link may have lost
- * parts. Later parts would then be useless, but fill a thin link and delay the receipt that reports the loss.
+ * Call this when a new link to `process` is up. Sending restarts at the last position that it has confirmed,
+ * because the old link may have lost parts. If we simply went on, the replica would discard everything after
+ * the gap, and on a thin link that useless data would delay the receipt that reports the gap.
  */
 void writer_rewind(Writer *writer, uint64_t process);
 
