@@ -22,9 +22,6 @@
  *   data folder may have been restored from a backup (agent_compare.c).
  * - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
  *
- * A node whose disk hangs, or which cannot reach the serving members, is not ready for clients,
- * changes no member or journal in the map, and counts as dead for the others.
- *
  * The host must keep these promises:
  *
  * - `process` is new at each start. `disk` is new whenever the saved state or the node's own
@@ -368,10 +365,7 @@ uint64_t agent_get_cluster_of(const Agent *agent, uint64_t journal);
 /* Sends a new snapshot to all replicas. The host calls it after reloading the journal from disk. */
 void agent_renew(Agent *agent, uint64_t journal);
 
-/*
- * Returns by how many bytes the slowest responding replica lags, so that the host can pace a
- * snapshot. While any replicas are receiving a whole new copy, only those are considered.
- */
+/* Returns writer_get_lag() for a journal, so that the host can pace a snapshot. */
 uint64_t agent_get_lag(const Agent *agent, uint64_t journal);
 
 /* Counts the replicas of a journal written here that have a complete copy and respond. */
@@ -497,7 +491,6 @@ const char *agent_get_store_problem(const Agent *agent);
 /*
  * Returns the newest known map version with the same members and writers as the saved map, which
  * must exist. A node stops reading a link while the sender's map version is higher than this one.
- * So links do not wait while the node saves a map that changes only replicas or votes.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 

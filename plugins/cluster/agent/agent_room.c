@@ -2,10 +2,7 @@
 /*
  * agent_room.c - a node whose disk stays full gives up its journal, and waits for room
  *
- * The node asks the others to take over its journal (HELLO_GIVES_WAY), and serves clients until one has done
- * so. Unlike a node with a hung disk, it keeps sending heartbeats, so it can still vote and supply its files
- * of long queues. A node gives up a journal at most once an hour. The time of the takeover is saved together
- * with the cluster map that shows it, so that a restart cannot reset this limit.
+ * docs/internals/failover.md has the rules, under "Full disks".
  */
 #include "agent/agent_priv.h"
 

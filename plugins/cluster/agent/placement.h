@@ -20,8 +20,7 @@
  * wait for it when it is silent, and nothing fails over.
  *
  * A silent replica is dropped in the same change that lists its replacement, so nothing is
- * acknowledged with only one copy. The last replica is dropped only if no other node can take its
- * place, not even a slow one.
+ * acknowledged with only one copy.
  *
  * This module does no I/O and reads no clock.
  */

@@ -502,10 +502,7 @@ should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holdi
 	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
 }
 
-/*
- * Returns whether all others have saved this map, and none has a copy of an *orphan*: a journal
- * whose listed disks have all left the cluster.
- */
+/* Returns whether all others have saved this map, and none reports HELLO_HAS_ORPHAN. */
 static bool
 has_nobody_a_copy(const Plan *plan)
 {

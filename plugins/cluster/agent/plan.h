@@ -27,8 +27,7 @@
  * for takeover_after, although other nodes reach both, the one with the higher disk ID *gives way*:
  * its journal fails over. Another node may take over only if it has received or written its copy
  * since it started, as a copy found on disk may be old (replica_is_witnessed()). A member gets a
- * new journal only while it reaches all writers that others reach. A node with a full disk gives
- * way, too (agent_room.c).
+ * new journal only while it reaches all writers that others reach.
  *
  * This module does no I/O and reads no clock.
  */
@@ -37,10 +36,7 @@
 #include "agent/placement.h"
 #include "replication/replica.h"
 
-/*
- * Before a new writer opens a copy that it has found on its disk, it asks whether another listed
- * copy is longer (agent_compare.c). A Comparison is the state of that check.
- */
+/* A Comparison is the state of the check for a longer listed copy (agent_compare.c). */
 typedef struct {
 	uint64_t version;   /* the map's version when the check began; 0 if no check is running */
 	uint64_t awaited;   /* the disk whose answer or takeover the check waits for, or 0 */

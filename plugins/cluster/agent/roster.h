@@ -10,8 +10,7 @@
  *   slow    if its hellos have recently paused for longer, as on an overloaded machine
  *   dead    if nobody has heard it for takeover_after, or for ack_timeout if its port refuses
  *           connections. A node that hears fewer than half of the members waits twice
- *           takeover_after, so that the larger side of a network partition acts first. When
- *           it hears half of them again, the time between does not count.
+ *           takeover_after, so that the larger side of a network partition acts first.
  *
  * This module does no I/O and reads no clock.
  *
@@ -140,8 +139,7 @@ void roster_update(Roster *roster, const Map *map);
 
 /*
  * Restarts the timeout of each process that has become a journal's writer since the map `old`,
- * which may be NULL. Without this, two nodes that reach the store but not each other would keep
- * taking the same journal from each other.
+ * which may be NULL.
  */
 void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 

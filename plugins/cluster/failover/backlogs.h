@@ -2,9 +2,8 @@
 /*
  * backlogs.h - connects the segment replicator (segments/replicator.h) to the rest of the node
  *
- * A *segment* is an immutable file that holds a part of a long message queue. This module passes
- * the queues' requests to the replicator, and does the replicator's I/O on the local disk and the
- * links. store/map.h and agent.h define the other terms.
+ * This module passes the queues' requests to the replicator, and does the replicator's I/O on the
+ * local disk and the links. replicator.h, store/map.h and agent.h define the terms.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */

@@ -170,7 +170,6 @@ tell_space(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 	uint64_t files = vmq_journal_get_file_bytes();
 	uint64_t enough = MIN(all / ENOUGH_DIVISOR, ENOUGH_BYTES);
 
-	/* A nearly full disk counts as full if a peer's messages are waiting for room here. */
 	AgentSpace space = {.is_full = vmq_journal_is_full() || (do_messages_wait && free < enough),
 	                    .may_give_up = vmq_hides_outages(),
 	                    .free = free,

@@ -2,9 +2,6 @@
 /*
  * disk_watch.h - measures this node's disk, to tell whether it is slow (speed.h) or has room
  *
- * This module tells the agent when writes have to wait. At the agent's request it runs a *probe*, a
- * timed test write, or measures the free space.
- *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once

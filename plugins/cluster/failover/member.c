@@ -662,7 +662,6 @@ member_get_old_node(const Member *member)
 	return member->old_node;
 }
 
-/* Turns failover off while some node has no map, as such a node cannot talk to a stand-in. */
 static void
 check_old_nodes(Member *member)
 {

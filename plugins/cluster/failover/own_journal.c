@@ -359,10 +359,7 @@ note_identity(OwnJournal *own)
 		keeper_set_own(own->keeper, own->tap.journal);
 }
 
-/*
- * Writes the cluster's ID into the journal. Even if the node loses its saved state, it can then
- * tell that this cluster already knows the journal, and does not add it to the map again.
- */
+/* Writes the cluster's ID into the journal; see "Damage" in docs/internals/failover.md. */
 static void
 name_cluster(OwnJournal *own)
 {

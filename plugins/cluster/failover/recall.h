@@ -2,9 +2,7 @@
 /*
  * recall.h - the messages with which a returning node fetches a newer state of its journal
  *
- * While the node was dead, a stand-in on another node may have continued its journal. This concerns
- * only journals from before the cluster had a map. adoption.h describes the procedure. A copy's
- * *version* is a VmqStamp that says how recent it is.
+ * adoption.h describes the procedure. A copy's *version* is a VmqStamp that says how recent it is.
  */
 #pragma once
 

@@ -2,8 +2,6 @@
 /*
  * tap.h - passes a journal's new data to the agent for replication, and translates positions
  *
- * A position is *released* when all listed replicas have the journal up to there (store/map.h).
- *
  * Positions are byte counts, of two kinds. The broker counts from the start of its process. The
  * agent (agent.h) counts from when this node became the journal's writer. During a failover, that
  * can span several broker processes (stand_ins.h).
@@ -39,11 +37,8 @@ void tap_clear(Tap *tap);
 /* Passes units to the agent, in frame-sized parts. `end` is the broker's position after them. */
 void tap_append(Tap *tap, VmqBytes units, uint64_t end);
 
-/* Call this when the agent has released the journal up to its `position`. It updates `released`. */
+/* Call this for AgentOps.release, with the agent's `position`. It updates `released`. */
 void tap_release(Tap *tap, uint64_t position);
 
-/*
- * Returns the slowest replica's position, in the broker's count. A broker that is writing a
- * snapshot pauses while it is far ahead of this position.
- */
+/* Returns the slowest replica's broker position, for vmq_journal_follow_slowest(). */
 uint64_t tap_get_pace(const Tap *tap);

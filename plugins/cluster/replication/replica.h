@@ -2,9 +2,7 @@
 /*
  * replica.h - the receiving end of replication: this node's copy of one journal
  *
- * A journal's *writer* streams it to replicas, which confirm it with *receipts* (stream.h). The cluster map
- * (store/map.h) names the writer, and *lists* the copies that are in sync. Each change to these raises
- * the journal's *epoch*. These rules ensure that nothing is lost:
+ * store/map.h and stream.h define the terms. These rules ensure that nothing is lost:
  *
  *  - A replica accepts data only from the writer and epoch named in the map that this node has saved. So
  *    after taking a journal over, this node never confirms anything to the old writer, even if it restarts

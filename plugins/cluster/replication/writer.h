@@ -2,8 +2,7 @@
 /*
  * writer.h - sends a journal to its replicas, and says how much of it may be acknowledged
  *
- * Replicas confirm what they have synced with *receipts* (stream.h). The cluster map (store/map.h) *lists*
- * the copies that are in sync, and raises the journal's *epoch* with each change. To lose nothing:
+ * store/map.h and stream.h define the terms. To lose nothing:
  *
  *  - A position is *released*, and may be acknowledged, when every *required* copy has confirmed both that
  *    position and a complete snapshot from this writer. So a new writer first sends snapshots to all.
