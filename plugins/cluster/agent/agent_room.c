@@ -56,7 +56,7 @@ can_others_take_over(const Agent *agent)
 	return true;
 }
 
-/* Returns whether no other live member serves clients. We then do not wait for room. */
+/* Returns whether we are the only live member that can serve. We then do so without free space. */
 static bool
 is_needed(const Agent *agent)
 {

@@ -390,8 +390,9 @@ record_skipped(Plan *plan, const MapJournal *entry, const Comparison *comparison
 {
 	for (unsigned i = 0; i < comparison->skipped.n; i++) {
 		/*
-		 * Our stream must not overwrite the skipped copy. A node with this map refuses the stream
-		 * because of the mark. Raise the epoch, so that a node with an older map refuses it, too.
+		 * The node with the skipped copy must refuse our stream, which would overwrite that copy. It
+		 * does once it has this map. edit_journal() raises the epoch, so that it also does until
+		 * then.
 		 */
 		edit_journal(plan, entry);
 		map_add_skipped(plan->draft,
@@ -502,7 +503,10 @@ should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holdi
 	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
 }
 
-/* Returns whether all others have saved this map, and none reports HELLO_HAS_ORPHAN. */
+/*
+ * Returns whether we can be sure that no other member has a copy of an *orphan*, a journal whose listed disks
+ * have all left: each has saved this map, and none reports such a copy.
+ */
 static bool
 has_nobody_a_copy(const Plan *plan)
 {

@@ -34,9 +34,8 @@
 #define BLAME_DIVISOR 3
 
 /*
- * Replacing the journal frees a full disk only if retained messages take less than half of its files, because
- * the new journal stores them again. We know only their size in memory, and in the files they can take 4
- * times as much. So their size in memory must be below 1/(2 * 4) of the size of the files.
+ * A new journal stores all retained messages again, so it frees enough space only if they make up less than
+ * half of the old journal's bytes. We know only their size in memory, and on disk it can be 4 times that.
  */
 #define RETAINED_DIVISOR 8
 

@@ -52,10 +52,9 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 		return identity;
 
 	/*
-	 * The journal stores no ID. Normally it was written without a map, and its ID is a hash of the node's
-	 * name. But we take it for the journal that our saved state expects in two cases: the expected ID is
-	 * a short one, as journals from before the map have; or the journal is damaged, and may have lost its
-	 * ID.
+	 * No ID is stored in this journal. Usually it is older than the cluster map, and we derive the ID
+	 * from the node's name. Use the ID in our saved state instead if that one has the form of a derived
+	 * ID, or if the journal is damaged and may have lost its stored ID.
 	 */
 	if (expected != 0 &&
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
