@@ -112,8 +112,10 @@ struct Agent {
 	/* This node asks the others to take its journal over; see HELLO_GIVES_WAY. */
 	bool gives_way;
 
+	/* This node has proposed itself as a member, and does not serve yet. */
 	bool has_applied;
 
+	/* The whole cluster is about to stop, so nothing fails over. */
 	bool is_stop_prepared;
 
 	AgentPhase phase;

@@ -139,7 +139,8 @@ void roster_update(Roster *roster, const Map *map);
 
 /*
  * Restarts the timeout of each process that has become a journal's writer since the map `old`,
- * which may be NULL.
+ * which may be NULL. Without this, two nodes that reach the store but not each other would keep
+ * taking the same journal from each other.
  */
 void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 
