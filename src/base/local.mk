@@ -1,6 +1,7 @@
 # src/base: floor 1, GLib and libc only
 noinst_LTLIBRARIES += libbase.la
-libbase_la_SOURCES = src/base/buf.c src/base/buf.h src/base/clock.c src/base/clock.h \
+libbase_la_SOURCES = src/base/blocks.c src/base/blocks.h \
+	src/base/buf.c src/base/buf.h src/base/clock.c src/base/clock.h \
 	src/base/container.h src/base/control_group.c src/base/control_group.h \
 	src/base/hash.c src/base/hash.h src/base/json.c \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
@@ -29,9 +30,12 @@ tests_fuzz_fuzz_text_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK
 BASE_TEST_LIBS = libbase.la $(UNIT_LIBS)
-check_PROGRAMS += tests/unit/test-buf tests/unit/test-clock \
+check_PROGRAMS += tests/unit/test-blocks tests/unit/test-buf tests/unit/test-clock \
 	tests/unit/test-control_group \
 	tests/unit/test-hash tests/unit/test-json tests/unit/test-log tests/unit/test-metrics tests/unit/test-text
+tests_unit_test_blocks_SOURCES = tests/unit/test-blocks.c
+tests_unit_test_blocks_LDADD = $(BASE_TEST_LIBS)
+tests_unit_test_blocks_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_buf_SOURCES = tests/unit/test-buf.c
 tests_unit_test_buf_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_buf_CFLAGS = $(UNIT_CFLAGS)

@@ -2,6 +2,7 @@
 /* worker.c - a thread with an event loop, a mailbox, and everything that lives on it */
 #include "run/worker.h"
 
+#include "base/blocks.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/metrics.h"
@@ -400,6 +401,7 @@ become(Worker *worker)
 {
 	worker_self = worker;
 	metrics_use_row(worker->index);
+	blocks_begin();
 }
 
 static void *
@@ -412,6 +414,7 @@ run_thread(void *data)
 	g_main_loop_run(worker->loop);
 	end_last_turn(worker);
 	g_main_context_pop_thread_default(worker->context);
+	blocks_end();
 	return NULL;
 }
 
@@ -447,6 +450,7 @@ workers_stop(void)
 	end_last_turn(workers[0]);
 	for (unsigned i = 0; i < n_workers; i++)
 		worker_free(workers[i]);
+	blocks_end();
 	worker_self = NULL;
 	n_workers = 0;
 }

@@ -2,6 +2,7 @@
 /* window.c - the QoS 1 and 2 messages in flight to a client */
 #include "session/window.h"
 
+#include "base/blocks.h"
 #include "core/core.h"
 
 #include <vibemq/move.h>
@@ -35,6 +36,12 @@ at(const Window *window, uint32_t i)
 	return &window->ring[(window->head + i) & (window->room - 1)];
 }
 
+static void
+free_ring(Window *window)
+{
+	block_free(g_steal_pointer(&window->ring), window->room * sizeof(InFlight));
+}
+
 void
 window_clear(Window *window)
 {
@@ -43,7 +50,7 @@ window_clear(Window *window)
 	for (InFlight *flight; (flight = window_next(window, &i)) != NULL;)
 		delivery_clear(&flight->delivery);
 	vmq_counter_add(core.counters.in_flight, -(int64_t) window->n_in_flight);
-	g_free(window->ring);
+	free_ring(window);
 	g_clear_pointer(&window->index, index_free);
 	*window = (Window){0};
 }
@@ -189,18 +196,18 @@ next_id(Window *window, IdRange range)
 /* ---- adding and completing messages ---- */
 
 /* Removes complete entries that wait behind an older one, and grows only if that is not enough. */
-static void
+static G_GNUC_NO_INLINE void
 make_room(Window *window)
 {
 	bool      is_enough = window->n_in_flight * 2 <= window->room;
 	uint32_t  room = is_enough ? MAX(ROOM_LEAST, window->room) : window->room * 2;
-	InFlight *ring = g_new(InFlight, room);
+	InFlight *ring = block_new(room * sizeof(InFlight));
 	uint32_t  n = 0;
 
 	for (uint32_t i = 0; i < window->n; i++)
 		if (!at(window, i)->is_complete)
 			ring[n++] = *at(window, i);
-	g_free(window->ring);
+	free_ring(window);
 	window->ring = ring;
 	window->room = room;
 	window->head = 0;
@@ -210,7 +217,7 @@ make_room(Window *window)
 		note_positions(window);
 }
 
-static InFlight *
+static inline InFlight *
 add(Window *window, Delivery delivery, uint16_t packet_id)
 {
 	window->last_id = packet_id;
@@ -273,7 +280,7 @@ window_complete(Window *window, InFlight *flight)
 		window->first_unsent -= window->first_unsent > 0;
 	}
 	if (window->n == 0) {
-		g_clear_pointer(&window->ring, g_free);
+		free_ring(window);
 		g_clear_pointer(&window->index, index_free);
 		window->room = window->head = 0;
 	}
