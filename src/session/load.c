@@ -130,7 +130,7 @@ load_subscriptions(Session *session, const ImageSession *stored, Origin origin)
 	while (g_hash_table_iter_next(&iter, &key, &value)) {
 		uint16_t packet_id = (uint16_t) GPOINTER_TO_UINT(key);
 
-		received_restore(&session->received, packet_id, GPOINTER_TO_UINT(value));
+		received_add(&session->received, packet_id, GPOINTER_TO_UINT(value));
 		if (rules[origin].is_foreign)
 			session_write_id(session, RECORD_INCOMING, packet_id);
 	}

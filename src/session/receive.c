@@ -81,7 +81,7 @@ session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id
 	bool is_known = received_has(&session->received, packet_id);
 
 	if (is_known)
-		received_add(&session->received, packet_id);
+		received_add(&session->received, packet_id, 0);
 	if (session->client->protocol == MQTT_V5 &&
 	    session->received.n_current + !is_known > session->server_receive_maximum)
 		return VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED; /* [MQTT-3.3.4-7] */
@@ -92,8 +92,7 @@ session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id
 	VmqReason reason = submit(session, draft);
 
 	if (!vmq_reason_is_failure(reason)) {
-		received_add(&session->received, packet_id);
-		received_set_digest(&session->received, packet_id, digest);
+		received_add(&session->received, packet_id, digest);
 		session_write_id(session, RECORD_INCOMING, packet_id);
 		if (journal_bytes() != n_written)
 			session->promised = session->unit;

@@ -248,14 +248,8 @@ session_write_done(Session *session, InFlight *flight)
 static void
 session_write_received(Session *session, RecordType type)
 {
-	GHashTableIter iter;
-	gpointer       packet_id;
-
-	if (session->received.ids == NULL)
-		return;
-	g_hash_table_iter_init(&iter, session->received.ids);
-	while (g_hash_table_iter_next(&iter, &packet_id, NULL))
-		session_write_id(session, type, (uint16_t) GPOINTER_TO_UINT(packet_id));
+	for (uint32_t i = 0; i < session->received.n; i++)
+		session_write_id(session, type, session->received.ids[i].packet_id);
 }
 
 /* ---- a session that leaves ---- */
