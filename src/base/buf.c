@@ -30,13 +30,6 @@ buf_grow(Buf *buf, size_t more)
 	*buf = (Buf){.data = data, .start = 0, .end = size, .room = room};
 }
 
-void
-buf_free(Buf *buf)
-{
-	g_free(buf->data);
-	*buf = (Buf){0};
-}
-
 /* ---- the pool ---- */
 
 Buf

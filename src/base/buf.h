@@ -21,7 +21,14 @@ typedef struct {
 
 /* Makes room for `more` bytes after the end. */
 void buf_grow(Buf *buf, size_t more);
-void buf_free(Buf *buf);
+
+static inline void
+buf_free(Buf *buf)
+{
+	if (buf->data != NULL)
+		g_free(buf->data);
+	*buf = (Buf){0};
+}
 
 static inline size_t
 buf_size(const Buf *buf)

@@ -19,6 +19,7 @@ struct VmqClient {
 
 	int64_t     connected_ms;       /* when it was let in */
 	uint64_t    n_received, n_sent; /* PUBLISH packets */
+	uint64_t    received_bytes, sent_bytes; /* their payloads */
 	const char *listener;           /* its address as configured, interned; NULL: not known */
 	const char *mount;              /* see vmq_client_get_mount() */
 

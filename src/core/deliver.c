@@ -78,7 +78,7 @@ give_job(const Slots *slots, VmqMsg *msg, const Match *match, const uint32_t *id
 	note_arrival(msg, match, ids);
 }
 
-static void
+static inline void
 deliver_here(VmqMsg *msg, const Match *matches, unsigned n, const uint32_t *ids)
 {
 	const Slots *slots = worker_slots(worker_here());

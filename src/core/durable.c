@@ -68,32 +68,31 @@ static _Thread_local struct {
 	uint64_t name, before, unit;
 } last;
 
-Record
-durable_describe(const VmqMsg *msg)
+void
+durable_describe(const VmqMsg *msg, Record *record)
 {
 	VmqClient source;
-	Record    record = {.type = RECORD_MESSAGE,
-	                    .qos = msg->qos,
-	                    .flags = (msg->retain ? RECORD_RETAIN : 0) |
-	                             (uint64_t) msg->publisher.worker * RECORD_WORKER,
-	                    .stamp = msg->stamp,
-	                    .id = msg->sender,
-	                    .topic = msg_topic(msg),
-	                    .properties = msg_properties(msg),
-	                    .payload = msg_payload(msg),
-	                    .origin = record_string(msg_origin(msg))};
 
+	*record = (Record){.type = RECORD_MESSAGE};
+	record->qos = msg->qos;
+	record->flags = (msg->retain ? RECORD_RETAIN : 0) |
+	                (uint64_t) msg->publisher.worker * RECORD_WORKER;
+	record->stamp = msg->stamp;
+	record->id = msg->sender;
+	record->topic = msg_topic(msg);
+	record->properties = msg_properties(msg);
+	record->payload = msg_payload(msg);
+	record->origin = record_string(msg_origin(msg));
 	if (msg->has_connection)
-		record.key = vmq_msg_get_connection(msg);
+		record->key = vmq_msg_get_connection(msg);
 	if (msg->expires_ms != 0)
-		record.time_ms = to_steady_ms(msg->expires_ms);
-	if (msg_source(msg, &source)) {
-		record.client_id = record_string(source.id);
-		record.username = record_string(source.username);
-		record.listener = record_string(source.listener);
-		record.flags |= source.has_lost_data ? RECORD_LOST_DATA : 0;
+		record->time_ms = to_steady_ms(msg->expires_ms);
+	if (msg->source_size > 0 && msg_source(msg, &source)) {
+		record->client_id = record_string(source.id);
+		record->username = record_string(source.username);
+		record->listener = record_string(source.listener);
+		record->flags |= source.has_lost_data ? RECORD_LOST_DATA : 0;
 	}
-	return record;
 }
 
 _Thread_local uint64_t (*durable_find_loan)(VmqMsg *msg);
@@ -115,8 +114,9 @@ durable_write(VmqMsg *msg)
 	if (!journal_is_copying())
 		atomic_store_explicit(&msg->round, journal_round(), memory_order_relaxed);
 
-	Record record = durable_describe(msg);
+	Record record;
 
+	durable_describe(msg, &record);
 	record.message = name;
 	if (G_UNLIKELY(durable_find_loan != NULL))
 		record.packet_id = durable_find_loan(msg);

@@ -21,7 +21,7 @@ uint64_t durable_name(VmqMsg *msg);
  * The records MESSAGE and RECEIVER without names, session and filter. They point into `msg` and `ids`.
  * Any thread.
  */
-Record durable_describe(const VmqMsg *msg);
+void       durable_describe(const VmqMsg *msg, Record *record);
 StepRecord durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids);
 
 VmqMsg *durable_make(uint64_t name, const Record *record); /* from a MESSAGE with a steady time */

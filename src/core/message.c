@@ -2,6 +2,7 @@
 /* message.c - VmqMsg, the message as the broker keeps it */
 #include "core/message.h"
 
+#include "base/blocks.h"
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "core/core.h"
@@ -95,7 +96,7 @@ msg_source(const VmqMsg *msg, VmqClient *client)
 }
 
 /* Normally this runs on a worker, whose own row of counters needs no atomic operation. */
-static void
+static inline void
 count(int messages, int64_t bytes)
 {
 	if (metrics_row != NULL) {
@@ -157,24 +158,71 @@ take_offer(size_t before, VmqBytes payload, size_t behind)
 	return true;
 }
 
+/* What follows the payload; see VmqMsg.body. Most messages have none of it. */
+typedef struct {
+	size_t source_size, origin_size, group_size;
+	bool   has_connection, is_timed;
+} Trailer;
+
+static size_t
+measure_trailer(const VmqDraft *draft, bool is_timed, Trailer *trailer)
+{
+	bool has_connection = draft->is_will && connection.stamp != 0;
+
+	*trailer = (Trailer){.source_size = source_bytes(draft),
+	                     .origin_size = draft->origin != NULL ? strlen(draft->origin) + 1 : 0,
+	                     .group_size = draft->group != NULL ? 1 + strlen(draft->group) + 1 : 0,
+	                     .has_connection = has_connection,
+	                     .is_timed = is_timed && !has_connection};
+	g_assert(trailer->origin_size <= UINT16_MAX);
+	return trailer->source_size + trailer->origin_size + trailer->group_size +
+	       (has_connection ? sizeof(connection)
+	        : is_timed     ? sizeof(int64_t)
+	                       : 0);
+}
+
+static void
+put_trailer(VmqMsg *msg, uint8_t *at, const VmqDraft *draft, const Trailer *trailer)
+{
+	msg->source_size = (uint32_t) trailer->source_size & INT32_MAX >> 11;
+	msg->origin_size = (uint16_t) trailer->origin_size;
+	msg->has_group = trailer->group_size > 0;
+	msg->has_connection = trailer->has_connection;
+	msg->is_timed = trailer->is_timed;
+	if (trailer->source_size > 0) {
+		msg->source_had_data = client_has_own_grants(draft->client);
+		put_source(at, draft->client);
+	}
+	at = writer_put_bytes(at + trailer->source_size,
+	                      (VmqBytes){(const uint8_t *) draft->origin, trailer->origin_size});
+	if (trailer->is_timed)
+		memcpy(at, &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
+	if (trailer->group_size > 0) {
+		*at = draft->n_refusals;
+		memcpy(at + 1, draft->group, trailer->group_size - 1);
+	}
+	if (trailer->has_connection)
+		memcpy(at + trailer->group_size, &connection, sizeof(connection));
+}
+
 VmqMsg *
 msg_freeze(const VmqDraft *draft, int64_t now_ms)
 {
 	g_assert(draft->topic.size <= UINT16_MAX);
-	g_assert(draft->origin == NULL || strlen(draft->origin) < UINT16_MAX);
+
+	Trailer trailer;
+	bool    is_timed = chooses_to_time(draft);
+	size_t  behind = is_timed || draft->retain || draft->is_will || draft->origin != NULL ||
+                                        draft->group != NULL
+	                         ? measure_trailer(draft, is_timed, &trailer)
+	                         : 0;
 	size_t  length_size = writer_varint_size((uint32_t) draft->properties.size);
-	size_t  source_size = source_bytes(draft);
-	size_t  origin_size = draft->origin != NULL ? strlen(draft->origin) + 1 : 0;
-	size_t  group_size = draft->group != NULL ? 1 + strlen(draft->group) + 1 : 0;
-	bool    has_connection = draft->is_will && connection.stamp != 0;
-	bool    is_timed = !has_connection && chooses_to_time(draft);
-	size_t  last_size = has_connection ? sizeof(connection) : is_timed ? sizeof(int64_t) : 0;
 	size_t  before = sizeof(VmqMsg) + MSG_TOPIC_AT + draft->topic.size + length_size +
 	                draft->properties.size;
-	size_t behind = source_size + origin_size + group_size + last_size;
+	size_t size = before + draft->payload.size + behind;
 	bool   is_in_place = G_UNLIKELY(draft->payload.size >= MSG_LARGE_BYTES) &&
 	                   take_offer(before, draft->payload, behind);
-	VmqMsg *msg = is_in_place ? offer.taker : g_malloc(before + draft->payload.size + behind);
+	VmqMsg *msg = is_in_place ? offer.taker : block_new(size);
 
 	*msg = (VmqMsg){
 		.refs = 1 + is_in_place,
@@ -182,16 +230,10 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.retain = draft->retain,
 		.length_size = length_size & 7,
 		.repeat = draft->repeat,
-		.has_group = draft->group != NULL,
 		.is_will = draft->is_will,
-		.has_connection = has_connection,
-		.is_timed = is_timed,
 		.topic_size = (uint16_t) draft->topic.size,
-		.origin_size = (uint16_t) origin_size,
 		.properties_size = (uint32_t) draft->properties.size,
 		.payload_size = (uint32_t) draft->payload.size,
-		.source_size = (uint32_t) source_size & INT32_MAX >> 11,
-		.source_had_data = source_size > 0 && client_has_own_grants(draft->client),
 		.stamp = draft->stamp,
 		.publisher = draft->publisher,
 	};
@@ -200,27 +242,16 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 			now_ms +
 			((int64_t) draft->expiry_s + draft_has_longest_expiry(draft)) * 1000;
 
-	count(1, msg->payload_size);
-	memory_allocated(msg_bytes(msg));
-
 	uint8_t *at = writer_put_be16(msg->body, msg->topic_size);
 
 	at = writer_put_bytes(at, draft->topic);
 	at = writer_put_varint(at, msg->properties_size);
 	at = writer_put_bytes(at, draft->properties);
 	at = is_in_place ? at + draft->payload.size : writer_put_bytes(at, draft->payload);
-	if (source_size > 0)
-		put_source(at, draft->client);
-	if (origin_size > 0)
-		memcpy(at + source_size, draft->origin, origin_size);
-	if (is_timed)
-		memcpy(at + source_size + origin_size, &(int64_t){clock_monotonic_ns()}, last_size);
-	if (group_size > 0) {
-		at[source_size + origin_size] = draft->n_refusals;
-		memcpy(at + source_size + origin_size + 1, draft->group, group_size - 1);
-	}
-	if (has_connection)
-		memcpy(at + source_size + origin_size + group_size, &connection, sizeof(connection));
+	if (behind > 0)
+		put_trailer(msg, at, draft, &trailer);
+	count(1, msg->payload_size);
+	memory_allocated(size);
 	return msg;
 }
 
@@ -299,7 +330,8 @@ vmq_msg_unref(VmqMsg *msg)
 	if (G_UNLIKELY(msg->has_returned))
 		atomic_load(&forget_returned)(msg);
 	count(-1, -(int64_t) msg->payload_size);
-	g_free(msg);
+	/* The name of a group may be long, and must not stay with a small block. */
+	block_free(msg, msg_bytes(msg) + (msg->has_group ? strlen(msg_group(msg)) : 0));
 }
 
 VmqBytes

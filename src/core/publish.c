@@ -202,7 +202,7 @@ cannot_clear(const VmqMsg *msg)
 	       (msg->qos > 0 || (msg_origin(msg) == NULL && durable_is_overrun()));
 }
 
-static bool
+static inline bool
 lacks_room(VmqMsg *msg, RouteFlags flags, Keeping keeping)
 {
 	if (keeping == KEEP_FOUND)
@@ -331,7 +331,7 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 		return VMQ_REASON_NOT_AUTHORIZED;
 	if (draft.origin == NULL)
 		draft.publisher.worker = vmq_worker_here();
-	if (!clock_stamp_is_possible(draft.stamp))
+	if (!is_new && !clock_stamp_is_possible(draft.stamp))
 		return VMQ_REASON_IMPLEMENTATION_SPECIFIC;
 	if (!is_new)
 		clock_stamp_seen(draft.stamp);

@@ -319,6 +319,9 @@ read_publish(Reader *in, uint8_t flags, const Dialect *dialect, MqttPublish *out
 	if (dialect->sender == SENDER_CLIENT &&
 	    mqtt_has(&out->properties, MQTT_PROP_SUBSCRIPTION_ID))
 		return forbidden(in, "Subscription Identifier", "may be sent by servers only");
+	out->has_plain_topic = mqtt_topic_is_plain(out->topic);
+	if (out->has_plain_topic)
+		return VMQ_REASON_SUCCESS;
 	/* "It is a Protocol Error if the Topic Name is zero length and there is no Topic Alias"
 	 * (3.3.2.1) */
 	if (out->topic.size == 0 && dialect->protocol == MQTT_V5)

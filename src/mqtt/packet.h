@@ -48,6 +48,7 @@ typedef struct {
 	uint16_t       packet_id; /* 0 with QoS 0 */
 	uint8_t        qos;
 	bool           retain, dup;
+	bool           has_plain_topic; /* decoding has found mqtt_topic_is_plain() */
 	MqttProperties properties;
 } MqttPublish;
 

@@ -15,28 +15,35 @@
 #define ONES (~UINT64_C(0) / 0xFF) /* 0x0101… */
 #define HIGHS (ONES * 0x80)        /* 0x8080… */
 
-/* Whether all eight bytes are ASCII without NUL and wildcards, as in most topics. */
-static bool
-is_plain_word(const uint8_t *at)
+/* Sets one of HIGHS if the eight bytes are not all plain. '#' and '+' differ only in the bit 8. */
+static inline uint64_t
+mark_special(const uint8_t *at)
 {
 	uint64_t word;
 
 	memcpy(&word, at, 8);
-	return ((word | (word - ONES) | ((word ^ ONES * '+') - ONES) |
-	         ((word ^ ONES * '#') - ONES)) &
-	        HIGHS) == 0;
+	return word | (word - ONES * ' ') | (word + ONES) |
+	       (((word | ONES * 8) ^ ONES * '+') - ONES);
 }
 
-/* The same for fewer than eight bytes. */
-static bool
-is_plain_end(VmqBytes bytes)
+bool
+mqtt_topic_is_plain(VmqBytes topic)
 {
-	uint8_t word[8];
+	if (topic.size < 8) {
+		uint8_t padded[8];
 
-	memset(word, 'a', sizeof(word));
-	for (size_t i = 0; i < bytes.size; i++)
-		word[i] = bytes.data[i];
-	return is_plain_word(word);
+		memset(padded, 'a', sizeof(padded));
+		for (size_t i = 0; i < topic.size; i++)
+			padded[i] = topic.data[i];
+		return topic.size > 0 && (mark_special(padded) & HIGHS) == 0;
+	}
+
+	const uint8_t *last = topic.data + topic.size - 8;
+	uint64_t       marks = mark_special(last);
+
+	for (const uint8_t *at = topic.data; at < last; at += 8)
+		marks |= mark_special(at);
+	return (marks & HIGHS) == 0;
 }
 
 static bool
@@ -48,19 +55,12 @@ has(VmqBytes bytes, char what)
 bool
 mqtt_topic_is_valid(VmqBytes topic)
 {
-	VmqBytes rest = topic;
-
 	/* [MQTT-4.7.3-1], [MQTT-4.7.3-3] */
 	if (topic.size == 0 || topic.size > MQTT_MAX_STRING)
 		return false;
-	while (rest.size >= 8 && is_plain_word(rest.data)) {
-		rest.data += 8;
-		rest.size -= 8;
-	}
-	if (rest.size < 8 && is_plain_end(rest))
-		return true;
 	/* [MQTT-4.7.3-2], [MQTT-1.5.4-1] and [MQTT-4.7.0-1] */
-	return mqtt_utf8_is_valid(rest) && !has(rest, '+') && !has(rest, '#');
+	return mqtt_topic_is_plain(topic) ||
+	       (mqtt_utf8_is_valid(topic) && !has(topic, '+') && !has(topic, '#'));
 }
 
 /* Removes the first level and its slash from `rest`. Returns false if it was the last level. */

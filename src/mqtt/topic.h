@@ -12,6 +12,9 @@
 /* It must be UTF-8 of 1 to 65,535 bytes without wildcards [MQTT-4.7.3-1..3, MQTT-4.7.0-1]. */
 bool mqtt_topic_is_valid(VmqBytes topic);
 
+/* Whether it has bytes, and all are printable ASCII other than wildcards, as in most topics. */
+bool mqtt_topic_is_plain(VmqBytes topic);
+
 /* The filter may be shared. */
 bool mqtt_filter_is_valid(VmqBytes filter);
 

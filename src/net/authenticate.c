@@ -318,7 +318,7 @@ explain_refusal(VmqReason reason)
 static bool
 deny_bad_will(Conn *conn, const MqttWill *will)
 {
-	const char *part = conn_find_control(will->topic, &will->properties);
+	const char *part = conn_find_control(will->topic, false, &will->properties);
 
 	if (part == NULL)
 		return false;

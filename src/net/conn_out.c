@@ -2,9 +2,9 @@
 /*
  * conn_out.c - the packets that a client is sent
  *
- * PUBLISH is encoded directly into the stream's output, because its size can be computed first. All
- * other packets are encoded into a separate buffer, and conn_send() compares their size with the
- * client's Maximum Packet Size.
+ * PUBLISH and its acknowledgements are encoded directly into the stream's output, because their size
+ * is known before. All other packets are encoded into a separate buffer, and conn_send() compares
+ * their size with the client's Maximum Packet Size.
  */
 #include "net/conn_priv.h"
 
@@ -62,15 +62,6 @@ conn_send_connack(Conn *conn, Buf *packet, bool is_new)
 	return put(conn, packet, &(Promise){session_promised(conn->session), .is_new = is_new});
 }
 
-/* If the answer is too large, the client would wait for it forever, so the connection is closed. */
-static void
-send_when_safe(Conn *conn, Buf *packet, Promise promise)
-{
-	if (!put(conn, packet, &promise))
-		conn_close_later(conn, VMQ_REASON_PACKET_TOO_LARGE,
-		                 "its Maximum Packet Size is smaller than the answer");
-}
-
 /* A Reason String has an identifier and a length; the packet's two lengths may grow by a byte. */
 #define REASON_STRING_MAX_EXTRA 5
 
@@ -79,7 +70,7 @@ send_when_safe(Conn *conn, Buf *packet, Promise promise)
  * client wants one and the packet is not too large for the client then [MQTT-3.1.2-29],
  * [MQTT-3.4.2-2], [MQTT-3.5.2-2], [MQTT-3.9.2-1], [MQTT-3.14.2-3].
  */
-static void
+static inline void
 append_reason_string(const Conn *conn, const char *why, size_t size, Buf *properties)
 {
 	if (why != NULL && conn->client.protocol == MQTT_V5 && conn->wants_problem_info &&
@@ -87,19 +78,29 @@ append_reason_string(const Conn *conn, const char *why, size_t size, Buf *proper
 		mqtt_property_append_string(properties, MQTT_PROP_REASON_STRING, vmq_bytes(why));
 }
 
+/* Without a Reason String it is no larger than CONNACK was, so the client accepts it. */
 void
 conn_send_ack(Conn *conn, MqttType type, Promise promise, VmqReason reason, const char *why)
 {
-	MqttAck ack = {.packet_id = promise.packet_id, .reason = reason};
-	Buf     packet = worker_take_buf(worker_here()), properties = {0};
-
 	if (trace_is_on())
 		conn_trace_sent(conn, type, promise.packet_id, reason);
+
+	bool    waits = conn_has_to_wait(conn, type, promise);
+	Buf     held = waits ? worker_take_buf(worker_here()) : (Buf){0}, properties = {0};
+	MqttAck ack; /* the encoder reads only three fields, and the others are large */
+
 	append_reason_string(conn, why, 6, &properties);
+	ack.packet_id = promise.packet_id;
+	ack.reason = reason;
 	ack.properties.raw = buf_bytes(&properties);
-	mqtt_encode_ack(&packet, conn->client.protocol, type, &ack);
+	mqtt_encode_ack(waits ? &held : stream_out(conn->stream), conn->client.protocol, type,
+	                &ack);
+	metrics_add(core.counters.packets_out, 1);
 	buf_free(&properties);
-	send_when_safe(conn, &packet, promise);
+	if (waits) {
+		conn_hold(conn, buf_bytes(&held), promise);
+		worker_give_buf(worker_here(), &held);
+	}
 }
 
 void
@@ -125,7 +126,10 @@ conn_send_suback(Conn *conn, MqttType type, uint16_t packet_id, VmqBytes reasons
 	else
 		mqtt_encode_unsuback(&packet, conn->client.protocol, &suback);
 	buf_free(&properties);
-	send_when_safe(conn, &packet, (Promise){.unit = session_promised(conn->session)});
+	/* If the answer is too large, the client would wait for it forever. */
+	if (!put(conn, &packet, &(Promise){.unit = session_promised(conn->session)}))
+		conn_close_later(conn, VMQ_REASON_PACKET_TOO_LARGE,
+		                 "its Maximum Packet Size is smaller than the answer");
 }
 
 /* Tells the client which server to use, if that is the reason and the client can receive it. */
@@ -374,6 +378,7 @@ count_sent(Conn *conn, const VmqMsg *msg)
 	if (vmq_stream_get_unsent(conn->stream) > MEMORY_SHORT_BYTES)
 		memory_allocated(msg_bytes(msg));
 	conn->client.n_sent++;
+	conn->client.sent_bytes += msg->payload_size;
 	metrics_add(core.counters.publishes_out, 1);
 	metrics_add(core.counters.payload_out, msg->payload_size);
 }

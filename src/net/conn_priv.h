@@ -257,11 +257,11 @@ bool conn_close_if_banned(Conn *conn, const char *mount);
 
 /* The part of a message that limits.allow_control_characters forbids, such as "topic"; or NULL. */
 static inline const char *
-conn_find_control(VmqBytes topic, const MqttProperties *properties)
+conn_find_control(VmqBytes topic, bool is_plain, const MqttProperties *properties)
 {
 	if (core_limits()->allow_control_characters)
 		return NULL;
-	if (mqtt_utf8_has_control(topic))
+	if (!is_plain && mqtt_utf8_has_control(topic))
 		return "topic";
 	return properties->present != 0 ? mqtt_properties_find_control(properties) : NULL;
 }

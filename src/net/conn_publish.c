@@ -145,7 +145,7 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 		}
 	}
 
-	const char *part = conn_find_control(topic, &publish->properties);
+	const char *part = conn_find_control(topic, publish->has_plain_topic, &publish->properties);
 
 	if (part != NULL)
 		return refuse_control(conn, topic, part);
@@ -363,6 +363,7 @@ conn_on_publish(Conn *conn, const MqttPacket *packet)
 	VmqReason          reason = check_publish(conn, publish, &topic, &mounted);
 
 	conn->client.n_received++;
+	conn->client.received_bytes += publish->payload.size;
 	metrics_add(core.counters.publishes_in, 1);
 	metrics_add(core.counters.payload_in, (int64_t) publish->payload.size);
 	if (vmq_reason_is_failure(reason))

@@ -70,9 +70,12 @@ mount_filter(const char *mount, VmqBytes filter)
 bool
 mount_strip(const char *mount, VmqBytes *topic)
 {
-	size_t size = mount != NULL ? strlen(mount) : 0;
+	if (mount == NULL)
+		return topic->size > 0;
 
-	if (topic->size <= size || memcmp(topic->data, mount != NULL ? mount : "", size) != 0)
+	size_t size = strlen(mount);
+
+	if (topic->size <= size || memcmp(topic->data, mount, size) != 0)
 		return false;
 	topic->data += size;
 	topic->size -= size;

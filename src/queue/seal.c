@@ -139,11 +139,11 @@ seal_pack(void *data)
 	for (guint i = 0; i < seal->deliveries->len; i++) {
 		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
 		VmqGrant        grant = delivery_grant(delivery);
-		Record          message = durable_describe(delivery->msg);
 		StepRecord      step =
 			durable_describe_receiver(&grant, delivery->qos, delivery->retain, &ids);
-		Record receiver = record_from_step(&step);
+		Record receiver = record_from_step(&step), message;
 
+		durable_describe(delivery->msg, &message);
 		if (message.time_ms != 0)
 			message.time_ms -= (uint64_t) seal->segment.shift_ms;
 		receiver.filter = record_string(seal->group);

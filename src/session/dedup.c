@@ -105,7 +105,10 @@ follows_written_use(const Session *session, const VmqMsg *msg)
 static VmqMsg *
 make_copy(const VmqMsg *msg)
 {
-	Record  record = durable_describe(msg);
+	Record record;
+
+	durable_describe(msg, &record);
+
 	VmqMsg *copy = durable_make(0, &record);
 
 	copy->expires_ms = msg->expires_ms;

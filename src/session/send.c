@@ -502,7 +502,7 @@ send_retained(Session *session)
 	const char *filter;
 	VmqGrant    grant;
 
-	while (has_room_for_new(session) &&
+	while (session->scans != NULL && has_room_for_new(session) &&
 	       (!room_is_half_full(session) ||
 	        (is_queue_stuck(session) && !session->has_queued_retained)) &&
 	       session_find_retained(session)) {

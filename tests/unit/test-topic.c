@@ -221,6 +221,24 @@ START_TEST(a_topic_with_a_wildcard_is_invalid)
 }
 END_TEST
 
+START_TEST(a_plain_topic_has_only_printable_ascii_and_no_wildcard)
+{
+	ck_assert(!mqtt_topic_is_plain((VmqBytes){0}));
+	for (size_t size = 1; size <= 25; size++)
+		for (size_t at = 0; at < size; at++)
+			for (unsigned byte = 0; byte < 256; byte++) {
+				uint8_t topic[25];
+				bool    is_plain =
+					byte >= ' ' && byte <= '~' && byte != '+' && byte != '#';
+
+				memset(topic, at % 2 == 0 ? ' ' : '~', sizeof(topic));
+				topic[at] = (uint8_t) byte;
+				if (mqtt_topic_is_plain((VmqBytes){topic, size}) != is_plain)
+					ck_abort_msg("byte %u at %zu of %zu", byte, at, size);
+			}
+}
+END_TEST
+
 START_TEST(a_topic_is_neither_empty_nor_too_long)
 {
 	g_autofree char *longest = g_strnfill(65536, 'x');
@@ -298,5 +316,6 @@ END_TEST
 UNIT_MAIN("topic", short_filters_are_valid_as_in_4_7, filters_match_as_in_4_7,
           a_filter_contains_another_if_it_matches_more_topics,
           examples_of_filters_that_contain_others, a_topic_with_a_wildcard_is_invalid,
-          a_topic_is_neither_empty_nor_too_long, topics_may_have_any_character,
+          a_topic_is_neither_empty_nor_too_long,
+          a_plain_topic_has_only_printable_ascii_and_no_wildcard, topics_may_have_any_character,
           a_shared_filter_has_a_name_and_a_filter, slashes_separate_levels)
