@@ -54,7 +54,7 @@ typedef struct {
 
 typedef struct {
 	uint64_t position; /* of sessions_next() */
-	Rank     queues[N_RANKS], rates[N_RANKS];
+	Rank     queues[N_RANKS], rates[N_RANKS], volumes[N_RANKS];
 } Top;
 
 static void
@@ -78,10 +78,12 @@ put_ranks(VmqAnswer *answer, const char *type, const Rank *ranks)
 		if (session == NULL)
 			continue;
 
-		SessionInfo info = session_inspect(session);
+		SessionInfo    info = session_inspect(session);
+		SessionTraffic rate = session_measure_rate(session);
 
 		clients_put(answer, type, &info);
-		vmq_answer_number(answer, "messages_per_s", session_measure_rate(session));
+		vmq_answer_number(answer, "messages_per_s", (int64_t) rate.messages);
+		vmq_answer_number(answer, "bytes_per_s", (int64_t) rate.bytes);
 	}
 }
 
@@ -99,11 +101,16 @@ run_top(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *po
 		if (session == NULL) {
 			put_ranks(answer, "queue", top->queues);
 			put_ranks(answer, "busy", top->rates);
+			put_ranks(answer, "heavy", top->volumes);
 			clients_put_flapping(answer);
 			return VMQ_ANSWER_DONE;
 		}
+
+		SessionTraffic rate = session_measure_rate(session);
+
 		rank(top->queues, session_inspect(session).n_queued, session_addr(session));
-		rank(top->rates, session_measure_rate(session), session_addr(session));
+		rank(top->rates, rate.messages, session_addr(session));
+		rank(top->volumes, rate.bytes, session_addr(session));
 	}
 	return VMQ_ANSWER_MORE;
 }

@@ -40,26 +40,39 @@ session_find_client(const SessionOwner *owner)
 
 #define RATE_LEAST_MS 500
 
-uint32_t
+typedef struct RateMeter {
+	int64_t        since_ms;
+	SessionTraffic total; /* by then */
+	SessionTraffic per_s; /* before then */
+} RateMeter;
+
+SessionTraffic
 session_measure_rate(Session *session)
 {
 	const VmqClient *client = session->client;
-	SessionRate     *rate = &session->rate;
 
-	if (client == NULL)
-		return 0;
-	if (rate->since_ms < client->connected_ms)
-		*rate = (SessionRate){.since_ms = client->connected_ms};
+	if (client == NULL || client->n_received + client->n_sent == 0)
+		return (SessionTraffic){0};
+	if (session->rate == NULL)
+		session->rate = g_new0(RateMeter, 1);
 
-	int64_t  passed_ms = vmq_now_ms() - rate->since_ms;
-	uint32_t n = (uint32_t) (client->n_received + client->n_sent);
+	RateMeter *meter = session->rate;
 
-	if (passed_ms >= RATE_LEAST_MS)
-		*rate = (SessionRate){.since_ms = vmq_now_ms(),
-		                      .n = n,
-		                      .per_s = (uint32_t) ((uint64_t) (n - rate->n) * 1000 /
-		                                           (uint64_t) passed_ms)};
-	return rate->per_s;
+	if (meter->since_ms <= client->connected_ms)
+		*meter = (RateMeter){.since_ms = client->connected_ms};
+
+	int64_t        passed_ms = vmq_now_ms() - meter->since_ms;
+	SessionTraffic total = {client->n_received + client->n_sent,
+	                        client->received_bytes + client->sent_bytes};
+
+	if (passed_ms < RATE_LEAST_MS)
+		return meter->per_s;
+	meter->per_s.messages =
+		(total.messages - meter->total.messages) * 1000 / (uint64_t) passed_ms;
+	meter->per_s.bytes = (total.bytes - meter->total.bytes) * 1000 / (uint64_t) passed_ms;
+	meter->total = total;
+	meter->since_ms = vmq_now_ms();
+	return meter->per_s;
 }
 
 /* ---- ending ---- */

@@ -30,11 +30,15 @@ const VmqClient *session_find_client(const SessionOwner *owner); /* NULL: it is 
 
 SessionInfo session_inspect(const Session *session);
 
+typedef struct {
+	uint64_t messages, bytes; /* the bytes are those of payloads */
+} SessionTraffic;
+
 /*
- * How many messages the client has sent and got per second since the last call. After a call within half a
- * second, it is the same number again: several operators may look at once.
+ * How much the client has sent and got per second since the last call. After a call within half a
+ * second, it is the same result again: several operators may look at once.
  */
-uint32_t session_measure_rate(Session *session);
+SessionTraffic session_measure_rate(Session *session);
 
 /* The option that forbids one more message in the queue; NULL: there is room. */
 const char *session_get_exceeded_limit(const Session *session);

@@ -131,6 +131,7 @@ session_free(Session *session)
 	stop_scans(session);
 	g_free((char *) session->owner.username);
 	g_free(session->left);
+	g_free(session->rate);
 	if (session->rare->session != NULL) {
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
 		events_free(session->rare->announcement);

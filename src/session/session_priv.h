@@ -51,13 +51,6 @@ typedef enum {
 	HOLD_CONSENT = 4, /* a round of the rights service, or a suspended subscription */
 } SessionHold;
 
-/* What session_measure_rate() has found. */
-typedef struct {
-	int64_t  since_ms;
-	uint32_t n; /* messages by then; their number may wrap around */
-	uint32_t per_s;
-} SessionRate;
-
 /* rights.h describes the states. */
 typedef enum {
 	RIGHTS_WHOLE,      /* the client may read all that its subscriptions match */
@@ -171,7 +164,7 @@ struct Session {
 	uint32_t server_receive_maximum; /* sent in CONNACK */
 	Received received;
 
-	SessionRate rate;
+	struct RateMeter *rate; /* NULL: session_measure_rate() has never found traffic */
 
 	Will    *will;
 	Timer    expiry;

@@ -187,6 +187,31 @@ def top_finds_the_busiest_clients_and_the_longest_queues(broker):
 
 
 @test
+@config(workers=1)
+def top_finds_a_client_that_sends_few_but_large_messages(broker):
+    chatty = [broker.client("chatty%d" % i) for i in range(25)]
+    camera, viewer = broker.client("camera"), broker.client("viewer")
+    viewer.subscribed("picture")
+
+    def look():
+        for client in chatty:
+            for _ in range(4):
+                client.published("word", b"x")
+        camera.published("picture", b"x" * 100000)
+        viewer.receive()
+        lines = ask(broker, "top")
+        heavy = [line["client"] for line in lines if line["type"] == "heavy"]
+        busy = [line["client"] for line in lines if line["type"] == "busy"]
+        return sorted(heavy[:2]) == ["camera", "viewer"] and len(busy) == 20 and "camera" not in busy
+    wait_until(look)
+    with start_vibemqctl(broker, "top", stdout=subprocess.PIPE) as process:
+        while process.stdout.readline() != "Most bytes\n" or process.stdout.readline() == "-\n":
+            camera.published("nobody", b"x" * 100000)
+        assert re.search(r" (camera|viewer) ", process.stdout.readline())
+        process.terminate()
+
+
+@test
 def top_gives_the_terminal_back(broker):
     for end, status in ((lambda process, keys: os.write(keys, b"q"), 0),
                         (lambda process, keys: process.send_signal(signal.SIGINT), -signal.SIGINT),

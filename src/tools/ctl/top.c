@@ -15,7 +15,7 @@
 #define INTERVAL_MS 1000
 
 /* What is printed if there is no terminal, in rows. */
-#define DEFAULT_ROWS 40
+#define DEFAULT_ROWS 52
 
 /* ---- the terminal ---- */
 
@@ -191,17 +191,21 @@ print_round(const GPtrArray *lines)
 	                                       "received_per_s", "sent_per_s", "dropped_per_s",
 	                                       "memory_bytes",   NULL};
 	static const char *const of_busy[] = {"messages_per_s", "client", "node", "address", NULL};
+	static const char *const of_heavy[] = {"bytes_per_s", "messages_per_s", "client",
+	                                       "node",        "address",        NULL};
 	static const char *const of_queues[] = {"queued", "queue_bytes", "dropped", "client",
 	                                        "node",   "address",     "away_s",  NULL};
 	static const char *const of_flapping[] = {"connects", "window_s", "client", "node",
 	                                          "address",  "why",      NULL};
-	unsigned                 most = MAX(3, count_rows() / 3 - 4);
+	unsigned                 most = MAX(count_rows() / 4, 7) - 4;
 
 	join_rates(lines);
 	print_sums(lines);
 	print_lines(lines, "status", of_nodes, "node", most);
 	puts("\nBusiest clients");
 	print_lines(lines, "busy", of_busy, "messages_per_s", most);
+	puts("\nMost bytes");
+	print_lines(lines, "heavy", of_heavy, "bytes_per_s", most);
 	puts("\nLongest queues");
 	print_lines(lines, "queue", of_queues, "queued", most);
 	if (has_type(lines, "flapping")) {
