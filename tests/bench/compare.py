@@ -19,16 +19,13 @@ from brokers import (Durable, Floor, Nodes, Peer, Replicated, Vibemqd, encryptio
                      find_nats)
 from lib.daemon import BUILD
 from machine import Others
-from perf import instructions
 from report import FAULTS, show, value_of, write_report
 from scenarios import CLUSTER, DURABLE, FEW, SINGLE, TRANSPORTS, over
 
 BENCH = os.path.join(BUILD, "vibemq-bench")
 OTHER = """
-Without SCENARIO, the instructions of single operations are counted at the end.
-
-  ./dev bench --micro [NAME ...]            counts only these
-  ./dev bench --record [NAME ...]           counts them and stores the result for later comparisons
+  ./dev bench --micro [NAME ...]            counts the instructions of single operations, in the build of the tests
+  ./dev bench --record [NAME ...]           counts them and stores the result, which CI then holds them to
   ./dev bench --instructions [FAN-OUT ...]  measures CPU time and instructions per message
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
   ./dev bench --everyday [ROW ...]          compares brokers with passwords and persistence under everyday loads;
@@ -153,8 +150,7 @@ def print_result(scenario, broker, report):
 
 
 def run_all(brokers, options):
-    """The reports of all rounds, by key of the scenario and name of the broker."""
-    runs = {}
+    runs = {}       # the reports of all rounds, by key of the scenario and name of the broker
     for scenario in options.table:
         candidates = [b for b in brokers if b.supports(scenario)]
         for round_ in range(options.rounds):
@@ -164,18 +160,6 @@ def run_all(brokers, options):
                 runs.setdefault(scenario.key, {}).setdefault(broker.name, []).append(report)
                 print_result(scenario, broker, report)
         write_report(options, brokers, runs)    # so that an interrupted comparison has a report, too
-    return runs
-
-
-def count_instructions(options):
-    """None if only some scenarios were requested, or valgrind is not installed."""
-    if options.scenarios or options.cluster or options.durable:
-        return None
-    print("")
-    if not instructions.can_count():
-        print("No instructions are counted: valgrind is not installed, or tests/perf/micro is not built")
-        return None
-    return instructions.print_all()
 
 
 def main():
@@ -183,9 +167,7 @@ def main():
     if options.requests or options.pool:
         backends.main(options.requests, options.pool, options.seconds)
         return
-    brokers = choose_brokers(options)
-    runs = run_all(brokers, options)
-    write_report(options, brokers, runs, count_instructions(options))
+    run_all(choose_brokers(options), options)
     print("\n%s/report.md, report.svg and runs.json" % options.report)
 
 

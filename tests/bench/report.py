@@ -8,7 +8,6 @@ import time
 from html import escape
 
 import machine
-from perf import instructions
 
 FAULTS = ("lost", "duplicates", "late", "damaged", "refused")
 COLOURS = ("#2166ac", "#b2182b", "#7fbc41", "#f4a582", "#762a83", "#878787")
@@ -146,13 +145,6 @@ def faults(options, brokers, runs):
         yield "* %s, %s: %s" % (key, name, errors)
 
 
-def counted(rows):
-    yield ""
-    yield "## Instructions of single operations of vibemqd"
-    yield ""
-    yield from instructions.markdown(rows)
-
-
 # ---- SVG: a bar for each broker and figure; it points to the right if the broker is better than mosquitto
 
 WIDTH, LEFT, BAR, GAP, HEADING = 900, 200, 11, 6, 24
@@ -241,11 +233,10 @@ def bar(x_of, y, colour, times):
     yield text(max(x1, x_of(1)) + 4, y + 9, show_times(times), font_size=9)
 
 
-def write_report(options, brokers, runs, rows=None):
-    """`rows`: from instructions.py, if instructions were counted."""
+def write_report(options, brokers, runs):
     os.makedirs(options.report, exist_ok=True)
     lines = [*head(options, brokers, runs), *table(options, brokers, runs), *faults(options, brokers, runs), "",
-             "![Times better](report.svg)", *(counted(rows) if rows else ())]
+             "![Times better](report.svg)"]
     for name, content in (("report.md", "\n".join(lines)), ("report.svg", "\n".join(plot(options, brokers, runs))),
                           ("runs.json", json.dumps(runs, indent=1))):
         with open(os.path.join(options.report, name), "w", encoding="utf-8") as file:

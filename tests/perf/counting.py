@@ -3,13 +3,14 @@
 """counting.py - tests of instructions.py, with a fake valgrind whose counts are known"""
 import contextlib
 import os
+import re
 import subprocess
 import sys
 import tempfile
 
 from lib.tap import run, test
 
-PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "instructions.py")
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 # A program takes 1000 instructions, and 7 more for each operation.
 VALGRIND = """#!/bin/sh
@@ -32,9 +33,10 @@ def recorded(*lines):
         os.chmod(valgrind, 0o755)
         env = dict(os.environ, VMQ_TOP_SRCDIR=top, PATH=top + ":" + os.environ["PATH"])
 
-        def call(*arguments):
-            done = subprocess.run([sys.executable, PROGRAM, *arguments], env=env, capture_output=True, text=True)
-            assert done.returncode == 0, done
+        def call(*arguments, program="instructions.py", status=0):
+            done = subprocess.run([sys.executable, os.path.join(HERE, program), *arguments], env=env, capture_output=True,
+                                  text=True)
+            assert done.returncode == status, done
             return done.stdout
         yield call, record
 
@@ -74,6 +76,23 @@ def new_counts_can_be_recorded():
         assert "recorded with" not in output, output
         with open(record, encoding="utf-8") as file:
             assert [line.split()[0] for line in file if line[0] not in "#\n"] == ["qos-1", "relay"]
+
+
+@test
+def a_count_may_exceed_its_record_by_5_percent_with_the_recorded_compiler():
+    with recorded() as (call, record):
+        call("--record")
+        with open(record, encoding="utf-8") as file:
+            text = file.read()
+
+        def check(status, pattern, replacement):
+            with open(record, "w", encoding="utf-8") as file:
+                file.write(re.sub(pattern, replacement, text, flags=re.M))
+            return call(program="growth.py", status=status)
+        assert "SKIP" not in check(0, r"^relay +7.0", "relay 6.7")
+        assert "relay: 7 instructions, +6.06 %" in check(1, r"^relay +7.0", "relay 6.6")
+        assert "relay: 7 instructions, not recorded" in check(1, r"^relay .*", "")
+        assert "SKIP" in check(0, r"^# built: (.*\n)+", "# built: by hand\nrelay 1.0\n")
 
 
 run()

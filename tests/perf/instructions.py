@@ -4,7 +4,7 @@
 
 The operations are in tests/perf/micro.c. callgrind counts two runs that differ only in how often they perform the
 operation; the difference belongs to the operation. The result does not depend on what else the machine does. It
-changes only with the code, the compiler or a library.
+changes only with the code, the compiler or a library. growth.py fails if a count exceeds its record.
 
     instructions.py [--record] [NAME ...]
 """
@@ -18,7 +18,8 @@ import tempfile
 from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 
-MICRO = os.path.join(os.environ["VMQ_TOP_BUILDDIR"], "tests/perf/micro")
+BUILD = os.environ["VMQ_TOP_BUILDDIR"]
+MICRO = os.path.join(BUILD, "tests/perf/micro")
 RECORD = os.path.join(os.environ["VMQ_TOP_SRCDIR"], "tests/perf/recorded.txt")
 LARGE_CHANGE = 2    # percent
 
@@ -77,7 +78,11 @@ def environment():
     valgrind = subprocess.run(["valgrind", "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         wide = " with AVX2" if " avx2 " in file.read() else ""
-    return "%s, %s, %s%s" % (output_of("--built").strip(), valgrind.strip(), platform.machine(), wide)
+    with open(os.path.join(BUILD, "Makefile"), encoding="utf-8") as file:
+        settings = dict(re.findall(r"^(\w+) = (.*)$", file.read(), re.M))
+    flags = " ".join(settings[name] for name in ("CPPFLAGS", "CFLAGS", "SANITIZE")).split()
+    flags += ["-flto"] * bool(settings["NO_LTO"])
+    return "%s, %s, %s%s, %s" % (output_of("--built").strip(), valgrind.strip(), platform.machine(), wide, " ".join(flags))
 
 
 def read_record():
@@ -141,17 +146,6 @@ def print_all(names=()):
         rows.append(row)
     print("\n" + summary(rows))
     return rows
-
-
-def markdown(rows):
-    yield "| Operation | Instructions | Recorded | Change |"
-    yield "|---|--:|--:|--:|"
-    for row in rows:
-        mark = "**%s**" if is_large(row) else "%s"
-        yield "| %s: %s | %.1f | %s | %s |" % (row.micro.name, row.micro.what, row.now,
-                                              "%.1f" % row.recorded if row.recorded else "–", mark % show_change(row))
-    yield ""
-    yield summary(rows)
 
 
 def main():

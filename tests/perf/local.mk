@@ -11,6 +11,7 @@ tests_perf_micro_LDADD = libsession.la libengines.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/perf/counting.py
 dist_check_SCRIPTS += tests/perf/flames.py
+dist_check_SCRIPTS += tests/perf/growth.py
 EXTRA_DIST += tests/perf/__init__.py
 EXTRA_DIST += tests/perf/flamegraph.py
 EXTRA_DIST += tests/perf/instructions.py

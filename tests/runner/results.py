@@ -21,6 +21,8 @@ MOST_FLAKY = 3          # tests that may fail once in a run
 ALLOWED_SKIPS = (
     # The crate chitchat and a cargo for it are not in Debian 12. Traffic that was recorded from it is tested anyway.
     (r"cargo is not installed|cargo \S+ or later is needed|crates cannot be fetched", lambda kind: True),
+    # Instructions can be compared only with the compiler and libraries of their record.
+    (r"the instructions were recorded with", lambda kind: True),
     # ./dev test does not make itself root. CI is root.
     (r"only root |needs root|needs a mount namespace", lambda kind: os.geteuid() != 0 and not is_ci()),
     # A user's machine may lack what CI must have.
