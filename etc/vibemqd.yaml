@@ -194,7 +194,8 @@
 #  max_journal_bytes: 64MiB
   # Bytes kept in memory for a connection whose client does not read them: 64KiB to 16GiB.
 #  max_unsent_bytes: 4MiB
-  # Memory for the live values of topics, while somebody watches them. 0: no limit.
+  # Memory for the live values of topics, while somebody watches them. 0: no limit. The default is
+  # at most an eighth of memory_limit.
 #  max_traffic_bytes: 64MiB
   # Operators who watch the message stream at a time, in the console or with vibemqctl. 0: no limit.
 #  max_viewers: 16

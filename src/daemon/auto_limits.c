@@ -12,8 +12,11 @@
  */
 #define MEMORY_SHARE_PERCENT 80
 
-Limits
-auto_limits_resolve(const Settings *settings)
+/* By default, the live values of topics take at most this part of the memory limit. */
+#define TRAFFIC_DIVISOR 8
+
+static Limits
+resolve_memory_limit(const Settings *settings)
 {
 	static uint64_t logged_group; /* so that reloads do not repeat the line */
 	Limits          limits = settings->limits;
@@ -41,5 +44,16 @@ auto_limits_resolve(const Settings *settings)
 		         "limits.memory_limit: auto: the limit is %" G_GUINT64_FORMAT
 		         " KiB, %d %% of the %" G_GUINT64_FORMAT " KiB of the control group",
 		         limits.memory_limit / 1024, MEMORY_SHARE_PERCENT, group / 1024);
+	return limits;
+}
+
+Limits
+auto_limits_resolve(const Settings *settings)
+{
+	Limits limits = resolve_memory_limit(settings);
+
+	if (settings->is_traffic_default && limits.memory_limit != 0)
+		limits.max_traffic_bytes =
+			CLAMP(limits.memory_limit / TRAFFIC_DIVISOR, 1, limits.max_traffic_bytes);
 	return limits;
 }

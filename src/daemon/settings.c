@@ -736,6 +736,7 @@ settings_read(VmqConf *from, Settings *to, GError **error)
 	to->logs_json = read_choice(log, "format", log_formats) == 1;
 	to->limits.log_connections = vmq_conf_get_bool(log, "connections");
 	to->max_retained_messages = (uint32_t) vmq_conf_get_int(limits, "max_retained_messages");
+	to->is_traffic_default = !vmq_conf_has(limits, "max_traffic_bytes");
 	if (!read_workers(from, to, error) || !read_listeners(from, to, error) ||
 	    !read_control(vmq_conf_get(from, "control"), to, error) ||
 	    !read_text(from, "server_reference", &to->limits.server_reference, error) ||

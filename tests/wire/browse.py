@@ -6,8 +6,8 @@ import json
 
 from lib import packet as p
 from lib.control import ask, vibemqctl, with_control
-from lib.daemon import Daemon
-from lib.tap import config, run, test
+from lib.daemon import Daemon, is_sanitized
+from lib.tap import config, run, skip, test
 from lib.users import LASTING
 
 
@@ -104,6 +104,19 @@ def traffic_takes_limited_memory(broker):
 
 def count_live_topics(broker):
     return sum(line["total"] for line in ask(broker, "traffic", branch="t") if line["type"] == "page")
+
+
+@test
+def traffic_takes_an_eighth_of_the_memory_limit_unless_its_own_is_written(broker):
+    if is_sanitized():
+        skip("sanitizers, which use much of the resident memory")
+    for written, expected in (({}, range(500, 620)), ({"max_traffic_bytes": "64MiB"}, [640])):
+        broker.reload(limits={"memory_limit": "64MiB", **written})
+        ask(broker, "traffic")
+        publisher = broker.client("p")
+        for i in range(640):        # 10 MiB
+            publisher.published("t/%d" % i, bytes(16384), 1)
+        assert count_live_topics(broker) in expected
 
 
 @test
