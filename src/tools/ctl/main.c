@@ -235,6 +235,21 @@ warn_of_artifacts(const Command *command, JsonObject *request, Warnings *warning
 	}
 }
 
+static int
+compare_types(gconstpointer a, gconstpointer b)
+{
+	return strcmp(line_text(*(JsonObject *const *) a, "type"),
+	              line_text(*(JsonObject *const *) b, "type"));
+}
+
+static void
+add_by_type(Table *table, GPtrArray *lines)
+{
+	g_ptr_array_sort(lines, compare_types); /* stable */
+	for (unsigned i = 0; i < lines->len; i++)
+		table_add(table, lines->pdata[i], false);
+}
+
 /* These lines of all nodes make one table, although other lines have come between them. */
 static void
 add_gathered(Table *table, const Command *command, GPtrArray *lines)
@@ -244,8 +259,7 @@ add_gathered(Table *table, const Command *command, GPtrArray *lines)
 	else if (g_str_equal(command->name, "groups"))
 		groups_add_tables(table, lines);
 	else
-		for (unsigned i = 0; i < lines->len; i++)
-			table_add(table, lines->pdata[i], false);
+		add_by_type(table, lines);
 }
 
 static void
@@ -308,7 +322,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 		} else if (g_str_equal(command->name, "timeline")) {
 			history_add_row(table, line);
 		} else if (is_status || g_str_equal(command->name, "groups") ||
-		           g_str_equal(type, "denied")) {
+		           g_str_equal(type, "denied") || g_str_equal(type, "refused_login")) {
 			g_ptr_array_add(gathered, json_object_ref(line));
 		} else {
 			/* Of a client without a session, only a table of connections is left. */
