@@ -204,6 +204,8 @@ def top_finds_a_client_that_sends_few_but_large_messages(broker):
         busy = [line["client"] for line in lines if line["type"] == "busy"]
         return sorted(heavy[:2]) == ["camera", "viewer"] and len(busy) == 20 and "camera" not in busy
     wait_until(look)
+    sender, receiver = (ask(broker, "client", client=name)[0] for name in ("camera", "viewer"))
+    assert sender["received_bytes"] == receiver["sent_bytes"] == 100000 * sender["received"], (sender, receiver)
     with start_vibemqctl(broker, "top", stdout=subprocess.PIPE) as process:
         while process.stdout.readline() != "Most bytes\n" or process.stdout.readline() == "-\n":
             camera.published("nobody", b"x" * 100000)
