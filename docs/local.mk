@@ -7,6 +7,7 @@ dist_manual_DATA += docs/bridges.md
 dist_manual_DATA += docs/clients.md
 dist_manual_DATA += docs/exports.md
 dist_manual_DATA += docs/guarantees.md
+dist_manual_DATA += docs/installing.md
 dist_manual_DATA += docs/kubernetes.md
 dist_manual_DATA += docs/monitoring.md
 dist_manual_DATA += docs/one-node.md
