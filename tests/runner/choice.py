@@ -20,11 +20,17 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 # A program is slow if it has taken more than this share of all programs' CPU time, or if its source uses a server,
 # a browser, Node.js or cargo. `./dev test` does not install those.
-SLOW_SHARE = 0.01
+SLOW_SHARE = 0.002
 NAMES_OTHER_PROGRAM = (r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|nodejs|postgres|promtool|victoria-metrics)"|'
                        r'[{[]"etcd",')
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
                                  r"Victoria|\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
+
+# They run in `main` however long they take: the scenarios of a cluster, alone and beside VibeMQ, and each other plugin.
+ESSENTIAL = (
+    "tests/cluster/scenarios.py", "tests/interop/with_python.py", "tests/wire/passwords.py", "tests/wire/persist.py",
+    *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "sparkplug")),
+)
 
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (
@@ -91,7 +97,8 @@ def recorded_cpu_seconds():
 
 
 def is_slow(name):
-    if recorded_cpu_seconds().get(name, 0) > SLOW_SHARE * sum(recorded_cpu_seconds().values()):
+    seconds = recorded_cpu_seconds()
+    if seconds.get(name, 0) > SLOW_SHARE * sum(seconds.values()) and name not in ESSENTIAL:
         return True
     source = os.path.join(HERE, "../..", name if is_script(name) else name + ".c")
     if not os.path.exists(source):

@@ -300,7 +300,7 @@ def main_and_slow_run_each_program_once(folder):
     assert sorted(main + slow) == sorted(every)
     assert {"tests/clients/outages.py", "tests/cost/table.py", "tests/plugins/export_postgresql.py",
             "tests/unit/test-remote"} <= set(slow)
-    assert {"tests/cluster/scenarios.py", "tests/wire/will.py"} <= set(main)
+    assert {"tests/cluster/scenarios.py", "tests/wire/will.py", *choice.ESSENTIAL} <= set(main)
 
 
 @test
