@@ -71,6 +71,11 @@ log_state(Owner *owner)
 		vmq_warn(owner->kind, "%s: %s expires in %d %s: renew it and send SIGHUP",
 		         owner->name, what, (int) (left_s / (left_s >= DAY_S ? DAY_S : 60)),
 		         left_s >= DAY_S ? "days" : "minutes");
+	else if (state != VALID && owner->is_client_ca)
+		vmq_warn(owner->kind,
+		         "%s: the last intermediate authority in client_ca %s, which locks out the "
+		         "clients that need it: renew or remove it, and send SIGHUP",
+		         owner->name, state == SPARE_EXPIRED ? "has expired" : "expires soon");
 	else if (state != VALID)
 		vmq_warn(owner->kind,
 		         "%s: a further certificate of the chain %s. If it is a cross-signature or "

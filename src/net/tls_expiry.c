@@ -27,6 +27,8 @@ tls_expiry_get_left_s(TlsExpiry expiry)
 {
 	int64_t now_s = clock_wall_ms() / 1000;
 
+	if (expiry.needed_s == INT64_MAX)
+		return INT64_MAX;
 	return now_s < expiry.start_s ? -1 : expiry.needed_s - now_s;
 }
 
@@ -96,29 +98,34 @@ compare_starts(const X509 *const *one, const X509 *const *other)
 	return ASN1_TIME_compare(X509_get0_notBefore(*one), X509_get0_notBefore(*other));
 }
 
-/* Intermediate authorities do not count: OpenSSL accepts none without a valid root above it. */
+/*
+ * Only roots are needed. OpenSSL accepts no intermediate authority without a valid root above it, and
+ * clients may send a newer intermediate than the store has.
+ */
 TlsExpiry
 tls_expiry_of_authorities(X509_STORE *store)
 {
 	STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
 	int64_t now_s = clock_wall_ms() / 1000, from_s = INT64_MAX, until_s = INT64_MIN;
+	int64_t intermediate_s = INT64_MIN; /* when the last one ends */
 
 	sk_X509_set_cmp_func(all, compare_starts);
 	sk_X509_sort(all);
 	for (int i = 0; i < sk_X509_num(all); i++) {
 		X509   *cert = sk_X509_value(all, i);
 		int64_t start_s = tls_expiry_to_unix(X509_get0_notBefore(cert));
+		int64_t end_s = tls_expiry_to_unix(X509_get0_notAfter(cert));
 
-		if (X509_check_trust(cert, X509_TRUST_SSL_CLIENT, 0) != X509_TRUST_TRUSTED)
-			continue;
-		if (start_s > until_s && until_s >= now_s)
-			break;
-		if (start_s > until_s)
-			from_s = start_s;
-		until_s = MAX(until_s, tls_expiry_to_unix(X509_get0_notAfter(cert)));
+		if (X509_check_trust(cert, X509_TRUST_SSL_CLIENT, 0) != X509_TRUST_TRUSTED) {
+			intermediate_s = MAX(intermediate_s, end_s);
+		} else if (start_s <= until_s || until_s < now_s) {
+			from_s = start_s > until_s ? start_s : from_s;
+			until_s = MAX(until_s, end_s);
+		}
 	}
 	sk_X509_pop_free(all, X509_free);
-	return (TlsExpiry){MAX(until_s, 0), INT64_MAX, from_s};
+	return (TlsExpiry){MAX(until_s, 0),
+	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s};
 }
 
 bool

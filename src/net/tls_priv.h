@@ -25,10 +25,13 @@ typedef struct {
 
 int64_t tls_expiry_to_unix(const ASN1_TIME *time); /* 0: it is malformed */
 
-/* Returns the seconds until `needed_s`, which are negative after it, and -1 before `start_s`. */
+/* Returns the seconds until `needed_s`, which are negative after it; -1 before `start_s`; INT64_MAX for no end. */
 int64_t tls_expiry_get_left_s(TlsExpiry expiry);
 
-/* Returns the present or next period in which the store always has a valid root, or else the last one. */
+/*
+ * Returns the present or next period in which the store always has a valid root, or else the last one.
+ * `any_s` is the end of its last intermediate authority.
+ */
 TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
 
 void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,

@@ -135,6 +135,21 @@ def a_client_ca_without_a_valid_root_changes_the_verdict_until_a_reload_mends_it
 
 
 @test
+def the_log_warns_of_the_last_intermediate_authority_in_client_ca():
+    with Authority() as files:
+        root = make_root(files, "root", -DAY_S, LONG * DAY_S)
+        pathlib.Path(files.path("root.pem")).write_text(root, encoding="utf-8")
+        old, ending, renewed = (issue(files, "middle", "root", days) for days in (-1, SOON, LONG))
+        with with_control(Daemon(trusting(files, root))) as broker:
+            for authorities, line in ([ending], "expires soon"), ([old], "has expired"), ([old, ending, renewed], None):
+                trusting(files, root, *authorities)
+                before = len(broker.log())
+                broker.reload()
+                warnings = re.findall("warn .*intermediate authority in client_ca ([a-z ]+)", broker.log()[before:])
+                assert warnings == ([line] if line else []) and reasons(broker) == [], warnings
+
+
+@test
 def the_verdict_follows_a_client_ca_that_expires_while_the_broker_runs():
     with Authority() as files:
         broker = with_clock(with_control(Daemon({**trusting(files, make_root(files, "root", -DAY_S, DAY_S)),
