@@ -354,8 +354,9 @@ put_details(VmqAnswer *answer, const Session *session)
 	if (info.client != NULL) {
 		vmq_answer_number(answer, "in_flight_max", session_get_max_in_flight(session));
 		vmq_answer_number(answer, "keep_alive_s", conn_inspect(info.client).keep_alive_s);
-		vmq_answer_number(answer, "received_bytes", (int64_t) info.client->received_bytes);
-		vmq_answer_number(answer, "sent_bytes", (int64_t) info.client->sent_bytes);
+		vmq_answer_number(answer, "payload_in_bytes",
+		                  (int64_t) info.client->received_bytes);
+		vmq_answer_number(answer, "payload_out_bytes", (int64_t) info.client->sent_bytes);
 		vmq_answer_switch(answer, "reads", info.is_reading);
 		if (rights_awaits_service(session))
 			vmq_answer_text(answer, "held",

@@ -42,6 +42,7 @@ def refused_certificates_are_on_the_overview_as_text_and_a_useless_client_ca_is_
         browser.click(".logins .note a", "All refusals")
         browser.click(".refused td.main a", HTML)
         browser.sees("td.main", "certificate has expired")
+        assert not browser.texts("button", "Ban")
         look(browser, "client-refused")
         browser.click("nav a", "History")
         assert "Failed login" in browser.sees(".events tr", "logins are being refused")

@@ -194,6 +194,7 @@ def users_alone_come_back_and_a_merge_keeps_later_changes(_):
         change(broker, "unban", client="intruder")
         text = vibemqctl(broker, "restore", path, "--only", "users", "--merge")
         assert "Restored" not in text and "count what was read from the file" in text and "4 were not restored" in text
+        assert "leave out --merge" in text
         assert summary(broker, "restore", path, "--user", "eve", "--merge")["kept"] == 1
         assert users(broker) == [] and len(ask(broker, "bans")) == 1
         assert summary(broker, "restore", path, "--only", "users").items() >= backups.USER_COUNTS.items()

@@ -205,11 +205,11 @@ def top_finds_a_client_that_sends_few_but_large_messages(broker):
         return sorted(heavy[:2]) == ["camera", "viewer"] and len(busy) == 20 and "camera" not in busy
     wait_until(look)
     sender, receiver = (ask(broker, "client", client=name)[0] for name in ("camera", "viewer"))
-    assert sender["received_bytes"] == receiver["sent_bytes"] == 100000 * sender["received"], (sender, receiver)
+    assert sender["payload_in_bytes"] == receiver["payload_out_bytes"] == 100000 * sender["received"], sender
     with start_vibemqctl(broker, "top", stdout=subprocess.PIPE) as process:
         while process.stdout.readline() != "Most bytes\n" or process.stdout.readline() == "-\n":
             camera.published("nobody", b"x" * 100000)
-        assert re.search(r" (camera|viewer) ", process.stdout.readline())
+        assert re.search(r"(iB|bytes) .* (camera|viewer) ", process.stdout.readline())
         process.terminate()
 
 

@@ -121,6 +121,7 @@ def a_wrong_pre_shared_key_counts():
                                    timeout=60, check=False)
             await_count(broker, 4)
             assert {line["client"] for line in ask(broker, "refused")} == {"(key) lamp", "(key) other"}
+            assert not [line for line in ask(broker, "listeners") if "certificate_expires_s" in line]
 
 
 @test
@@ -229,11 +230,12 @@ def the_script_of_the_guide_adds_each_device_once():
         vibemqctl(broker, "role", "set", "sensor", "--publish", "#")
         env = dict(os.environ, PATH=os.path.dirname(broker.binary) + ":" + os.environ["PATH"],
                    VIBEMQ_CONTROL=broker.control)
-        for names in "d10\nd1", "d10\nd1\n\nd2\n":
+        for names in "d10\nd1", "d10\nd1\n\nPump 2\n":
             write(broker, "devices.txt", names)
-            subprocess.run(["sh", "-c", script], cwd=broker.dir, env=env, check=True, timeout=60)
-        rows = [row.split(",") for row in pathlib.Path(broker.dir, "passwords.csv").read_text("utf-8").split()]
-        assert [name for name, _ in rows] == ["d10", "d1", "d2"]
+            done = subprocess.run(["sh", "-c", script], cwd=broker.dir, env=env, capture_output=True, timeout=60)
+            assert done.returncode == 0 and b"nothing found" not in done.stderr, done
+        rows = [row.split(",") for row in pathlib.Path(broker.dir, "passwords.csv").read_text("utf-8").splitlines()]
+        assert [name for name, _ in rows] == ["d10", "d1", "Pump 2"]
         for name, password in rows:
             broker.client(name, username=name, password=password.encode())
 

@@ -12,6 +12,9 @@ import {explain} from './remedy.js';
 /* A client may have any number of subscriptions. */
 const MAX_LINES = 500;
 
+/* Such a name stands for a client that was refused before it could send its identifier. */
+const REFUSED_IN_HANDSHAKE = /^\((certificate|key)\) /;
+
 /* Why the broker does not read from a client. */
 const PAUSES = {journal: 'the disk or a replica is slow', worker: 'another thread is behind', queue_memory: 'queues wait for the disk',
 	peer: 'another node is slow or away', link: 'the link to another node is slow', plugin: 'a plugin is behind', rate: 'it exceeds its rate limit',
@@ -43,7 +46,8 @@ const describe = (one) => h('div.card', facts({
 	'Certificate ends': one.certificate_expires_s < 0 ? pill('bad', 'expired ' + ago(-one.certificate_expires_s)) :
 		one.certificate_expires_s >= 0 && 'in ' + duration(one.certificate_expires_s),
 	'Keep Alive': one.keep_alive_s === 0 ? 'off' : one.keep_alive_s && one.keep_alive_s + ' s',
-	'Messages in': one.connected && number(one.received), 'Messages out': one.connected && number(one.sent),
+	'Messages in': one.connected && number(one.received) + (one.payload_in_bytes ? ', ' + bytes(one.payload_in_bytes) : ''),
+	'Messages out': one.connected && number(one.sent) + (one.payload_out_bytes ? ', ' + bytes(one.payload_out_bytes) : ''),
 	Queued: number(one.queued) + (one.queued_max ? ' of ' + number(one.queued_max) : '') + (one.queue_bytes ? ', ' + bytes(one.queue_bytes) : ''),
 	'In flight': number(one.in_flight) + (one.in_flight_max ? ' of ' + number(one.in_flight_max) : ''),
 	Dropped: number(one.dropped),
@@ -82,7 +86,7 @@ export function show({id = ''}, signal) {
 			h('a.button', {href: link('trace', {client: id})}, 'Trace'), h('a.button', {href: link('why', {to: id})}, 'Why'),
 			sessions.some((line) => line.queued) && h('a.button', {href: link('queues', {text: id})}, 'Queue'),
 			sessions.length === 1 && kick_button(one, undefined, update),
-			may('change') && has('ban') &&
+			may('change') && has('ban') && (sessions.length > 0 || !REFUSED_IN_HANDSHAKE.test(id)) &&
 				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address,
 					mount_point: sessions.length === 1 && one.mount_point}, update))),
 		errors(answer),

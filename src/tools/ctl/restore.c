@@ -434,7 +434,8 @@ report(const Restore *restore, bool is_json)
 		       restore->merges ? " Newer data in the broker stays." : "");
 	if (!is_json && restore->n_kept > 0)
 		printf("Of these users, roles and bans, %" G_GUINT64_FORMAT
-		       " were not restored: the broker has them, or has removed them.\n",
+		       " were not restored: the broker has them, or has removed them. To bring "
+		       "one back, name it with --user or --role, and leave out --merge.\n",
 		       restore->n_kept);
 	fflush(stdout);
 	if (restore->is_only_in_memory)

@@ -64,7 +64,7 @@ format_number(const char *key, gint64 number)
 		return g_strdup_printf("%" G_GINT64_FORMAT " s", number);
 	if (g_str_has_suffix(key, "_s") && !g_str_has_suffix(key, "_per_s"))
 		return format_duration(number);
-	if (g_str_has_suffix(key, "_bytes"))
+	if (g_str_has_suffix(key, "_bytes") || g_str_equal(key, "bytes_per_s"))
 		return g_format_size_full((guint64) number, G_FORMAT_SIZE_IEC_UNITS);
 	return g_strdup_printf("%" G_GINT64_FORMAT, number);
 }
