@@ -667,12 +667,12 @@ start(GError **error)
 	memory_watch();
 	control_start();
 	operate_start(&operations);
-	in_force_start(broker.conf, &broker.conf, settings);
 	reload_health_start();
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		health_watch();
 	if (!plugins_init(on_plugins_changed, error) || !operate_listen(settings, error))
 		return false;
+	in_force_start(broker.conf, &broker.conf, settings);
 	in_use_end(broker.conf);
 	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);
 	if (g_getenv(BROKER_STAND_IN) == NULL)

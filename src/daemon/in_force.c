@@ -10,6 +10,7 @@
 #include "conf/node.h"
 #include "conf/value.h"
 #include "control/answer.h"
+#include "control/commands.h"
 #include "daemon/in_use.h"
 #include "plugin/plugin.h"
 
@@ -444,12 +445,16 @@ static const VmqArgument arguments_of_config[] = {
 	{.name = NULL},
 };
 
-static const VmqCommand commands[] = {
+static const VmqCommand config_command[] = {
 	{.name = "config",
          .help = "lists the options in force, without secrets, and what waits for a restart",
          .arguments = arguments_of_config,
          .flags = VMQ_COMMAND_PRIVILEGED,
          .run = run_config},
+	{.name = NULL},
+};
+
+static const VmqCommand limits_command[] = {
 	{.name = "limits",
          .help = "lists the limits that should be the same on all nodes",
          .run = run_limits},
@@ -462,5 +467,8 @@ in_force_start(const VmqConf *first, VmqConf *const *latest, const Settings *set
 	broker.first = first;
 	broker.latest = latest;
 	broker.settings = settings;
-	vmq_commands_add(NULL, commands, NULL);
+	if (commands_find("config") == NULL)
+		vmq_commands_add(NULL, config_command, NULL);
+	if (commands_find("limits") == NULL)
+		vmq_commands_add(NULL, limits_command, NULL);
 }

@@ -9,7 +9,8 @@
 #include "daemon/settings.h"
 
 /*
- * Adds the commands. `first` is the configuration of the start. The owner updates `*latest` and
- * `*settings` in each reload. All three must last until the commands have stopped.
+ * Adds the commands, unless a plugin has taken their names; so call it after plugins_init().
+ * `first` is the configuration of the start. The owner updates `*latest` and `*settings` in each
+ * reload. All three must last until the commands have stopped.
  */
 void in_force_start(const VmqConf *first, VmqConf *const *latest, const Settings *settings);

@@ -32,6 +32,8 @@ vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
 dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
 dist_check_SCRIPTS += tests/wire/version.py tests/cluster/config_in_use.py
 dist_check_SCRIPTS += tests/wire/old_configurations.py
+check_LTLIBRARIES += tests/plugins/own_config.la
+tests_plugins_own_config_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 dist_check_SCRIPTS += tests/wire/options_in_force.py tests/cluster/options_in_force.py tests/plugins/console_limits.py
 
 # The file is written only if its text changes. A tarball may lie in the repository of another project, so

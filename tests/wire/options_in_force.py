@@ -166,4 +166,11 @@ def reload_all_works_without_a_cluster(broker):
     assert "neither --node" in vibemqctl(broker, "-n", "a", "reload", "--all", status=2)
 
 
+@test
+def a_plugin_that_has_a_command_named_config_keeps_it(broker):
+    restart(broker, {"name": "own_config", "file": tiny.path("own_config")})
+    assert [line["type"] for line in ask(broker, "config")] == ["own"]
+    assert vibemqctl(broker).count("  config ") == 1 and ask(broker, "limits")
+
+
 run(lambda _: with_control(Broker()))
