@@ -609,7 +609,7 @@ claims_peer_list(ClaimsPeer *peer)
 void
 claims_peer_set_absent(ClaimsPeer *peer, GHashTable *ids)
 {
-	g_autoptr(GHashTable) former = peer->absent;
+	G_GNUC_UNUSED g_autoptr(GHashTable) former = peer->absent;
 
 	claims_forget_promise(peer);
 	peer->absent = ids != NULL ? g_hash_table_ref(ids) : NULL;
