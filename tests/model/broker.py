@@ -343,10 +343,11 @@ class Broker:
                     self.resend(message, session, filter, False)
 
     def lose(self, session):
-        """It was in memory only, and so were its messages of shared groups. The journal has its will."""
+        """It was in memory only, but the journal has its will, and the jobs that it has not acknowledged."""
         del self.sessions[session.name]
         for filter in session.filters:
             self.note_end(filter)
+        self.return_jobs(session)
         for delivery in session.waiting:
             del delivery.terms[session]
             delivery.must = False
@@ -428,6 +429,14 @@ class Broker:
         del self.sessions[session.name]
         for filter in session.filters:
             self.note_end(filter)
+        self.return_jobs(session)
+        for delivery in session.waiting:
+            del delivery.terms[session]
+            if delivery.group:
+                self.pass_on(delivery)
+        self.publish_will(session)
+
+    def return_jobs(self, session):
         for flight in session.flights.values():
             delivery = flight.delivery
             if delivery.possible_group:
@@ -435,11 +444,6 @@ class Broker:
             if delivery.group and flight.state == SENT and flight.qos == 1:
                 delivery.terms = {}
                 self.pass_on(delivery)
-        for delivery in session.waiting:
-            del delivery.terms[session]
-            if delivery.group:
-                self.pass_on(delivery)
-        self.publish_will(session)
 
     # -- subscriptions
 
