@@ -45,6 +45,7 @@ EXTRA_DIST += tests/model/play.py
 EXTRA_DIST += tests/model/script.py
 EXTRA_DIST += tests/model/scripts/a-retained-copy-and-a-queued-one.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
+EXTRA_DIST += tests/model/scripts/jobs-leave-the-node-of-a-busy-member.script
 EXTRA_DIST += tests/model/scripts/jobs-of-a-clean-member-after-a-crash.script
 EXTRA_DIST += tests/model/scripts/no-local-in-a-new-session.script
 EXTRA_DIST += tests/model/scripts/other-user-takes-session.script

@@ -81,6 +81,10 @@ class Delivery:
         return any((qos, retain) == (packet.qos, packet.retain) and (not are_ids_known or ids == its_ids)
                    for qos, retain, its_ids in terms)
 
+    def may_be_passed_on(self):
+        """A job can wait at the node of a busy member, and then reach a member at another node after newer jobs."""
+        return self.message.qos > 0 and len({session.node for session in self.terms}) > 1
+
     def line(self, session):
         """Messages of one publisher, topic and QoS keep their order [MQTT-4.6.0-5]."""
         can_wait = self.group and self.message.qos > 0      # what is published with QoS 0 passes a group's queue
@@ -225,7 +229,8 @@ class Session:
         return found
 
     def is_late(self, delivery):
-        return delivery.is_ordered and delivery.number < self.last.get(delivery.line(self), 0)
+        return delivery.is_ordered and not delivery.may_be_passed_on() and \
+            delivery.number < self.last.get(delivery.line(self), 0)
 
     def is_early(self, delivery):
         """Others must come before it: it is rather a retained message that was sent for a new subscription."""
