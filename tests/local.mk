@@ -44,6 +44,7 @@ EXTRA_DIST += tests/model/offences.py
 EXTRA_DIST += tests/model/play.py
 EXTRA_DIST += tests/model/script.py
 EXTRA_DIST += tests/model/scripts/a-retained-copy-and-a-queued-one.script
+EXTRA_DIST += tests/model/scripts/absent-member-with-qos-0.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
 EXTRA_DIST += tests/model/scripts/jobs-leave-the-node-of-a-busy-member.script
 EXTRA_DIST += tests/model/scripts/jobs-of-a-clean-member-after-a-crash.script

@@ -345,6 +345,9 @@ waits_here(const Router *router, const Group *group, const Choice *choice)
 
 	if (has_member_that_queues(members))
 		return true;
+	/* The absent members here have QoS 0, and would drop a job that those elsewhere may want. */
+	if (members->disconnected.n > 0 && members->nodes.n > 0)
+		return choice->elsewhere || choice->job->is_forwarded;
 	if (!choice->elsewhere)
 		return false;
 	if (members->nodes.n == 0) /* the group queue outlives the last member for a while */
