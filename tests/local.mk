@@ -48,6 +48,7 @@ EXTRA_DIST += tests/model/scripts/absent-member-with-qos-0.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
 EXTRA_DIST += tests/model/scripts/jobs-leave-the-node-of-a-busy-member.script
 EXTRA_DIST += tests/model/scripts/jobs-of-a-clean-member-after-a-crash.script
+EXTRA_DIST += tests/model/scripts/last-member-leaves-a-remote-backlog.script
 EXTRA_DIST += tests/model/scripts/no-local-in-a-new-session.script
 EXTRA_DIST += tests/model/scripts/other-user-takes-session.script
 EXTRA_DIST += tests/model/scripts/outdated-will-in-a-group.script

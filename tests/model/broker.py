@@ -290,6 +290,9 @@ class Session:
         self.scanned.clear()
         for delivery in [d for d in self.waiting if not d.must and all(s.is_ready() for s in d.terms)]:
             self.withdraw(delivery)
+            if delivery.group and not self.broker.members(delivery.group[0]):
+                delivery.terms = {}
+                self.broker.pass_on(delivery)
 
 
 class Broker:
@@ -493,6 +496,9 @@ class Broker:
         """A group without members is no more; one that is made later is another one."""
         if split_share(filter)[0] and not self.members(filter):
             self.ends[filter] += 1
+            if self.is_cluster:         # a backlog at another node does not follow the member that leaves
+                self.excuse([delivery for session in self.sessions.values() for delivery in session.waiting
+                             if delivery.group and delivery.group[0] == filter])
 
     @staticmethod
     def excuse(deliveries):
