@@ -428,6 +428,11 @@ class Broker:
                 function(session)
         return happen
 
+    def has_rival(self, will):
+        """Another client's will is retained for the same topic. A restart publishes both, and either may stay."""
+        return any(one.will and one.will.retain and one.will.topic == will.topic and one.name != will.publisher
+                   for one in self.sessions.values())
+
     def publish_will(self, session):
         will, session.will = session.will, None
         if will:

@@ -314,6 +314,8 @@ class Play:
         version, keep = step.get("v", 5), bool(step.get("keep"))
         expiry = step.get("expiry", NEVER if keep else 0) if version == 5 else NEVER * keep
         will = step.get("will") and self.message(step.who, step.get("will"), step.get("wqos"), step.get("wretain"))
+        if will and self.model.has_journal and self.model.has_rival(will):
+            will.retain = 0
         self.connect(step.who, version, not keep, expiry, step.get("user", None), step.get("window", 65535),
                      step.get("aliases"), will, step.get("wdelay") if version == 5 else 0, step.get("cut", None))
 
