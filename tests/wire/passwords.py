@@ -145,7 +145,7 @@ def the_one_hash_that_can_always_run_costs_no_client_its_connection(broker):
     filler = broker.client("filler", username="alice", password="secret")
     for i in range(40):
         filler.published("ballast/%d" % i, bytes(1000000), 1, retain=True)
-    broker.reload(limits={"memory_limit": "%dKiB" % (broker.resident_kib() + 12 * 1024)})
+    broker.reload(limits={"memory_limit": "%dKiB" % ((broker.resident_kib() + 12 * 1024) * daemon.shadow())})
     clients = [connect_from(broker, "127.0.0.1", "wrong") for _ in range(40)]
     assert {one.recv(4) for one in clients} == {BAD_PASSWORD}
     assert not broker.logged("memory_limit of .* is reached"), broker.log()
