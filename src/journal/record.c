@@ -347,7 +347,9 @@ record_decode(VmqBytes *rest, Record *record)
 	} else {
 		record->type = (RecordType) *rest->data++;
 		rest->size--;
-		if (!read_fields(rest, record))
+		/* A NOTE whose session is 0 in several bytes would be written as an addition. */
+		if (!read_fields(rest, record) ||
+		    (record->type == RECORD_NOTE && record->session == 0))
 			return false;
 	}
 	return !begins_with_addition(*rest) || read_added_fields(rest, record);
