@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "net/stream_certificate.h"
+#include "net/transport.h"
 
 #include <internal/rights_service.h>
 #include <vibemq/client.h>

@@ -645,6 +645,12 @@ stream_get_user(const VmqStream *stream)
 	return stream->transport != NULL ? stream->transport->user : NULL;
 }
 
+const Certificate *
+stream_get_certificate(const VmqStream *stream)
+{
+	return stream->transport != NULL ? transport_get_certificate(stream->transport) : NULL;
+}
+
 const TlsKey *
 stream_get_key(const VmqStream *stream)
 {

@@ -52,6 +52,9 @@ const char *stream_get_user(const VmqStream *stream);
 
 const TlsKey *stream_get_key(const VmqStream *stream); /* NULL: the client has used none */
 
+/* Returns NULL if the other end has shown none. It is valid until the stream is closed. */
+const Certificate *stream_get_certificate(const VmqStream *stream);
+
 /*
  * The owner gets all bytes that have arrived before on_closed(), even if the other side resets the connection
  * while the owner does not read. By default they are lost then, and on_closed() comes at once.

@@ -212,10 +212,17 @@ every_header_has_pragma_once()
 		sed 's/$/: has no #pragma once/'
 }
 
-no_file_is_longer_than_800_lines()
+# Comments and blank lines do not count, so a full file can still be explained.
+no_file_of_the_product_has_more_than_750_lines_of_code()
+{
+	sources include src plugins contrib | search_code '[^ \t]' |
+		awk -F: '++lines[$1] == 751 { print $1 ": more than 750 lines of code" }'
+}
+
+no_test_is_longer_than_800_lines()
 {
 	{
-		sources include src plugins contrib tests
+		sources tests
 		[ ! -d tests ] || find tests -name '*.py'
 	} | xargs -r awk 'FNR == 801 { print FILENAME ": more than 800 lines" }'
 }
@@ -269,7 +276,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..14
+echo 1..15
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -356,9 +363,13 @@ echo 'int x;' | example src/base/bare.h
 echo '#pragma once' | example src/base/right.h
 check every_header_has_pragma_once src/base/bare.h
 
-yes 'int x;' | head -n 801 | example src/long.c
-yes 'int x;' | head -n 800 | example src/right.c
-check no_file_is_longer_than_800_lines src/long.c
+yes 'int x; /* why */' | head -n 751 | example src/long.c
+yes "$(printf '\n/*\n * why\n */\n\t/* how */\nint x;')" | head -n $((6 * 750)) | example src/right.c
+check no_file_of_the_product_has_more_than_750_lines_of_code src/long.c
+
+yes 'int x;' | head -n 801 | example tests/long.c
+yes 'int x;' | head -n 800 | example tests/right.c
+check no_test_is_longer_than_800_lines tests/long.c
 
 { printf 'void\nf(void)\n{\n' && yes '	x++;' | head -n 71 && echo '}'; } | example src/long.c
 { printf 'void\nf(void)\n{\n' && yes '	x++;' | head -n 70 && echo '}'; } | example src/right.c
