@@ -18,6 +18,8 @@ data:
       - address: "[::]:1883" # IPv4 and IPv6
     control:
       path: /run/vibemq/control.sock
+    limits:
+      hide_outages: true # clients wait in an outage, and get no error
     drain_timeout: 60s
     watch_files: [/run/secrets/vibemq/cluster.secret]
     plugins:

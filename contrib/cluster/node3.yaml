@@ -1,6 +1,9 @@
 listeners:
   - address: 0.0.0.0:1883
 
+limits:
+  hide_outages: true # clients wait in an outage, and get no error
+
 drain_timeout: 25s # to hand over the sessions; compose.yaml waits longer
 
 control:
