@@ -2,6 +2,7 @@
 /* link.c - one TCP connection to another node */
 #include "link/link.h"
 
+#include <internal/release.h>
 #include <internal/stream.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -96,9 +97,10 @@ send_hello(Link *link, FrameType type)
 	g_autoptr(GByteArray) frame = g_byte_array_new();
 	const LinkConfig *config = link->config;
 	Trailer           trailer = TRAILER_INIT;
-	g_autofree char  *caps = g_strdup_printf("%s%s reads=%u writes=%u", config->caps,
-	                                         link->own_cap != NULL ? link->own_cap : "",
-	                                         config->reads_records, config->writes_records);
+	g_autofree char  *caps =
+		g_strdup_printf("%s%s reads=%u writes=%u release=" PACKAGE_VERSION, config->caps,
+	                        link->own_cap != NULL ? link->own_cap : "", config->reads_records,
+	                        config->writes_records);
 
 	trailer.caps = vmq_bytes(caps);
 	trailer.max_frame = config->max_frame_bytes;
@@ -158,6 +160,25 @@ read_formats(Link *link)
 		                 link->node_id);
 }
 
+/* Nodes name their release from 0.7.0 on. Journals of a map have heartbeats from 0.6.0 on. */
+static void
+check_release(const Link *link)
+{
+	g_autofree char *told = link_get_value(link, "release");
+	const char      *theirs = told;
+
+	if (told == NULL)
+		theirs = link_can(link, "map") && !link_can(link, LINK_CAP_HEARTBEAT)
+		                 ? "0.5.0 or older"
+		                 : "0.6.0 or older";
+	if (release_is_skipped(theirs, PACKAGE_VERSION) ||
+	    release_is_skipped(PACKAGE_VERSION, theirs))
+		vmq_warn_limited(60000, "cluster",
+		                 "node %s has version %.32s, and this node " PACKAGE_VERSION
+		                 ": " RELEASE_GAP_ADVICE,
+		                 link->node_id, theirs);
+}
+
 static void
 go_down(Link *link, const char *why)
 {
@@ -209,6 +230,7 @@ on_hello(Link *link, const Frame *frame, VmqBytes body)
 	if (trailer_decode(frame->trailer, &trailer) && trailer.caps.size > 0) {
 		link->caps = g_strndup((const char *) trailer.caps.data, trailer.caps.size);
 		read_formats(link);
+		check_release(link);
 		link->echoes = link_can(link, "echo");
 		link->max_frame = trailer.max_frame != 0 ? trailer.max_frame : SIZE_MAX;
 	}

@@ -297,7 +297,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	bool is_stream = g_str_equal(command->name, "trace") && line_switch(request, "values");
 	g_autoptr(GPtrArray) gathered =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
-	g_autoptr(GPtrArray) answered = g_ptr_array_new_with_free_func(g_free);
+	g_autoptr(GPtrArray) answered =
+		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
 	warn_of_artifacts(command, request, warnings);
@@ -309,7 +310,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 		if (g_str_equal(type, "health"))
 			status = status_of_health(line);
 		if (is_status && g_str_equal(type, "status"))
-			g_ptr_array_add(answered, g_strdup(line_text(line, "node")));
+			g_ptr_array_add(answered, json_object_ref(line));
 		if (g_str_equal(type, "error")) {
 			print_error(line);
 			status = EXIT_FAILURE;
@@ -336,7 +337,7 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	add_gathered(table, command, gathered);
 	n += table_end(table, problem == NULL ? &problem : NULL);
 	if (problem == NULL)
-		status_compare_limits(connection, answered, warnings);
+		status_compare_nodes(connection, answered, warnings);
 	warnings_print(warnings);
 	if (problem != NULL) {
 		g_propagate_error(error, problem);

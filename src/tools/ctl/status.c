@@ -4,6 +4,10 @@
 
 #include "tools/ctl/nodes.h"
 
+#include <internal/release.h>
+
+#include <string.h>
+
 #define EXIT_DEGRADED    3
 #define EXIT_NOT_SERVING 4
 
@@ -125,8 +129,8 @@ warn_if_different(gpointer limit, gpointer values, gpointer warnings)
 	return FALSE;
 }
 
-void
-status_compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings)
+static void
+compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings)
 {
 	g_autoptr(GTree) limits =
 		g_tree_new_full(compare_texts, NULL, g_free, (GDestroyNotify) g_tree_unref);
@@ -143,6 +147,34 @@ status_compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnin
 				note_limit(limits, lines->pdata[k]);
 	}
 	g_tree_foreach(limits, warn_if_different, warnings);
+}
+
+static const char *
+get_version(JsonObject *status)
+{
+	return line_text(status, "version");
+}
+
+void
+status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *warnings)
+{
+	g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+	JsonObject *oldest = NULL, *newest = NULL;
+
+	for (unsigned i = 0; i < lines->len; i++) {
+		JsonObject *line = lines->pdata[i];
+
+		g_ptr_array_add(nodes, (char *) line_text(line, "node"));
+		if (i == 0 || strverscmp(get_version(line), get_version(oldest)) < 0)
+			oldest = line;
+		if (i == 0 || strverscmp(get_version(line), get_version(newest)) > 0)
+			newest = line;
+	}
+	if (oldest != NULL && release_is_skipped(get_version(oldest), get_version(newest)))
+		warnings_add(warnings, "%s has version %s, and %s has %s: " RELEASE_GAP_ADVICE,
+		             line_text(oldest, "node"), get_version(oldest),
+		             line_text(newest, "node"), get_version(newest));
+	compare_limits(connection, nodes, warnings);
 }
 
 int

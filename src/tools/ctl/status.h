@@ -7,10 +7,10 @@
 #include "tools/ctl/warnings.h"
 
 /*
- * Warns of each limit that differs between these nodes, whose names it sorts. It asks them one by
- * one, so that it does not wait again for a silent node. An older node tells no limits.
+ * Warns if the nodes of these lines "status" are more than one release apart, and of each limit that differs
+ * between them. It asks them one by one, so that it does not wait again for a silent node. An older node tells no limits.
  */
-void status_compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings);
+void status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *warnings);
 
 /* A row for each node, also for those that are down; then each reason once. Changes the lines. */
 void status_add_tables(Table *table, const GPtrArray *lines);
