@@ -209,6 +209,10 @@ find_hold(Agent *agent)
 		return HOLD_DISK_HUNG;
 	if (agent->self.awaits_room && agent->phase < AGENT_STOPPING)
 		return HOLD_DISK_FULL;
+
+	/* A node that has run alone brings a journal, but serves nobody until it has a map. */
+	if (agent->map == NULL)
+		own = NULL;
 	if (own != NULL && agent->obstacle == 0)
 		return HOLD_NONE;
 	if (own == NULL && agent->phase >= AGENT_STOPPING)
