@@ -125,7 +125,22 @@ advise_ports(const Cluster *cluster, const char *advice, const GPtrArray *names)
 	return g_string_free(text, FALSE);
 }
 
-/* Each node dials the other, so the port of either can be closed. */
+static bool
+lacks_link(const Peer *peer)
+{
+	return !peer_has_links(peer) && !peer->entry.is_draining && !peer->said_goodbye;
+}
+
+const char *
+health_find_unlinked(const Cluster *cluster)
+{
+	FOR_EACH_PEER (peer, cluster)
+		if (lacks_link(peer))
+			return peer->name;
+	return NULL;
+}
+
+/* Each node dials the other, so the address of either can be wrong, or its port closed. */
 static void
 report_missing_link(const Cluster *cluster, const Peer *peer, VmqHealth *health)
 {
@@ -135,10 +150,11 @@ report_missing_link(const Cluster *cluster, const Peer *peer, VmqHealth *health)
 
 	node_address_format(&cluster->peer_address.address, ours);
 
-	g_autofree char *remedy = g_strdup_printf("if this lasts, open %s/tcp in the firewall, and "
-	                                          "check the network between the two, "
-	                                          "and peer_advertise_addr",
-	                                          theirs != NULL ? theirs : ours);
+	g_autofree char *remedy = g_strdup_printf(
+		"if this lasts, check that %s is reached at %s/tcp, which it advertises: open that "
+		"port in the firewall, or "
+		"set its peer_advertise_addr and gossip_advertise_addr",
+		theirs != NULL ? peer->name : cluster->node_id, theirs != NULL ? theirs : ours);
 
 	vmq_health_report(health, VMQ_DEGRADED, "no_link", remedy,
 	                  "%s has no link with %s, so messages between them wait", cluster->node_id,
@@ -189,7 +205,7 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 		return;
 	}
 	FOR_EACH_PEER (peer, cluster)
-		if (!peer_has_links(peer) && !peer->entry.is_draining && !peer->said_goodbye)
+		if (lacks_link(peer))
 			report_missing_link(cluster, peer, health);
 }
 

@@ -14,3 +14,6 @@ void health_add_check(Cluster *cluster);
 
 /* The sorted names of the nodes that are missing and have not left in order; valid in this turn. */
 GPtrArray *health_find_down(const Cluster *cluster);
+
+/* The name of a peer whose missing link the verdict reports, or NULL; valid in this turn. */
+const char *health_find_unlinked(const Cluster *cluster);

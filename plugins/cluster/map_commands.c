@@ -182,6 +182,11 @@ find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 				"check `takeover` and the log of that node",
 				journal->origin);
 	}
+
+	const char *unlinked = health_find_unlinked(cluster);
+
+	if (unlinked != NULL)
+		return g_strdup_printf("%s has no link with %s", cluster->node_id, unlinked);
 	return find_weak_segments(cluster);
 }
 
