@@ -360,7 +360,7 @@
     # accept and send are the steps in which a running cluster gets a secret.
 #    secret_mode: enforce
     # The addresses for gossip (UDP) and for messages from other nodes (TCP), and the addresses that other
-    # nodes should use instead. By default they use the address from which this node reaches the first seed.
+    # nodes should use instead. By default they use the address from which this node reaches them.
 #    gossip_addr: 0.0.0.0:7946
 #    gossip_advertise_addr:
 #    peer_addr: 0.0.0.0:7947

@@ -13,6 +13,7 @@ VMQ_EXPORT void vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(vo
 /*
  * Lets an acceptor of vmq_acceptor_new() listen at the host of this numeric address, too, with its own
  * port, if this machine has the address. A failure causes a warning. Call it before setting a gate.
+ * The wildcard [::] means only IPv6 here, so it can be added to 0.0.0.0.
  */
 VMQ_EXPORT void vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address);
 

@@ -35,6 +35,8 @@
 #include "store/coordinator.h"
 #include "subscribers.h"
 
+#include <internal/stream.h>
+
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -65,6 +67,34 @@
  * after takeover_after, and then needs some seconds for its replicas and its links.
  */
 #define TAKEOVER_CLAIM_TIMEOUT_MS 30000
+
+/* ---- the addresses of this node ---- */
+
+static void
+gossip_peer_address(Cluster *cluster)
+{
+	char text[NODE_ADDRESS_BYTES];
+
+	node_address_format(&cluster->peer_address.address, text);
+	gossip_set(cluster->gossip, "peer_addr", text, vmq_now_ms());
+	vmq_info("cluster", "node %s, peers reach it at %s", cluster->node_id, text);
+}
+
+/* `heard` is the source of gossip that was just accepted, or NULL. */
+static void
+update_addresses(Cluster *cluster, const NodeAddress *heard)
+{
+	if (own_address_update(&cluster->gossip_address, cluster->names, heard) &&
+	    cluster->gossip != NULL)
+		gossip_set_address(cluster->gossip, &cluster->gossip_address.address);
+	if (own_address_update(&cluster->peer_address, cluster->names, heard) &&
+	    cluster->gossip != NULL)
+		gossip_peer_address(cluster);
+	if (own_address_begin_ipv6(&cluster->gossip_address))
+		udp_add_ipv6(cluster->udp);
+	if (own_address_begin_ipv6(&cluster->peer_address))
+		vmq_acceptor_add_address(cluster->acceptor, "[::]:0");
+}
 
 /* ---- gossip's events ---- */
 
@@ -257,6 +287,16 @@ on_refused(const NodeAddress *from, const char *why, void *data)
 	                 why);
 }
 
+/* A node with a map takes only datagrams with the secret, so it can correct its address before its first answer. */
+static void
+on_heard(const NodeAddress *from, bool is_verified, void *data)
+{
+	Cluster *cluster = data;
+
+	if (is_verified || cluster->has_map)
+		update_addresses(cluster, from);
+}
+
 static const GossipEvents gossip_events = {
 	.send = send_datagram,
 	.on_key = on_key,
@@ -267,6 +307,7 @@ static const GossipEvents gossip_events = {
 	.on_name_conflict = on_name_conflict,
 	.on_new_generation = on_new_generation,
 	.on_refused = on_refused,
+	.on_heard = on_heard,
 };
 
 /* ---- the start ---- */
@@ -387,27 +428,16 @@ on_gossip_timer(void *data)
 	cluster->n_unverified = n_unverified;
 }
 
-/* ---- the addresses of this node ---- */
-
-static void
-gossip_peer_address(Cluster *cluster)
-{
-	char text[NODE_ADDRESS_BYTES];
-
-	node_address_format(&cluster->peer_address.address, text);
-	gossip_set(cluster->gossip, "peer_addr", text, vmq_now_ms());
-	vmq_info("cluster", "node %s, peers reach it at %s", cluster->node_id, text);
-}
+/* ---- the seeds ---- */
 
 static void
 on_seeds(const NodeAddress *addresses, unsigned n, void *data)
 {
 	Cluster *cluster = data;
 
-	if (own_address_update(&cluster->gossip_address, addresses, n))
-		gossip_set_address(cluster->gossip, &cluster->gossip_address.address);
-	if (own_address_update(&cluster->peer_address, addresses, n))
-		gossip_peer_address(cluster);
+	if (cluster->names != NULL)
+		known_names_set_seeds(cluster->names, addresses, n);
+	update_addresses(cluster, NULL);
 	gossip_set_seeds(cluster->gossip, addresses, n);
 	if (cluster->member != NULL)
 		introductions_set_seeds(member_get_introductions(cluster->member), addresses, n,
@@ -515,10 +545,14 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 	cluster->gossip_address.address = udp_get_address(cluster->udp);
 	if (!node_address_parse(vmq_acceptor_get_address(cluster->acceptor),
 	                        &cluster->peer_address.address) ||
-	    !own_address_choose(conf, "gossip_advertise_addr", &cluster->gossip_address, seeds,
-	                        error) ||
-	    !own_address_choose(conf, "peer_advertise_addr", &cluster->peer_address, seeds, error))
+	    !own_address_init(&cluster->gossip_address, conf, "gossip_addr",
+	                      "gossip_advertise_addr", error) ||
+	    !own_address_init(&cluster->peer_address, conf, "peer_addr", "peer_advertise_addr",
+	                      error))
 		return false;
+	if (cluster->gossip_address.is_chosen || cluster->peer_address.is_chosen)
+		cluster->names = known_names_new(seeds);
+	update_addresses(cluster, NULL);
 
 	start_gossip(cluster, conf);
 	if (cluster->has_map && !become_member(cluster, conf, seeds, error))
@@ -551,6 +585,7 @@ cluster_exit(void *data)
 	readiness_free(cluster->readiness);
 	early_free(cluster->early);
 	seeds_free(cluster->seeds);
+	known_names_free(cluster->names);
 	vmq_acceptor_free(cluster->acceptor);
 	g_ptr_array_unref(cluster->pending_links);
 	g_hash_table_unref(cluster->peers);

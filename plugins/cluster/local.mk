@@ -4,6 +4,7 @@
 CLUSTER_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/cluster $(ZSTD_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS)
 noinst_LTLIBRARIES += libengines.la
 libengines_la_SOURCES = \
+	plugins/cluster/gossip/address_choice.c plugins/cluster/gossip/address_choice.h \
 	plugins/cluster/gossip/challenge.c plugins/cluster/gossip/challenge.h \
 	plugins/cluster/gossip/datagram.c plugins/cluster/gossip/datagram.h \
 	plugins/cluster/gossip/envelope.c plugins/cluster/gossip/envelope.h \
@@ -130,6 +131,10 @@ ENGINE_TEST_LIBS = libengines.la libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-captures tests/unit/test-cover tests/unit/test-datagram \
 	tests/unit/test-envelope tests/unit/test-failure tests/unit/test-forged tests/unit/test-frame \
 	tests/unit/test-gossip tests/unit/test-node_id tests/unit/test-secret tests/unit/test-state
+check_PROGRAMS += tests/unit/test-address_choice
+tests_unit_test_address_choice_SOURCES = tests/unit/test-address_choice.c
+tests_unit_test_address_choice_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_address_choice_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_unit_test_captures_SOURCES = tests/unit/test-captures.c tests/unit/wire_text.c tests/unit/wire_text.h
 tests_unit_test_captures_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_captures_CFLAGS = $(ENGINE_TEST_CFLAGS)

@@ -188,12 +188,12 @@ check_allows_reload(const VmqConf *conf, bool has_map)
 static void
 warn_of_unknown_seeds(const VmqConf *conf, char *const *seeds)
 {
-	NodeAddress address;
+	g_autoptr(GArray) addresses = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
 
 	for (; *seeds != NULL; seeds++) {
 		g_autoptr(GError) warning = NULL;
 
-		if (seeds_resolve_now(*seeds, &address))
+		if (seeds_resolve_now(*seeds, addresses))
 			continue;
 		vmq_conf_set_error(conf, &warning, "seeds",
 		                   "%s does not resolve on this machine now", *seeds);

@@ -291,9 +291,10 @@ acceptor_new(int fd, VmqAcceptFunc on_stream, void *data)
 }
 
 static VmqAcceptor *
-bind_and_accept(const char *address, VmqAcceptFunc on_stream, void *data, GError **error)
+bind_and_accept(const char *address, bool ipv6_only, VmqAcceptFunc on_stream, void *data,
+                GError **error)
 {
-	int fd = acceptor_bind(address, false, false, error);
+	int fd = acceptor_bind(address, ipv6_only, false, error);
 
 	if (fd < 0)
 		return NULL;
@@ -315,7 +316,8 @@ vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address)
 	while (last->next != NULL)
 		last = last->next;
 	if (address_is_local(text))
-		last->next = bind_and_accept(text, acceptor->on_stream, acceptor->data, &error);
+		last->next =
+			bind_and_accept(text, true, acceptor->on_stream, acceptor->data, &error);
 	if (error != NULL)
 		acceptor_warn_of_further(error, acceptor->address);
 }
@@ -325,7 +327,7 @@ vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GErro
 {
 	g_auto(GStrv) all = address_list_local(address, error);
 	VmqAcceptor *acceptor =
-		all != NULL ? bind_and_accept(all[0], on_stream, data, error) : NULL;
+		all != NULL ? bind_and_accept(all[0], false, on_stream, data, error) : NULL;
 
 	for (unsigned i = 1; acceptor != NULL && all[i] != NULL; i++)
 		vmq_acceptor_add_address(acceptor, all[i]);

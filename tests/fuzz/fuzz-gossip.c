@@ -63,8 +63,9 @@ on_refused(const NodeAddress *from, const char *why, void *data)
 	g_assert(why != NULL);
 }
 
-static const GossipEvents events = {on_send, on_key,   on_node,     on_node,   on_node,
-                                    on_node, on_name_conflict, on_new_generation, on_refused};
+static const GossipEvents events = {on_send,    on_key,  on_node,          on_node,
+                                    on_node,    on_node, on_name_conflict, on_new_generation,
+                                    on_refused, NULL};
 
 static Gossip *
 new_node(void)

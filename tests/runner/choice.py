@@ -19,12 +19,12 @@ from runner.schedule import Rank
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 # A program is slow if it has taken more than this share of all programs' CPU time, or if its source uses a server,
-# a browser, Node.js or cargo. `./dev test` does not install those.
+# a browser, Node.js or cargo, which `./dev test` does not install, or machines with networks of their own.
 SLOW_SHARE = 0.002
 NAMES_OTHER_PROGRAM = (r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|nodejs|postgres|promtool|victoria-metrics)"|'
                        r'[{[]"etcd",')
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
-                                 r"Victoria|\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
+                                 r"Victoria|\w*Kafka|Etcd|Browser|Machine|behind_nginx|check_alerts)\(")
 
 # They run in `main` however long they take: the scenarios of a cluster, alone and beside VibeMQ, and each other plugin.
 ESSENTIAL = (

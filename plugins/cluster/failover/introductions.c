@@ -42,39 +42,42 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 }
 
 /*
- * Returns whether a seed is this node. Debian resolves the host's own name to 127.0.1.1, where nothing
+ * Returns whether a seed is this node under a loopback address. Debian resolves the host's own name to 127.0.1.1, where nothing
  * answers. So any loopback address with our port counts as this node, unless we are bound to loopback.
  */
 static bool
-is_own_address(const Cluster *cluster, const NodeAddress *address)
+is_own_loopback(const Cluster *cluster, const NodeAddress *address)
 {
 	NodeAddress bound = udp_get_address(cluster->udp);
 
-	return node_address_equal(address, &cluster->gossip_address.address) ||
-	       (address->port == bound.port && node_address_is_loopback(address) &&
-	        !node_address_is_loopback(&bound));
+	return address->port == bound.port && node_address_is_loopback(address) &&
+	       !node_address_is_loopback(&bound);
 }
 
 /*
  * Replaces the list of seeds. If any seed has this node's IP version, seeds of the other version are
- * ignored, because a node with both an IPv4 and an IPv6 address answers at only one of them.
+ * ignored, because a node with both an IPv4 and an IPv6 address answers at only one of them. Our own
+ * loopback address does not count for that, or we would ignore all other seeds and found a cluster alone.
  */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                         char *const *unknown)
 {
 	g_autoptr(GArray) former = introductions->seeds;
-	uint8_t version = introductions->cluster->gossip_address.address.ip_version;
-	bool    has_version = false;
+	const Cluster *cluster = introductions->cluster;
+	uint8_t        version = cluster->gossip_address.address.ip_version;
+	bool           has_version = false;
 
 	introductions->seeds = g_array_new(FALSE, FALSE, sizeof(Seed));
 	for (unsigned i = 0; i < n; i++)
-		has_version |= seeds[i].ip_version == version;
+		has_version |=
+			seeds[i].ip_version == version && !is_own_loopback(cluster, &seeds[i]);
 	for (unsigned i = 0; i < n; i++) {
 		const Seed *known = find_seed(former, &seeds[i]);
 		Seed        seed = known != NULL ? *known : (Seed){seeds[i], seeds[i], SEED_OTHER};
 
-		if (is_own_address(introductions->cluster, &seeds[i]))
+		if (is_own_loopback(cluster, &seeds[i]) ||
+		    node_address_equal(&seeds[i], &cluster->gossip_address.address))
 			seed.kind = SEED_SELF;
 		if ((seeds[i].ip_version == version || !has_version) &&
 		    find_seed(introductions->seeds, &seeds[i]) == NULL)
@@ -128,15 +131,17 @@ is_old(const Node *node)
 	return caps.data != NULL && !link_caps_have(caps, CLUSTER_CAP_MAP);
 }
 
+/* A machine with several addresses may answer from another one than that of the seed. */
 static const Node *
-find_latest_at(const State *state, const NodeAddress *address)
+find_latest_at(const State *state, const Seed *seed)
 {
 	const Node *latest = NULL;
 
 	for (unsigned i = 1; i < state_count(state); i++) {
 		const Node *node = state_at(state, i);
 
-		if (node_address_equal(&node->id.address, address) &&
+		if ((node_address_equal(&node->id.address, &seed->sender) ||
+		     node_address_equal(&node->alias, &seed->address)) &&
 		    (latest == NULL || node->id.generation > latest->id.generation))
 			latest = node;
 	}
@@ -170,7 +175,7 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 
 	for (guint i = 0; i < introductions->seeds->len; i++) {
 		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
-		const Node *node = find_latest_at(gossip_state(cluster->gossip), &seed->sender);
+		const Node *node = find_latest_at(gossip_state(cluster->gossip), seed);
 
 		if (seed->kind == SEED_SELF)
 			continue;
@@ -245,7 +250,7 @@ introductions_list(const Introductions *introductions, GArray *processes)
 	}
 	for (guint i = 0; i < introductions->seeds->len; i++) {
 		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
-		const Node *node = find_latest_at(state, &seed->sender);
+		const Node *node = find_latest_at(state, seed);
 
 		if (seed->kind != SEED_SELF &&
 		    (node == NULL || (get_process(node) == 0 && !is_old(node))))

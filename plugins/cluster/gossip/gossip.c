@@ -514,6 +514,8 @@ on_syn(Gossip *gossip, const GossipMsg *msg, const NodeAddress *from)
 		process_digest(gossip, msg->digest, from);
 	else
 		gossip->n_unverified++;
+	if (gossip->events.on_heard != NULL)
+		gossip->events.on_heard(from, is_verified, gossip->data);
 	gossip_send_synack(gossip, msg, from, is_verified);
 }
 
@@ -574,6 +576,11 @@ on_synack(Gossip *gossip, GossipMsg *msg, size_t size, const NodeAddress *from)
 
 	if (sender != NULL)
 		sender->answered_ms = gossip->now_ms;
+	if (sender != NULL && !node_address_equal(&to, from) &&
+	    !node_address_equal(&to, &gossip->sender))
+		sender->alias = to;
+	if (gossip->events.on_heard != NULL)
+		gossip->events.on_heard(&to, true, gossip->data);
 	gossip_send_ack(gossip, msg, &to);
 }
 

@@ -53,6 +53,11 @@ typedef struct {
 	 */
 	void (*on_new_generation)(uint64_t former, uint64_t generation, void *data);
 	void (*on_refused)(const NodeAddress *from, const char *why, void *data);
+	/*
+	 * A Syn or SynAck of our cluster has come, and is answered next. This event may call
+	 * gossip_set_address(), and may be NULL.
+	 */
+	void (*on_heard)(const NodeAddress *from, bool is_verified, void *data);
 } GossipEvents;
 
 Gossip *gossip_new(const GossipConfig *config, const GossipEvents *events, void *data);

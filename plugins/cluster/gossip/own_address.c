@@ -6,23 +6,87 @@
 #include "gossip/udp.h"
 
 #include <string.h>
-#include <unistd.h>
+
+struct KnownNames {
+	GArray *seeds, *host; /* of NodeAddress */
+	bool    awaits_ipv6;  /* as in Surroundings */
+};
+
+static Route
+find_route(RouteKind kind, const NodeAddress *to)
+{
+	Route route = {.kind = kind, .to = *to};
+
+	if (kind == ROUTE_TO_HOST_NAME)
+		route.from = *to;
+	else
+		udp_route_address(to, &route.from);
+	route.to.port = route.from.port = 0;
+	return route;
+}
+
+static bool
+has_ipv4_route(const GArray *addresses)
+{
+	for (guint i = 0; i < addresses->len; i++) {
+		Route route = find_route(ROUTE_TO_SEED, &g_array_index(addresses, NodeAddress, i));
+
+		if (route.from.ip_version == 4 && !node_address_is_loopback(&route.from))
+			return true;
+	}
+	return false;
+}
 
 /*
- * Replaces the IP address by the one that packets to `target` leave from. False if there is none,
- * or if it is a loopback address: then `target` is on this machine, and does not show how others
- * reach it.
+ * Whether the machine has no route of IPv4, and an address of IPv6 with the global scope 00.
+ * getifaddrs() would need a netlink socket, which the systemd unit forbids.
  */
 static bool
-use_route_address(const NodeAddress *target, NodeAddress *address)
+has_only_ipv6(void)
 {
-	NodeAddress from;
+	g_autofree char *routes = NULL, *addresses = NULL;
 
-	if (!udp_route_address(target, &from) || (from.ip_version == 4 && from.ip[0] == 127))
-		return false;
-	from.port = address->port;
-	*address = from;
-	return true;
+	return g_file_get_contents("/proc/self/net/route", &routes, NULL, NULL) &&
+	       g_file_get_contents("/proc/self/net/if_inet6", &addresses, NULL, NULL) &&
+	       !g_regex_match_simple("\n.", routes, G_REGEX_RAW, 0) &&
+	       g_regex_match_simple("(?m)^(\\w+ ){3}00 ", addresses, G_REGEX_RAW, 0);
+}
+
+KnownNames *
+known_names_new(char *const *seeds)
+{
+	KnownNames      *names = g_new0(KnownNames, 1);
+	g_autofree char *host = g_strconcat(g_get_host_name(), ":0", NULL);
+	NodeAddress      numeric;
+
+	names->seeds = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
+	names->host = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
+	names->awaits_ipv6 = seeds[0] != NULL && seeds[1] == NULL &&
+	                     g_str_has_prefix(seeds[0], g_get_host_name()) && has_only_ipv6();
+	while (*seeds != NULL &&
+	       !(seeds_resolve_now(*seeds, names->seeds) && has_ipv4_route(names->seeds)))
+		seeds++;
+	/* Whoever writes numbers has chosen the network, and may have no name server. */
+	if (*seeds == NULL || !node_address_parse(*seeds, &numeric))
+		seeds_resolve_now(host, names->host);
+	return names;
+}
+
+void
+known_names_set_seeds(KnownNames *names, const NodeAddress *seeds, unsigned n)
+{
+	g_array_set_size(names->seeds, 0);
+	g_array_append_vals(names->seeds, seeds, n);
+}
+
+void
+known_names_free(KnownNames *names)
+{
+	if (names == NULL)
+		return;
+	g_array_unref(names->seeds);
+	g_array_unref(names->host);
+	g_free(names);
 }
 
 char *
@@ -37,63 +101,86 @@ own_address_get_bound(const VmqConf *conf, const char *key, const char *advertis
 }
 
 bool
-own_address_choose(const VmqConf *conf, const char *key, OwnAddress *own, char *const *seeds,
-                   GError **error)
+own_address_init(OwnAddress *own, const VmqConf *conf, const char *key, const char *advertise_key,
+                 GError **error)
 {
-	NodeAddress *address = &own->address;
-	const char  *configured = vmq_conf_get_string(conf, key);
-	uint16_t     port = address->port;
-	NodeAddress  target;
-	char         host[256 + 8] = "";
+	const char *configured = vmq_conf_get_string(conf, advertise_key);
+	NodeAddress bound = own->address;
+	g_autoptr(GArray) found = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
 
-	if (configured != NULL && !seeds_resolve_now(configured, address)) {
+	own->listening = bound.ip_version == 6     ? LISTENS_AT_BOTH
+	                 : vmq_conf_has(conf, key) ? LISTENS_AT_IPV4
+	                                           : LISTENS_AT_IPV6_IF_NEEDED;
+	own->is_chosen = configured == NULL && !node_address_is_usable(&bound);
+	if (own->is_chosen)
+		own->address = (NodeAddress){4, {127, 0, 0, 1}, bound.port};
+	if (configured == NULL)
+		return true;
+	if (!seeds_resolve_now(configured, found)) {
 		/* This is no error in the file: the name server may answer the next time. */
 		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_AGAIN, "%s: \"%s\" does not resolve",
-		            key, configured);
+		            advertise_key, configured);
 		return false;
 	}
-	if (configured != NULL && address->port == 0)
-		address->port = port;
-	if (configured != NULL || node_address_is_usable(address))
-		return true;
-
-	own->is_chosen = true;
-	for (; *seeds != NULL; seeds++) {
-		if (seeds_resolve_now(*seeds, &target) && use_route_address(&target, address))
-			return true;
-	}
-	gethostname(host, 255);
-	strcat(host, ":0");
-	if (!seeds_resolve_now(host, address))
-		*address = (NodeAddress){.ip_version = 4, .ip = {127, 0, 0, 1}};
-	address->port = port;
+	/* Of a name's addresses, take the first whose IP version is bound, if there is one. */
+	own->address = g_array_index(found, NodeAddress, 0);
+	for (guint i = 1; i < found->len && bound.ip_version == 4 && own->address.ip_version != 4;
+	     i++)
+		if (g_array_index(found, NodeAddress, i).ip_version == 4)
+			own->address = g_array_index(found, NodeAddress, i);
+	if (own->address.port == 0)
+		own->address.port = bound.port;
 	return true;
-}
-
-static bool
-is_outdated(const OwnAddress *own)
-{
-	NodeAddress now = own->address;
-
-	return own->is_chosen &&
-	       !(use_route_address(&own->address, &now) && node_address_equal(&now, &own->address));
 }
 
 bool
 own_address_is_lost(const OwnAddress *own)
 {
-	return !node_address_is_loopback(&own->address) && is_outdated(own);
+	if (own->evidence == EVIDENCE_NONE)
+		return false;
+
+	Route route = find_route(ROUTE_TO_SEED, &own->address);
+
+	return !node_address_equal(&route.to, &route.from);
 }
 
 bool
-own_address_update(OwnAddress *own, const NodeAddress *seeds, unsigned n)
+own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard)
 {
-	if (!is_outdated(own))
+	if (!own->is_chosen || (heard != NULL && own->evidence == EVIDENCE_FIRST_SEED))
 		return false;
-	for (unsigned i = 0; i < n; i++)
-		if (use_route_address(&seeds[i], &own->address))
-			return true;
-	return false;
+
+	g_autofree Route *routes = g_new(Route, names->seeds->len + names->host->len + 1);
+	Surroundings      around = {.listening = own->listening,
+	                            .current = {own->address, own->evidence},
+	                            .is_lost = own_address_is_lost(own),
+	                            .awaits_ipv6 = names->awaits_ipv6,
+	                            .routes = routes};
+
+	for (guint i = 0; i < names->seeds->len; i++)
+		routes[around.n_routes++] =
+			find_route(ROUTE_TO_SEED, &g_array_index(names->seeds, NodeAddress, i));
+	for (guint i = 0; i < names->host->len; i++)
+		routes[around.n_routes++] =
+			find_route(ROUTE_TO_HOST_NAME, &g_array_index(names->host, NodeAddress, i));
+	if (heard != NULL)
+		routes[around.n_routes++] = find_route(ROUTE_TO_HEARD_NODE, heard);
+
+	AddressChoice choice = address_choose(&around);
+
+	choice.address.port = own->address.port;
+	own->address = choice.address;
+	own->evidence = choice.evidence;
+	return !node_address_equal(&own->address, &around.current.address);
+}
+
+bool
+own_address_begin_ipv6(OwnAddress *own)
+{
+	if (own->address.ip_version != 6 || own->listening != LISTENS_AT_IPV6_IF_NEEDED)
+		return false;
+	own->listening = LISTENS_AT_BOTH;
+	return true;
 }
 
 bool

@@ -2,11 +2,13 @@
 /*
  * own_address.h - finds the addresses at which other nodes reach this one
  *
+ * It reads the options, and collects the facts from which address_choice.h chooses.
+ *
  * Threads: control.
  */
 #pragma once
 
-#include "gossip/node_id.h"
+#include "gossip/address_choice.h"
 
 #include <vibemq/conf.h>
 
@@ -14,7 +16,12 @@
 typedef struct {
 	NodeAddress address;
 	bool is_chosen; /* neither configured nor bound, so it is checked again now and then */
+	Evidence  evidence;
+	Listening listening;
 } OwnAddress;
+
+/* The addresses that the seeds and the host name have. */
+typedef struct KnownNames KnownNames;
 
 /* Whether other nodes could reach the address that the option `key` tells them. */
 bool own_address_check(const VmqConf *conf, const char *key, GError **error);
@@ -28,17 +35,25 @@ char *own_address_get_bound(const VmqConf *conf, const char *key, const char *ad
 
 /*
  * Finds the address that other nodes are told: the configured one, or else the one that is bound.
- * If that is every address of the machine, it is the one that packets to a seed leave from, or that
- * of the host name. `own` has the bound address at first. Blocks while DNS is asked.
+ * If that is every address of the machine, own_address_update() has to choose one. `own` has the
+ * bound address at first. Blocks while DNS is asked.
  */
-bool own_address_choose(const VmqConf *conf, const char *key, OwnAddress *own, char *const *seeds,
-                        GError **error);
+bool own_address_init(OwnAddress *own, const VmqConf *conf, const char *key,
+                      const char *advertise_key, GError **error);
 
 /* Whether the address was chosen, and the machine does not have it any more. */
 bool own_address_is_lost(const OwnAddress *own);
 
 /*
- * Finds another address if the machine does not have the chosen one any more, or got its first one
- * after this node was started. Returns whether the address has changed.
+ * Chooses the address again, and returns whether it has changed. `heard` is the source of gossip that
+ * was just accepted, or NULL.
  */
-bool own_address_update(OwnAddress *own, const NodeAddress *seeds, unsigned n);
+bool own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard);
+
+/* Returns true once, when the caller has to listen at [::], too. */
+bool own_address_begin_ipv6(OwnAddress *own);
+
+/* Resolves as many names as the first choice needs, and blocks meanwhile. */
+KnownNames *known_names_new(char *const *seeds);
+void        known_names_set_seeds(KnownNames *names, const NodeAddress *seeds, unsigned n);
+void        known_names_free(KnownNames *names); /* accepts NULL */

@@ -90,14 +90,11 @@ look_up(void *data)
 }
 
 bool
-seeds_resolve_now(const char *name, NodeAddress *address)
+seeds_resolve_now(const char *name, GArray *addresses)
 {
-	g_autoptr(GArray) addresses = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
+	guint n = addresses->len;
 
-	if (resolve(name, addresses) != NULL || addresses->len == 0)
-		return false;
-	*address = g_array_index(addresses, NodeAddress, 0);
-	return true;
+	return resolve(name, addresses) == NULL && addresses->len > n;
 }
 
 /* ---- lookups ---- */

@@ -32,6 +32,7 @@ void seeds_hurry(Seeds *seeds);
 char *const *seeds_get_unknown(const Seeds *seeds);
 
 /*
- * The first address of a "host:port". Blocks while DNS is asked: only for the start of the program.
+ * Appends each NodeAddress of a "host:port"; false if it has none. Blocks while DNS is asked: only for
+ * the start of the program.
  */
-bool seeds_resolve_now(const char *name, NodeAddress *address);
+bool seeds_resolve_now(const char *name, GArray *addresses);

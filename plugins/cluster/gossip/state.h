@@ -46,6 +46,7 @@ typedef struct Node {
 	int64_t         died_ms;       /* when it died last, or when it was added */
 	int64_t         received_ms;   /* when it sent us its last datagram, or 0 */
 	NodeAddress     received_from; /* and from where */
+	NodeAddress     alias;         /* it got a Syn there, but answered from elsewhere */
 	int64_t         answered_ms;   /* when it last answered a Syn of ours, or 0 */
 	bool            is_current;    /* of the nodes with its name the application uses this */
 	bool            has_our_keys;  /* it has sent a digest with our keys */

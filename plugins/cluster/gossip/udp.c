@@ -25,6 +25,7 @@ struct Udp {
 	VmqWatch *watch;
 	UdpFunc   on_datagram;
 	void     *data;
+	Udp      *ipv6; /* from udp_add_ipv6(), or NULL */
 	uint8_t   buffer[DATAGRAM_MAX_BYTES + 1];
 };
 
@@ -83,6 +84,8 @@ udp_send(Udp *udp, VmqBytes datagram, const NodeAddress *address)
 {
 	SocketAddress to = to_socket(address);
 
+	if (address->ip_version == 6 && udp->ipv6 != NULL)
+		udp = udp->ipv6;
 	if (sendto(udp->fd, datagram.data, datagram.size, MSG_NOSIGNAL,
 	           (struct sockaddr *) &to.storage, to.size) >= 0)
 		return;
@@ -94,7 +97,7 @@ udp_send(Udp *udp, VmqBytes datagram, const NodeAddress *address)
 }
 
 static int
-open_socket(const NodeAddress *address)
+open_socket(const NodeAddress *address, int ipv6_only)
 {
 	SocketAddress at = to_socket(address);
 	int fd = socket(at.storage.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -104,14 +107,16 @@ open_socket(const NodeAddress *address)
 		return -1;
 	/* The system may allow less. */
 	setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof(buffer_bytes));
+	if (ipv6_only)
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &ipv6_only, sizeof(ipv6_only));
 	if (bind(fd, (struct sockaddr *) &at.storage, at.size) == 0)
 		return fd;
 	close(fd);
 	return -1;
 }
 
-Udp *
-udp_new(const char *text, UdpFunc on_datagram, void *data, GError **error)
+static Udp *
+listen_at(const char *text, bool ipv6_only, UdpFunc on_datagram, void *data, GError **error)
 {
 	NodeAddress address;
 
@@ -121,7 +126,7 @@ udp_new(const char *text, UdpFunc on_datagram, void *data, GError **error)
 		return NULL;
 	}
 
-	int fd = open_socket(&address);
+	int fd = open_socket(&address, ipv6_only);
 
 	if (fd < 0) {
 		g_set_error(error, G_IO_ERROR, g_io_error_from_errno(errno),
@@ -138,11 +143,30 @@ udp_new(const char *text, UdpFunc on_datagram, void *data, GError **error)
 	return udp;
 }
 
+Udp *
+udp_new(const char *text, UdpFunc on_datagram, void *data, GError **error)
+{
+	return listen_at(text, false, on_datagram, data, error);
+}
+
+void
+udp_add_ipv6(Udp *udp)
+{
+	g_autofree char *text = g_strdup_printf("[::]:%u", udp_get_address(udp).port);
+	g_autoptr(GError) error = NULL;
+
+	udp->ipv6 = listen_at(text, true, udp->on_datagram, udp->data, &error);
+	if (udp->ipv6 == NULL)
+		vmq_warn("cluster", "%s; no node reaches this one by IPv6 until it is restarted",
+		         error->message);
+}
+
 void
 udp_free(Udp *udp)
 {
 	if (udp == NULL)
 		return;
+	udp_free(udp->ipv6);
 	vmq_watch_free(udp->watch);
 	close(udp->fd);
 	g_free(udp);

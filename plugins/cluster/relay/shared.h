@@ -182,6 +182,7 @@ struct Cluster {
 	Drain       *drain;    /* NULL: its journal stays */
 	VmqAcceptor *acceptor;
 	OwnAddress   gossip_address, peer_address;
+	KnownNames      *names;         /* NULL: neither address is chosen */
 	GHashTable  *peers;         /* key -> Peer */
 	unsigned     n_unannounced; /* nodes accepted before gossip told of them, ever */
 	GPtrArray   *pending_links; /* accepted links whose handshake is not finished */
