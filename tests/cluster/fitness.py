@@ -83,8 +83,9 @@ def a_slow_disk_is_named_by_all_nodes_until_it_has_recovered(stack):
     switch = start_with_hanging_disk(nodes[3], hang_timeout="0s")
     await_whole(nodes.nodes)
     client = nodes[3].client("")
+    client.published("first", b"its commit is still being timed", 1, retain=True)
     switch.touch()
-    client.publish("other", b"to be written", retain=True)
+    client.publish("other", b"to be written", 1, retain=True)
     for node in nodes.nodes:
         await_output(node, "health", "disk_slow.*\n?.*the disk of node3 is much slower", DEGRADED)
         wait_until(lambda: node.logged("the disk of node3 is much slower"), 60, node.log)

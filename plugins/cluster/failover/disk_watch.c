@@ -48,6 +48,7 @@ struct DiskWatch {
 	VmqHost        *host;
 	Requests        requests[N_DISK_WORKS];
 	uint64_t        commit_end;    /* the end position of the commit that is being timed */
+	uint64_t        latest_end;    /* that of the latest commit, which is timed next */
 	char           *folder, *path; /* the journal's folder, and the probe's file */
 	VmqSerial      *thread;        /* NULL until it is first needed */
 	_Atomic int64_t took_ms;       /* the last probe's duration; 0: it failed or was skipped */
@@ -76,6 +77,7 @@ disk_watch_end(DiskWatch *watch, DiskWork work)
 void
 disk_watch_note_commit(DiskWatch *watch, uint64_t end)
 {
+	watch->latest_end = end;
 	if (watch->requests[DISK_JOURNAL].n_open > 0)
 		return;
 	watch->commit_end = end;
@@ -186,6 +188,8 @@ disk_watch_tick(DiskWatch *watch, Agent *agent, bool do_messages_wait)
 	if (watch->requests[DISK_JOURNAL].n_open > 0 &&
 	    vmq_journal_is_on_disk(watch->host, watch->commit_end))
 		disk_watch_end(watch, DISK_JOURNAL);
+	if (watch->latest_end != watch->commit_end)
+		disk_watch_note_commit(watch, watch->latest_end);
 	for (const Requests *one = watch->requests; one < watch->requests + N_DISK_WORKS; one++)
 		is_awaited |= one->n_open > 0 && vmq_now_ms() - one->moved_ms >= AGENT_WAIT_MS;
 	agent_tend_disk(agent, is_awaited, atomic_exchange(&watch->took_ms, AGENT_NO_PROBE),
