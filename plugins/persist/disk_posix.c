@@ -245,7 +245,11 @@ lock_folder(PosixDisk *posix, GError **error)
 {
 	char text[DISK_LOCK_BYTES] = "";
 
-	posix->lock = openat(posix->folder, DISK_LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	/* In a sticky folder, fs.protected_regular refuses O_CREAT for another user's file, even to root. */
+	posix->lock = openat(posix->folder, DISK_LOCK_NAME, O_RDWR | O_CLOEXEC);
+	if (posix->lock < 0)
+		posix->lock =
+			openat(posix->folder, DISK_LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (posix->lock < 0)
 		return fail(error, "create a lock file in", posix->path);
 	if (flock(posix->lock, LOCK_EX | LOCK_NB) == 0) {

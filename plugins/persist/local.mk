@@ -15,6 +15,7 @@ libwal_la_LIBADD = $(GLIB_LIBS)
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += persist.la
 persist_la_SOURCES = plugins/persist/persist.c plugins/persist/vault.c plugins/persist/vault.h \
+	plugins/persist/permissions.c plugins/persist/permissions.h \
 	plugins/persist/repair.c plugins/persist/repair.h \
 	plugins/persist/scrub.c plugins/persist/scrub.h \
 	plugins/persist/watchdog.c plugins/persist/watchdog.h

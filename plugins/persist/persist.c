@@ -4,6 +4,7 @@
  *
  * After init() only the thread that commits uses the log, until exit().
  */
+#include "permissions.h"
 #include "repair.h"
 #include "vault.h"
 #include "wal.h"
@@ -22,6 +23,10 @@
 #include <vibemq/segment.h>
 
 #define DEFAULT_PATH "/var/lib/vibemq"
+
+#define READ_ONLY_REMEDY                                                                     \
+	"under systemd, add the folder to ReadWritePaths= with \"systemctl edit vibemqd\"; " \
+	"otherwise mount it for writing"
 
 /* Reading the log may take minutes. It is logged this often how far it has come. */
 #define PROGRESS_US (5 * G_USEC_PER_SEC)
@@ -225,14 +230,11 @@ on_check(const VmqConf *conf, GError **error)
 	}
 	wrong = stat(path, &status) == 0 ? path : parent;
 	if (stat(wrong, &status) == 0 && access(wrong, W_OK | X_OK) != 0) {
-		const char *remedy =
-			errno == EROFS
-				? "under systemd, add the folder to ReadWritePaths= with "
-				  "\"systemctl edit vibemqd\"; otherwise mount it for writing"
-				: "the folder must belong to the user of the broker";
+		int              code = errno;
+		g_autofree char *remedy = permissions_advise(path, wrong);
 
 		vmq_conf_set_error(conf, error, "path", "cannot write into %s: %s; %s", wrong,
-		                   g_strerror(errno), remedy);
+		                   g_strerror(code), code == EROFS ? READ_ONLY_REMEDY : remedy);
 		return false;
 	}
 	return true;
@@ -332,6 +334,7 @@ open_log(Store *store, GError **error)
 {
 	WalStats stats;
 
+	permissions_report(store->path);
 	store->disk = disk_posix_open(store->path, error);
 	if (store->disk == NULL || !write_node(store->path, error))
 		return false;

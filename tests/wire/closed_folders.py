@@ -137,4 +137,86 @@ def a_folder_that_a_group_may_enter_keeps_that_group(broker):
     assert "add the user to the group 4321" in broker.log() and "chgrp" not in broker.log(), broker.log()
 
 
+def use_data_folder(broker, name="the data"):
+    use_plugin(broker, "persist", path=os.path.join(broker.dir, name), file_size="64KiB")
+    return pathlib.Path(broker.dir, name)
+
+
+def expect_clean_start(broker):
+    start_as_nobody(broker).await_ready().stop()
+    assert not broker.logged("chown|chmod|denied"), broker.log()
+
+
+def run_logged_command(broker, program):
+    (command,) = re.findall(r'run "(%s .*?)"' % program, broker.log())
+    subprocess.run(command, shell=True, check=True)
+
+
+def used_data_folder(broker):
+    folder = use_data_folder(broker)
+    folder.mkdir()
+    os.chown(folder, NOBODY, NOBODY)
+    expect_clean_start(broker)
+    return folder
+
+
+@test
+def the_advice_gives_the_broker_a_data_folder_behind_a_link(broker):
+    os.mkdir(broker.dir + "/disk")
+    use_data_folder(broker).symlink_to("disk")
+    assert start_as_nobody(broker).wait_exit() == 78
+    run_logged_command(broker, "chown")
+    expect_clean_start(broker)
+
+
+@test
+def the_advice_for_a_missing_data_folder_leaves_its_parent_to_its_owner(broker):
+    folder = use_data_folder(broker, "closed/data")
+    folder.parent.mkdir(0o700)
+    assert start_as_nobody(broker).wait_exit() == 78
+    run_logged_command(broker, "chgrp")
+    assert start_as_nobody(broker).wait_exit() == 78 and broker.logged("create the folder")
+    folder.mkdir()
+    run_logged_command(broker, "chown")
+    expect_clean_start(broker)
+    assert folder.parent.stat().st_uid == 0
+
+
+@test
+def the_advice_gives_the_broker_each_of_its_files_and_subfolders(broker):
+    folder = used_data_folder(broker)
+    (folder / "segments").mkdir(exist_ok=True)
+    (folder / "segments/1.seg").touch()
+    subprocess.run(["chown", "-R", str(NOBODY), folder], check=True)
+    entries = sorted(folder.rglob("*"))
+    assert {"lock", "history", "00000001.wal"} <= {entry.name for entry in entries}, entries
+    for entry in entries:
+        os.chown(entry, 0, 0)
+        start_as_nobody(broker)
+        wait_until(lambda: not broker.is_running() or broker.logged("broker: ready"), 10, broker.log)
+        if entry.name == "history":
+            assert broker.is_running(), broker.log()
+        if broker.is_running():
+            broker.stop()
+        assert broker.logged(f"error .*{entry}: .*chown"), broker.log()
+        run_logged_command(broker, "chown")
+        expect_clean_start(broker)
+
+
+@test
+def the_advice_for_a_file_that_the_broker_owns_is_chmod(broker):
+    (used_data_folder(broker) / "lock").chmod(0o400)
+    assert start_as_nobody(broker).wait_exit() != 0
+    run_logged_command(broker, "chmod")
+    expect_clean_start(broker)
+
+
+@test
+def other_entries_of_the_data_folder_may_belong_to_root(broker):
+    folder = used_data_folder(broker)
+    (folder / "lost+found").mkdir(0o700)
+    (folder / "monday.backup").touch(0o600)
+    expect_clean_start(broker)
+
+
 run(given=as_root)

@@ -401,7 +401,7 @@ def the_error_about_a_read_only_folder_names_the_setting_of_systemd(broker):
         for path in broker.folder, broker.folder + "/new":
             broker.settings["plugins"][0]["path"] = path
             assert broker.spawn().wait_exit() == 78 and broker.logged("cannot write into .*ReadWritePaths=")
-            assert not broker.logged("must belong")
+            assert not broker.logged("chown|chmod")
 
 
 run(given=broker_on_disk)
