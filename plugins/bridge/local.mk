@@ -74,6 +74,7 @@ dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
 dist_check_SCRIPTS += tests/plugins/bridge_services.py
 dist_check_SCRIPTS += tests/plugins/bridge_queues.py
+dist_check_SCRIPTS += tests/plugins/bridge_identifier.py
 dist_check_SCRIPTS += tests/plugins/bridge_ready.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

@@ -712,6 +712,13 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	remote->changed_ms = vmq_now_ms();
 	if (settings->password_doubt != NULL)
 		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
+	if (settings->has_host_id && !settings->is_clean &&
+	    g_regex_match_simple("^[0-9a-f]{12}$", g_get_host_name(), 0, 0))
+		vmq_warn("bridge",
+		         "%s: the client identifier has a host name that Docker seems to have made "
+		         "up, so a new container would not get the messages that wait at %s; write "
+		         "\"client_id: %s\" to keep this session, or give the container a hostname",
+		         settings->name, settings->address, settings->client_id);
 	report_state(host, settings->name, "0");
 	if (vmq_choose_node(settings->name) != VMQ_DENY) /* a crash may have left "1" */
 		report_local_state(remote->traffic, false);
