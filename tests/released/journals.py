@@ -18,7 +18,7 @@ import tempfile
 import time
 
 from contrib.mosquitto_container import DATABASE, PERSISTENCE, QUEUED, SECRET, Container, database, take_queue
-from lib import backups, cluster, dead_nodes, packet as p
+from lib import backups, cluster, dead_nodes, disks, packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.clock import set_clock, with_clock
 from lib.cluster import Node
@@ -45,6 +45,7 @@ FIRMWARE = [b"%d " % i + random.Random(0).randbytes(30000) for i in range(60)]
 FIRST_IDS = (1, 2, 3, 4)
 HOUR_S = 3600
 KEPT = b"first message", b"second message"
+TOO_LARGE = bytes(900000)   # for the room in the files of a journal whose disk is full
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
 
@@ -330,7 +331,7 @@ def three_nodes(folder, equip=lambda _: None):
 
 
 @contextlib.contextmanager
-def running_nodes(numbers, folder, equip):
+def running_nodes(numbers, folder, equip, on_spawned=lambda nodes: None):
     nodes = [Node(i, seeds=numbers, takeover_after="1h") for i in numbers]
     with contextlib.ExitStack() as stack:
         for node in nodes:
@@ -343,6 +344,7 @@ def running_nodes(numbers, folder, equip):
             node.spawn()
             stack.callback(crash, node)
         try:
+            on_spawned(nodes)
             for node in nodes:
                 node.await_ready(30)
             cluster.await_mesh(nodes)
@@ -552,8 +554,8 @@ def read_history(folder):
 
 def write_history(folder):
     """node1 has denied a message, and has counted the clients of node2."""
-    with tempfile.TemporaryDirectory(prefix="vibemq-") as disks, \
-            running_nodes((1, 2), disks, lambda node: at_time(operations.WRITTEN_S, node)) as nodes:
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as folders, \
+            running_nodes((1, 2), folders, lambda node: at_time(operations.WRITTEN_S, node)) as nodes:
         cluster.await_whole(nodes)
         for i in range(N_DEVICES):
             nodes[1].client("device%d" % i)
@@ -561,7 +563,7 @@ def write_history(folder):
         await_events(nodes[0], kind="denial")
         wait_until(lambda: any(line.get("measured_s", 0) >= 20 for line in nodes[0].answer("charts")), 60, "samples")
         cluster.stop_together(*nodes)
-        shutil.copy(os.path.join(disks, "node1", "history"), folder)
+        shutil.copy(os.path.join(folders, "node1", "history"), folder)
     pathlib.Path(folder, "answers").write_text(json.dumps(read_history(folder), indent=1))
 
 
@@ -697,6 +699,46 @@ def a_node_that_has_left_runs_alone_and_brings_that_data_in(folder, release):
         dead_nodes.take(dead_nodes.find_session(nodes[1], "lonely"), b"written alone")
         dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT)
         await_output(nodes[0], "health", "healthy", HEALTHY)
+
+
+def with_small_disk(stack, folder, node):
+    """node1 runs on a copy of its folder. If that has a journal, another program has taken the rest of the disk."""
+    node.settings.setdefault("limits", {}).update(hide_outages=True, queue_memory="64MiB")
+    if node.name == "node1":
+        own = os.path.join(folder, node.name)
+        node.disk = stack.enter_context(disks.mounted(node, own, "32m"))
+        shutil.copytree(own, node.disk, dirs_exist_ok=True)
+        if journals_in(own):
+            disks.fill(node.disk)
+
+
+def write_full(folder):
+    with contextlib.ExitStack() as stack, \
+            three_nodes(folder, lambda node: with_small_disk(stack, folder, node)) as nodes:
+        fill_node1(nodes)
+        await_known(nodes[0], nodes[1])
+        disks.fill(nodes[0].disk)
+        dead_nodes.publish(nodes[1], TOO_LARGE)
+        wait_until(lambda: nodes[0].logged("has given up its sessions"), 60, nodes[0].log)
+        freeze_without_node1(nodes)
+        nodes[0].freeze()
+        (nodes[0].disk / "other").unlink()
+        shutil.copytree(nodes[0].disk, os.path.join(folder, "node1"), dirs_exist_ok=True)
+
+
+@for_releases("full.tar.xz")
+def a_node_that_has_given_up_its_sessions_waits_for_room_and_then_returns(folder, release):
+    def make_room(nodes):
+        for node in nodes[1:]:
+            cluster.await_map(node.await_ready(30), lambda map: map.is_served_by(nodes[1:]))
+        cluster.await_hold(nodes[0], "disk_full")
+        (nodes[0].disk / "other").unlink()
+
+    restore(release, "full.tar.xz", folder, write_full)
+    with contextlib.ExitStack() as stack, \
+            running_nodes((1, 2, 3), folder, lambda node: with_small_disk(stack, folder, node), make_room) as nodes:
+        cluster.await_whole(nodes)
+        dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT, TOO_LARGE)
 
 
 # ---- the image vibemq:mosquitto ----

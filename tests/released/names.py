@@ -14,10 +14,11 @@ import os
 import re
 import subprocess
 
-from lib import cluster
+from lib import cluster, packet as p
 from lib.control import ask, with_control
 from lib.daemon import BUILD, Daemon
 from lib.exports import Hook
+from lib.layers import conversation, tls
 from lib.pair import Secured
 from lib.secure import Authority
 from lib.tap import PATIENCE, run
@@ -29,6 +30,7 @@ PROGRAMS = [os.path.join(BUILD, name) for name in
             ("vibemqd", "vibemqctl", "vibemq-bench", "vibemq-journal", "vibemq-passwd")]
 PROGRAMS += [os.path.join(SOURCE, "contrib", "mosquitto2vibemq", name) for name in
              ("mosquitto2vibemq", "mosquittodb2vibemq")]
+OWN = "backup", "restore", "reload"     # commands with flags that only vibemqctl knows
 ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metrics", "GET /api/status",
           "POST /api/status", "GET /whoami", "GET /console/main.js", "OPTIONS /health/ready",
           "GET /api/v1/openapi.json")
@@ -36,7 +38,8 @@ ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers":
          "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
          "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
          "history": {}, "timeline": {}, "charts": {}, "dead-letters": {}, "denials": {}, "confirm-damage": {},
-         "dead-letters-show": {"of": "$export/webhook", "values": True}}
+         "dead-letters-show": {"of": "$export/webhook", "values": True},
+         "config": {}, "limits": {}, "top": {}, "refused": {}}
 ONLY_WITH_GIT = {"member status status.commit"}     # a build from the tarball lacks it
 # The words with which a schema refuses values, and whether a change from one value to another refuses no more.
 LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
@@ -46,12 +49,12 @@ LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
 
 
 def flags(broker):
-    for program in PROGRAMS:
-        text = subprocess.run([program, "--help"], env=dict(os.environ, VIBEMQ_CONTROL=broker.control), text=True,
-                              capture_output=True, check=True).stdout
+    for program, *command in [[one] for one in PROGRAMS] + [[os.path.join(BUILD, "vibemqctl"), one] for one in OWN]:
+        text = subprocess.run([program, *command, "--help"], env=dict(os.environ, VIBEMQ_CONTROL=broker.control),
+                              text=True, capture_output=True, check=True).stdout
         for line in re.findall(r"^ +(-\S.*?)(?:  |$)", text, re.M):
             for flag in re.findall(r"(?:^| )(--?[\w-]+)", line):
-                yield "flag %s %s" % (os.path.basename(program), flag)
+                yield " ".join(["flag", os.path.basename(program), *command, flag])
 
 
 def commands(broker):
@@ -88,7 +91,8 @@ def add_plugins(broker, other, authority):
     with open(authority.path("passwd"), "w", encoding="ascii"):
         pass
     with_control(broker).settings["sys_interval"] = "1s"
-    broker.settings["listeners"].append({"address": "127.0.0.1:0", "tls": authority.certificate("server")})
+    secured = dict(authority.certificate("server"), client_ca=authority.path("ca.pem"))
+    broker.settings["listeners"].append({"address": "127.0.0.1:0", "tls": secured})
     broker.settings["plugins"] += [
         {"name": "auth", "users": authority.path("passwd"), "allow_anonymous": True},
         {"name": "persist", "path": authority.path("journal"), "file_size": "64KiB"},
@@ -110,7 +114,12 @@ def running(_):
         for node in nodes.nodes:
             node.settings["plugins"].append({"name": "export", "to": [{"webhook": hook.url, "topics": topics}]})
         with nodes:
-            client = nodes[1].client("anna", clean=False, properties={"session_expiry_interval": 1000})
+            stranger = nodes[1].open()
+            stranger.connect("stranger", username="stranger", password=b"wrong")
+            assert stranger.expect(p.CONNACK).reason != 0
+            authority.certificate("anna")
+            client = conversation(nodes[1], tls(authority.context("anna")))
+            client.connected("anna", clean=False, properties={"session_expiry_interval": 1000})
             client.published("kept", b"x", 1, retain=True)
             client.published("refused", b"x", 1)
             client.published("$SYS/denied", b"x", 0)
