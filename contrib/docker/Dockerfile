@@ -32,8 +32,7 @@ RUN apt-get update \
  && groupadd --gid 1883 vibemq \
  && useradd --uid 1883 --gid vibemq --no-create-home --home-dir /nonexistent \
         --shell /usr/sbin/nologin vibemq \
- && install -d -o vibemq -g vibemq /var/lib/vibemq \
- && install -d -o vibemq -g vibemq -m 1777 /run/vibemq # for any `docker run --user`
+ && install -d -o vibemq -g vibemq -m 1777 /var/lib/vibemq /run/vibemq # for any `docker run --user`
 
 COPY --from=build /out/ /
 COPY contrib/docker/health contrib/docker/drain contrib/docker/rebalance /usr/lib/vibemq/
@@ -67,7 +66,7 @@ RUN apt-get update \
  && ln -s /bin/busybox /usr/local/bin/pidof && ln -s /bin/busybox /usr/local/bin/ps \
  && usermod --login mosquitto vibemq && groupmod --new-name mosquitto vibemq \
  && install -d -o mosquitto -g mosquitto /mosquitto /mosquitto/config \
- && install -d -o mosquitto -g mosquitto -m 1777 /mosquitto/data /mosquitto/log /var/lib/vibemq # for any `user:`
+ && install -d -o mosquitto -g mosquitto -m 1777 /mosquitto/data /mosquitto/log # for any `user:`
 
 COPY contrib/mosquitto2vibemq /usr/lib/vibemq/mosquitto2vibemq
 COPY contrib/docker/mosquitto /usr/lib/vibemq/docker/mosquitto
@@ -99,6 +98,11 @@ COPY contrib/docker/vibemqd.yaml contrib/docker/start /usr/lib/vibemq/
 # Sessions and messages, which survive a restart. Give the volume a name to use it in another container,
 # for example of a newer image: docker run -v vibemq:/var/lib/vibemq
 VOLUME /var/lib/vibemq
+
+# A volume can be written in a read-only container, and a tmpfs at /run does not hide it. Compose passes it on to
+# the next container, which may have another user. Without the sticky bit, that user can remove the old socket.
+RUN chmod 0777 /run/vibemq
+VOLUME /run/vibemq
 
 # A number, because Kubernetes cannot check for runAsNonRoot with a name.
 USER 1883:1883

@@ -25,7 +25,8 @@ class Image(tempfile.TemporaryDirectory):
         for path in ("etc/vibemq/vibemqd.yaml", "usr/lib/vibemq/vibemqd.yaml"):
             self.write(path, (DOCKER / "vibemqd.yaml").read_text())
         self.write("vibemqd", '#!/bin/sh\necho started "$@"\n').chmod(0o755)
-        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|etc|usr)\b)", self.name, (DOCKER / "start").read_text()))
+        script = (DOCKER / "start").read_text()
+        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|etc|usr|run)\b)", self.name, script))
         return self
 
     def write(self, path, content):
