@@ -47,6 +47,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemqd.lintian-overrides \
 	contrib/debian/vibemqd.postinst \
 	contrib/debian/vibemqd.postrm \
+	contrib/debian/vibemqd.preinst \
 	contrib/debian/vibemqd.yaml \
 	contrib/debian/watch \
 	contrib/docker/Dockerfile \
