@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""packages.py - the Debian packages leave the user's files and another broker's port alone"""
+"""packages.py - the Debian packages leave the user's files and another broker's port alone, and find stored data"""
 import os
 import pathlib
 import socket
@@ -54,6 +54,57 @@ def only_a_first_installation_beside_a_listener_leaves_the_service_disabled(fold
         with socket.create_connection(other.getsockname()), other.accept()[0]:
             other.close()
             assert configure(folder, port).startswith("debhelper\n")
+
+
+def restart(folder, state, status):
+    """Runs postinst without patience. The restart ends when systemd has been asked ten times. Returns the output."""
+    programs = {"systemctl": f'echo >>asked; case $* in *ActiveState*) echo {state};; *) echo {status};; esac',
+                "deb-systemd-invoke": 'until [ $(wc -l <asked) -ge 10 ]; do sleep 0.1; done; echo "$@" ended'}
+    for name, text in programs.items():
+        pathlib.Path(folder, name).write_text("#!/bin/sh\n" + text)
+        pathlib.Path(folder, name).chmod(0o755)
+    pathlib.Path(folder, "asked").write_text("")
+    script = (DEBIAN / "vibemqd.postinst").read_text().replace("patience_s=60", "patience_s=0")
+    return subprocess.check_output(
+        ["sh", "-c", script.replace("#DEBHELPER#", "deb-systemd-invoke restart"), "postinst", "configure", "0.6.0-1"],
+        cwd=folder, env=dict(os.environ, PATH=folder + ":" + os.environ["PATH"]), stderr=subprocess.STDOUT, text=True)
+
+
+@test
+def an_upgrade_stops_waiting_for_other_nodes_or_a_disk(folder):
+    for status in "waiting for the cluster map", "waiting for a replica of its journal":
+        assert status + ", and goes on starting" in restart(folder, "activating", status)
+    assert "waiting for its disk" in restart(folder, "inactive", "")
+
+
+@test
+def an_upgrade_waits_for_a_broker_that_is_busy_with_its_data(folder):
+    assert restart(folder, "activating", "starting") == "restart ended\n"
+    for phrase in "its journal", "the spool and the retained messages of":
+        assert f'"{phrase}"' in pathlib.Path(SOURCE, "plugins/cluster/readiness.c").read_text()
+        assert restart(folder, "activating", "waiting for " + phrase) == "restart ended\n"
+
+
+@test
+def an_upgrade_moves_the_private_folder_unless_a_disk_or_a_setting_pins_it(folder):
+    for name, line, stays in (("etc/fstab", "/dev/sdb /var/lib ext4", False),
+                              ("etc/fstab", "# /dev/sdb /var/lib/vibemq ext4", False),
+                              ("etc/fstab", "/dev/sdb /var/lib/vibemq-backup ext4", False),
+                              ("etc/fstab", "/dev/sdb /var/lib/private/other ext4", False),
+                              ("etc/fstab", "LABEL=mqtt\t/var/lib/vibemq/\text4", True),
+                              ("etc/fstab", "/dev/sdb /var/lib/private ext4", True),
+                              ("proc/self/mounts", "/dev/sdb /var/lib/private/vibemq/segments ext4", True),
+                              ("etc/systemd/system/a.mount", "Where=/var/lib/private/vibemq", True),
+                              ("etc/vibemq/conf.d/a.yaml", "    path: /var/lib/private/vibemq", True)):
+        root = pathlib.Path(tempfile.mkdtemp(dir=folder))
+        for file in root / name, root / "var/lib/private/vibemq/1.wal":
+            file.parent.mkdir(parents=True)
+            file.write_text(line + "\n")
+        data = root / "var/lib/vibemq"
+        data.symlink_to("private/vibemq")
+        subprocess.check_output(["sh", DEBIAN / "vibemqd.preinst", "upgrade"], env=dict(os.environ, DPKG_ROOT=root))
+        assert (data / "1.wal").exists(), line
+        assert data.is_symlink() == (root / "etc/systemd/system/vibemqd.service.d").exists() == stays, line
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
