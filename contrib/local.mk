@@ -96,6 +96,7 @@ dist_check_SCRIPTS += tests/contrib/mosquitto_text.py
 EXTRA_DIST += tests/contrib/mosquitto_translation.py
 dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py
 dist_check_SCRIPTS += tests/contrib/packages.py
+EXTRA_DIST += tests/hosts/boot.sh tests/hosts/host.py tests/hosts/make-base.sh tests/hosts/service.py
 dist_check_SCRIPTS += tests/contrib/upgrade.py
 
 include contrib/docker/mosquitto/local.mk

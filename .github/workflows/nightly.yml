@@ -1,4 +1,4 @@
-# All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the fuzz targets.
+# All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the packages; the fuzz targets.
 name: nightly
 
 on:
@@ -52,6 +52,21 @@ jobs:
         with:
           name: logs-compose
           path: compose.log
+
+  hosts:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      # Without git, the checkout has no history.
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: ./dev hosts 0b1a7578
 
   fuzz:
     runs-on: ubuntu-24.04
