@@ -11,6 +11,7 @@ from lib.tap import run, test
 from released.releases import SOURCE, unpack
 
 DEBIAN = pathlib.Path(SOURCE, "contrib", "debian")
+ANSWER = """echo '{"survives":false,"verdict":"%s"} {"state":"%s"}'"""     # of "vibemqctl --json cluster"
 
 
 @test
@@ -56,10 +57,11 @@ def only_a_first_installation_beside_a_listener_leaves_the_service_disabled(fold
             assert configure(folder, port).startswith("debhelper\n")
 
 
-def restart(folder, state, status):
-    """Runs postinst without patience. The restart ends when systemd has been asked ten times. Returns the output."""
+def restart(folder, state, status, vibemqctl="exit 1"):
+    """Runs postinst without patience. The restart ends when systemd has been asked four times. Returns the output."""
     programs = {"systemctl": f'echo >>asked; case $* in *ActiveState*) echo {state};; *) echo {status};; esac',
-                "deb-systemd-invoke": 'until [ $(wc -l <asked) -ge 10 ]; do sleep 0.1; done; echo "$@" ended'}
+                "vibemqctl": vibemqctl,
+                "deb-systemd-invoke": 'until [ $(wc -l <asked) -ge 4 ]; do sleep 0.1; done; echo "$@" ended'}
     for name, text in programs.items():
         pathlib.Path(folder, name).write_text("#!/bin/sh\n" + text)
         pathlib.Path(folder, name).chmod(0o755)
@@ -72,8 +74,11 @@ def restart(folder, state, status):
 
 @test
 def an_upgrade_stops_waiting_for_other_nodes_or_a_disk(folder):
-    for status in "waiting for the cluster map", "waiting for a replica of its journal":
-        assert status + ", and goes on starting" in restart(folder, "activating", status)
+    for awaited, vibemqctl in (("a cluster to join", "exit 1"), ("the cluster map", "exit 1"),
+                               ("the cluster map", ANSWER % ("this node has no quorum", "up")),
+                               ("a replica of its journal", ANSWER % ("", "dead"))):
+        assert awaited + ", and goes on starting" in restart(folder, "activating", "waiting for " + awaited, vibemqctl)
+    assert "has no quorum" in pathlib.Path(SOURCE, "plugins/cluster/map_commands.c").read_text()
     assert "waiting for its disk" in restart(folder, "inactive", "")
 
 
@@ -83,6 +88,9 @@ def an_upgrade_waits_for_a_broker_that_is_busy_with_its_data(folder):
     for phrase in "its journal", "the spool and the retained messages of":
         assert f'"{phrase}"' in pathlib.Path(SOURCE, "plugins/cluster/readiness.c").read_text()
         assert restart(folder, "activating", "waiting for " + phrase) == "restart ended\n"
+    for phrase, vibemqctl in ("the cluster map", "exit 124"), ("a replica of its journal", ANSWER % ("", "up")):
+        assert f'"{phrase}"' in pathlib.Path(SOURCE, "plugins/cluster/failover/roll.c").read_text()
+        assert restart(folder, "activating", "waiting for " + phrase, vibemqctl) == "restart ended\n"
 
 
 @test
