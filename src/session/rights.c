@@ -3,7 +3,7 @@
 #include "session/rights.h"
 
 #include "session/inspect.h"
-#include "session/session_priv.h"
+#include "session/rights_priv.h"
 
 #include "core/core.h"
 #include "core/hooks.h"
@@ -46,8 +46,8 @@ ask(const Session *session, VmqAccess *access)
 	return access_ask(get_client(session, &absent), session->client == NULL, access);
 }
 
-static VmqAccess
-access_of(const SubscribeRequest *subscription)
+VmqAccess
+rights_access_of(const SubscribeRequest *subscription)
 {
 	size_t group_size;
 
@@ -103,8 +103,8 @@ await_review(Session *session, RightsState next)
 	set_state(session, next);
 }
 
-static void
-drop_will(Session *session)
+void
+rights_drop_will(Session *session)
 {
 	if (session->will == NULL)
 		return;
@@ -126,9 +126,8 @@ rights_count_denial(const Session *session, DeniedAction action, VmqBytes topic)
 	denial_stats_add(action, &client, topic);
 }
 
-/* Counts a subscription that the client keeps, but that delivers nothing. */
-static void
-count_muted(const Session *session, const char *filter)
+void
+rights_count_muted(const Session *session, const char *filter)
 {
 	size_t group_size;
 
@@ -147,7 +146,7 @@ revoke_user(Session *session)
 		                 session->outlet != NULL ? " as it did, and is disconnected"
 		                                         : ": its session gets no messages");
 	await_review(session, RIGHTS_REVOKED);
-	drop_will(session);
+	rights_drop_will(session);
 	if (session->outlet != NULL)
 		session->outlet->close(session->conn, VMQ_REASON_NOT_AUTHORIZED,
 		                       "its user cannot log in any more, or has a new password");
@@ -187,9 +186,8 @@ doubt_after_reload(Session *session)
 	rights_doubt_consent(session);
 }
 
-/* Ends or begins the hold, whichever the consent needs now. It never calls the outlet. */
-static void
-update_hold(Session *session)
+void
+rights_update_hold(Session *session)
 {
 	const Consent *consent = session->rare->consent;
 	bool           holds = consent->is_in_round || consent_has(consent, CONSENT_SUSPENDED);
@@ -205,17 +203,8 @@ update_hold(Session *session)
 		                   &session_change_rare(session)->continue_scans);
 }
 
-static void
-end_round(Session *session)
-{
-	session->rare->consent->is_in_round = false;
-	update_hold(session);
-	session_pump(session);
-}
-
-/* Applies an answer about a subscription, and returns its new state. It never calls the outlet. */
-static ConsentState
-settle(Session *session, const char *filter, VmqRuling ruling)
+ConsentState
+rights_settle(Session *session, const char *filter, VmqRuling ruling)
 {
 	ConsentState was = consent_get(session->rare->consent, filter);
 
@@ -235,98 +224,14 @@ settle(Session *session, const char *filter, VmqRuling ruling)
 		queue_recheck_all(&session->queue);
 		await_review(session, RIGHTS_UNREVIEWED);
 	}
-	update_hold(session);
+	rights_update_hold(session);
 	return next;
-}
-
-char *
-rights_next_doubt(Session *session, VmqAccess *access)
-{
-	const Consent   *consent = session->rare->consent;
-	SubscribeRequest subscription;
-	char            *topic = NULL;
-
-	rights_update(session);
-	while (consent->is_in_round &&
-	       !session_next_filter(session, consent->reached, &subscription))
-		end_round(session); /* a reload may begin the next one in there */
-	if (consent->is_in_round) {
-		*access = access_of(&subscription);
-		topic = g_strdup(subscription.filter);
-	} else if (consent->doubts_will && session->will != NULL) {
-		const VmqDraft *will = will_draft(session->will);
-
-		*access = (VmqAccess){
-			.kind = VMQ_ACCESS_PUBLISH, .qos = will->qos, .retain = will->retain};
-		topic = g_strndup((const char *) will->topic.data, will->topic.size);
-	}
-	access->topic = topic;
-	return topic;
-}
-
-void
-rights_settle_doubt(Session *session, VmqRuling ruling)
-{
-	Consent         *consent = session->rare->consent;
-	SubscribeRequest subscription;
-
-	if (!consent->is_in_round) {
-		consent->doubts_will = false;
-		if (ruling != VMQ_RULING_ALLOW)
-			drop_will(session);
-	} else if (session_next_filter(session, consent->reached, &subscription)) {
-		g_free(consent->reached);
-		consent->reached = g_strdup(subscription.filter);
-		if (settle(session, subscription.filter, ruling) == CONSENT_WITHDRAWN)
-			count_muted(session, subscription.filter);
-	}
-}
-
-const Consent *
-rights_get_consent(const Session *session)
-{
-	return session->rare->consent;
-}
-
-void
-rights_list_filters(const Session *session, bool with_granted, GQueue *filters)
-{
-	if (session->filters == NULL)
-		return;
-	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
-	     node = g_tree_node_next(node))
-		if (with_granted ||
-		    consent_get(session->rare->consent, g_tree_node_key(node)) != CONSENT_GRANTED)
-			g_queue_push_tail(filters, g_strdup(g_tree_node_key(node)));
-}
-
-bool
-rights_describe_filter(const Session *session, const char *filter, VmqAccess *access)
-{
-	if (!session_has_filter(session, filter))
-		return false;
-	*access = (VmqAccess){
-		.kind = VMQ_ACCESS_SUBSCRIBE, .client = session->client, .topic = filter};
-	access->qos = session_read_filter(g_tree_lookup_node(session->filters, filter)).qos;
-	return true;
-}
-
-bool
-rights_settle_recheck(Session *session, const char *filter, VmqRuling ruling)
-{
-	bool was_withdrawn = consent_get(session->rare->consent, filter) == CONSENT_WITHDRAWN;
-
-	if (session->rights.state == RIGHTS_REVOKED || !session_has_filter(session, filter) ||
-	    settle(session, filter, ruling) != CONSENT_WITHDRAWN || was_withdrawn)
-		return false;
-	count_muted(session, filter);
-	return true;
 }
 
 void
 rights_subscribe(Session *session, const char *filter)
 {
-	settle(session, filter, VMQ_RULING_ALLOW);
+	rights_settle(session, filter, VMQ_RULING_ALLOW);
 }
 
 /* Messages for the filter may wait, or be on their way. Until it is removed, its group must not give more. */
@@ -341,7 +246,7 @@ leave_consent(Session *session, const char *filter)
 	session->rights.has_left_denied = true;
 	consent_withdraw(consent, filter);
 	rights_doubt(session);
-	update_hold(session);
+	rights_update_hold(session);
 }
 
 bool
@@ -432,7 +337,7 @@ rights_leave(Session *session, const char *filter)
 	if (session->rights.state == RIGHTS_WHOLE)
 		return;
 
-	VmqAccess access = access_of(&(SubscribeRequest){.filter = filter});
+	VmqAccess access = rights_access_of(&(SubscribeRequest){.filter = filter});
 
 	access.qos = session_read_filter(g_tree_lookup_node(session->filters, filter)).qos;
 	session->rights.has_left_denied |= !ask(session, &access);
@@ -516,33 +421,13 @@ rights_get_applied(const Session *session)
 	return session->rights.epoch;
 }
 
-bool
-rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new)
-{
-	if (applied == access_get_epoch())
-		return true;
-
-	InFlight *flight = window_find(&session->window, packet_id);
-
-	if (flight == NULL || flight->delivery.msg == NULL)
-		return false; /* the client has answered it already */
-	if (!flight->is_sent) /* it has not waited: the session is still sending it */
-		return true;
-	if (rights_may_read(session, msg_topic(flight->delivery.msg), false))
-		return true;
-	flight->is_unsent = is_new;
-	if (!session_is_revoked(session) && withhold_sent(session, flight))
-		session->outlet->pubrel(session->conn, packet_id);
-	return false;
-}
-
 Reach
 rights_find_reach(Session *session, const char *filter)
 {
 	RightsState      state = rights_update(session);
 	SubscribeRequest subscription =
 		session_read_filter(g_tree_lookup_node(session->filters, filter));
-	VmqAccess access = access_of(&subscription);
+	VmqAccess access = rights_access_of(&subscription);
 
 	if (state == RIGHTS_WHOLE || has_no_user(session))
 		return REACH_ALL;
@@ -604,14 +489,14 @@ review_next_filter(Session *session)
 		return;
 	}
 
-	VmqAccess access = access_of(&subscription);
+	VmqAccess access = rights_access_of(&subscription);
 
 	g_free(reviews.filter);
 	reviews.filter = g_strdup(subscription.filter);
 	if (ask(session, &access))
 		return;
 	if (!access.is_partial)
-		count_muted(session, subscription.filter);
+		rights_count_muted(session, subscription.filter);
 	if (!access.is_tolerated)
 		vmq_info_limited(
 			1000, "session",

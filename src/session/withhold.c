@@ -116,6 +116,26 @@ withhold_sent(Session *session, InFlight *flight)
 	return false;
 }
 
+bool
+rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new)
+{
+	if (applied == access_get_epoch())
+		return true;
+
+	InFlight *flight = window_find(&session->window, packet_id);
+
+	if (flight == NULL || flight->delivery.msg == NULL)
+		return false; /* the client has answered it already */
+	if (!flight->is_sent) /* it has not waited: the session is still sending it */
+		return true;
+	if (rights_may_read(session, msg_topic(flight->delivery.msg), false))
+		return true;
+	flight->is_unsent = is_new;
+	if (!session_is_revoked(session) && withhold_sent(session, flight))
+		session->outlet->pubrel(session->conn, packet_id);
+	return false;
+}
+
 /* Without another member, a message is better off here: the rights may come back. */
 static bool
 has_taker(Session *session, const Delivery *delivery)
