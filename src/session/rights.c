@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rights.c - applies the present users and rights to sessions that exist already */
+/* rights.c - the state of a session's rights, and whether its client may read a message */
 #include "session/rights.h"
 
 #include "session/inspect.h"
@@ -11,20 +11,10 @@
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
-#include <vibemq/registry.h>
 
-/* The reviews of a worker. */
-static _Thread_local struct {
-	TurnTask task;
-	GArray  *waiting; /* the VmqAddr of sessions */
-	guint    n_taken; /* from the front of `waiting` */
-	VmqAddr  current;
-	char    *filter;     /* of the current session: the last one that was allowed */
-	bool     is_walking; /* not all sessions have entered the epoch yet */
-	uint64_t position;   /* of sessions_next() */
-} reviews;
+_Thread_local Reviews reviews;
 
-static void on_review(TurnTask *task);
+static void (*on_review)(TurnTask *task);
 
 /* ---- questions to the plugins ---- */
 
@@ -38,8 +28,8 @@ get_client(const Session *session, VmqClient *absent)
 	return absent;
 }
 
-static bool
-ask(const Session *session, VmqAccess *access)
+bool
+rights_ask(const Session *session, VmqAccess *access)
 {
 	VmqClient absent;
 
@@ -73,8 +63,8 @@ is_user_gone(const Session *session)
 
 /* ---- states ---- */
 
-static void
-set_state(Session *session, RightsState next)
+void
+rights_set_state(Session *session, RightsState next)
 {
 	Rights *rights = &session->rights;
 
@@ -84,8 +74,8 @@ set_state(Session *session, RightsState next)
 	session->trusted_in = next == RIGHTS_WHOLE ? rights->epoch : 0;
 }
 
-static void
-schedule(void)
+void
+rights_schedule(void)
 {
 	reviews.task.run = on_review;
 	worker_at_turn_end(worker_here(), TURN_WORK, &reviews.task);
@@ -98,9 +88,9 @@ await_review(Session *session, RightsState next)
 		if (reviews.waiting == NULL)
 			reviews.waiting = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
 		g_array_append_val(reviews.waiting, session->addr);
-		schedule();
+		rights_schedule();
 	}
-	set_state(session, next);
+	rights_set_state(session, next);
 }
 
 void
@@ -265,7 +255,7 @@ enter(Session *session, uint16_t epoch)
 	session->rights.has_left_denied &= session->rights.epoch == epoch;
 	session->rights.epoch = epoch;
 	if (has_no_user(session)) {
-		set_state(session, RIGHTS_WHOLE);
+		rights_set_state(session, RIGHTS_WHOLE);
 		return;
 	}
 	queue_recheck_all(&session->queue);
@@ -290,7 +280,7 @@ void
 rights_begin(Session *session)
 {
 	session->rights.epoch = access_get_epoch();
-	set_state(session, RIGHTS_WHOLE);
+	rights_set_state(session, RIGHTS_WHOLE);
 }
 
 void
@@ -340,7 +330,7 @@ rights_leave(Session *session, const char *filter)
 	VmqAccess access = rights_access_of(&(SubscribeRequest){.filter = filter});
 
 	access.qos = session_read_filter(g_tree_lookup_node(session->filters, filter)).qos;
-	session->rights.has_left_denied |= !ask(session, &access);
+	session->rights.has_left_denied |= !rights_ask(session, &access);
 }
 
 void
@@ -433,95 +423,21 @@ rights_find_reach(Session *session, const char *filter)
 		return REACH_ALL;
 	if (consent_get(session->rare->consent, filter) == CONSENT_WITHDRAWN)
 		return REACH_NONE;
-	if (state != RIGHTS_REVOKED && ask(session, &access))
+	if (state != RIGHTS_REVOKED && rights_ask(session, &access))
 		return REACH_ALL;
 	return access.is_partial ? REACH_PART : REACH_NONE;
 }
 
-/* ---- reviews ---- */
+/* ---- sessions that wait for their review ---- */
 
-/*
- * A will is checked when it is published, but not by a process that stands in for this node. So the
- * journal and moves omit it for as long as it is denied.
- */
-static void
-review_will(Session *session)
+void
+rights_set_review_task(void (*run)(TurnTask *task))
 {
-	if (session->will == NULL || !hooks_has_claim())
-		return;
-
-	const VmqDraft  *will = will_draft(session->will);
-	g_autofree char *topic = g_strndup((const char *) will->topic.data, will->topic.size);
-	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
-	                           .topic = topic,
-	                           .qos = will->qos,
-	                           .retain = will->retain};
-	bool             is_denied = !ask(session, &access);
-
-	if (is_denied == will_is_denied(session->will))
-		return;
-	will_set_denied(session->will, is_denied);
-	session_rewrite_will(session);
+	on_review = run;
 }
 
-static void
-end_review(Session *session, RightsState result)
-{
-	reviews.current = VMQ_ADDR_NONE;
-	set_state(session, result);
-	review_will(session);
-	if (result != RIGHTS_WHOLE || session->rights.was_narrow)
-		session_update_groups(session);
-	if (result != RIGHTS_WHOLE)
-		withhold_shared(session);
-}
-
-static void
-review_next_filter(Session *session)
-{
-	SubscribeRequest subscription;
-
-	if (!session_next_filter(session, reviews.filter, &subscription)) {
-		bool is_narrow = session->rights.has_left_denied ||
-		                 consent_has(session->rare->consent, CONSENT_WITHDRAWN);
-
-		end_review(session, is_narrow ? RIGHTS_PARTIAL : RIGHTS_WHOLE);
-		return;
-	}
-
-	VmqAccess access = rights_access_of(&subscription);
-
-	g_free(reviews.filter);
-	reviews.filter = g_strdup(subscription.filter);
-	if (ask(session, &access))
-		return;
-	if (!access.is_partial)
-		rights_count_muted(session, subscription.filter);
-	if (!access.is_tolerated)
-		vmq_info_limited(
-			1000, "session",
-			"client=%s may no longer subscribe to filter=%s, and gets only the "
-			"messages that it may read",
-			session->owner.client_id, subscription.filter);
-	end_review(session, RIGHTS_PARTIAL);
-}
-
-static void
-begin_review(Session *session)
-{
-	if (session == NULL || session->left != NULL)
-		return;
-	if (session->rights.state == RIGHTS_REVOKED) {
-		end_review(session, RIGHTS_REVOKED);
-	} else if (session->rights.state == RIGHTS_UNREVIEWED) {
-		reviews.current = session->addr;
-		g_clear_pointer(&reviews.filter, g_free);
-		set_state(session, RIGHTS_IN_REVIEW);
-	}
-}
-
-static VmqAddr
-take_waiting(void)
+VmqAddr
+rights_take_waiting(void)
 {
 	VmqAddr addr = g_array_index(reviews.waiting, VmqAddr, reviews.n_taken++);
 
@@ -532,76 +448,6 @@ take_waiting(void)
 	return addr;
 }
 
-/* False: nothing is left to do. */
-static bool
-review_a_little(void)
-{
-	Session *session = reviews.is_walking ? sessions_next(&reviews.position) : NULL;
-
-	if (session != NULL) { /* first, as it disconnects users that are gone */
-		rights_update(session);
-		return true;
-	}
-	reviews.is_walking = false;
-	session = session_find_at(reviews.current);
-	if (session != NULL && session->left == NULL &&
-	    rights_update(session) == RIGHTS_IN_REVIEW) {
-		review_next_filter(session);
-	} else if (reviews.waiting != NULL && reviews.n_taken < reviews.waiting->len) {
-		begin_review(session_find_at(take_waiting()));
-	} else {
-		return false;
-	}
-	return true;
-}
-
-static void
-on_review(G_GNUC_UNUSED TurnTask *task)
-{
-	while (worker_steps_left(worker_here()) > 0) {
-		if (!review_a_little()) {
-			rights_stop_worker();
-			return;
-		}
-		worker_take_steps(worker_here(), ACCESS_STEPS);
-	}
-	schedule();
-}
-
-static void
-begin_walk(G_GNUC_UNUSED void *unused)
-{
-	reviews.is_walking = true;
-	reviews.position = 0;
-	schedule();
-}
-
-/* Before the first rights_renew() there is nothing to do: that reviews all sessions. */
-static void
-review_all(bool is_reload)
-{
-	if (!access_begin_epoch(is_reload))
-		return;
-	for (unsigned i = 0; i < vmq_workers(); i++)
-		vmq_invoke(i, begin_walk, NULL, NULL);
-}
-
-void
-vmq_review_sessions(void)
-{
-	review_all(false);
-}
-
-void
-rights_renew(GArray *all)
-{
-	GArray *old = access_swap_listeners(all);
-
-	if (old != NULL)
-		vmq_retire(old, (GDestroyNotify) g_array_unref);
-	review_all(true);
-}
-
 void
 rights_stop_worker(void)
 {
@@ -610,13 +456,4 @@ rights_stop_worker(void)
 	g_clear_pointer(&reviews.filter, g_free);
 	reviews.n_taken = 0;
 	reviews.is_walking = false;
-}
-
-void
-rights_stop(void)
-{
-	GArray *old = access_swap_listeners(NULL);
-
-	if (old != NULL)
-		g_array_unref(old);
 }

@@ -26,3 +26,28 @@ void rights_update_hold(Session *session);
 
 /* Applies an answer about a subscription, and returns its new state. It never calls the outlet. */
 ConsentState rights_settle(Session *session, const char *filter, VmqRuling ruling);
+
+/* ---- for review.c ---- */
+
+/* The reviews of a worker. */
+typedef struct {
+	TurnTask task;
+	GArray  *waiting; /* the VmqAddr of sessions */
+	guint    n_taken; /* from the front of `waiting` */
+	VmqAddr  current;
+	char    *filter;     /* of the current session: the last one that was allowed */
+	bool     is_walking; /* not all sessions have entered the epoch yet */
+	uint64_t position;   /* of sessions_next() */
+} Reviews;
+
+extern _Thread_local Reviews reviews;
+
+/* Sets the function of each worker's task. Control thread, before the first epoch. */
+void rights_set_review_task(void (*run)(TurnTask *task));
+
+void    rights_schedule(void);     /* the task runs at the end of the turn */
+VmqAddr rights_take_waiting(void); /* a session must be waiting */
+void    rights_set_state(Session *session, RightsState next);
+
+/* Whether the plugins allow the access, also if the client is away. */
+bool rights_ask(const Session *session, VmqAccess *access);
