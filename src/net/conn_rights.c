@@ -119,7 +119,7 @@ conn_rights_admit(Conn *conn, const MqttPacket *packet)
 	if (packet->type == MQTT_PUBLISH)
 		return admit_publish(conn, &packet->publish);
 	/* What becomes of the messages for a filter depends on whether that is still granted. */
-	if (!inquiry_await_review(conn_get_inquiry(conn), on_wake))
+	if (!inquiry_await_revalidation(conn_get_inquiry(conn), on_wake))
 		return true;
 	conn_pause(conn, PAUSE_RIGHTS);
 	return false;

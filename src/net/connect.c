@@ -232,7 +232,7 @@ on_review(void *data)
 	Conn *conn = data;
 
 	if (conn->session != NULL) /* else it is being closed */
-		inquiry_review(conn_get_inquiry(conn), conn->session);
+		inquiry_revalidate(conn_get_inquiry(conn), conn->session);
 }
 
 static const SessionOutlet outlet = {

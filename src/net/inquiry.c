@@ -10,7 +10,7 @@
 
 #include <vibemq/log.h>
 
-/* A review that has failed goes on after a pause, which doubles each time. */
+/* A revalidation that has failed goes on after a pause, which doubles each time. */
 #define PAUSE_LEAST_MS 250
 #define PAUSE_MOST_MS  4000
 
@@ -35,24 +35,24 @@ struct Inquiry {
 	VmqAsker               *asker;   /* NULL: nothing was asked yet */
 	uint16_t                epoch;   /* no reload has voided anything until this one */
 
-	Question  of_packet, of_review;
+	Question  of_packet, of_revalidation;
 	Question *on_its_way; /* NULL: none is */
 	int64_t   failed_ms;  /* 0: the last answer was a useful one */
 	bool      is_retry;   /* the last question for a packet is to be asked again */
 
-	Session *reviewed; /* NULL: its session doubts nothing */
-	TurnTask review;
+	Session *revalidated; /* NULL: no revalidation is going on */
+	TurnTask revalidation;
 	Timer    pause;
-	unsigned pause_ms; /* 0: the review has not failed */
+	unsigned pause_ms; /* 0: the revalidation has not failed */
 
-	Recheck *recheck; /* NULL: none was needed since the last review */
+	Recheck *recheck; /* NULL: none was needed since the last revalidation */
 };
 
 static void
-schedule_review(Inquiry *inquiry)
+schedule_revalidation(Inquiry *inquiry)
 {
-	if (inquiry->reviewed != NULL && inquiry->pause.place == 0)
-		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->review);
+	if (inquiry->revalidated != NULL && inquiry->pause.place == 0)
+		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->revalidation);
 }
 
 static void
@@ -61,7 +61,7 @@ forget_all(Inquiry *inquiry)
 	if (inquiry->asker != NULL)
 		inquiry->service->reset(inquiry->asker);
 	g_clear_pointer(&inquiry->of_packet.topic, g_free);
-	g_clear_pointer(&inquiry->of_review.topic, g_free);
+	g_clear_pointer(&inquiry->of_revalidation.topic, g_free);
 	inquiry->on_its_way = NULL;
 }
 
@@ -74,14 +74,14 @@ enter_epoch(Inquiry *inquiry)
 		return;
 	if (access_has_reloaded_since(inquiry->epoch)) {
 		forget_all(inquiry);
-		schedule_review(inquiry);
+		schedule_revalidation(inquiry);
 	}
 	inquiry->epoch = epoch;
 }
 
 /* ---- one question ---- */
 
-static void continue_review(Inquiry *inquiry);
+static void continue_revalidation(Inquiry *inquiry);
 
 /* The connection may free the inquiry. */
 static void
@@ -94,7 +94,7 @@ wake_connection(Inquiry *inquiry)
 		wake(inquiry->conn);
 }
 
-/* The review comes first, since it ends, and the client's packets may not. */
+/* The revalidation comes first, since it ends, and the client's packets may not. */
 static void
 on_ruling(void *data, VmqRuling ruling, const char *why)
 {
@@ -110,7 +110,7 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 	inquiry->on_its_way = NULL;
 	inquiry->failed_ms =
 		ruling_is_failure(ruling) || ruling == VMQ_RULING_UNKNOWN ? vmq_now_ms() : 0;
-	continue_review(inquiry);
+	continue_revalidation(inquiry);
 	wake_connection(inquiry);
 }
 
@@ -131,8 +131,8 @@ look_up(Inquiry *inquiry, Question *question, VmqAccess *access)
 
 	VmqRuling ruling = hooks_look_up(inquiry->asker, access);
 
-	/* A cached no must not confirm itself, so a review asks again. */
-	if (G_UNLIKELY(ruling == VMQ_RULING_DENY) && question == &inquiry->of_review)
+	/* A cached no must not confirm itself, so a revalidation asks again. */
+	if (G_UNLIKELY(ruling == VMQ_RULING_DENY) && question == &inquiry->of_revalidation)
 		return hooks_look_up(NULL, access);
 	return ruling;
 }
@@ -146,7 +146,7 @@ ask(Inquiry *inquiry, Question *question, VmqAccess *access, VmqAskPurpose purpo
 	if (inquiry->on_its_way != NULL)
 		return;
 	if (service == NULL) { /* a reload has just removed it */
-		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->review);
+		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->revalidation);
 		return;
 	}
 	*question = (Question){g_strdup(access->topic), access->kind,       access->qos,
@@ -216,10 +216,10 @@ inquiry_is_retry(const Inquiry *inquiry)
 	return inquiry->is_retry;
 }
 
-/* ---- what the session doubts ---- */
+/* ---- the revalidation of the session ---- */
 
 static void
-pause_review(Inquiry *inquiry, const char *why)
+pause_revalidation(Inquiry *inquiry, const char *why)
 {
 	inquiry->pause_ms = CLAMP(2 * inquiry->pause_ms, PAUSE_LEAST_MS, PAUSE_MOST_MS);
 	worker_set_timer(worker_here(), &inquiry->pause,
@@ -231,54 +231,55 @@ pause_review(Inquiry *inquiry, const char *why)
 	                 inquiry->client->id, why);
 }
 
-/* False: the review has ended, or has to wait. */
+/* False: the revalidation has ended, or has to wait. */
 static bool
-review_next(Inquiry *inquiry)
+revalidate_next(Inquiry *inquiry)
 {
 	VmqAccess        access;
-	g_autofree char *topic = rights_next_doubt(inquiry->reviewed, &access);
+	g_autofree char *topic = rights_next_revalidation(inquiry->revalidated, &access);
 
 	if (topic == NULL) {
-		inquiry_plan_recheck(inquiry, g_steal_pointer(&inquiry->reviewed));
+		inquiry_plan_recheck(inquiry, g_steal_pointer(&inquiry->revalidated));
 		return false;
 	}
 
-	VmqRuling ruling = look_up(inquiry, &inquiry->of_review, &access);
+	VmqRuling ruling = look_up(inquiry, &inquiry->of_revalidation, &access);
 
 	if (ruling == VMQ_RULING_UNKNOWN) {
-		ask(inquiry, &inquiry->of_review, &access, VMQ_ASK_FOR_REVIEW);
+		ask(inquiry, &inquiry->of_revalidation, &access, VMQ_ASK_FOR_REVIEW);
 		return false;
 	}
 	if (ruling_is_failure(ruling) ||
 	    (ruling == VMQ_RULING_MAYBE_AWAY && access.kind == VMQ_ACCESS_PUBLISH)) {
-		pause_review(inquiry, access.why);
+		pause_revalidation(inquiry, access.why);
 		return false;
 	}
 	if (ruling == VMQ_RULING_DENY || ruling == VMQ_RULING_NOT_FOUND)
 		note_denial(inquiry, &access);
 	inquiry->pause_ms = 0;
-	rights_settle_doubt(inquiry->reviewed, ruling);
+	rights_settle_revalidation(inquiry->revalidated, ruling);
 	return true;
 }
 
 static void
-continue_review(Inquiry *inquiry)
+continue_revalidation(Inquiry *inquiry)
 {
-	while (inquiry->reviewed != NULL && inquiry->pause.place == 0 && review_next(inquiry)) {
+	while (inquiry->revalidated != NULL && inquiry->pause.place == 0 &&
+	       revalidate_next(inquiry)) {
 		worker_take_steps(worker_here(), ACCESS_STEPS);
 		if (worker_steps_left(worker_here()) == 0) {
-			schedule_review(inquiry);
+			schedule_revalidation(inquiry);
 			return;
 		}
 	}
 }
 
 static void
-on_review(TurnTask *task)
+on_revalidation(TurnTask *task)
 {
-	Inquiry *inquiry = container_of(task, Inquiry, review);
+	Inquiry *inquiry = container_of(task, Inquiry, revalidation);
 
-	continue_review(inquiry);
+	continue_revalidation(inquiry);
 	if (inquiry->on_its_way == NULL)
 		wake_connection(inquiry);
 }
@@ -286,30 +287,30 @@ on_review(TurnTask *task)
 static void
 on_pause_over(Timer *timer)
 {
-	schedule_review(container_of(timer, Inquiry, pause));
+	schedule_revalidation(container_of(timer, Inquiry, pause));
 }
 
 void
-inquiry_review(Inquiry *inquiry, Session *session)
+inquiry_revalidate(Inquiry *inquiry, Session *session)
 {
 	g_clear_pointer(&inquiry->recheck, recheck_free);
-	inquiry->reviewed = session;
+	inquiry->revalidated = session;
 	inquiry->pause_ms = 0;
 	worker_stop_timer(worker_here(), &inquiry->pause);
-	schedule_review(inquiry);
+	schedule_revalidation(inquiry);
 }
 
 void
 inquiry_plan_recheck(Inquiry *inquiry, Session *session)
 {
-	if (inquiry->recheck == NULL && inquiry->reviewed == NULL)
+	if (inquiry->recheck == NULL && inquiry->revalidated == NULL)
 		inquiry->recheck = recheck_new(inquiry->client, session);
 }
 
 bool
-inquiry_await_review(Inquiry *inquiry, InquiryWake wake)
+inquiry_await_revalidation(Inquiry *inquiry, InquiryWake wake)
 {
-	if (inquiry->reviewed == NULL || inquiry->pause_ms != 0)
+	if (inquiry->revalidated == NULL || inquiry->pause_ms != 0)
 		return false;
 	inquiry->wake = wake;
 	return true;
@@ -321,7 +322,7 @@ inquiry_new(const VmqClient *client, void *conn)
 	Inquiry inquiry = {.client = client,
 	                   .conn = conn,
 	                   .epoch = access_get_epoch(),
-	                   .review.run = on_review,
+	                   .revalidation.run = on_revalidation,
 	                   .pause.func = on_pause_over};
 
 	return g_memdup2(&inquiry, sizeof(inquiry));
@@ -334,7 +335,7 @@ inquiry_free(Inquiry *inquiry)
 		inquiry->service->free(g_steal_pointer(&inquiry->asker));
 	g_clear_pointer(&inquiry->recheck, recheck_free);
 	forget_all(inquiry);
-	worker_cancel(worker_here(), &inquiry->review);
+	worker_cancel(worker_here(), &inquiry->revalidation);
 	worker_stop_timer(worker_here(), &inquiry->pause);
 	g_free(inquiry);
 }

@@ -2,7 +2,7 @@
 /*
  * inquiry.h - the questions of one connection to the rights service (<internal/rights_service.h>)
  *
- * They come from the client's next packet, and from the subscriptions that its session doubts
+ * They come from the client's next packet, and from the revalidation of its session
  * (session/rights.h). Only one is on its way at a time. A reload voids all that the service has said, and
  * the question that is on its way.
  *
@@ -36,11 +36,11 @@ VmqRuling inquiry_peek(const Inquiry *inquiry, VmqAccess *access);
 bool inquiry_has_just_failed(const Inquiry *inquiry);
 bool inquiry_is_retry(const Inquiry *inquiry); /* whether the failed question is to be repeated */
 
-/* Asks about all that the session doubts, and tries again and again while the service fails. */
-void inquiry_review(Inquiry *inquiry, Session *session);
+/* Asks about the session's subscriptions and will, and tries again and again while the service fails. */
+void inquiry_revalidate(Inquiry *inquiry, Session *session);
 
-/* Whether such a review is going on, and has not failed. Then wake() follows. */
-bool inquiry_await_review(Inquiry *inquiry, InquiryWake wake);
+/* Whether such a revalidation is going on, and has not failed. Then wake() follows. */
+bool inquiry_await_revalidation(Inquiry *inquiry, InquiryWake wake);
 
 /* After a SUBSCRIBE: sees to it that the subscriptions are asked about again (recheck.h). */
 void inquiry_plan_recheck(Inquiry *inquiry, Session *session);

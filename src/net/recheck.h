@@ -5,7 +5,7 @@
  * A *pass* asks about the subscriptions that are not granted (session/consent.h), and about the others if the
  * service's terms say so. No packet waits for it, and a question that fails changes nothing.
  *
- * Owner:   the connection's inquiry, which frees it when a review begins.
+ * Owner:   the connection's inquiry, which frees it when a revalidation begins.
  */
 #pragma once
 

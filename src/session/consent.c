@@ -29,9 +29,9 @@ consent_free(Consent *consent)
 }
 
 void
-consent_begin_round(Consent *consent)
+consent_begin_revalidation(Consent *consent)
 {
-	consent->is_in_round = true;
+	consent->is_revalidating = true;
 	g_clear_pointer(&consent->reached, g_free);
 }
 
@@ -96,7 +96,7 @@ consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now
 		refusal->not_found_ms = NEVER;
 
 	bool suspends = has_lasted(&refusal->first_ms, CONSENT_NOT_FOUND_MS, now_ms) ||
-	                ruling == VMQ_RULING_DENY || consent->is_in_round;
+	                ruling == VMQ_RULING_DENY || consent->is_revalidating;
 
 	if (is_confirmed)
 		set_state(consent, refusal, CONSENT_WITHDRAWN);
@@ -128,7 +128,7 @@ consent_detach(Consent *consent)
 	GHashTableIter iter;
 	void          *refusal;
 
-	consent->is_in_round = consent->doubts_will = false;
+	consent->is_revalidating = consent->revalidates_will = false;
 	if (consent->refusals == NULL)
 		return false;
 	g_hash_table_iter_init(&iter, consent->refusals);
@@ -140,7 +140,8 @@ consent_detach(Consent *consent)
 bool
 consent_is_doubted(const Consent *consent, const char *filter)
 {
-	return consent != NULL && consent->is_in_round && g_strcmp0(filter, consent->reached) > 0;
+	return consent != NULL && consent->is_revalidating &&
+	       g_strcmp0(filter, consent->reached) > 0;
 }
 
 ConsentState

@@ -2,15 +2,15 @@
 /*
  * consent.h - what the rights service has said about the subscriptions that a session had already
  *
- * A subscription is granted when it is made. A *round* asks about all of them again, in the order of their
+ * A subscription is granted when it is made. A *revalidation* asks about all of them again, in the order of their
  * filters, and those that it has not reached are *doubted*. A recheck asks about a single one.
  *
  * One refusal may be a bad moment of the service, so it only stops the delivery. Messages are dropped when
  * a later refusal confirms it. rights.h says what follows from each state.
  *
  *	any -> GRANTED			a yes
- *	GRANTED -> CHALLENGED		a bare 404 outside a round
- *	these two -> SUSPENDED		a no; a bare 404 in a round, or CONSENT_NOT_FOUND_MS after the first one
+ *	GRANTED -> CHALLENGED		a bare 404 outside a revalidation
+ *	these two -> SUSPENDED		a no; a bare 404 in a revalidation, or CONSENT_NOT_FOUND_MS after the first one
  *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or bare 404s for
  *					CONSENT_NOT_FOUND_MS, all of them while the service works
  *	all but GRANTED -> CHALLENGED	the client disconnects
@@ -33,16 +33,16 @@ typedef enum {
 } ConsentState;
 
 typedef struct {
-	bool        is_in_round;
-	bool        doubts_will;
-	char       *reached;  /* the last filter of the round that is settled; NULL: none */
+	bool        is_revalidating;
+	bool        revalidates_will;
+	char       *reached;  /* the last filter of the revalidation that is settled; NULL: none */
 	GHashTable *refusals; /* by filter, of all that are not granted; NULL: none ever was */
 	unsigned    n[N_CONSENT_STATES]; /* of these */
 } Consent;
 
 void consent_free(Consent *consent); /* accepts NULL, like the questions below */
 
-void consent_begin_round(Consent *consent);
+void consent_begin_revalidation(Consent *consent);
 
 /* Takes an answer of the service, which is no failure. Returns the new state. */
 ConsentState consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now_ms);

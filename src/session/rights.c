@@ -142,7 +142,7 @@ revoke_user(Session *session)
 		                       "its user cannot log in any more, or has a new password");
 }
 
-/* ---- rounds of the rights service ---- */
+/* ---- revalidations of the rights service ---- */
 
 static Consent *
 need_consent(Session *session)
@@ -152,7 +152,7 @@ need_consent(Session *session)
 	return session->rare->consent;
 }
 
-/* Also after a reload has removed the service, as only a round grants what that has withdrawn. */
+/* Also after a reload has removed the service, as only a revalidation grants what that has withdrawn. */
 void
 rights_doubt_consent(Session *session)
 {
@@ -160,17 +160,17 @@ rights_doubt_consent(Session *session)
 	    session_count_filters(session) == 0 ||
 	    (hooks_get_service() == NULL && session->rare->consent == NULL))
 		return;
-	consent_begin_round(need_consent(session));
+	consent_begin_revalidation(need_consent(session));
 	session->hold |= HOLD_CONSENT;
 	member_update(session);
 	session->outlet->review(session->conn);
 }
 
 static void
-doubt_after_reload(Session *session)
+revalidate_after_reload(Session *session)
 {
 	if (session->outlet != NULL && session->will != NULL && hooks_get_service() != NULL) {
-		need_consent(session)->doubts_will = true;
+		need_consent(session)->revalidates_will = true;
 		session->outlet->review(session->conn);
 	}
 	rights_doubt_consent(session);
@@ -180,7 +180,7 @@ void
 rights_update_hold(Session *session)
 {
 	const Consent *consent = session->rare->consent;
-	bool           holds = consent->is_in_round || consent_has(consent, CONSENT_SUSPENDED);
+	bool           holds = consent->is_revalidating || consent_has(consent, CONSENT_SUSPENDED);
 
 	if (holds == rights_awaits_service(session))
 		return;
@@ -251,7 +251,7 @@ static void
 enter(Session *session, uint16_t epoch)
 {
 	if (access_has_reloaded_since(session->rights.epoch))
-		doubt_after_reload(session);
+		revalidate_after_reload(session);
 	session->rights.has_left_denied &= session->rights.epoch == epoch;
 	session->rights.epoch = epoch;
 	if (has_no_user(session)) {
@@ -300,7 +300,7 @@ rights_attach(Session *session, const char *was_at)
 		revoke_user(session);
 	rights->is_provisional = has_data;
 
-	if (hooks_get_service() != NULL) /* also without a filter, and so without a round */
+	if (hooks_get_service() != NULL) /* also without a filter, and so without a revalidation */
 		queue_recheck_all(&session->queue);
 	rights_doubt_consent(session);
 }

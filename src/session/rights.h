@@ -17,12 +17,13 @@
  * takes no messages from others: it is no member of shared groups that it may not read.
  *
  * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
- * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. Between rounds,
- * a recheck (net/recheck.h) asks about single ones. During a round, and while a subscription is suspended, all
- * messages are queued. A withdrawn subscription makes the session PARTIAL. With a service, a message that is
- * checked needs a granted subscription that matches it, so one that was left leaves nothing behind.
+ * in a revalidation (consent.h) when it connects, after a reload, and when a move brings more of them.
+ * Between revalidations, a recheck (net/recheck.h) asks about single ones. During a revalidation, and while a
+ * subscription is suspended, all messages are queued. A withdrawn subscription makes the session PARTIAL.
+ * With a service, a message that is checked needs a granted subscription that matches it, so one that was
+ * left leaves nothing behind.
  *
- * Nothing of this is in the journal, because the start begins an epoch, and each connection a round.
+ * Nothing of this is in the journal, because the start begins an epoch, and each connection a revalidation.
  *
  * Threads: the session's worker, but for rights_renew().
  */
@@ -54,15 +55,15 @@ bool rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, 
 
 /* ---- the rights service ---- */
 
-/* Begins a round, if the client is connected and there is a service. */
+/* Begins a revalidation, if the client is connected and there is a service. */
 void rights_doubt_consent(Session *session);
 
 /*
  * After SessionOutlet.review: the next subscription or will that the service has to be asked about. Returns the
  * memory of access->topic, to be freed. NULL: nothing is left, and the session has gone on sending.
  */
-char *rights_next_doubt(Session *session, VmqAccess *access);
-void  rights_settle_doubt(Session *session, VmqRuling ruling); /* directly after that */
+char *rights_next_revalidation(Session *session, VmqAccess *access);
+void  rights_settle_revalidation(Session *session, VmqRuling ruling); /* directly after that */
 
 const Consent *rights_get_consent(const Session *session); /* may be NULL */
 
@@ -72,7 +73,10 @@ void rights_list_filters(const Session *session, bool with_granted, GQueue *filt
 /* Makes the question about a subscription, which points to `filter`. False: the client has left it. */
 bool rights_describe_filter(const Session *session, const char *filter, VmqAccess *access);
 
-/* Applies an answer outside a round, and returns whether that withdraws the subscription. It never calls the outlet. */
+/*
+ * Applies an answer outside a revalidation, and returns whether that withdraws the subscription.
+ * It never calls the outlet.
+ */
 bool rights_settle_recheck(Session *session, const char *filter, VmqRuling ruling);
 
 /* For operators. */

@@ -5,28 +5,28 @@
 #include "session/inspect.h"
 
 static void
-end_round(Session *session)
+end_revalidation(Session *session)
 {
-	session->rare->consent->is_in_round = false;
+	session->rare->consent->is_revalidating = false;
 	rights_update_hold(session);
 	session_pump(session);
 }
 
 char *
-rights_next_doubt(Session *session, VmqAccess *access)
+rights_next_revalidation(Session *session, VmqAccess *access)
 {
 	const Consent   *consent = session->rare->consent;
 	SubscribeRequest subscription;
 	char            *topic = NULL;
 
 	rights_update(session);
-	while (consent->is_in_round &&
+	while (consent->is_revalidating &&
 	       !session_next_filter(session, consent->reached, &subscription))
-		end_round(session); /* a reload may begin the next one in there */
-	if (consent->is_in_round) {
+		end_revalidation(session); /* a reload may begin the next one in there */
+	if (consent->is_revalidating) {
 		*access = rights_access_of(&subscription);
 		topic = g_strdup(subscription.filter);
-	} else if (consent->doubts_will && session->will != NULL) {
+	} else if (consent->revalidates_will && session->will != NULL) {
 		const VmqDraft *will = will_draft(session->will);
 
 		*access = (VmqAccess){
@@ -38,13 +38,13 @@ rights_next_doubt(Session *session, VmqAccess *access)
 }
 
 void
-rights_settle_doubt(Session *session, VmqRuling ruling)
+rights_settle_revalidation(Session *session, VmqRuling ruling)
 {
 	Consent         *consent = session->rare->consent;
 	SubscribeRequest subscription;
 
-	if (!consent->is_in_round) {
-		consent->doubts_will = false;
+	if (!consent->is_revalidating) {
+		consent->revalidates_will = false;
 		if (ruling != VMQ_RULING_ALLOW)
 			rights_drop_will(session);
 	} else if (session_next_filter(session, consent->reached, &subscription)) {

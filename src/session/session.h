@@ -54,7 +54,7 @@ typedef struct {
 	 */
 	void (*close)(void *conn, VmqReason reason, const char *why);
 
-	/* The rights service has to be asked: see rights_next_doubt(). */
+	/* The rights service has to be asked: see rights_next_revalidation(). */
 	void (*review)(void *conn);
 
 	/* Disconnects with Session taken over, and detaches before it returns. */

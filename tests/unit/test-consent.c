@@ -71,11 +71,11 @@ START_TEST(the_next_connection_confirms_a_refusal_or_waits_for_a_yes)
 	EXPECT(NO, 0, SUSPENDED);
 	ck_assert(consent_detach(consent));
 	ck_assert_int_eq(consent_get(consent, "a"), CONSENT_CHALLENGED);
-	consent_begin_round(consent);
+	consent_begin_revalidation(consent);
 	EXPECT(NO, 60000, WITHDRAWN);
 	ck_assert(consent_detach(consent));
 	ck_assert(!consent_has(consent, CONSENT_WITHDRAWN));
-	consent_begin_round(consent);
+	consent_begin_revalidation(consent);
 	EXPECT(NOT_FOUND, 120000, SUSPENDED);
 	consent_forget(consent, "a");
 	ck_assert(!consent_detach(consent));
