@@ -502,6 +502,10 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 		if (result.grade == GRADE_GOOD)
 			result = own;
 	}
+	if (rights_holds_messages(session))
+		put_check(answer, "access", GRADE_BAD,
+		          "the client may read none of its subscriptions, so the messages that are "
+		          "already queued wait until it may read one again");
 	check_drops(question, answer, session);
 	put_check(answer, "result", result.grade, "a message would be %s", result.text);
 	question->has_receivers = true;

@@ -337,6 +337,10 @@ deny_other_user(Conn *conn)
 static bool
 end_forbidden(Conn *conn, const SessionOwner *owner)
 {
+	/* The listener is not the cause if the client may read nothing at its former one either. */
+	if (session_find_forbidden(conn->session, &conn->client) == NULL ||
+	    rights_holds_messages(conn->session))
+		return true;
 	session_leave_forbidden(conn->session, &conn->client);
 
 	const char *filter = session_find_forbidden(conn->session, &conn->client);

@@ -263,10 +263,15 @@ take_at(Queue *queue, uint64_t place, Delivery *delivery)
 		free_unused(queue);
 }
 
-void
-queue_take(Queue *queue, Delivery *delivery, bool *is_unchecked)
+const Delivery *
+queue_peek_unchecked(const Queue *queue)
 {
-	*is_unchecked = queue->state->resident.n_unchecked > 0;
+	return queue->state->resident.n_unchecked > 0 ? queue_peek_in_memory(queue, 0) : NULL;
+}
+
+void
+queue_take(Queue *queue, Delivery *delivery)
+{
 	take_at(queue, 0, delivery);
 }
 

@@ -139,10 +139,15 @@ void queue_stop_fetching(Queue *queue);
 
 /*
  * Takes the first delivery, which must be in memory. It stays in the journal until the owner
- * records it as sent or dropped. Sets `*is_unchecked` if the owner must check the access rights
- * before sending, which is so after a read from a segment, or after queue_recheck_all().
+ * records it as sent or dropped.
  */
-void queue_take(Queue *queue, Delivery *delivery, bool *is_unchecked);
+void queue_take(Queue *queue, Delivery *delivery);
+
+/*
+ * Returns the first delivery, which must be in memory, if the owner must check the access rights
+ * before sending it, and else NULL. That is so after a read from a segment, or after queue_recheck_all().
+ */
+const Delivery *queue_peek_unchecked(const Queue *queue);
 
 /* Marks all deliveries in memory as unchecked. Call it when access rights may have changed. */
 void queue_recheck_all(Queue *queue);

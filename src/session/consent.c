@@ -122,18 +122,24 @@ consent_forget(Consent *consent, const char *filter)
 	g_hash_table_remove(consent->refusals, filter);
 }
 
-bool
-consent_detach(Consent *consent)
+void
+consent_lower_to(Consent *consent, ConsentState most)
 {
 	GHashTableIter iter;
 	void          *refusal;
 
-	consent->is_revalidating = consent->revalidates_will = false;
 	if (consent->refusals == NULL)
-		return false;
+		return;
 	g_hash_table_iter_init(&iter, consent->refusals);
 	while (g_hash_table_iter_next(&iter, NULL, &refusal))
-		set_state(consent, refusal, CONSENT_CHALLENGED);
+		set_state(consent, refusal, MIN(((Refusal *) refusal)->state, most));
+}
+
+bool
+consent_detach(Consent *consent)
+{
+	consent->is_revalidating = consent->revalidates_will = false;
+	consent_lower_to(consent, CONSENT_CHALLENGED);
 	return consent_has(consent, CONSENT_CHALLENGED);
 }
 

@@ -5,7 +5,7 @@
  * A subscription is granted when it is made. A *revalidation* asks about all of them again, in the order of their
  * filters, and those that it has not reached are *doubted*. A recheck asks about a single one.
  *
- * One refusal may be a bad moment of the service, so it only stops the delivery. Messages are dropped when
+ * One refusal may be a bad moment of the service, so it only stops the delivery. Messages are denied when
  * a later refusal confirms it. rights.h says what follows from each state.
  *
  *	any -> GRANTED			a yes
@@ -13,6 +13,7 @@
  *	these two -> SUSPENDED		a no; a bare 404 in a revalidation, or CONSENT_NOT_FOUND_MS after the first one
  *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or bare 404s for
  *					CONSENT_NOT_FOUND_MS, all of them while the service works
+ *	WITHDRAWN -> SUSPENDED		a yes for another subscription, while the client could read none
  *	all but GRANTED -> CHALLENGED	the client disconnects
  *
  * Owner:   the session. With all fields 0, everything is granted. The caller passes the time.
@@ -28,7 +29,7 @@ typedef enum {
 	CONSENT_GRANTED,
 	CONSENT_CHALLENGED, /* It was refused since its last yes, but that has no effect yet. */
 	CONSENT_SUSPENDED,  /* The messages of the session wait. */
-	CONSENT_WITHDRAWN,  /* Its messages are dropped. */
+	CONSENT_WITHDRAWN,  /* Its messages are denied. */
 	N_CONSENT_STATES
 } ConsentState;
 
@@ -49,6 +50,9 @@ ConsentState consent_note(Consent *consent, const char *filter, VmqRuling ruling
 
 void consent_withdraw(Consent *consent, const char *filter); /* without a confirmation */
 void consent_forget(Consent *consent, const char *filter);   /* accepts NULL */
+
+/* No refusal keeps a later state than `most`. The next no confirms it again. */
+void consent_lower_to(Consent *consent, ConsentState most);
 
 /*
  * The client has left. Returns whether a refusal is remembered. The next connection can then confirm it at

@@ -61,6 +61,62 @@ is_user_gone(const Session *session)
 	return access_is_user_gone(get_client(session, &absent), session->client == NULL);
 }
 
+/* ---- clients that may read nothing ---- */
+
+static void
+pump_later(Session *session)
+{
+	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->continue_scans);
+}
+
+/* The rights or the subscriptions have changed, so messages that wait for a right get another try. */
+static void
+forget_denied(Session *session)
+{
+	session->rights.reads_anyway = false;
+	if (session->rare->last_denied == NULL)
+		return;
+	g_clear_pointer(&session_change_rare(session)->last_denied, g_free);
+	pump_later(session);
+}
+
+/*
+ * Searches for a readable subscription, behind those that are known to be denied. The readable one is
+ * asked about each time, because a plugin applies new rules shortly before their epoch begins.
+ */
+bool
+rights_reads_nothing(Session *session, bool in_steps)
+{
+	SubscribeRequest next;
+
+	while (session_next_filter(session, session->rare->last_denied, &next)) {
+		VmqAccess access = rights_access_of(&next);
+
+		if (session->rights.reads_anyway ||
+		    (consent_get(session->rare->consent, next.filter) != CONSENT_WITHDRAWN &&
+		     (rights_ask(session, &access) || access.is_partial)))
+			return false;
+		g_free(session->rare->last_denied);
+		session_change_rare(session)->last_denied = g_strdup(next.filter);
+		worker_take_steps(worker_here(), ACCESS_STEPS);
+		if (in_steps && worker_steps_left(worker_here()) == 0) {
+			pump_later(session);
+			break;
+		}
+	}
+	return session_count_filters(session) > 0;
+}
+
+bool
+rights_holds_messages(Session *session)
+{
+	if (access_get_epoch() == 0 || has_no_user(session) ||
+	    (queue_is_empty(&session->queue) && session->window.n_in_flight == 0))
+		return false;
+	rights_update(session);
+	return rights_reads_nothing(session, false);
+}
+
 /* ---- states ---- */
 
 void
@@ -84,6 +140,7 @@ rights_schedule(void)
 static void
 await_review(Session *session, RightsState next)
 {
+	forget_denied(session);
 	if (session->rights.state != RIGHTS_UNREVIEWED) { /* else it is in the list */
 		if (reviews.waiting == NULL)
 			reviews.waiting = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
@@ -189,8 +246,7 @@ rights_update_hold(Session *session)
 	if (holds)
 		member_update(session);
 	else
-		worker_at_turn_end(worker_here(), TURN_WORK,
-		                   &session_change_rare(session)->continue_scans);
+		pump_later(session);
 }
 
 ConsentState
@@ -221,6 +277,7 @@ rights_settle(Session *session, const char *filter, VmqRuling ruling)
 void
 rights_subscribe(Session *session, const char *filter)
 {
+	forget_denied(session);
 	rights_settle(session, filter, VMQ_RULING_ALLOW);
 }
 
@@ -294,6 +351,7 @@ rights_attach(Session *session, const char *was_at)
 
 	if (epoch == 0)
 		return;
+	forget_denied(session);
 	if (rights->epoch != epoch || rights->state == RIGHTS_REVOKED || (may_differ && !is_empty))
 		enter(session, epoch);
 	else if (!has_no_user(session) && is_user_gone(session)) /* during its password's check */
@@ -310,8 +368,11 @@ void
 rights_detach(Session *session)
 {
 	session->hold &= (uint8_t) ~HOLD_CONSENT;
-	if (consent_has(session->rare->consent, CONSENT_WITHDRAWN))
-		rights_doubt(session); /* it collects for all filters again */
+	forget_denied(session);
+	/* It collects for all filters again, and the review returns the denied jobs that are in flight. */
+	if (consent_has(session->rare->consent, CONSENT_WITHDRAWN) ||
+	    (session->is_member && session->rights.state == RIGHTS_PARTIAL))
+		rights_doubt(session);
 	if (session->rare->consent != NULL && !consent_detach(session->rare->consent))
 		g_clear_pointer(&session_change_rare(session)->consent, consent_free);
 	if (session->rights.state == RIGHTS_REVOKED)
@@ -323,6 +384,7 @@ void
 rights_leave(Session *session, const char *filter)
 {
 	rights_update(session);
+	forget_denied(session);
 	leave_consent(session, filter);
 	if (session->rights.state == RIGHTS_WHOLE)
 		return;
@@ -401,8 +463,17 @@ rights_may_take(Session *session, VmqBytes topic)
 		return !access_is_user_gone(&absent, true) &&
 		       access_may_read(&absent, true, topic, true);
 	}
-	return rules_let_read(session, topic, false) &&
-	       (rights_awaits_service(session) || is_covered(session, topic));
+	if (rights_awaits_service(session))
+		return rules_let_read(session, topic, false);
+	if (!rights_may_read(session, topic, false))
+		return false;
+	/* A plugin may allow some topics of a denied filter without setting `is_partial`. */
+	if (session->rare->last_denied != NULL &&
+	    !session_next_filter(session, session->rare->last_denied, &(SubscribeRequest){0})) {
+		forget_denied(session);
+		session->rights.reads_anyway = true;
+	}
+	return true;
 }
 
 uint16_t

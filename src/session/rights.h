@@ -12,9 +12,10 @@
  *	any -> UNREVIEWED or REVOKED			a new epoch, or another connection
  *	all but REVOKED -> UNREVIEWED			other subscriptions
  *
- * No subscription is removed, and messages that wait are checked only when they would be sent. So
- * a mistake in the rules loses only what is published or sent until it is corrected. But a session
- * takes no messages from others: it is no member of shared groups that it may not read.
+ * No subscription is removed, and messages that wait are checked only when they would be sent. While the
+ * client may read none of its subscriptions, they keep waiting, so such a mistake in the rules loses only
+ * what is published until it is corrected. Otherwise a denied message is dropped, as it would hold up
+ * others. A session takes no messages from others: it is no member of shared groups that it may not read.
  *
  * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
  * in a revalidation (consent.h) when it connects, after a reload, and when a move brings more of them.
@@ -43,6 +44,9 @@ void rights_stop(void); /* when the workers have ended */
 
 /* Whether the client may get messages with this topic. `is_question`: it is not about to get one. */
 bool rights_may_read(Session *session, VmqBytes topic, bool is_question);
+
+/* Whether the session has messages and subscriptions, and its client may read none of the latter. */
+bool rights_holds_messages(Session *session);
 
 /* The epoch whose rules were applied to the messages that the session sends now. */
 uint16_t rights_get_applied(const Session *session);

@@ -128,9 +128,13 @@ note_qos(Session *session, uint8_t qos)
 			MIN(session->client_receive_maximum, session->qos2_maximum);
 }
 
+/* A message that waits for a right is tried again and again, and a question counts no denial. */
 static bool
 may_read(Session *session, const VmqMsg *msg)
 {
+	if (session->rare->last_denied != NULL && !rights_may_read(session, msg_topic(msg), true) &&
+	    rights_reads_nothing(session, true))
+		return false;
 	return rights_may_read(session, msg_topic(msg), false);
 }
 
@@ -167,15 +171,23 @@ send_new(Session *session, Delivery delivery, bool is_live)
 	member_update(session);
 }
 
-/* Sends a message from an earlier connection again [MQTT-4.4.0-1], even if it has expired. */
-static void
+/*
+ * Sends a message from an earlier connection again [MQTT-4.4.0-1], even if it has expired. False: it waits
+ * for a right. No other member may get a job that was sent with QoS 2 [MQTT-4.8.2-5], so that waits, too.
+ */
+static bool
 send_again(Session *session, InFlight *flight)
 {
 	OutletResult result = OUTLET_SENT;
 
-	if (flight->delivery.msg != NULL && !may_read(session, flight->delivery.msg) &&
-	    !withhold_sent(session, flight))
-		return;
+	if (flight->delivery.msg != NULL && !may_read(session, flight->delivery.msg)) {
+		if (flight->delivery.qos == 2 && !flight->is_unsent
+		            ? rights_reads_nothing(session, true)
+		            : withhold_keeps(session, &flight->delivery))
+			return false;
+		if (!withhold_sent(session, flight))
+			return true;
+	}
 	begin_wait(flight);
 	note_qos(session, flight->delivery.qos);
 	if (flight->delivery.msg == NULL)
@@ -187,6 +199,7 @@ send_again(Session *session, InFlight *flight)
 		drop_too_large(session, flight);
 	else
 		window_mark_sent(&session->window, flight);
+	return true;
 }
 
 /* ---- the queue ---- */
@@ -333,9 +346,10 @@ session_receive(Session *session, Delivery delivery)
 
 	bool is_withheld =
 		session->outlet != NULL && !rights_may_take(session, msg_topic(delivery.msg));
-	bool may_send = session->outlet != NULL && !has_to_wait(session, delivery.qos);
+	bool may_send =
+		session->outlet != NULL && !is_withheld && !has_to_wait(session, delivery.qos);
 
-	if (is_withheld) {
+	if (is_withheld && !withhold_keeps(session, &delivery)) {
 		withhold_waiting(session, delivery);
 	} else if (delivery.qos == 0 && may_send) {
 		send_qos0(session, &delivery);
@@ -346,7 +360,7 @@ session_receive(Session *session, Delivery delivery)
 		send_new(session, delivery, false);
 	} else {
 		enqueue(session, delivery);
-		if (session->outlet == NULL)
+		if (session->outlet == NULL || is_withheld)
 			queue_recheck_all(&session->queue);
 	}
 }
@@ -573,17 +587,20 @@ send_queue(Session *session)
 	bool has_sent = false;
 
 	while (find_sendable(session)) {
-		bool     is_unchecked;
+		const Delivery *unchecked = queue_peek_unchecked(&session->queue);
+		bool            is_denied = unchecked != NULL && !may_read(session, unchecked->msg);
 		Delivery delivery, copy;
 
-		queue_take(&session->queue, &delivery, &is_unchecked);
+		if (is_denied && withhold_keeps(session, unchecked))
+			break;
+		queue_take(&session->queue, &delivery);
 
 		bool has_copy =
 			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);
 
 		if (G_UNLIKELY(delivery.is_passed))
 			delivery.is_passed = false;
-		if (!is_unchecked || may_read(session, delivery.msg))
+		if (!is_denied)
 			send_waiting(session, delivery);
 		else
 			withhold_waiting(session, delivery);
@@ -634,7 +651,8 @@ session_pump(Session *session)
 		return;
 	for (InFlight *flight; !window_is_all_sent(&session->window) && has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
-		send_again(session, flight);
+		if (!send_again(session, flight))
+			break;
 	if (!window_is_all_sent(&session->window)) {
 		if (journal_is_stalled())
 			send_queue(session);

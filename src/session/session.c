@@ -136,6 +136,7 @@ session_free(Session *session)
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
 		events_free(session->rare->announcement);
 		consent_free(session->rare->consent);
+		g_free(session->rare->last_denied);
 		g_free(session->rare->drops);
 		g_free(session->rare->meter);
 		g_bytes_unref(session->rare->former_members);

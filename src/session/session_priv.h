@@ -67,6 +67,7 @@ typedef struct {
 	bool     was_narrow      : 1; /* a group has been told that it may not read everything */
 	bool     is_provisional  : 1; /* the next connection may have other rights */
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
+	bool     reads_anyway    : 1; /* a message was allowed, although all filters are denied */
 } Rights;
 
 /* Of the present connection of a member. Only failure.c changes it. */
@@ -99,6 +100,7 @@ typedef struct {
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	Consent   *consent;         /* NULL: the rights service has never had to be asked again */
+	char      *last_denied;     /* the client may read no filter up to this one; may be NULL */
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
@@ -483,6 +485,12 @@ void rights_leave(Session *session, const char *filter);
 /* As rights_may_read() for a message that arrives. If it has to wait for a round, that decides. */
 bool rights_may_take(Session *session, VmqBytes topic);
 
+/*
+ * Whether the client has subscriptions and may read none, so that denied messages stay in the session. With
+ * `in_steps`, also true if the turn has too few steps to find that out. session_pump() follows each change.
+ */
+bool rights_reads_nothing(Session *session, bool in_steps);
+
 /* How much the client may read of this shared subscription, which it has. */
 Reach rights_find_reach(Session *session, const char *filter);
 
@@ -497,6 +505,9 @@ bool rights_may_replace(const Session *session, const char *successor);
 void rights_stop_worker(void);
 
 /* ---- withhold.c: messages that the client may not read; those of shared groups go to others ---- */
+
+/* Whether a denied message that is not new stays in the session until the rights change. */
+bool withhold_keeps(Session *session, const Delivery *delivery);
 
 /* These take the delivery: one that was routed to the session just now, and one that has waited. */
 void withhold_new(Session *session, Delivery delivery);

@@ -306,6 +306,15 @@ window_mark_sent(Window *window, InFlight *flight)
 	window->n_quota += flight->uses_quota;
 }
 
+void
+window_mark_unsent(Window *window, InFlight *flight)
+{
+	window->n_sent -= flight->is_sent;
+	window->n_quota -= flight->uses_quota;
+	window->first_unsent = 0;
+	flight->is_sent = flight->uses_quota = false;
+}
+
 InFlight *
 window_next_unsent(Window *window)
 {

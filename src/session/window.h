@@ -62,6 +62,7 @@ void window_complete(Window *window, InFlight *flight);
 void window_rewind(Window *window);
 
 void window_mark_sent(Window *window, InFlight *flight);
+void window_mark_unsent(Window *window, InFlight *flight); /* its packet was taken back */
 
 static inline bool
 window_is_all_sent(const Window *window)

@@ -131,7 +131,11 @@ rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool 
 	if (rights_may_read(session, msg_topic(flight->delivery.msg), false))
 		return true;
 	flight->is_unsent = is_new;
-	if (!session_is_revoked(session) && withhold_sent(session, flight))
+	if (session_is_revoked(session))
+		return false;
+	if (withhold_keeps(session, &flight->delivery))
+		window_mark_unsent(&session->window, flight);
+	else if (withhold_sent(session, flight))
 		session->outlet->pubrel(session->conn, packet_id);
 	return false;
 }
@@ -151,7 +155,15 @@ has_taker(Session *session, const Delivery *delivery)
 	                 rights_find_reach(session, group) != REACH_NONE;
 
 	return limits_is_group_durable(core_limits(), group) ||
-	       members.n_connected + members.n_away > is_member;
+	       members.n_connected + members.n_away > is_member ||
+	       router_count_connected_elsewhere(core.router, group) > 0;
+}
+
+bool
+withhold_keeps(Session *session, const Delivery *delivery)
+{
+	return rights_reads_nothing(session, true) &&
+	       !(delivery->is_shared && has_taker(session, delivery));
 }
 
 static bool
@@ -176,8 +188,9 @@ withhold_shared(Session *session)
 
 	worker_take_steps(worker_here(),
 	                  session->window.n + (unsigned) queue_size_in_memory(&session->queue).n);
-	for (InFlight *flight; is_leaving && (flight = window_next(&session->window, &i)) != NULL;)
-		if (flight->delivery.qos == 1 && is_for_others(session, &flight->delivery))
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		if ((is_leaving || !flight->is_sent) && flight->delivery.qos == 1 &&
+		    is_for_others(session, &flight->delivery))
 			g_array_append_val(ids, flight->packet_id);
 	for (i = 0; i < ids->len; i++)
 		withhold_sent(session,

@@ -20,6 +20,8 @@ def for_test(one):
         node.settings["plugins"].append(
             {"name": "auth", "users": write_users(node, "admin", "ann", "bob"), "acl": write(node, "acl", ALL),
              "allow_anonymous": True})
+    if "listeners" in one.config:
+        nodes[2].settings["listeners"] = one.config["listeners"]
     return nodes
 
 
@@ -88,6 +90,21 @@ def without_a_check_of_names_a_connection_of_another_one_is_taken_over(nodes):
         newer = resume(node, user, 0, "c")
         older.expect_closed(0x8E)
         older = newer
+
+
+@test
+@config(auth=True, listeners=[{"address": "127.0.0.2:0"}])
+def a_session_that_may_read_nothing_keeps_its_queue_when_it_moves_to_another_listener(nodes):
+    topics = ["a/%d/%s" % (i, "x" * 2000) for i in range(100)]      # several parts
+    leave_messages(nodes[1], *topics)
+    write(nodes[2], "acl", roles(admin=["#"], ann=["b/#"]))
+    nodes[2].reload()
+    ann = resume(nodes[2], "ann", 1, "c")
+    ann.expect_quiet()
+    write(nodes[2], "acl", ALL)
+    nodes[2].reload()
+    for topic in topics:
+        ann.taken(topic, topic.encode())
 
 
 run(for_test)

@@ -142,10 +142,10 @@ static void
 take(void)
 {
 	for (unsigned n = 1 + roll(5); n > 0 && queue_peek(&run.queue, 0) != NULL; n--) {
-		bool     is_unchecked;
+		bool     is_unchecked = queue_peek_unchecked(&run.queue) != NULL;
 		Delivery delivery;
 
-		queue_take(&run.queue, &delivery, &is_unchecked);
+		queue_take(&run.queue, &delivery);
 		EXPECT(number_of(delivery.msg) == item(0)->number);
 		EXPECT(is_unchecked || !item(0)->needs_check);
 		++*(is_unchecked ? &seen.unchecked : &seen.checked);

@@ -11,7 +11,8 @@
 static const SessionTerms long_lived = {.expiry_s = 100, .receive_maximum = UINT16_MAX};
 
 static struct {
-	const char *denied; /* topics and filters that begin so; NULL: none */
+	const char *denied;  /* topics and filters that begin so; NULL: none */
+	const char *allowed; /* a topic that is an exception; NULL: none */
 	unsigned    n_reviews, n_deliveries;
 	unsigned    steps_left, n_in_turn;
 } plugin;
@@ -34,6 +35,8 @@ on_authorize(G_GNUC_UNUSED void *state, VmqAccess *access)
 	if (access->is_review && !access->is_delivery)
 		count_review();
 	plugin.n_deliveries += access->is_delivery;
+	if (g_strcmp0(access->topic, plugin.allowed) == 0)
+		return VMQ_NEXT;
 	access->is_partial = plugin.denied != NULL && g_str_equal(access->topic, "#");
 	if (access->is_partial)
 		return VMQ_DENY;
@@ -62,6 +65,7 @@ setup(bool reviews)
 	VmqHooks hooks = {VMQ_HOOKS_INIT, .on_authorize = on_authorize,
 	                  .on_review = reviews ? on_review : NULL};
 
+	plugin.allowed = NULL;
 	hooks_add("test", &hooks, NULL);
 	hooks_open();
 	fixture_start(1);
@@ -158,6 +162,53 @@ START_TEST(a_plugin_without_on_review_is_not_asked_again)
 }
 END_TEST
 
+START_TEST(a_queue_waits_even_before_the_epoch_of_the_new_rules_but_holds_up_no_allowed_message)
+{
+	FakeOutlet outlet = {0};
+
+	setup(true);
+	Session *session = connect_client(&outlet, "a/+");
+
+	session_subscribe(session, &(SubscribeRequest){.filter = "a/+", .qos = 1});
+	outlet.room = 0;
+	fixture_publish("a/1", "x", 1);
+	renew(NULL);
+	TURN_UNTIL(session_is_trusted(session));
+	plugin.denied = "a";
+	outlet.room = 10;
+	session_pump(session);
+	ck_assert_uint_eq(queue_size(&session->queue).n, 1);
+
+	plugin.allowed = "a/2";
+	renew("a");
+	TURN_UNTIL(session->rights.state == RIGHTS_PARTIAL && session->rare->last_denied != NULL);
+	fixture_publish("a/2", "x", 1);
+	TURN_UNTIL(queue_is_empty(&session->queue));
+	fake_outlet_expect(&outlet, "a/2=x@1#1");
+	teardown(&outlet);
+}
+END_TEST
+
+START_TEST(a_packet_that_has_lost_its_right_in_the_connection_is_sent_when_that_returns)
+{
+	FakeOutlet outlet = {0};
+
+	setup(true);
+	Session *session = connect_client(&outlet, "a");
+	uint16_t applied = rights_get_applied(session);
+
+	session_subscribe(session, &(SubscribeRequest){.filter = "a", .qos = 2});
+	fixture_publish("a", "x", 2);
+	fake_outlet_expect(&outlet, "a=x@2#1");
+	renew("a");
+	ck_assert(!rights_may_release(session, applied, 1, true));
+	renew(NULL);
+	TURN_UNTIL(outlet.sent->len > 0);
+	fake_outlet_expect(&outlet, "a=x@2#1");
+	teardown(&outlet);
+}
+END_TEST
+
 static void
 pass_time(int64_t ms)
 {
@@ -209,6 +260,8 @@ START_TEST(a_merged_session_takes_messages_for_its_filters_with_no_local)
 END_TEST
 
 UNIT_MAIN("rights", a_merged_session_takes_messages_for_its_filters_with_no_local,
+          a_queue_waits_even_before_the_epoch_of_the_new_rules_but_holds_up_no_allowed_message,
+          a_packet_that_has_lost_its_right_in_the_connection_is_sent_when_that_returns,
           jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute,
           only_a_session_that_may_not_read_everything_is_asked_about_messages,
           many_sessions_and_many_subscriptions_are_reviewed_in_steps,

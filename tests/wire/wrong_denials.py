@@ -121,6 +121,21 @@ def to_unsubscribe_ends_the_wait_and_frees_no_message_of_that_filter():
         ann.expect_quiet()
 
 
+@test
+@within(120)
+def a_confirmed_no_for_all_subscriptions_costs_no_queued_message():
+    with started("vibemq") as broker:
+        sender = leave_jobs(broker, *JOBS)
+        broker.decide = lambda members: NO if members.get("action") == "subscribe" else None
+        ann = resume(broker, "ann", 1, keep_alive=0)
+        wait_until(lambda: "already queued wait" in str(ask(broker, "why", topic="a/0", to="ann")), 30)
+        publish(sender, "a/0")
+        ann.expect_quiet()
+        broker.decide = lambda _: None
+        read_jobs(ann)
+        assert count_losses(broker) == (0, 1)
+
+
 # -- a bare 404
 
 @test
