@@ -55,7 +55,8 @@ typedef struct {
 	const char     *result;  /* "added", "changed" or "removed" */
 	const char     *console; /* the user's new console rights; NULL: they stay */
 	VmqStamp        version; /* that a user has got by changing its own password; else 0 */
-	VmqSaving       saving;
+	bool has_emptied[G_N_ELEMENTS(lists_of_roles)]; /* a list that role-set has not named */
+	VmqSaving saving;
 } Change;
 
 typedef struct {
@@ -197,6 +198,23 @@ warn_if_unlimited(const Change *change, VmqAnswer *answer)
 	                "this user has no roles and no acl is set, so it may use every topic");
 }
 
+static void
+warn_of_emptied(const Change *change, VmqAnswer *answer)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
+		if (!change->has_emptied[i])
+			continue;
+
+		g_autofree char *text = g_strdup_printf(
+			"the list \"%s\" of this role is empty now, because the command replaces "
+			"all lists: if that is a mistake, repeat it with --%s, too",
+			lists_of_roles[i], lists_of_roles[i]);
+
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning", text);
+	}
+}
+
 /* As a text, because readers of JSON may round so large a number. */
 static void
 put_version(VmqAnswer *answer, VmqStamp version)
@@ -244,6 +262,7 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		put_version(answer, change->version);
 	else if (g_str_equal(action->what, "user"))
 		warn_if_unlimited(change, answer);
+	warn_of_emptied(change, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -557,10 +576,15 @@ put_role(Change *change, const VmqRequest *request, GError **error)
 	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
 	g_autoptr(GString) value = g_string_new(NULL);
 
-	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++)
-		if (!append_list(value, lists_of_roles[i],
-		                 vmq_request_get(request, lists_of_roles[i]), error))
+	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
+		const char      *list = vmq_request_get(request, lists_of_roles[i]);
+		g_autofree char *had =
+			old != NULL ? vmq_registry_get_field(old->value, lists_of_roles[i]) : NULL;
+
+		if (!append_list(value, lists_of_roles[i], list, error))
 			return false;
+		change->has_emptied[i] = list == NULL && had != NULL && *had != '\0';
+	}
 	change->result = old != NULL ? "changed" : "added";
 	return old != NULL ? vmq_registry_change(old, value->str, error)
 	                   : vmq_registry_add(key, value->str, 0, error);

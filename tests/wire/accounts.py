@@ -301,4 +301,16 @@ def a_generated_password_is_shown_once_and_stored_only_as_a_hash(broker):
         assert "either" in refusal(broker, "user-passwd", user="eve", generate=True, **more)
 
 
+@test
+def role_set_warns_of_each_list_that_it_empties_without_naming_it(broker):
+    def emptied(**lists):
+        lines = ask(broker, "role-set", role="r", **lists)
+        return [line["warning"].split('"')[1] for line in lines if "warning" in line]
+    assert emptied(publish="a", subscribe="b", deny="c") == []
+    assert emptied(publish="a") == ["subscribe", "deny"]
+    assert emptied(publish="", subscribe="b") == []
+    status, output = type_password(broker, "", "role", "set", "r", "--publish", "a")
+    assert status == 0 and "--subscribe" in output, output
+
+
 run(for_test)
