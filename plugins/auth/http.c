@@ -19,6 +19,10 @@
 #define MAX_ANSWER 65536u
 #define NO_ANSWER  "no useful answer from the HTTP service"
 
+/* The bounds of Service.own_controls. Without an entry, a bad topic may get its error later. */
+#define MAX_OWN_CONTROLS  20000
+#define MAX_CONTROL_BYTES 512
+
 /* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
 typedef struct Service {
 	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
@@ -37,6 +41,9 @@ typedef struct Service {
 	/* The last two different questions about a topic that got a yes; all zero: none. */
 	Question controls[N_ASK_KINDS][2];
 	AskKind  last_yes; /* the kind of the newest one */
+
+	/* The last such Question of each user, by name_user(). */
+	GHashTable *own_controls[N_ASK_KINDS];
 } Service;
 
 typedef struct {
@@ -57,6 +64,9 @@ struct HttpAsk {
 	bool             is_certified;
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure; /* of its own question, while it asks a control */
+	char            *user;    /* name_user() of its own question, if that is about a topic */
+	guint            key, client; /* of that question, for suspects.h */
+	bool             is_last_control;
 	RightsAnswerFunc done;
 	void            *data;
 };
@@ -157,6 +167,20 @@ question_clear(Question *question)
 	wipe_free(question->password);
 }
 
+static void
+question_free(void *question)
+{
+	question_clear(question);
+	g_free(question);
+}
+
+/* The same name at another mount point is another user. No mount point has a "#". */
+static char *
+name_user(const Question *question)
+{
+	return g_strconcat(question->mount, "#", question->username, NULL);
+}
+
 /* For a question about a topic, which the service has granted. */
 static void
 question_copy(Question *to, const Question *from)
@@ -185,6 +209,7 @@ ask_free(void *data)
 	HttpAsk *ask = data;
 
 	question_clear(&ask->question);
+	g_free(ask->user);
 	wipe_free(ask->identity);
 	http_rights_unref(ask->service);
 	g_free(ask);
@@ -197,6 +222,25 @@ finish_ask(HttpAsk *ask, RightsAnswer answer, const char *why)
 	ask_free(ask);
 }
 
+static bool
+is_same_question(const Question *control, const Question *question)
+{
+	return control->about.topic != NULL && question_hash(control) == question_hash(question);
+}
+
+/* Finds a control of any user that is neither the failed question nor its first control. */
+static const Question *
+find_second_control(const HttpAsk *ask)
+{
+	const Question *controls = ask->service->controls[ask->question.kind];
+
+	for (unsigned i = 0; i < 2 && !ask->is_last_control; i++)
+		if (controls[i].about.topic != NULL && question_hash(&controls[i]) != ask->key &&
+		    !is_same_question(&controls[i], &ask->question))
+			return &controls[i];
+	return NULL;
+}
+
 /* A no proves nothing, as a service may give it without its database. */
 static void
 on_control_answer(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
@@ -205,31 +249,36 @@ on_control_answer(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED cons
 	Service    *service = ask->service;
 	AskKind     kind = ask->question.kind;
 	VerdictKind verdict = form_read(service->form, &ask->question, status, body).kind;
+	const Question  *second = find_second_control(ask);
+	g_autofree char *user = name_user(&ask->question);
 
+	if (verdict == VERDICT_NO && !ask->is_last_control)
+		g_hash_table_remove(service->own_controls[kind], user);
+	if (verdict != VERDICT_YES && second != NULL) {
+		ask->is_last_control = true;
+		question_copy(&ask->question, second);
+		send_question(ask, kind, on_control_answer, ask);
+		return;
+	}
 	if (verdict != VERDICT_NO)
-		suspects_note_control(&service->suspects[kind], verdict == VERDICT_YES);
+		suspects_note_control(&service->suspects[kind], verdict == VERDICT_YES,
+		                      g_str_equal(user, ask->user) ? ask->client : 0);
 	if (verdict == VERDICT_UNCLEAR)
 		outage_note(&service->outages[kind], 0, true, vmq_now_ms());
 	finish_ask(ask, ask->failure, NO_ANSWER);
 }
 
-/* The topic of a control, as long as the service has allowed no other question. */
+/* The topic of a control, as long as the service has allowed no other one to the user. */
 #define CONTROL_TOPIC "vibemq/probe"
-
-static bool
-is_same_question(const Question *control, const Question *question)
-{
-	return control->about.topic != NULL && question_hash(control) == question_hash(question);
-}
 
 static void
 send_control(HttpAsk *ask)
 {
-	const Question *controls = ask->service->controls[ask->question.kind];
-	const Question *other = &controls[is_same_question(&controls[0], &ask->question)];
+	const Question *own =
+		g_hash_table_lookup(ask->service->own_controls[ask->question.kind], ask->user);
 
-	if (other->about.topic != NULL) {
-		question_copy(&ask->question, other);
+	if (own != NULL && !g_str_equal(own->about.topic, ask->question.about.topic)) {
+		question_copy(&ask->question, own);
 	} else {
 		g_free((char *) ask->question.about.topic);
 		ask->question.about.topic = g_strdup(CONTROL_TOPIC);
@@ -273,13 +322,33 @@ send_control_of_404(HttpAsk *ask)
 }
 
 static void
+add_own_control(const HttpAsk *ask)
+{
+	const Question *question = &ask->question;
+	GHashTable     *table = ask->service->own_controls[question->kind];
+
+	if (strlen(ask->user) + strlen(question->client_id) + strlen(question->about.topic) >
+	    MAX_CONTROL_BYTES)
+		return;
+	if (g_hash_table_size(table) >= MAX_OWN_CONTROLS)
+		g_hash_table_remove_all(table);
+
+	Question *copy = g_new0(Question, 1);
+
+	question_copy(copy, question);
+	g_hash_table_replace(table, g_strdup(ask->user), copy);
+}
+
+static void
 note_topic_answer(const HttpAsk *ask, bool is_yes)
 {
 	const Question *question = &ask->question;
 	Question       *controls = ask->service->controls[question->kind];
 
-	if (is_yes)
+	if (is_yes) {
 		ask->service->last_yes = question->kind;
+		add_own_control(ask);
+	}
 	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
 	                     is_yes);
 	if (!is_yes || is_same_question(&controls[0], question))
@@ -294,13 +363,13 @@ static void
 handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
 {
 	Suspects    *suspects = &ask->service->suspects[ask->question.kind];
-	SuspectState state =
-		!ask->needs_cause ? SUSPECT_UNPROVEN
-				  : suspects_note_failure(suspects, question_hash(&ask->question),
-	                                                  vmq_str_hash(ask->question.client_id),
-	                                                  vmq_now_ms());
+	SuspectState state = SUSPECT_UNPROVEN;
 
 	ask->failure = failure;
+	ask->key = question_hash(&ask->question);
+	ask->client = vmq_str_hash(ask->user) * 31 + vmq_str_hash(ask->question.client_id);
+	if (ask->needs_cause)
+		state = suspects_note_failure(suspects, ask->key, ask->client, vmq_now_ms());
 	if (state == SUSPECT_NEEDS_CONTROL)
 		send_control(ask);
 	else if (state == SUSPECT_CONVICTED)
@@ -359,6 +428,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.mount = g_strdup(question->mount);
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
+	ask->user = name_user(&ask->question);
 	ask->is_review = question->is_review;
 	ask->is_recheck = question->is_recheck;
 	ask->needs_cause = question->needs_cause;
@@ -490,6 +560,7 @@ clear_service(void *data)
 	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
 		request_target_clear(&service->targets[kind]);
 		suspects_clear(&service->suspects[kind]);
+		g_clear_pointer(&service->own_controls[kind], g_hash_table_unref);
 		question_clear(&service->controls[kind][0]);
 		question_clear(&service->controls[kind][1]);
 	}
@@ -664,6 +735,8 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	http->is_check_written = vmq_conf_has(conf, "check_certified");
 	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
+		service->own_controls[kind] =
+			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, question_free);
 		if (service->form == NULL || !read_target(service, conf, kind, error)) {
 			on_free(&http->source);
 			return NULL;

@@ -21,7 +21,8 @@
 typedef struct {
 	int64_t  first_ms;
 	unsigned n_strikes;
-	unsigned n_passed; /* Suspects.n_passed when this question last failed */
+	unsigned n_own_strikes; /* the last ones in a row whose controls were asked as its user */
+	unsigned n_passed;      /* Suspects.n_passed when this question last failed */
 	bool     is_convicted;
 } Suspect;
 
@@ -83,8 +84,11 @@ suspects_note_failure(Suspects *suspects, guint key, guint client, int64_t now_m
 	}
 	if (suspect->n_passed != suspects->n_passed) {
 		suspect->n_passed = suspects->n_passed;
+		suspect->n_own_strikes =
+			suspects->proven_client == client ? suspect->n_own_strikes + 1 : 0;
 		suspect->is_convicted = ++suspect->n_strikes >= STRIKES &&
-		                        (!is_outage_likely(suspects, key, now_ms) ||
+		                        ((suspect->n_own_strikes >= STRIKES &&
+		                          !is_outage_likely(suspects, key, now_ms)) ||
 		                         now_ms - suspect->first_ms >= CAUTIOUS_MS);
 	}
 	if (suspect->is_convicted)
@@ -108,8 +112,9 @@ suspects_note_answer(Suspects *suspects, guint key, bool is_yes)
 }
 
 void
-suspects_note_control(Suspects *suspects, bool has_passed)
+suspects_note_control(Suspects *suspects, bool has_passed, guint client)
 {
+	suspects->proven_client = client;
 	if (has_passed)
 		suspects->n_passed++;
 	else

@@ -8,8 +8,9 @@
  * suspects.
  *
  * A wrong conviction can cost a message, and a late one only time. A service whose database is down
- * may still pass controls from its cache. So a conviction takes minutes instead of seconds if the
- * service has once allowed the suspect, or if it fails for other clients, too.
+ * may still pass controls from its cache, or for a static user. So a conviction takes minutes instead
+ * of seconds if the service has once allowed the suspect, if it fails for other clients, too, or if
+ * only the controls of another user pass.
  *
  * Threads: one. The caller passes the time.
  */
@@ -22,6 +23,7 @@ typedef struct {
 	GHashTable *by_key;  /* NULL: there is no suspect */
 	guint      *allowed; /* the keys of some questions that got a yes; NULL: none */
 	unsigned    n_passed;
+	guint       proven_client; /* the last control that passed was asked as its user; 0: none */
 	int64_t     next_control_ms;
 
 	guint   last_client;      /* of the last failure without a conviction */
@@ -35,9 +37,11 @@ typedef enum {
 	SUSPECT_CONVICTED,
 } SuspectState;
 
-/* `key` is a hash of the question, and `client` one of its client identifier. */
+/* `key` is a hash of the question, and `client` one of its client identifier and user. */
 SuspectState suspects_note_failure(Suspects *suspects, guint key, guint client, int64_t now_ms);
 void         suspects_note_answer(Suspects *suspects, guint key, bool is_yes);
-void         suspects_note_control(Suspects *suspects, bool has_passed);
+
+/* `client` is that of the failure if the control was asked as its user, and else 0. */
+void suspects_note_control(Suspects *suspects, bool has_passed, guint client);
 
 void suspects_clear(Suspects *suspects); /* frees its memory */

@@ -16,7 +16,7 @@ count_attempts(Suspects *suspects, guint key, bool do_controls_pass, unsigned mo
 		if (state == SUSPECT_CONVICTED)
 			return i;
 		if (state == SUSPECT_NEEDS_CONTROL)
-			suspects_note_control(suspects, do_controls_pass);
+			suspects_note_control(suspects, do_controls_pass, CLIENT);
 	}
 	return 0;
 }
@@ -58,6 +58,20 @@ START_TEST(a_question_that_was_once_allowed_is_convicted_only_after_minutes)
 }
 END_TEST
 
+START_TEST(so_is_one_whose_controls_pass_only_for_another_user)
+{
+	Suspects suspects = {0};
+	int64_t  now_ms = 0;
+
+	for (; now_ms < 300000; now_ms += PAUSE_MS) {
+		ck_assert(suspects_note_failure(&suspects, 1, CLIENT, now_ms) != SUSPECT_CONVICTED);
+		suspects_note_control(&suspects, true, 0);
+	}
+	ck_assert(suspects_note_failure(&suspects, 1, CLIENT, now_ms) == SUSPECT_CONVICTED);
+	suspects_clear(&suspects);
+}
+END_TEST
+
 START_TEST(so_are_questions_of_several_clients_that_fail_together)
 {
 	Suspects suspects = {0};
@@ -70,7 +84,7 @@ START_TEST(so_are_questions_of_several_clients_that_fail_together)
 		if (state == SUSPECT_CONVICTED)
 			break;
 		if (state == SUSPECT_NEEDS_CONTROL)
-			suspects_note_control(&suspects, true);
+			suspects_note_control(&suspects, true, client);
 	}
 	ck_assert_int_ge(now_ms, 300000);
 	ck_assert_int_le(now_ms, 305000);
@@ -90,7 +104,7 @@ START_TEST(many_suspects_share_one_control_a_second)
 		n_convicted += state == SUSPECT_CONVICTED && now_ms >= 9000;
 		n_controls += state == SUSPECT_NEEDS_CONTROL;
 		if (state == SUSPECT_NEEDS_CONTROL)
-			suspects_note_control(&suspects, true);
+			suspects_note_control(&suspects, true, CLIENT);
 	}
 	ck_assert_uint_le(n_controls, 10);
 	ck_assert_uint_eq(n_convicted, 1000);
@@ -112,7 +126,7 @@ START_TEST(a_service_that_fails_for_a_third_of_all_requests_hardly_ever_convicts
 			state = suspects_note_failure(&suspects, key, CLIENT, now_ms += PAUSE_MS);
 			if (state == SUSPECT_NEEDS_CONTROL)
 				suspects_note_control(&suspects,
-				                      g_rand_int_range(random, 0, 3) != 0);
+				                      g_rand_int_range(random, 0, 3) != 0, CLIENT);
 		}
 		n_convicted += state == SUSPECT_CONVICTED;
 		suspects_note_answer(&suspects, key, false);
@@ -126,6 +140,7 @@ UNIT_MAIN("auth-suspects",
           a_question_that_fails_between_controls_that_pass_is_convicted_until_it_is_answered,
           an_outage_convicts_nothing_and_leaves_no_strikes,
           a_question_that_was_once_allowed_is_convicted_only_after_minutes,
+          so_is_one_whose_controls_pass_only_for_another_user,
           so_are_questions_of_several_clients_that_fail_together,
           many_suspects_share_one_control_a_second,
           a_service_that_fails_for_a_third_of_all_requests_hardly_ever_convicts)

@@ -209,6 +209,15 @@ def a_service_that_can_only_say_no_is_down(broker):
     assert broker.service.topics("ann").count("vibemq/probe") > 4
 
 
+@test
+@within(90)
+def a_service_that_says_yes_only_to_another_user_is_down(broker):
+    login(broker, "static").published("of/static", b"", 1)
+    broker.service.is_down, broker.service.cached = True, {"of/static": 200}
+    outlasts_partial_outage(broker)
+    assert len(broker.service.topics("static")) > 4
+
+
 def gets_the_code_for_a_bad_topic(ann):
     bad, good = ann.publish("bad", b"", 1), ann.publish("good", b"", 1)
     refusal = ann.expect(p.PUBACK, timeout=40, id=bad, reason=UNSPECIFIED)
@@ -219,9 +228,12 @@ def gets_the_code_for_a_bad_topic(ann):
 @test
 @within(90)
 def a_topic_that_makes_a_working_service_fail_gets_the_code(broker):
-    login(broker, "bob").published("of/bob", b"", 1)
+    broker.service.cached = {"vibemq/probe": 403}
+    login(broker, "ann", "earlier").published("of/ann", b"", 1)
+    for topic in "of/bob/1", "of/bob/2":
+        login(broker, "bob").published(topic, b"", 1)
     gets_the_code_for_a_bad_topic(login(broker, "ann"))
-    assert set(broker.service.topics("ann")) == {"bad", "good"} and len(broker.service.topics("bob")) > 1
+    assert set(broker.service.topics("ann")) == {"bad", "good"} and len(broker.service.topics("earlier")) > 1
     assert not any(line.get("cause") for line in ask(broker, "health"))
 
 
