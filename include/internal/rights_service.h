@@ -29,6 +29,9 @@ typedef enum {
 	VMQ_RULING_MAYBE_AWAY,
 } VmqRuling;
 
+/* One no may be a bad moment of the service. Another one after this time confirms it. */
+#define RULING_CONFIRM_MS 4000
+
 static inline bool
 ruling_is_failure(VmqRuling ruling)
 {

@@ -32,7 +32,7 @@ typedef struct {
 struct Answers {
 	const Answer *last_found; /* most clients publish to one topic again and again */
 	GHashTable   *set;        /* of Answer, which it owns */
-	GQueue        oldest;     /* the same; all live equally long, so the first one ends first */
+	GQueue        oldest;     /* the same; only a first no can end before older ones */
 	size_t        bytes;
 	unsigned      lifetime_ms, max_answers;
 	bool          ignores_groups;
@@ -138,7 +138,9 @@ answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64
 {
 	Key     key = key_of(answers, access);
 	size_t  size = measure(key.topic);
-	Answer *answer;
+	Answer *answer = g_hash_table_lookup(answers->set, &key);
+	bool    follows_no = answer != NULL && answer->denial != NULL &&
+	                  answer->ends_ms != INT64_MIN && answer->ends_ms <= now_ms;
 
 	answers_remove(answers, access);
 	if (!may_have(answers, size))
@@ -152,6 +154,8 @@ answers_add(Answers *answers, const VmqAccess *access, const char *denial, int64
 	answer->link.data = answer;
 	answer->denial = denial;
 	answer->ends_ms = now_ms + answers->lifetime_ms;
+	if (denial != NULL && !follows_no)
+		answer->ends_ms = MIN(answer->ends_ms, now_ms + RULING_CONFIRM_MS);
 	g_hash_table_add(answers->set, answer);
 	g_queue_push_tail_link(&answers->oldest, &answer->link);
 	set_bytes(answers, answers->bytes + size);

@@ -4,6 +4,7 @@
  *
  * A cache that is full replaces its own oldest answers, so no client can displace those of another.
  * An answer that has ended stays while there is room, since the last yes matters when the service fails.
+ * A no holds for RULING_CONFIRM_MS at most, unless it follows another one whose time has run out.
  *
  * Threads: one for each cache.
  * Memory:  each may have ANSWERS_OWN_BYTES. What they have beyond that comes from ANSWERS_COMMON_BYTES.

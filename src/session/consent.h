@@ -22,7 +22,7 @@
 
 #include <internal/rights_service.h>
 
-#define CONSENT_CONFIRM_MS   4000
+#define CONSENT_CONFIRM_MS   RULING_CONFIRM_MS
 #define CONSENT_NOT_FOUND_MS 30000
 
 typedef enum {

@@ -114,7 +114,30 @@ START_TEST(a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)
 }
 END_TEST
 
-UNIT_MAIN("auth-answers", an_answer_holds_for_the_same_access_until_its_time_is_over,
+static void
+expect_no_until(Answers *answers, int64_t now_ms, int64_t ends_ms)
+{
+	answers_add(answers, &(VmqAccess){.topic = "t"}, "no", now_ms);
+	ck_assert(has(answers, "t", ends_ms - 1) && !has(answers, "t", ends_ms));
+}
+
+START_TEST(only_a_confirmed_no_holds_for_the_whole_time)
+{
+	Answers *answers = answers_new(60000, 10);
+
+	expect_no_until(answers, 0, 4000);
+	expect_no_until(answers, 1000, 5000);
+	expect_no_until(answers, 5000, 65000);
+	add(answers, "t", 65000);
+	expect_no_until(answers, 200000, 204000);
+	answers_end_all(answers);
+	expect_no_until(answers, 201000, 205000);
+	answers_free(answers);
+}
+END_TEST
+
+UNIT_MAIN("auth-answers", only_a_confirmed_no_holds_for_the_whole_time,
+          an_answer_holds_for_the_same_access_until_its_time_is_over,
           an_ended_yes_is_remembered_until_the_common_memory_is_needed,
           a_full_cache_replaces_its_oldest_answer_but_none_for_a_huge_topic,
           a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)
