@@ -187,6 +187,8 @@
 	ADDED(17, CLOCK, stamp)    /* steady_get_set_ms(): lower names of messages tell no age */ \
 	ADDED(18, SEGMENT, own_id) /* replaces those in the file; see write_segment() in queue/sealed.c */ \
 	ADDED(19, SEGMENT, pinned) /* so many without RECORD_AHEAD come between it and the next one */ \
+	ADDED(20, SUBSCRIBE, stamp) /* only in a copy: the age of a no, see consent_write() */ \
+	ADDED(21, SUBSCRIBE, count) /* the same for a bare 404 */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

@@ -143,6 +143,28 @@ consent_detach(Consent *consent)
 	return consent_has(consent, CONSENT_CHALLENGED);
 }
 
+void
+consent_write(const Consent *consent, const char *filter, Record *record, int64_t now_ms)
+{
+	const Refusal *refusal = find_refusal(consent, filter);
+
+	if (refusal != NULL && refusal->denied_ms != NEVER)
+		record->stamp = (uint64_t) MAX(now_ms - refusal->denied_ms, 1);
+	if (refusal != NULL && refusal->not_found_ms != NEVER)
+		record->count = (uint64_t) MAX(now_ms - refusal->not_found_ms, 1);
+}
+
+void
+consent_load(Consent *consent, const char *filter, const Record *record, int64_t now_ms)
+{
+	Refusal *refusal = need_refusal(consent, filter);
+
+	if (record->stamp != 0)
+		refusal->denied_ms = now_ms - (int64_t) MIN(record->stamp, CONSENT_CONFIRM_MS);
+	if (record->count != 0)
+		refusal->not_found_ms = now_ms - (int64_t) MIN(record->count, CONSENT_NOT_FOUND_MS);
+}
+
 bool
 consent_is_doubted(const Consent *consent, const char *filter)
 {

@@ -20,6 +20,8 @@
  */
 #pragma once
 
+#include "journal/record.h"
+
 #include <internal/rights_service.h>
 
 #define CONSENT_CONFIRM_MS   RULING_CONFIRM_MS
@@ -59,6 +61,13 @@ void consent_lower_to(Consent *consent, ConsentState most);
  * once, so a device that connects only briefly still gets the messages of its other subscriptions.
  */
 bool consent_detach(Consent *consent);
+
+/*
+ * A move carries a refusal in its RECORD_SUBSCRIBE, so that the next node can confirm it. The record has
+ * the ages of the first no and of the first bare 404, which need no common clock. 0: there was none.
+ */
+void consent_write(const Consent *consent, const char *filter, Record *record, int64_t now_ms);
+void consent_load(Consent *consent, const char *filter, const Record *record, int64_t now_ms);
 
 bool         consent_is_doubted(const Consent *consent, const char *filter);
 ConsentState consent_get(const Consent *consent, const char *filter);

@@ -102,6 +102,9 @@ load_filter(Session *session, const ImageSession *stored, const char *filter, Re
 		request.flags |= VMQ_GRANT_NO_LOCAL;
 	if (record.flags & RECORD_RETAIN_AS_PUBLISHED)
 		request.flags |= VMQ_GRANT_RETAIN_AS_PUBLISHED;
+	if (origin == FROM_MOVE && !is_merged(session, origin) &&
+	    (record.stamp != 0 || record.count != 0))
+		consent_load(rights_need_consent(session), filter, &record, vmq_now_ms());
 	session_add_filter(session, &request);
 	if (record.flags & RECORD_SCAN)
 		load_scan(session, &request,

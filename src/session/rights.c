@@ -201,8 +201,8 @@ revoke_user(Session *session)
 
 /* ---- revalidations of the rights service ---- */
 
-static Consent *
-need_consent(Session *session)
+Consent *
+rights_need_consent(Session *session)
 {
 	if (session->rare->consent == NULL)
 		session_change_rare(session)->consent = g_new0(Consent, 1);
@@ -217,7 +217,7 @@ rights_doubt_consent(Session *session)
 	    session_count_filters(session) == 0 ||
 	    (hooks_get_service() == NULL && session->rare->consent == NULL))
 		return;
-	consent_begin_revalidation(need_consent(session));
+	consent_begin_revalidation(rights_need_consent(session));
 	session->hold |= HOLD_CONSENT;
 	member_update(session);
 	session->outlet->review(session->conn);
@@ -227,7 +227,7 @@ static void
 revalidate_after_reload(Session *session)
 {
 	if (session->outlet != NULL && session->will != NULL && hooks_get_service() != NULL) {
-		need_consent(session)->revalidates_will = true;
+		rights_need_consent(session)->revalidates_will = true;
 		session->outlet->review(session->conn);
 	}
 	rights_doubt_consent(session);
@@ -257,7 +257,8 @@ rights_settle(Session *session, const char *filter, VmqRuling ruling)
 	if (was == CONSENT_GRANTED && ruling == VMQ_RULING_ALLOW)
 		return was;
 
-	ConsentState next = consent_note(need_consent(session), filter, ruling, vmq_now_ms());
+	ConsentState next =
+		consent_note(rights_need_consent(session), filter, ruling, vmq_now_ms());
 
 	if (next == CONSENT_SUSPENDED && was != next)
 		vmq_warn_limited(

@@ -477,6 +477,8 @@ void rights_attach(Session *session, const char *was_at);
 
 void rights_detach(Session *session); /* its connection has ended */
 
+Consent *rights_need_consent(Session *session); /* makes it at the first call */
+
 void rights_subscribe(Session *session, const char *filter); /* the rights service has agreed */
 
 /* The session is about to unsubscribe from this filter, which it has. */

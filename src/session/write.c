@@ -180,6 +180,8 @@ session_write_subscribe(Session *session, const SubscribeRequest *request)
 		record.flags |= RECORD_RETAIN_AS_PUBLISHED;
 	if (has_scan(session, request->filter))
 		record.flags |= RECORD_SCAN;
+	if (journal_is_copying())
+		consent_write(session->rare->consent, request->filter, &record, vmq_now_ms());
 	put(session, record);
 	session_write_progress(session, request->filter);
 }

@@ -103,4 +103,20 @@ def a_session_is_asked_about_after_a_failover(nodes):
     return_while_the_service_is_down(nodes)
 
 
+@test
+def one_no_at_the_next_node_confirms_an_earlier_one(nodes):
+    leave_messages(nodes)
+    ann = connect(nodes[1], 1)
+    take(ann, "b/1")
+    answer, left = nodes.service.answer, []
+    nodes.service.answer = lambda question: (
+        answer(question) if question.get("topic") != "a/#" else (left.pop() if left else 500, {}))
+    for node in nodes[2], nodes[3]:
+        ann.disconnect()
+        login(nodes[1], "bob").published("b/2", b"b/2", 1)
+        left.append(403)
+        ann = connect(node, 1)
+        take(ann, "b/2")
+
+
 run(started)
