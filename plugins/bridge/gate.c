@@ -98,6 +98,9 @@ struct Gate {
 	bool          has_suspect;
 	int64_t       credit, credit_ms;
 
+	GHashTable *postponed; /* the digests of topics, see let_other_topic_pass(); usually NULL */
+	bool        may_pass;  /* the first waiting message has none of these topics */
+
 	GateCurrentFunc is_current;
 	Spacing         spacing;
 	Pace            pace;
@@ -288,6 +291,46 @@ is_for_service_outage(const MqttAck *ack)
 	       memcmp(text.data, RULING_FAILED_TEXT, text.size) == 0;
 }
 
+static const char no_ruling[] = "its HTTP service has not said whether a message is allowed";
+
+/*
+ * A vibemq gives up a bad topic only when its service allows another one. So the oldest message of
+ * a topic that was not postponed on this connection goes ahead, alone, which keeps the order within
+ * each topic. gate_check() ends the connection after its answer. False: there is no such message.
+ */
+static bool
+let_other_topic_pass(Gate *gate, Digest topic)
+{
+	if (gate->postponed == NULL)
+		gate->postponed = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+	g_hash_table_add(gate->postponed, g_memdup2(&topic, sizeof(topic)));
+	for (GList *link = gate->waiting.head; link != NULL && !gate->may_pass; link = link->next) {
+		const Message *message = link->data;
+		Digest         own = message_digest(message->topic);
+
+		if (message->qos == 0 || g_hash_table_contains(gate->postponed, &own))
+			continue;
+		g_queue_unlink(&gate->waiting, link);
+		g_queue_push_head_link(&gate->waiting, link);
+		gate->may_pass = true;
+	}
+	return gate->may_pass;
+}
+
+/* Returns why the connection has to end, or NULL. */
+static const char *
+postpone(Gate *gate, Flight *flight, int64_t now_ms)
+{
+	Traits traits = flight->traits;
+
+	remove_flight(gate, flight);
+	if (gate->postponed == NULL)
+		gate->has_suspect = refusals_postponed(gate->refusals, &traits, now_ms);
+	if (gate->has_suspect || gate->n_in_state[FLIGHT_SENT] > 0 || gate->to == SIDE_LOCAL)
+		return no_ruling;
+	return let_other_topic_pass(gate, traits.topic) ? NULL : no_ruling;
+}
+
 /* For PUBACK and PUBREC. The sender would take any other for the answer to its message with that identifier. */
 static bool
 is_awaited(const Gate *gate, const Flight *flight, MqttType type)
@@ -314,11 +357,8 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 		await_room(gate, flight, *packet);
 		return NULL;
 	}
-	if (is_first && is_for_service_outage(&packet->ack)) {
-		gate->has_suspect = refusals_postponed(gate->refusals, &flight->traits, now_ms);
-		remove_flight(gate, flight);
-		return "its HTTP service has not said whether a message is allowed";
-	}
+	if (is_first && is_for_service_outage(&packet->ack))
+		return postpone(gate, flight, now_ms);
 	if (is_first)
 		on_first_answer(gate, flight, packet, now_ms);
 	else if (flight != NULL && flight->state == FLIGHT_RECEIVED && packet->type == MQTT_PUBREL)
@@ -477,7 +517,7 @@ has_room(Gate *gate, const Message *message, uint8_t qos)
 static bool
 is_ready_for_trial(Gate *gate)
 {
-	if (!gate_is_answered(gate)) {
+	if (gate->n_in_state[FLIGHT_SENT] > 0) {
 		ask_for_confirmation(gate);
 		return false;
 	}
@@ -608,7 +648,7 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	if (gate->room == ROOM_AWAITED && message.qos > 0 && !message.is_own)
 		return true;
 	if (gate->is_paused || gate->trial != NULL || !has_room(gate, &message, qos) ||
-	    would_overtake(gate, &message, qos))
+	    would_overtake(gate, &message, qos) || (gate->postponed != NULL && !gate->may_pass))
 		return false;
 	if (!is_within_rates(gate, &message, now_ms))
 		return false;
@@ -672,7 +712,7 @@ remove_first(Gate *gate)
 	g_autofree Message *message = g_queue_pop_head(&gate->waiting);
 
 	gate->waiting_bytes -= message_size(message);
-	gate->is_delayed = false;
+	gate->is_delayed = gate->may_pass = false;
 }
 
 void
@@ -729,6 +769,10 @@ gate_check(Gate *gate, int64_t now_ms)
 	ask_for_confirmation(gate);
 	if (gate->to == SIDE_LOCAL) /* this broker may wait for its disk, but ignores nothing */
 		return NULL;
+	if (gate->postponed != NULL && gate->n_in_state[FLIGHT_SENT] == 0) {
+		gate->has_suspect = !gate->may_pass;
+		return no_ruling;
+	}
 	for (const GList *link = gate->flights.head; link != NULL; link = link->next) {
 		Flight *flight = link->data;
 
@@ -764,6 +808,7 @@ gate_end(Gate *gate, Blame blame, int64_t now_ms)
 	while (gate->waiting.length > 0)
 		remove_first(gate);
 	gate->proof = 0;
+	g_clear_pointer(&gate->postponed, g_hash_table_unref);
 	spacing_end(&gate->spacing);
 	gate->is_paused = gate->has_suspect = false;
 	set_room(gate, ROOM_ENOUGH);
@@ -781,7 +826,7 @@ gate_get_waiting_bytes(const Gate *gate)
 bool
 gate_is_answered(const Gate *gate)
 {
-	return gate->n_in_state[FLIGHT_SENT] == 0;
+	return gate->n_in_state[FLIGHT_SENT] == 0 && gate->postponed == NULL;
 }
 
 bool

@@ -80,4 +80,26 @@ def such_a_topic_does_not_block_it_where_messages_wait(given):
     passes_a_bad_topic(*given)
 
 
+def deny_probe(service):
+    answer = service.answer
+    service.answer = lambda question: (403, {}) if question.get("topic") == "vibemq/probe" else answer(question)
+
+
+@test
+@within(300)
+def bad_topics_do_not_block_it_before_the_service_has_allowed_anything(given):
+    site, service, reader = given
+    deny_probe(service)
+    meter = site.client("meter")
+    meter.published("t/bad", b"", 1)
+    wait_until(lambda: len(questions(service, "t/bad")) > 1, 30)
+    for i, topic in enumerate(("t/bad", "t/bad/too", "t/good", "t/good")):
+        meter.published(topic, b"%d" % i, 1)
+    for payload in b"2", b"3":
+        reader.expect_publish("t/good", payload, timeout=90)
+    wait_until(lambda: site.bridge()["dropped"] == 3, 150)
+    site.await_bridge(backlog=0)
+    reader.expect_quiet()
+
+
 run(given=started)
