@@ -18,9 +18,6 @@
 /* Answers that have ended are freed at most this often. */
 #define EXPIRE_MS 1000
 
-/* A connection repeats its failed questions for so long. */
-#define RETRY_MS 30000
-
 /*
  * The pause between two attempts grows from the first to the second, less a random part. It must end
  * within the 3 s for which a client's new connection waits for the packets of its former one.
@@ -389,6 +386,7 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	query->is_in_grace = is_for_packet && is_in_grace(asker, access);
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
+	query->text.blocks_client = query->is_patient && !query->is_in_grace;
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	if (source != NULL) {

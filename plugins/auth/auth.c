@@ -368,14 +368,19 @@ check_health(void *state, VmqHealth *health)
 		const Policy *policy = settings->all->pdata[i];
 		const char   *host =
                         policy->has_rights_url ? http_find_outage(policy->service) : NULL;
+		g_autofree char *blocked =
+			policy->has_rights_url ? http_describe_blocked(policy->service) : NULL;
+		const char *remedy = "repair the service; the broker's log says how it fails";
 
 		if (host != NULL)
 			vmq_health_report(
-				health, VMQ_DEGRADED, "auth_service",
-				"repair the service; the broker's log says how it fails",
+				health, VMQ_DEGRADED, "auth_service", remedy,
 				"the HTTP service at %s keeps failing, so logins or new topics are "
-				"refused, and messages for clients may be held",
-				host);
+				"refused, and messages for clients may be held%s%s",
+				host, blocked != NULL ? "; " : "", blocked != NULL ? blocked : "");
+		else if (blocked != NULL)
+			vmq_health_report(health, VMQ_DEGRADED, "auth_service", remedy, "%s",
+			                  blocked);
 	}
 }
 

@@ -44,6 +44,10 @@ typedef struct Service {
 
 	/* The last such Question of each user, by name_user(). */
 	GHashTable *own_controls[N_ASK_KINDS];
+
+	/* One question for which a client waits, and its first and last failure. */
+	Question blocking;
+	int64_t  blocking_first_ms, blocking_last_ms; /* the latter is 0 if there is none */
 } Service;
 
 typedef struct {
@@ -60,7 +64,7 @@ struct HttpAsk {
 	Question         question; /* owns its strings */
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
-	bool             is_review, is_recheck, needs_cause;
+	bool             is_review, is_recheck, needs_cause, blocks_client;
 	bool             is_certified;
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure; /* of its own question, while it asks a control */
@@ -321,6 +325,29 @@ send_control_of_404(HttpAsk *ask)
 	send_question(ask, kind, on_control_of_404, ask);
 }
 
+/* The client may reconnect between two attempts, and each of them may take until its timeout. */
+static bool
+is_blocking(const Service *service)
+{
+	return service->blocking_last_ms != 0 &&
+	       vmq_now_ms() - service->blocking_last_ms <=
+	               RETRY_MS + service->targets[ASK_PUBLISH].timeout_ms;
+}
+
+static void
+note_blocking(const HttpAsk *ask, bool blocks)
+{
+	Service *service = ask->service;
+
+	if (blocks && !is_blocking(service)) {
+		question_copy(&service->blocking, &ask->question);
+		service->blocking_first_ms = vmq_now_ms();
+	}
+	if (ask->question.kind == ASK_PUBLISH &&
+	    is_same_question(&service->blocking, &ask->question))
+		service->blocking_last_ms = blocks ? vmq_now_ms() : 0;
+}
+
 static void
 add_own_control(const HttpAsk *ask)
 {
@@ -345,6 +372,7 @@ note_topic_answer(const HttpAsk *ask, bool is_yes)
 	const Question *question = &ask->question;
 	Question       *controls = ask->service->controls[question->kind];
 
+	note_blocking(ask, false);
 	if (is_yes) {
 		ask->service->last_yes = question->kind;
 		add_own_control(ask);
@@ -370,6 +398,8 @@ handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
 	ask->client = vmq_str_hash(ask->user) * 31 + vmq_str_hash(ask->question.client_id);
 	if (ask->needs_cause)
 		state = suspects_note_failure(suspects, ask->key, ask->client, vmq_now_ms());
+	if (ask->blocks_client)
+		note_blocking(ask, state != SUSPECT_CONVICTED);
 	if (state == SUSPECT_NEEDS_CONTROL)
 		send_control(ask);
 	else if (state == SUSPECT_CONVICTED)
@@ -432,6 +462,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->is_review = question->is_review;
 	ask->is_recheck = question->is_recheck;
 	ask->needs_cause = question->needs_cause;
+	ask->blocks_client = question->blocks_client;
 	ask->done = done;
 	ask->data = data;
 	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
@@ -564,6 +595,7 @@ clear_service(void *data)
 		question_clear(&service->controls[kind][0]);
 		question_clear(&service->controls[kind][1]);
 	}
+	question_clear(&service->blocking);
 	form_free(service->form);
 }
 
@@ -602,6 +634,22 @@ http_find_outage(const Source *source)
 		if (outage_is_lasting(&service->outages[kind], vmq_now_ms()))
 			return service->targets[kind].host;
 	return NULL;
+}
+
+char *
+http_describe_blocked(const Source *source)
+{
+	const Service *service = ((const Http *) source)->service;
+
+	if (!is_blocking(service) ||
+	    service->blocking_last_ms - service->blocking_first_ms < RETRY_MS)
+		return NULL;
+
+	g_autofree char *text = g_strdup_printf(
+		"client %.120s waits, because the HTTP service keeps failing for its topic %.200s",
+		service->blocking.client_id, service->blocking.about.topic);
+
+	return g_utf8_make_valid(text, -1);
 }
 
 const FormTraits *

@@ -31,3 +31,6 @@ bool http_checks_passwordless(const Source *source);
 
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
+
+/* Names a client whose message has long waited for an answer, and the topic; NULL: none. Worker 0. Free it. */
+char *http_describe_blocked(const Source *source);

@@ -11,6 +11,9 @@
 
 #include "source.h"
 
+/* A connection repeats its failed questions for so long. One that waits longer changes the verdict. */
+#define RETRY_MS 30000
+
 typedef struct Service HttpRights; /* reference-counted; a reload makes a new one */
 typedef struct HttpAsk HttpAsk;
 
@@ -32,10 +35,11 @@ typedef struct {
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;
-	bool          is_review;   /* it is about a subscription or will that the session has */
-	bool          is_recheck;  /* of a subscription that delivers meanwhile */
-	bool          was_granted; /* as in Question */
-	bool          needs_cause; /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
+	bool          is_review;     /* it is about a subscription or will that the session has */
+	bool          is_recheck;    /* of a subscription that delivers meanwhile */
+	bool          was_granted;   /* as in Question */
+	bool          needs_cause;   /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
+	bool          blocks_client; /* after a failure it is repeated without end */
 } RightsQuestion;
 
 typedef enum {

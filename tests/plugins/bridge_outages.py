@@ -5,6 +5,7 @@ import contextlib
 
 from lib import packet as p
 from lib.bridges import Site
+from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.tap import config, run, test, within
@@ -18,7 +19,8 @@ def started(one):
     with contextlib.closing(Deciding()) as service:
         service.logins["admin"] = {"is_superuser": True}
         auth = {"name": "auth", "sources": [service.source()]}
-        with Daemon({"limits": {"hide_outages": False, **one.config}, "plugins": [auth]}) as centre:
+        with with_control(Daemon({"limits": {"hide_outages": False, **one.config}, "plugins": [auth]})) as centre:
+            service.broker = centre
             reader = login(centre, "admin")
             reader.subscribed("t/#")
             with Site(centre.client_address()[1], {"out": "t/#"},
@@ -100,6 +102,20 @@ def bad_topics_do_not_block_it_before_the_service_has_allowed_anything(given):
     wait_until(lambda: site.bridge()["dropped"] == 3, 150)
     site.await_bridge(backlog=0)
     reader.expect_quiet()
+
+
+@test
+@within(200)
+@config(hide_outages=True)
+def where_messages_wait_the_verdict_names_the_bridge_and_its_topic(given):
+    site, service, reader = given
+    deny_probe(service)
+    site.client("meter").published("t/bad", b"x", 1)
+    reason = wait_until(lambda: ask(service.broker, "health")[0].get("reason"), 90)[0]
+    assert "topic t/bad" in reason and "client %s " % questions(service, "t/bad")[0]["client_id"] in reason, reason
+    service.answer = lambda _: (200, {})
+    reader.expect_publish("t/bad", b"x", timeout=60)
+    assert ask(service.broker, "health")[0]["health"] == "healthy"
 
 
 run(given=started)
