@@ -19,6 +19,7 @@ typedef struct {
 	char     *path; /* NULL: only a reload renews it */
 	TlsExpiry expiry;
 	bool      is_client_ca;
+	bool      is_optional; /* the listener accepts clients without a certificate, too */
 	State     logged;
 	int64_t   logged_ms, read_ms;
 } Owner;
@@ -52,21 +53,22 @@ log_state(Owner *owner)
 	const char *what = owner->is_client_ca ? "the last authority in client_ca"
 	                   : is_listener       ? "a certificate or the crl"
 	                                       : "a certificate";
+	const char *effect = owner->is_optional ? "clients that send a certificate cannot connect"
+	                     : is_listener      ? "clients cannot connect"
+	                                        : "new connections fail";
 
 	if (state == owner->logged && vmq_now_ms() - owner->logged_ms < DAY_S * INT64_C(1000))
 		return;
 	owner->logged = state;
 	owner->logged_ms = vmq_now_ms();
 	if (state == NOT_YET_VALID)
-		vmq_error(
-			owner->kind,
-			"%s: client_ca has no root authority that is valid now, so clients cannot "
-			"connect: add the root and send SIGHUP, or correct the clock",
-			owner->name);
+		vmq_error(owner->kind,
+		          "%s: client_ca has no root authority that is valid now, so %s: add the "
+		          "root and send SIGHUP, or correct the clock",
+		          owner->name, effect);
 	else if (state == EXPIRED)
 		vmq_error(owner->kind, "%s: %s has expired, so %s: renew it and send SIGHUP",
-		          owner->name, what,
-		          is_listener ? "clients cannot connect" : "new connections fail");
+		          owner->name, what, effect);
 	else if (state == EXPIRES)
 		vmq_warn(owner->kind, "%s: %s expires in %d %s: renew it and send SIGHUP",
 		         owner->name, what, (int) (left_s / (left_s >= DAY_S ? DAY_S : 60)),
@@ -83,12 +85,15 @@ log_state(Owner *owner)
 		         owner->name, state == SPARE_EXPIRED ? "has expired" : "expires soon");
 }
 
+/* `verifier` is the context whose client_ca this is, or NULL. */
 static void
-add(const char *kind, const char *name, const char *path, TlsExpiry expiry, bool is_client_ca)
+add(const char *kind, const char *name, const char *path, TlsExpiry expiry, const SSL_CTX *verifier)
 {
-	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path),
-	               expiry,         is_client_ca,   .read_ms = vmq_now_ms()};
+	Owner owner = {g_strdup(kind), g_strdup(name),   g_strdup(path),
+	               expiry,         verifier != NULL, .read_ms = vmq_now_ms()};
 
+	owner.is_optional = verifier != NULL &&
+	                    !(SSL_CTX_get_verify_mode(verifier) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT);
 	log_state(&owner);
 	owners = g_slist_append(owners, g_memdup2(&owner, sizeof(owner)));
 }
@@ -97,9 +102,9 @@ void
 vmq_certificates_add(const char *kind, const char *name, const VmqTls *tls)
 {
 	if (tls != NULL && tls->expiry.needed_s != INT64_MAX)
-		add(kind, name, NULL, tls->expiry, false);
+		add(kind, name, NULL, tls->expiry, NULL);
 	if (tls != NULL && tls->client_ca.needed_s != INT64_MAX)
-		add(kind, name, NULL, tls->client_ca, true);
+		add(kind, name, NULL, tls->client_ca, tls->ssl->pdata[0]);
 }
 
 /* The owner reports a file that cannot be used, when it connects. */
@@ -109,7 +114,7 @@ vmq_certificates_add_file(const char *kind, const char *name, const char *path)
 	TlsExpiry expiry;
 
 	if (path != NULL && tls_expiry_read_file(path, &expiry))
-		add(kind, name, path, expiry, false);
+		add(kind, name, path, expiry, NULL);
 }
 
 void

@@ -135,6 +135,17 @@ def a_client_ca_without_a_valid_root_changes_the_verdict_until_a_reload_mends_it
 
 
 @test
+def the_log_says_whom_a_client_ca_without_a_valid_root_locks_out():
+    with Authority() as files:
+        for root in make_root(files, "old", -9 * DAY_S, -DAY_S), make_root(files, "late", DAY_S, 9 * DAY_S):
+            for is_required, who in (True, "clients"), (False, "clients that send a certificate"):
+                settings = trusting(files, root)
+                settings["listeners"][1]["tls"]["require_client_cert"] = is_required
+                with Daemon(settings) as broker:
+                    assert broker.logged("client_ca .*, so %s cannot connect" % who), broker.log()
+
+
+@test
 def the_log_warns_of_the_last_intermediate_authority_in_client_ca():
     with Authority() as files:
         root = make_root(files, "root", -DAY_S, LONG * DAY_S)
