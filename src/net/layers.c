@@ -45,6 +45,11 @@ check_proxy_identity(const LayerSettings *settings, GError **error)
 static void
 on_tls_refused(const TlsRefusal *refusal)
 {
+	if (refusal->kind == NULL) { /* it may be a health check, so it is not counted */
+		recent_note_uncertified(refusal->address);
+		return;
+	}
+
 	g_autofree char *id = g_strdup_printf("(%s) %s", refusal->kind, refusal->subject);
 	g_autofree char *subject = g_strdup(refusal->subject);
 	VmqClient client = {.id = id, .username = refusal->user, .address = refusal->address};

@@ -48,6 +48,9 @@ typedef struct {
 /* Anybody can be refused. These have a table of their own, so that they displace no others. */
 static Pasts connected[WORKER_MAX], refused[WORKER_MAX], addresses;
 
+/* Hosts that have sent no certificate. Health checks are among them, and must displace no refusal. */
+static Pasts uncertified[WORKER_MAX];
+
 /* ---- tables ---- */
 
 static const char *
@@ -333,6 +336,23 @@ recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 		    core_limits()->max_recent_clients / 4 / client_workers_count());
 }
 
+void
+recent_note_uncertified(const char *address)
+{
+	const char      *port = strrchr(address, ':');
+	g_autofree char *id =
+		g_strdup_printf("(no certificate) %.*s",
+	                        port != NULL ? (int) (port - address) : TEXT_BYTES, address);
+	const VmqClient client = {.id = id, .address = address};
+
+	if (is_remembered(&client))
+		add(&uncertified[vmq_worker_here()], id, NULL,
+		    end_new(&client, -1,
+		            "it sent no certificate: it has none from an authority in client_ca, "
+		            "or is a health check"),
+		    core_limits()->max_recent_clients / 4 / client_workers_count());
+}
+
 /* Only the last refusal of an identifier is listed, so each user gets one of its own. */
 void
 vmq_operators_note_refusal(const char *user, const char *address, const char *why)
@@ -375,6 +395,7 @@ void
 recent_collect(const char *client_id, GPtrArray *ends)
 {
 	collect(&refused[vmq_worker_here()], client_id, ends);
+	collect(&uncertified[vmq_worker_here()], client_id, ends);
 	collect(&connected[vmq_worker_here()], client_id, ends);
 	g_ptr_array_sort(ends, by_age);
 }
@@ -383,11 +404,16 @@ void
 recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end, void *data),
                        void *data)
 {
-	for (GList *link = refused[vmq_worker_here()].order.head; link != NULL; link = link->next) {
-		const Past *past = link->data;
+	const Pasts *const tables[] = {&refused[vmq_worker_here()],
+	                               &uncertified[vmq_worker_here()]};
 
-		if (!each(past->key, past->ends[0], data))
-			return;
+	for (unsigned i = 0; i < G_N_ELEMENTS(tables); i++) {
+		for (GList *link = tables[i]->order.head; link != NULL; link = link->next) {
+			const Past *past = link->data;
+
+			if (!each(past->key, past->ends[0], data))
+				return;
+		}
 	}
 }
 
@@ -435,6 +461,7 @@ recent_stop(void)
 	for (unsigned i = 0; i < WORKER_MAX; i++) {
 		clear(&connected[i]);
 		clear(&refused[i]);
+		clear(&uncertified[i]);
 	}
 	clear(&addresses);
 }

@@ -35,6 +35,9 @@ void recent_note_end(const VmqClient *client, const char *mount, VmqReason reaso
                      uint32_t n_refused, bool is_outage);
 void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
+/* A client has sent no certificate although one is required. Such refusals are listed after all others. */
+void recent_note_uncertified(const char *address);
+
 /* Appends the RecentEnd that this worker has of an identifier, at up to 100 mount points, the newest first. */
 void recent_collect(const char *client_id, GPtrArray *ends);
 

@@ -560,6 +560,9 @@ tls_handshake(Transport *transport)
 	/* The client may have left before it could be told. */
 	if (error == SSL_ERROR_SSL && has_tried_to_log_in(tls))
 		return fail(tls), refuse(tls);
+	if (error == SSL_ERROR_SSL && tls->context->on_refused != NULL &&
+	    ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
+		tls->context->on_refused(&(TlsRefusal){.address = transport->address});
 	/* A client that has not waited for its ticket may have sent all that it has. */
 	if (!is_sent && errno != EAGAIN && (status != 1 || !SSL_is_server(tls->ssl)))
 		return errno;

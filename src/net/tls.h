@@ -47,7 +47,7 @@ void tls_describe(const Certificate *certificate, CertificateText *text);
 /* A client whose certificate or pre-shared key was refused. It has chosen the names, and proved none. */
 typedef struct {
 	const char *address, *why;
-	const char *kind;    /* "certificate" or "key" */
+	const char *kind;    /* "certificate" or "key"; NULL: only `address` is set */
 	const char *subject; /* of the certificate, or the identity of the key; may be empty */
 	const char *user;    /* the name that it would have had; NULL: none */
 } TlsRefusal;
@@ -65,7 +65,7 @@ typedef struct {
 	TlsIdentity identity;
 	TlsRecords  records;
 
-	/* Called on the client's worker, but not for one that shows neither. May be NULL. */
+	/* Called on the client's worker; without a `kind` if a required certificate is missing. May be NULL. */
 	void (*on_refused)(const TlsRefusal *refusal);
 } TlsSettings;
 

@@ -136,7 +136,8 @@ def scans_health_checks_and_clients_that_distrust_the_broker_do_not_count():
             conversation(broker, tls(context_of(files, "meter", version=version))).drop()
         broker.await_idle()
         assert count(broker) == count(broker, "connects_refused") == 0
-        assert ask(broker, "refused") == [] and "logins" not in ask(broker, "denials")[0]
+        assert {line["client"] for line in ask(broker, "refused")} == {"(no certificate) 127.0.0.1"}
+        assert "logins" not in ask(broker, "denials")[0]
 
 
 @test
@@ -253,6 +254,22 @@ def a_request_for_websocket_that_is_too_large_is_named_so():
             assert status in talk.socket.recv(100), request[:20]
             talk.drop()
         wait_until(lambda: broker.logged("closed: .*HTTP request is too large.* 8 KiB"), 10, broker.log)
+
+
+@test
+def clients_without_a_required_certificate_are_listed_and_displace_no_other_refusal():
+    with Authority() as files, Authority() as stranger:
+        issue(stranger, "foreign")
+        for version in VERSIONS:
+            broker = with_listener(for_devices(files))
+            broker.settings.update(workers=1, limits={"max_recent_clients": 4})
+            with broker:
+                knock(broker, tls(context_of(stranger, "foreign", files)))
+                await_count(broker, 1)
+                knock(broker, tls(files.context(version=version)))
+                wait_until(lambda broker=broker: [line["client"] for line in ask(broker, "refused")] == [
+                    "(certificate) CN=foreign", "(no certificate) 127.0.0.1"])
+                assert count(broker) == count(broker, "connects_refused") == ask(broker, "denials")[0]["logins"] == 1
 
 
 run()
