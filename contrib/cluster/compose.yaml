@@ -10,6 +10,7 @@ x-node: &node
   <<: *image
   restart: unless-stopped
   stop_grace_period: 45s
+  tmpfs: [/run/vibemq] # otherwise each container would leave an unused volume behind
   depends_on:
     secret:
       condition: service_completed_successfully
@@ -20,7 +21,7 @@ services:
     <<: *image
     user: root
     network_mode: none
-    tmpfs: [/var/lib/vibemq] # otherwise each `down` would leave an unused volume behind
+    tmpfs: [/var/lib/vibemq, /run/vibemq]
     working_dir: /run/secrets/vibemq
     entrypoint: [sh, -euc]
     command:
@@ -55,8 +56,7 @@ services:
         condition: service_started
       node3:
         condition: service_started
-    # Otherwise each container would leave an unused volume behind.
-    tmpfs: [/var/lib/vibemq]
+    tmpfs: [/var/lib/vibemq, /run/vibemq]
     ports:
       - "1886-1895:1883"
     volumes:
