@@ -107,11 +107,16 @@ rights_reads_nothing(Session *session, bool in_steps)
 	return session_count_filters(session) > 0;
 }
 
+static bool
+has_messages(const Session *session)
+{
+	return !queue_is_empty(&session->queue) || session->window.n_in_flight > 0;
+}
+
 bool
 rights_holds_messages(Session *session)
 {
-	if (access_get_epoch() == 0 || has_no_user(session) ||
-	    (queue_is_empty(&session->queue) && session->window.n_in_flight == 0))
+	if (access_get_epoch() == 0 || has_no_user(session) || !has_messages(session))
 		return false;
 	rights_update(session);
 	return rights_reads_nothing(session, false);
@@ -249,6 +254,19 @@ rights_update_hold(Session *session)
 		pump_later(session);
 }
 
+/* Whether messages of withdrawn subscriptions are still there, because no other subscription delivers. */
+static bool
+keeps_withdrawn(Session *session)
+{
+	const Consent *consent = session->rare->consent;
+
+	if (!consent_has(consent, CONSENT_WITHDRAWN) || !has_messages(session))
+		return false;
+	return consent->n[CONSENT_WITHDRAWN] + consent->n[CONSENT_SUSPENDED] ==
+	               session_count_filters(session) ||
+	       rights_reads_nothing(session, false);
+}
+
 ConsentState
 rights_settle(Session *session, const char *filter, VmqRuling ruling)
 {
@@ -256,6 +274,12 @@ rights_settle(Session *session, const char *filter, VmqRuling ruling)
 
 	if (was == CONSENT_GRANTED && ruling == VMQ_RULING_ALLOW)
 		return was;
+
+	/* The service may grant the other subscriptions again, too, so their messages wait for its answer. */
+	if (was >= CONSENT_SUSPENDED && ruling == VMQ_RULING_ALLOW && keeps_withdrawn(session)) {
+		consent_lower_to(session->rare->consent, CONSENT_SUSPENDED);
+		rights_doubt(session);
+	}
 
 	ConsentState next =
 		consent_note(rights_need_consent(session), filter, ruling, vmq_now_ms());

@@ -89,11 +89,6 @@ rights_settle_recheck(Session *session, const char *filter, VmqRuling ruling)
 {
 	bool was_withdrawn = consent_get(session->rare->consent, filter) == CONSENT_WITHDRAWN;
 
-	/* The service may grant the other subscriptions again, too, so their messages wait for its answer. */
-	if (was_withdrawn && ruling == VMQ_RULING_ALLOW && rights_holds_messages(session)) {
-		consent_lower_to(session->rare->consent, CONSENT_SUSPENDED);
-		rights_doubt(session);
-	}
 	if (session->rights.state == RIGHTS_REVOKED || !session_has_filter(session, filter) ||
 	    rights_settle(session, filter, ruling) != CONSENT_WITHDRAWN || was_withdrawn)
 		return false;

@@ -136,6 +136,31 @@ def a_confirmed_no_for_all_subscriptions_costs_no_queued_message():
         assert count_losses(broker) == (0, 1)
 
 
+@test
+@within(120)
+def a_service_that_recovers_while_it_confirms_its_refusals_costs_no_queued_message():
+    with started("vibemq") as broker:
+        leave_jobs(broker, *JOBS)
+        left = [NO] * (len(JOBS) + 2)
+        broker.decide = lambda members: left.pop() if left and members.get("action") == "subscribe" else None
+        read_jobs(resume(broker, "ann", 1, keep_alive=0))
+        assert not left and count_losses(broker) == (0, 0)
+
+
+@test
+@within(120)
+def to_subscribe_again_after_the_service_has_recovered_costs_no_queued_message():
+    with started("vibemq") as broker:
+        leave_jobs(broker, *JOBS)
+        broker.decide = lambda members: NO if members.get("action") == "subscribe" else None
+        ann = resume(broker, "ann", 1, keep_alive=0)
+        wait_until(lambda: "already queued wait" in str(ask(broker, "why", topic="a/0", to="ann")), 30)
+        broker.decide = lambda _: None
+        ann.subscribed(JOBS[0], qos=1)
+        read_jobs(ann)
+        assert count_losses(broker) == (0, 0)
+
+
 # -- a bare 404
 
 @test
