@@ -17,6 +17,9 @@ VMQ_EXPORT void vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(vo
  */
 VMQ_EXPORT void vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address);
 
+/* Stops listening at all addresses but the first. */
+VMQ_EXPORT void vmq_acceptor_remove_added(VmqAcceptor *acceptor);
+
 /*
  * For how long a TCP connection has carried no data in either direction, which includes its time in
  * the backlog. 0 while bytes wait to be read or sent.

@@ -80,20 +80,46 @@ gossip_peer_address(Cluster *cluster)
 	vmq_info("cluster", "node %s, peers reach it at %s", cluster->node_id, text);
 }
 
+/* Whether this node has had a link to a peer for join_timeout, but no peer has ever dialled it. */
+static bool
+is_unreached(Cluster *cluster)
+{
+	bool is_overdue = false;
+
+	FOR_EACH_PEER (peer, cluster) {
+		cluster->was_dialled |= peer_get_accepted(peer) != NULL;
+		is_overdue |= peer_get_dialled(peer) != NULL &&
+		              dialler_get_uptime_ms(peer->dialler) >= cluster->join_timeout_ms;
+	}
+	return is_overdue && !cluster->was_dialled;
+}
+
 /* `heard` is the source of gossip that was just accepted, or NULL. */
 static void
 update_addresses(Cluster *cluster, const NodeAddress *heard)
 {
-	if (own_address_update(&cluster->gossip_address, cluster->names, heard) &&
+	bool unreached = cluster->names != NULL && is_unreached(cluster);
+
+	if (own_address_update(&cluster->gossip_address, cluster->names, heard, unreached) &&
 	    cluster->gossip != NULL)
 		gossip_set_address(cluster->gossip, &cluster->gossip_address.address);
-	if (own_address_update(&cluster->peer_address, cluster->names, heard) &&
+	if (own_address_update(&cluster->peer_address, cluster->names, heard, unreached) &&
 	    cluster->gossip != NULL)
 		gossip_peer_address(cluster);
-	if (own_address_begin_ipv6(&cluster->gossip_address))
-		udp_add_ipv6(cluster->udp);
-	if (own_address_begin_ipv6(&cluster->peer_address))
+}
+
+/* Opens or closes the ports of IPv6, as the addresses need them. */
+static void
+update_ports(Cluster *cluster)
+{
+	if (own_address_update_ipv6(&cluster->gossip_address))
+		udp_set_ipv6(cluster->udp, cluster->gossip_address.adds_ipv6);
+	if (!own_address_update_ipv6(&cluster->peer_address))
+		return;
+	if (cluster->peer_address.adds_ipv6)
 		vmq_acceptor_add_address(cluster->acceptor, "[::]:0");
+	else
+		vmq_acceptor_remove_added(cluster->acceptor);
 }
 
 /* ---- gossip's events ---- */
@@ -410,6 +436,7 @@ on_gossip_timer(void *data)
 	}
 	if (own_address_is_lost(&cluster->peer_address))
 		seeds_hurry(cluster->seeds); /* on_seeds() chooses the next one */
+	update_ports(cluster);
 	gossip_tick(cluster->gossip, now_ms);
 	if (cluster->member != NULL)
 		member_note_gossip(cluster->member, NULL);
@@ -553,6 +580,7 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 	if (cluster->gossip_address.is_chosen || cluster->peer_address.is_chosen)
 		cluster->names = known_names_new(seeds);
 	update_addresses(cluster, NULL);
+	update_ports(cluster);
 
 	start_gossip(cluster, conf);
 	if (cluster->has_map && !become_member(cluster, conf, seeds, error))

@@ -322,6 +322,12 @@ vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address)
 		acceptor_warn_of_further(error, acceptor->address);
 }
 
+void
+vmq_acceptor_remove_added(VmqAcceptor *acceptor)
+{
+	g_clear_pointer(&acceptor->next, vmq_acceptor_free);
+}
+
 VmqAcceptor *
 vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GError **error)
 {

@@ -103,7 +103,7 @@ def expect_one_broker(nodes, network=IPV4):
     await_mesh(nodes)
     for reader, writer in zip(nodes, nodes[1:] + nodes):
         assert reader.advertised()[-1] == network % reader.i, reader.log()
-        assert len(reader.sh("ss -6Hlntu").splitlines()) == (2 if network == IPV6 else 0)
+        wait_until(lambda: len(reader.sh("ss -6Hlntu").splitlines()) == (2 if network == IPV6 else 0), 30, "its ports")
         client = reader.client("")
         client.subscribed(reader.name)
         await_interest(writer.client(""), reader.name, b"open")
@@ -166,6 +166,33 @@ def a_node_does_not_advertise_the_network_of_a_proxy(machines):
     nodes = machines(1, own=[PROXY % 1, IPV4 % 1], seeds=SEEDS[:1]) + machines(2, 3, seeds=SEEDS[:1])
     nodes[0].sh("ip link add proxy up type bridge; ip address add %s/24 dev proxy" % (PROXY % 1))
     expect_one_broker(nodes)
+
+
+@test
+@within(120)
+def a_node_gives_up_the_address_of_its_own_name_if_nobody_reaches_that(machines):
+    nodes = machines(1, own=[PROXY % 1]) + machines(2, 3)
+    nodes[0].sh("ip link add public up type bridge; ip address add %s/24 dev public" % (PROXY % 1))
+    expect_one_broker(nodes)
+
+
+@test
+@within(120)
+def a_node_whose_ipv4_is_late_returns_to_it(machines):
+    nodes = machines(1, networks=[IPV6]) + machines(2, 3, networks=[IPV6, IPV4])
+    late = nodes[0]
+    late.resolve([IPV6, IPV4])
+    late.spawn()
+    wait_until(lambda: late.advertised() == [IPV6 % 1], 60, late.log)
+    late.sh("ip address add %s/24 dev eth0" % (IPV4 % 1))
+    expect_one_broker(nodes)
+
+
+@test
+def an_advertised_name_that_gives_a_loopback_address_causes_a_warning(machines):
+    node, = machines(1, own=DEBIAN, seeds=[], peer_advertise_addr="node1:7947")
+    await_whole([node.spawn()])
+    assert node.logged('warn .*peer_advertise_addr: "node1:7947" gives a loopback address'), node.log()
 
 
 @test

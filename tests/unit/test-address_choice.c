@@ -39,6 +39,8 @@ static const struct {
 	{"the only own address stays", DEFAULT, {
 		"seed=10.9.0.1 seed=10.0.0.2<10.0.0.1 host=127.0.1.1 heard=10.0.0.2<10.0.0.1 10.9.0.1"}},
 	{"so does that of the host name", DEFAULT, {"lost host=192.0.2.1 heard=10.0.0.2<10.0.0.1 192.0.2.1"}},
+	{"but not if nobody dials it", DEFAULT, {
+		"seed=10.9.0.1 10.9.0.1", "unreached seed=10.9.0.1 heard=10.0.0.2<10.0.0.1 10.0.0.1", "seed=10.9.0.1 10.0.0.1"}},
 	{"a seed is better than the host name", DEFAULT, {"seed=10.0.0.2<10.0.0.1 host=10.9.0.1 10.0.0.1"}},
 	{"the first seed is in another network, and late", DEFAULT, {
 		"seed=10.9.0.2<10.9.0.1 seed=10.0.0.3<10.0.0.1 10.9.0.1",
@@ -61,6 +63,15 @@ static const struct {
 		"awaits seed=127.0.1.1<127.0.0.1 host=127.0.1.1 ::1",
 		"awaits seed=127.0.1.1<127.0.0.1 host=127.0.1.1 ::1",
 		"awaits seed=127.0.1.1<127.0.0.1 host=127.0.1.1 heard=fd00::2<fd00::1 fd00::1"}},
+	{"only the own name has IPv4", DEFAULT, {"seed=10.0.0.1 10.0.0.1", "seed=10.0.0.1 seed=fd00::2<fd00::1 fd00::1"}},
+	{"IPv4 is late", DEFAULT, {
+		"seed=fd00::2<fd00::1 seed=10.0.0.2< heard=fd00::2<fd00::1 fd00::1",
+		"seed=fd00::2<fd00::1 seed=10.0.0.2<10.0.0.1 fd00::1",
+		"seed=fd00::2<fd00::1 seed=10.0.0.2<10.0.0.1 heard=10.0.0.2<10.0.0.1 10.0.0.1",
+		"seed=fd00::2<fd00::1 seed=10.0.0.2<10.0.0.1 heard=fd00::2<fd00::1 10.0.0.1"}},
+	{"IPv4 is late at the only seed", DEFAULT, {"awaits seed=10.0.0.1< host=10.0.0.1 10.0.0.1"}},
+	{"the own name has IPv6, but the others use IPv4", DEFAULT, {
+		"seed=fd00::1 fd00::1", "seed=fd00::1 heard=10.0.0.2<10.0.0.1 10.0.0.1", "seed=fd00::1 10.0.0.1"}},
 	{"IPv6 is not set up yet", DEFAULT, {"seed=fd00::2<fe80::1 127.0.0.1"}},
 	{"a written 0.0.0.0", LISTENS_AT_IPV4, {"awaits seed=fd00::2<fd00::1 127.0.0.1"}},
 	{"a written [::]", LISTENS_AT_BOTH, {
@@ -105,6 +116,7 @@ START_TEST(a_node_chooses_an_address_at_which_others_reach_it)
 
 			around.is_lost = g_str_equal(words[0], "lost");
 			around.awaits_ipv6 = g_str_equal(words[0], "awaits");
+			around.is_unreached = g_str_equal(words[0], "unreached");
 			around.n_routes = 0;
 			for (char **word = words; *word != NULL; word++)
 				if (strchr(*word, '=') != NULL)
@@ -113,8 +125,6 @@ START_TEST(a_node_chooses_an_address_at_which_others_reach_it)
 			node_address_format(&around.current.address, text);
 			ck_assert_msg(node_address_equal(&around.current.address, &right),
 			              "%s: %s for \"%s\"", rows[i].name, text, *step);
-			if (right.ip_version == 6)
-				around.listening = LISTENS_AT_BOTH;
 		}
 	}
 }

@@ -2,9 +2,9 @@
 /* address_choice.c - chooses the address that a node advertises if it listens at a wildcard */
 #include "gossip/address_choice.h"
 
-#define FOR_EACH_ROUTE(route, around)               \
-	for (const Route *route = (around)->routes; \
-	     route != (around)->routes + (around)->n_routes; route++)
+#define FOR_EACH_ROUTE(route, around)                 \
+	for (const Route *(route) = (around)->routes; \
+	     (route) != (around)->routes + (around)->n_routes; (route)++)
 
 /* Returns whether another machine could use the address. A link-local one would need its interface. */
 static bool
@@ -22,22 +22,37 @@ leaves_machine(const Route *route)
 	return is_external(&route->from) && !node_address_equal(&route->to, &route->from);
 }
 
+/*
+ * Returns how well this IP version leads to the seeds: 2 if to another machine, 1 if only to this one, or 0.
+ * Without seeds the host name counts. With `trusts_names`, an address counts even if it has no route now.
+ */
+static unsigned
+rate_ip_version(const Surroundings *around, uint8_t version, bool trusts_names)
+{
+	unsigned rate = 0;
+
+	FOR_EACH_ROUTE (route, around)
+		if (route->kind == around->routes->kind && route->to.ip_version == version &&
+		    is_external(trusts_names ? &route->to : &route->from))
+			rate = MAX(rate, node_address_equal(&route->to, &route->from) ? 1u : 2u);
+	return rate;
+}
+
 /* Returns whether IPv6 is the only way to other nodes. A short loss of IPv4 must open no port. */
 static bool
 needs_ipv6(const Surroundings *around)
 {
-	bool has_route = false;
+	const AddressChoice *current = &around->current;
 
-	FOR_EACH_ROUTE (route, around) {
-		if (route->kind == ROUTE_TO_HOST_NAME && around->routes->kind == ROUTE_TO_SEED)
-			continue;
-		if (route->to.ip_version == 6)
-			has_route |= is_external(&route->from);
-		else if (is_external(around->current.evidence == EVIDENCE_NONE ? &route->from
-		                                                               : &route->to))
+	FOR_EACH_ROUTE (route, around)
+		if (route->kind == ROUTE_TO_HEARD_NODE && route->to.ip_version == 4 &&
+		    leaves_machine(route))
 			return false;
-	}
-	return has_route || around->awaits_ipv6;
+	if (current->address.ip_version == 6 || current->evidence >= EVIDENCE_HEARD_NODE)
+		return current->address.ip_version == 6;
+	return rate_ip_version(around, 6, false) >
+	               rate_ip_version(around, 4, current->evidence != EVIDENCE_NONE) ||
+	       (around->awaits_ipv6 && rate_ip_version(around, 4, true) == 0);
 }
 
 static uint8_t
@@ -98,7 +113,13 @@ address_choose(const Surroundings *around)
 	Evidence           to_beat = around->is_lost ? EVIDENCE_NONE : best.evidence;
 	bool               is_first = true;
 
-	if (own != NULL && to_beat <= EVIDENCE_OWN_NAME)
+	/* Only gossip causes this, and the choice must record that, or the node would go back to IPv6. */
+	bool returns_to_ipv4 = version == 4 && best.address.ip_version == 6;
+
+	if (around->listening != LISTENS_AT_BOTH && version != best.address.ip_version)
+		to_beat = EVIDENCE_NONE;
+	if (own != NULL && to_beat <= EVIDENCE_OWN_NAME && !around->is_unreached &&
+	    !returns_to_ipv4)
 		return (AddressChoice){*own, EVIDENCE_OWN_NAME};
 	FOR_EACH_ROUTE (route, around) {
 		if (route->from.ip_version != version)

@@ -45,6 +45,7 @@ typedef struct {
 	Listening     listening;
 	AddressChoice current; /* At the start, this is 127.0.0.1 without evidence. */
 	bool          is_lost; /* The machine does not have the current address any more. */
+	bool is_unreached;     /* The node has dialled a peer a while ago, but none dials back. */
 
 	/* The only seed is the node's own name, and the machine has only IPv6. */
 	bool awaits_ipv6;

@@ -5,6 +5,8 @@
 #include "gossip/seeds.h"
 #include "gossip/udp.h"
 
+#include <vibemq/log.h>
+
 #include <string.h>
 
 struct KnownNames {
@@ -130,6 +132,12 @@ own_address_init(OwnAddress *own, const VmqConf *conf, const char *key, const ch
 			own->address = g_array_index(found, NodeAddress, i);
 	if (own->address.port == 0)
 		own->address.port = bound.port;
+	if (node_address_is_loopback(&own->address) &&
+	    g_str_has_prefix(configured, g_get_host_name()))
+		vmq_warn("cluster",
+		         "%s: \"%s\" gives a loopback address here, so other machines cannot reach "
+		         "this node: write its numeric address, or remove the option",
+		         advertise_key, configured);
 	return true;
 }
 
@@ -145,15 +153,18 @@ own_address_is_lost(const OwnAddress *own)
 }
 
 bool
-own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard)
+own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard,
+                   bool is_unreached)
 {
-	if (!own->is_chosen || (heard != NULL && own->evidence == EVIDENCE_FIRST_SEED))
+	if (!own->is_chosen ||
+	    (heard != NULL && own->evidence == EVIDENCE_FIRST_SEED && !own->adds_ipv6))
 		return false;
 
 	g_autofree Route *routes = g_new(Route, names->seeds->len + names->host->len + 1);
 	Surroundings      around = {.listening = own->listening,
 	                            .current = {own->address, own->evidence},
 	                            .is_lost = own_address_is_lost(own),
+	                            .is_unreached = is_unreached,
 	                            .awaits_ipv6 = names->awaits_ipv6,
 	                            .routes = routes};
 
@@ -175,12 +186,13 @@ own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *
 }
 
 bool
-own_address_begin_ipv6(OwnAddress *own)
+own_address_update_ipv6(OwnAddress *own)
 {
-	if (own->address.ip_version != 6 || own->listening != LISTENS_AT_IPV6_IF_NEEDED)
-		return false;
-	own->listening = LISTENS_AT_BOTH;
-	return true;
+	bool added = own->adds_ipv6;
+
+	own->adds_ipv6 =
+		own->address.ip_version == 6 && own->listening == LISTENS_AT_IPV6_IF_NEEDED;
+	return own->adds_ipv6 != added;
 }
 
 bool

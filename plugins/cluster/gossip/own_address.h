@@ -18,6 +18,7 @@ typedef struct {
 	bool is_chosen; /* neither configured nor bound, so it is checked again now and then */
 	Evidence  evidence;
 	Listening listening;
+	bool      adds_ipv6; /* the node listens at [::] beside 0.0.0.0 */
 } OwnAddress;
 
 /* The addresses that the seeds and the host name have. */
@@ -46,12 +47,13 @@ bool own_address_is_lost(const OwnAddress *own);
 
 /*
  * Chooses the address again, and returns whether it has changed. `heard` is the source of gossip that
- * was just accepted, or NULL.
+ * was just accepted, or NULL. `is_unreached` is as in Surroundings.
  */
-bool own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard);
+bool own_address_update(OwnAddress *own, const KnownNames *names, const NodeAddress *heard,
+                        bool is_unreached);
 
-/* Returns true once, when the caller has to listen at [::], too. */
-bool own_address_begin_ipv6(OwnAddress *own);
+/* Updates `adds_ipv6`, and returns whether it has changed. */
+bool own_address_update_ipv6(OwnAddress *own);
 
 /* Resolves as many names as the first choice needs, and blocks meanwhile. */
 KnownNames *known_names_new(char *const *seeds);

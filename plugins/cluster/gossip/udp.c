@@ -25,7 +25,7 @@ struct Udp {
 	VmqWatch *watch;
 	UdpFunc   on_datagram;
 	void     *data;
-	Udp      *ipv6; /* from udp_add_ipv6(), or NULL */
+	Udp      *ipv6; /* from udp_set_ipv6(), or NULL */
 	uint8_t   buffer[DATAGRAM_MAX_BYTES + 1];
 };
 
@@ -150,13 +150,14 @@ udp_new(const char *text, UdpFunc on_datagram, void *data, GError **error)
 }
 
 void
-udp_add_ipv6(Udp *udp)
+udp_set_ipv6(Udp *udp, bool is_open)
 {
 	g_autofree char *text = g_strdup_printf("[::]:%u", udp_get_address(udp).port);
 	g_autoptr(GError) error = NULL;
 
-	udp->ipv6 = listen_at(text, true, udp->on_datagram, udp->data, &error);
-	if (udp->ipv6 == NULL)
+	udp_free(udp->ipv6);
+	udp->ipv6 = is_open ? listen_at(text, true, udp->on_datagram, udp->data, &error) : NULL;
+	if (error != NULL)
 		vmq_warn("cluster", "%s; no node reaches this one by IPv6 until it is restarted",
 		         error->message);
 }

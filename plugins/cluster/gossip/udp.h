@@ -19,8 +19,8 @@ typedef void (*UdpFunc)(VmqBytes datagram, const NodeAddress *from, void *data);
 Udp *udp_new(const char *address, UdpFunc on_datagram, void *data, GError **error);
 void udp_free(Udp *udp); /* accepts NULL */
 
-/* Adds [::] to a socket at 0.0.0.0, once. A failure causes a warning. */
-void udp_add_ipv6(Udp *udp);
+/* Opens or closes [::] beside a socket at 0.0.0.0; not in a UdpFunc. A failure causes a warning. */
+void udp_set_ipv6(Udp *udp, bool is_open);
 
 void        udp_send(Udp *udp, VmqBytes datagram, const NodeAddress *to);
 NodeAddress udp_get_address(const Udp *udp); /* as bound, with the port that the system chose */

@@ -183,6 +183,7 @@ struct Cluster {
 	VmqAcceptor *acceptor;
 	OwnAddress   gossip_address, peer_address;
 	KnownNames      *names;         /* NULL: neither address is chosen */
+	bool             was_dialled;   /* a peer has reached the chosen address */
 	GHashTable  *peers;         /* key -> Peer */
 	unsigned     n_unannounced; /* nodes accepted before gossip told of them, ever */
 	GPtrArray   *pending_links; /* accepted links whose handshake is not finished */
