@@ -15,6 +15,7 @@ EXTRA_DIST += include/internal/bucket.h include/internal/damage.h include/intern
 EXTRA_DIST += include/internal/journal_identity.h include/internal/scrub_pause.h
 EXTRA_DIST += include/internal/json_tree.h include/internal/survey.h include/internal/timeline.h
 EXTRA_DIST += include/internal/certificates.h include/internal/replicas.h
+EXTRA_DIST += include/internal/bounds.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
 EXTRA_DIST += include/internal/mount_point.h include/internal/operators.h include/internal/rights_service.h
 EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h

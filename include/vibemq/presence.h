@@ -22,7 +22,10 @@ G_BEGIN_DECLS
 /* The connection that has left this will. Empty: it is not known, or the message is no will. */
 VMQ_EXPORT VmqBytes vmq_msg_get_connection(const VmqMsg *msg);
 
-/* As vmq_msg_new(), for a copy of `original`: that of a will is a will of the same connection. */
+/*
+ * As vmq_msg_new(), for a copy of `original`: that of a will is a will of the same connection. A copy
+ * for a shared group keeps its place in the order of that group.
+ */
 VMQ_EXPORT VmqMsg *vmq_msg_new_copy(const VmqDraft *draft, const VmqMsg *original);
 
 /* Drafts with `is_will` on this worker are of this connection, until a call with an empty one. */

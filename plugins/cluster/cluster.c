@@ -624,6 +624,7 @@ cluster_exit(void *data)
 	lender_stop();
 	confirm_free(cluster->confirm);
 	interest_free(cluster->interest);
+	vmq_group_watch_bounds(NULL, NULL);
 	groups_free(cluster->groups);
 	coordinator_close(cluster->store);
 	member_free(cluster->member);
@@ -670,6 +671,8 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	cluster->interest = interest_new(cluster->host);
 	cluster->confirm = confirm_new(cluster);
 	cluster->groups = groups_new(cluster, subscribers_tell_group, peers_have_told_members);
+	if (!is_stand_in) /* members have waited for its node already */
+		vmq_group_watch_bounds(peers_take_bounds, cluster);
 	if (!protect(cluster, conf, error) ||
 	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
 		return false;

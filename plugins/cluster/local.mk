@@ -47,6 +47,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/ownership/peer_presence.c plugins/cluster/ownership/peer_presence.h \
 	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
 	plugins/cluster/relay/entry.h \
+	plugins/cluster/relay/bounds.c plugins/cluster/relay/bounds.h \
 	plugins/cluster/relay/credit.c plugins/cluster/relay/credit.h \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
 	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \

@@ -2,6 +2,7 @@
 /* resend.c - gives the dead letters that are due back to their export or group */
 #include "control/resend.h"
 
+#include "base/clock.h"
 #include "control/groups.h"
 #include "core/deliver.h"
 #include "core/tap.h"
@@ -137,6 +138,7 @@ send_letter(const char *owner, const VmqMsg *kept)
 	                  .properties = letter.properties,
 	                  .expiry_s = VMQ_NO_EXPIRY,
 	                  .qos = kept->qos,
+	                  .stamp = is_job ? clock_stamp_new() : 0,
 	                  .group = is_job ? owner : NULL,
 	                  .publisher.worker = vmq_worker_here()};
 	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);

@@ -113,6 +113,8 @@
 	        "New messages that matched a subscription, but that its client was not allowed to read") \
 	COUNTER(jobs_postponed, "vibemq_group_jobs_postponed_total", \
 	        "Times that a job of a shared group had to wait, because it had come back several times") \
+	COUNTER(order_waived, "vibemq_group_order_waived_total", \
+	        "Times that a keyed group stopped waiting for the older jobs of other nodes") \
 	COUNTER(jobs_given_up, "vibemq_group_dead_letters_total", \
 	        "Jobs that became dead letters after the max_deliveries of their shared group") \
 	COUNTER(ack_timeouts, "vibemq_group_ack_timeouts_total", \

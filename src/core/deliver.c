@@ -14,6 +14,11 @@
 
 void (*deliver_to_group_queue)(VmqMsg *msg, VmqAddr group_queue, const VmqGrant *grant, Way way);
 
+typedef struct {
+	VmqInvokeFunc func, drop;
+	void         *data;
+} Call;
+
 /* The messages of one turn for one other worker. */
 typedef struct {
 	Mail     mail;
@@ -22,6 +27,7 @@ typedef struct {
 	uint64_t bytes; /* of the entries, and of the messages that they refer to */
 	uint64_t room;  /* the bytes that can be added before publishers may be throttled */
 	uint64_t presence; /* presence_position() when it was sent */
+	GArray  *calls;    /* of Call, which follow the batch; NULL: none */
 } Batch;
 
 static _Thread_local Batch   *batches[WORKER_MAX]; /* of this turn, by receiving worker */
@@ -152,10 +158,32 @@ send_batches(TurnTask *task)
 
 		if (batch == NULL)
 			continue;
+
+		g_autoptr(GArray) calls = batch->calls;
+
 		batch->presence = presence_position();
 		backlog_sent(i, batch->bytes);
 		worker_post(i, &batch->mail);
+		for (guint j = 0; calls != NULL && j < calls->len; j++) {
+			const Call *call = &g_array_index(calls, Call, j);
+
+			vmq_invoke(i, call->func, call->data, call->drop);
+		}
 	}
+}
+
+void
+deliver_invoke(unsigned worker, VmqInvokeFunc func, void *data, VmqInvokeFunc drop)
+{
+	Batch *batch = batches[worker];
+
+	if (batch == NULL) {
+		vmq_invoke(worker, func, data, drop);
+		return;
+	}
+	if (batch->calls == NULL)
+		batch->calls = g_array_new(FALSE, FALSE, sizeof(Call));
+	g_array_append_vals(batch->calls, &(Call){func, drop, data}, 1);
 }
 
 static void

@@ -75,8 +75,9 @@ durable_describe(const VmqMsg *msg, Record *record)
 
 	*record = (Record){.type = RECORD_MESSAGE};
 	record->qos = msg->qos;
-	record->flags = (msg->retain ? RECORD_RETAIN : 0) |
-	                (uint64_t) msg->publisher.worker * RECORD_WORKER;
+	record->flags =
+		(msg->retain ? RECORD_RETAIN | (msg->is_stamped_job ? RECORD_SHARED : 0) : 0) |
+		(uint64_t) msg->publisher.worker * RECORD_WORKER;
 	record->stamp = msg->stamp;
 	record->id = msg->sender;
 	record->topic = msg_topic(msg);
@@ -558,6 +559,7 @@ durable_make(uint64_t name, const Record *record)
 
 	vmq_presence_set_connection((VmqBytes){0});
 	msg->name = name;
+	msg->is_stamped_job = (record->flags & RECORD_SHARED) != 0;
 	msg->sender = record->id & VMQ_MAX_SENDER;
 	if (record->time_ms != 0)
 		msg->expires_ms =

@@ -184,7 +184,7 @@ measure_trailer(const VmqDraft *draft, bool is_timed, Trailer *trailer)
 static void
 put_trailer(VmqMsg *msg, uint8_t *at, const VmqDraft *draft, const Trailer *trailer)
 {
-	msg->source_size = (uint32_t) trailer->source_size & INT32_MAX >> 11;
+	msg->source_size = (uint32_t) trailer->source_size & INT32_MAX >> 12;
 	msg->origin_size = (uint16_t) trailer->origin_size;
 	msg->has_group = trailer->group_size > 0;
 	msg->has_connection = trailer->has_connection;
@@ -198,6 +198,7 @@ put_trailer(VmqMsg *msg, uint8_t *at, const VmqDraft *draft, const Trailer *trai
 	if (trailer->is_timed)
 		memcpy(at, &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
 	if (trailer->group_size > 0) {
+		msg->is_stamped_job = draft->retain && draft->stamp != 0 && *draft->group != '\0';
 		*at = draft->n_refusals;
 		memcpy(at + 1, draft->group, trailer->group_size - 1);
 	}
@@ -284,6 +285,8 @@ vmq_msg_new_copy(const VmqDraft *draft, const VmqMsg *original)
 	VmqDraft       copy = *draft;
 
 	copy.is_will = original->is_will;
+	if (copy.group != NULL && *copy.group != '\0' && copy.stamp == 0)
+		copy.stamp = msg_job_stamp(original);
 	vmq_presence_set_connection(vmq_msg_get_connection(original));
 
 	VmqMsg *msg = vmq_msg_new(&copy);

@@ -31,11 +31,12 @@ struct VmqMsg {
 	uint16_t topic_size;
 	uint16_t origin_size; /* with its NUL; 0: this node */
 	uint32_t properties_size, payload_size;
-	uint32_t source_size : 20;    /* of what is known of the publisher, with NULs; 0: nothing */
+	uint32_t source_size : 19;    /* of what is known of the publisher, with NULs; 0: nothing */
 	uint32_t source_had_data : 1; /* VmqClient.data */
 	uint32_t has_group       : 1; /* see msg_group() */
 	uint32_t is_will         : 1;
 	uint32_t is_timed        : 1; /* see msg_made_ns() */
+	uint32_t is_stamped_job  : 1; /* see msg_job_stamp() */
 	_Atomic bool has_returned;    /* returns.h may know it */
 	int64_t  expires_ms;  /* monotonic; 0: never */
 	VmqStamp stamp;
@@ -72,6 +73,16 @@ topic_is_sys(VmqBytes topic)
 {
 	return topic.size >= 4 && memcmp(topic.data, "$SYS", 4) == 0 &&
 	       (topic.size == 4 || topic.data[4] == '/');
+}
+
+/*
+ * Returns the stamp by which the queues of a keyed group are merged, or 0 if the message has none. The stamp of a
+ * retained message orders only its topic, and a will has that of its CONNECT. So groups get a copy with a new one.
+ */
+static inline VmqStamp
+msg_job_stamp(const VmqMsg *msg)
+{
+	return !msg->retain || msg->is_stamped_job ? msg->stamp : 0;
 }
 
 static inline VmqBytes

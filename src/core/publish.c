@@ -11,6 +11,7 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "core/retained.h"
+#include "core/sink.h"
 #include "core/tap.h"
 #include "core/trace.h"
 #include "core/traffic.h"
@@ -141,6 +142,29 @@ deliver(VmqMsg *msg, const Matches *matches)
 	return VMQ_REASON_SUCCESS;
 }
 
+/* Gives the jobs of keyed groups their stamp: see msg_job_stamp(). */
+static VmqReason
+deliver_with_jobs(VmqMsg *msg, const Matches *matches)
+{
+	if (matches->need_stamp && !msg->retain)
+		msg->stamp = clock_stamp_new();
+	if (!matches->need_stamp || !msg->retain)
+		return deliver(msg, matches);
+
+	g_autoptr(VmqMsg) job = sink_copy_for_group(msg, NULL);
+	Matches plain = *matches, shared = *matches;
+
+	job->name = 0;
+	job->stamp = clock_stamp_new();
+	job->is_stamped_job = true;
+	while (plain.n > 0 && plain.items[plain.n - 1].flags & MATCH_SHARED)
+		plain.n--;
+	shared.items += plain.n;
+	shared.n -= plain.n;
+	deliver(msg, &plain);
+	return deliver(job, &shared);
+}
+
 static VmqReason
 route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 {
@@ -152,7 +176,7 @@ route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 	Job job = deliver_describe(msg, JOB_NEW);
 
 	if (found != NULL)
-		return deliver(msg, route_cache_assign(core.router, found, flags, &job));
+		return deliver_with_jobs(msg, route_cache_assign(core.router, found, flags, &job));
 
 	/*
 	 * A sink publishes in its deliver(). The last result of the cache is still in use there, so
@@ -163,7 +187,7 @@ route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 	router_match(core.router, topic, flags, &matches);
 	dispatch_assign(core.router, flags, &job, &matches);
 
-	VmqReason reason = deliver(msg, &matches);
+	VmqReason reason = deliver_with_jobs(msg, &matches);
 
 	matches_free(&matches);
 	return reason;
@@ -335,7 +359,7 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 		return VMQ_REASON_IMPLEMENTATION_SPECIFIC;
 	if (!is_new)
 		clock_stamp_seen(draft.stamp);
-	else if (draft.retain)
+	else if (draft.retain && (draft.group == NULL || *draft.group == '\0'))
 		draft.stamp = clock_stamp_new();
 
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));

@@ -12,8 +12,13 @@ typedef struct {
 	GList    link;
 } OwnJobs;
 
+typedef struct {
+	GList    link; /* in own->jobs */
+	OwnJobs *own;
+} IndexedJob;
+
 struct KeyIndex {
-	GSequence  *jobs;   /* the OwnJobs of each, in the order of the queue */
+	GSequence  *jobs;   /* of IndexedJob, in the order of the queue */
 	GHashTable *by_key; /* a set of OwnJobs */
 	GQueue      owners; /* the same */
 	GList      *visited;
@@ -25,7 +30,7 @@ key_index_new(void)
 {
 	KeyIndex *keys = g_new0(KeyIndex, 1);
 
-	keys->jobs = g_sequence_new(NULL);
+	keys->jobs = g_sequence_new(g_free);
 	keys->by_key = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	return keys;
 }
@@ -45,8 +50,24 @@ find_own(const KeyIndex *keys, KeyOwner owner)
 	return g_hash_table_lookup(keys->by_key, &(uint64_t){match_key(owner.addr)});
 }
 
+/* Returns the link of the owner's last job before `at`, or NULL. */
+static GList *
+find_before(const OwnJobs *own, GSequenceIter *at)
+{
+	IndexedJob *job;
+
+	if (g_sequence_iter_is_end(at) || own->jobs.length == 0)
+		return own->jobs.tail;
+	if (g_sequence_iter_compare(own->jobs.head->data, at) >= 0)
+		return NULL;
+	do
+		job = g_sequence_get(at = g_sequence_iter_prev(at));
+	while (job->own != own);
+	return &job->link;
+}
+
 void
-key_index_append(KeyIndex *keys, KeyOwner owner)
+key_index_insert(KeyIndex *keys, uint64_t place, KeyOwner owner)
 {
 	OwnJobs *own = find_own(keys, owner);
 
@@ -57,21 +78,24 @@ key_index_append(KeyIndex *keys, KeyOwner owner)
 		g_queue_push_head_link(&keys->owners, &own->link);
 		keys->n_owners[owner.kind]++;
 	}
-	g_queue_push_tail(&own->jobs, g_sequence_append(keys->jobs, own));
+
+	GSequenceIter *at = g_sequence_get_iter_at_pos(keys->jobs, (int) place);
+	IndexedJob    *job = g_memdup2(&(IndexedJob){.own = own}, sizeof(IndexedJob));
+
+	g_queue_insert_after_link(&own->jobs, find_before(own, at), &job->link);
+	job->link.data = g_sequence_insert_before(at, job);
 }
 
 void
 key_index_remove(KeyIndex *keys, uint64_t place, uint64_t n)
 {
 	for (; n > 0 && place < key_index_count(keys); n--) {
-		GSequenceIter *job = g_sequence_get_iter_at_pos(keys->jobs, (int) place);
-		OwnJobs       *own = g_sequence_get(job);
+		IndexedJob *job =
+			g_sequence_get(g_sequence_get_iter_at_pos(keys->jobs, (int) place));
+		OwnJobs *own = job->own;
 
-		if (g_queue_peek_tail(&own->jobs) == job)
-			g_queue_pop_tail(&own->jobs);
-		else
-			g_queue_remove(&own->jobs, job);
-		g_sequence_remove(job);
+		g_queue_unlink(&own->jobs, &job->link);
+		g_sequence_remove(job->link.data);
 		if (own->jobs.length > 0)
 			continue;
 		if (keys->visited == &own->link)

@@ -16,7 +16,7 @@ typedef struct KeyIndex KeyIndex;
 KeyIndex *key_index_new(void);
 void      key_index_free(KeyIndex *keys);
 
-void key_index_append(KeyIndex *keys, KeyOwner owner);
+void key_index_insert(KeyIndex *keys, uint64_t place, KeyOwner owner);
 void key_index_remove(KeyIndex *keys, uint64_t place, uint64_t n); /* as far as it has them */
 
 uint64_t key_index_count(const KeyIndex *keys);

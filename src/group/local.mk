@@ -3,6 +3,8 @@ noinst_LTLIBRARIES += libgroup.la
 libgroup_la_SOURCES = \
 	src/group/former_members.c src/group/former_members.h \
 	src/group/key_index.c src/group/key_index.h \
+	src/group/merge.c src/group/merge.h \
+	src/group/ordering.c src/group/ordering.h \
 	src/group/retry.c src/group/retry.h \
 	src/group/scheduler.c src/group/scheduler.h \
 	src/group/selection.c src/group/selection.h

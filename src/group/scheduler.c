@@ -6,8 +6,9 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/returns.h"
-#include "group/selection.h"
+#include "group/ordering.h"
 #include "queue/cache.h"
+#include "queue/sorted.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>
@@ -40,7 +41,8 @@ struct GroupScheduler {
 	void (*on_due)(Queue *queue);
 
 	MemberSelection *selection;
-	uint32_t         n_counted;          /* the length of the queue that the router knows */
+	Ordering        *ordering;  /* NULL unless the group is keyed, and this is a cluster */
+	uint32_t         n_counted; /* the length of the queue that the router knows */
 	bool             reads_past_skipped; /* it counts in n_reading_past_skipped */
 
 	/* While no member may read the first job: when that is dropped; else 0. */
@@ -94,6 +96,7 @@ scheduler_copy_refused(const VmqMsg *msg, const char *filter)
 	                  .expiry_s = VMQ_NO_EXPIRY,
 	                  .qos = msg->qos,
 	                  .retain = msg->retain,
+	                  .stamp = msg_job_stamp(msg),
 	                  .group = filter,
 	                  .n_refusals =
 	                          (uint8_t) MIN(vmq_msg_get_refusals(msg) + 1, VMQ_MAX_REFUSALS),
@@ -129,6 +132,9 @@ send_job(GroupScheduler *self, uint64_t place, const Matches *matches)
 		is_refused ? scheduler_copy_refused(job.msg, self->filter) : vmq_msg_ref(job.msg);
 
 	remove_job(self, place);
+	if (self->ordering != NULL)
+		ordering_note_given(self->ordering, msg,
+		                    !(matches->items[0].flags & VMQ_GRANT_RELAY));
 	if (job.is_written && !is_refused) /* then its content is not written again */
 		durable_copy(msg);
 	deliver_send(msg, matches);
@@ -259,6 +265,19 @@ static void
 update_selection(GroupScheduler *self)
 {
 	selection_update(self->selection, queue_size_in_memory(self->queue).n);
+	if (core.node_id == NULL || !selection_is_keyed(self->selection))
+		g_clear_pointer(&self->ordering, ordering_free);
+	else if (self->ordering == NULL)
+		self->ordering =
+			ordering_new(self->queue, self->selection, self->group, self->filter);
+}
+
+static bool
+is_at_hand(const GroupScheduler *self, uint64_t place)
+{
+	return self->ordering != NULL && queue_is_sorted(self->queue)
+	               ? queue_is_at_hand(self->queue, place)
+	               : queue_peek(self->queue, place) != NULL;
 }
 
 bool
@@ -268,6 +287,8 @@ scheduler_run(GroupScheduler *self)
 	uint32_t n_before = get_length(self);
 
 	update_selection(self);
+	if (self->ordering != NULL)
+		ordering_begin_pass(self->ordering);
 	selection_begin_pass(self->selection);
 	update_presence(self);
 	for (bool goes_on = self->presence != MEMBERS_ARRIVING; goes_on;) {
@@ -280,7 +301,7 @@ scheduler_run(GroupScheduler *self)
 		if (place == SELECTION_BUSY || place >= get_length(self)) {
 			/* Each member is busy, or has skipped all jobs. */
 			goes_on = review_first_job(self);
-		} else if (queue_peek(self->queue, place) != NULL) {
+		} else if (is_at_hand(self, place)) {
 			offer_job(self, place, &matches);
 		} else {
 			read_segment(self, place);
@@ -293,6 +314,8 @@ scheduler_run(GroupScheduler *self)
 	if (!queue_has_segments(self->queue))
 		set_reads_past_skipped(self, false);
 	report_length(self, get_length(self));
+	if (self->ordering != NULL)
+		ordering_end_pass(self->ordering, self->presence != MEMBERS_ARRIVING);
 	return get_length(self) < n_before;
 }
 
@@ -320,6 +343,13 @@ scheduler_note_loss(GroupScheduler *self, const QueueLoss *loss)
 }
 
 void
+scheduler_note_insertion(GroupScheduler *self, uint64_t place, VmqMsg *msg)
+{
+	selection_note_insertion(self->selection, place, msg);
+	ordering_note_insertion(self->ordering);
+}
+
+void
 scheduler_add_returned(GroupScheduler *self, Delivery job)
 {
 	Returns returns = returns_get(job.msg, self->group);
@@ -340,7 +370,8 @@ scheduler_add_returned(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved(GroupScheduler *self, Delivery job)
 {
-	if (job.is_ahead && scheduler_is_keyed(self)) {
+	if (job.is_ahead && scheduler_is_keyed(self) &&
+	    !(queue_is_sorted(self->queue) && msg_job_stamp(job.msg) != 0)) {
 		job.is_ahead = false; /* it precedes only the segments that are still to come */
 		queue_add(self->queue, job, QUEUE_BACK);
 		queue_pin_tail(self->queue);
@@ -353,6 +384,10 @@ scheduler_add_moved(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 {
+	update_selection(self);
+	if (self->ordering != NULL)
+		ordering_waive(self->ordering,
+		               "a node has stopped or failed with a backlog on disk");
 	if (scheduler_is_keyed(self))
 		queue_pin_tail(self->queue);
 	queue_add_segments(self->queue, stored, SEGMENTS_MERGED);
@@ -379,6 +414,13 @@ scheduler_give_backlog(GroupScheduler *self, LastMember member)
 }
 
 /* ---- questions ---- */
+
+Ordering *
+scheduler_get_ordering(GroupScheduler *self)
+{
+	update_selection(self);
+	return self->ordering;
+}
 
 uint32_t
 scheduler_get_group(const GroupScheduler *self)
@@ -434,6 +476,7 @@ scheduler_free(GroupScheduler *self)
 	set_reads_past_skipped(self, false);
 	worker_stop_timer(worker_here(), &self->drop);
 	worker_stop_timer(worker_here(), &self->arrival);
+	g_clear_pointer(&self->ordering, ordering_free);
 	selection_free(self->selection);
 	g_free(self);
 }

@@ -15,16 +15,18 @@
  *	too many jobs before it were skipped       MOST_SKIPPED in selection.c, and read_segment()
  *	its segment is still being read            queue_fetch()
  *	an older job is on its way to a member     n_older in route/dispatch.c
+ *	another node may have an older job         merge.h; SETTLE_MS in route/dispatch.c
  *	the queue is about to leave this node      dispatch_pause_queue()
  *
  * The owner of the queue applies its limits. It adds new jobs at the back, and may drop any job; the scheduler has to
  * hear of both. All other changes go through the functions here, which keep the scheduler's state in step.
  *
- * This is the only header for the rest of the broker, besides former_members.h. Behind it are:
+ * This is the only header for the rest of the broker, besides former_members.h and ordering.h. Behind it are:
  *
  *	selection.h    which members may get a job, and how far each of them has got in the queue
  *	key_index.h    in a group with by_publisher or by_topic, the member for which each skipped job waits
  *	retry.h        jobs that have come back several times, and are postponed
+ *	merge.h        in a cluster, how long members wait for the older jobs of other nodes
  *
  * Owner:   the session that has the group's queue (session/group_queue.c).   Threads: its worker.
  */
@@ -66,14 +68,17 @@ void scheduler_note_growth(GroupScheduler *self);
 
 void scheduler_note_loss(GroupScheduler *self, const QueueLoss *loss); /* for QueueOps.on_lost */
 
+/* For QueueOps.on_insert. */
+void scheduler_note_insertion(GroupScheduler *self, uint64_t place, VmqMsg *msg);
+
 /* ---- changes that the scheduler makes; scheduler_note_growth() and a pass follow them ---- */
 
 /* A member has left this job, so it goes to the front. */
 void scheduler_add_returned(GroupScheduler *self, Delivery job);
 
 /*
- * The group's queue on another node had these. In a keyed group they go behind all jobs that are here, because
- * these include the older ones that the other node has sent in advance.
+ * The group's queue on another node had these. A keyed group that cannot sort them in puts them behind all jobs
+ * that are here, because these include the older ones that the other node has sent in advance.
  */
 void scheduler_add_moved(GroupScheduler *self, Delivery job);
 void scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored);
@@ -88,6 +93,9 @@ typedef struct {
 void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 
 /* ---- questions ---- */
+
+/* Returns NULL unless the group is keyed, and this is a cluster. */
+struct Ordering *scheduler_get_ordering(GroupScheduler *self);
 
 uint32_t scheduler_get_group(const GroupScheduler *self);
 bool     scheduler_is_keyed(const GroupScheduler *self);

@@ -40,6 +40,9 @@ struct MemberSelection {
 	KeyIndex *keys;                          /* NULL: the group is not keyed */
 	uint32_t  owners_version, rules_version; /* by which `keys` was made */
 	Retries  *retries;                       /* NULL: the queue has had no failing job */
+
+	VmqStamp limit;    /* see selection_set_limit() */
+	bool     has_held; /* see selection_has_held() */
 };
 
 #define FOR_EACH_CURSOR(selection_)                  \
@@ -51,8 +54,12 @@ selection_new(uint32_t group, const char *filter)
 {
 	MemberSelection *selection = g_new(MemberSelection, 1);
 
-	*selection = (MemberSelection){group, filter, .reads_all = true,
-	                               .cursors = g_new0(Cursor, 1), .n_cursors = 1};
+	*selection = (MemberSelection){group,
+	                               filter,
+	                               .reads_all = true,
+	                               .limit = UINT64_MAX,
+	                               .cursors = g_new0(Cursor, 1),
+	                               .n_cursors = 1};
 	return selection;
 }
 
@@ -360,16 +367,25 @@ assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *
 			return false;
 		}
 	}
-	if (owner.kind != KEY_OWNER_NONE && key_index_find(selection->keys, owner) >= place &&
+
+	bool is_held = owner.kind == KEY_OWNER_MEMBER && msg->stamp > selection->limit;
+
+	if (owner.kind != KEY_OWNER_NONE && !is_held &&
+	    key_index_find(selection->keys, owner) >= place &&
 	    assign(selection, msg, &job, matches))
 		return true;
+	selection->has_held |= is_held;
+
+	/* Behind a job that is beyond the limit, only other nodes can get any. */
 	if (place < key_index_count(selection->keys) ||
-	    !dispatch_has_room(core.router, selection->group, NULL)) {
+	    !dispatch_has_room(core.router, selection->group,
+	                       is_held ? &(KeyOwner){KEY_OWNER_NODE} : NULL)) {
 		selection_set_busy(selection, place);
 	} else if (place < MOST_SKIPPED) {
-		key_index_append(selection->keys, owner);
+		key_index_insert(selection->keys, place, owner);
 	} else {
-		selection_log_wait(selection, place);
+		if (!selection->has_held)
+			selection_log_wait(selection, place);
 		selection_set_busy(selection, place);
 	}
 	return false;
@@ -389,6 +405,46 @@ count_skipped_by_key(const MemberSelection *selection)
 		return 0;
 	return key_index_count_owners(keys, KEY_OWNER_NODE) > 0 ? UINT64_MAX
 	                                                        : key_index_count(keys);
+}
+
+void
+selection_set_limit(MemberSelection *selection, VmqStamp limit)
+{
+	selection->limit = limit;
+	selection->has_held = false;
+}
+
+bool
+selection_has_held(const MemberSelection *selection)
+{
+	return selection->has_held;
+}
+
+uint64_t
+selection_count_seen(const MemberSelection *selection)
+{
+	return key_index_count(selection->keys);
+}
+
+uint64_t
+selection_find_oldest(const MemberSelection *selection, KeyOwner owner)
+{
+	return key_index_find(selection->keys, owner);
+}
+
+void
+selection_note_insertion(MemberSelection *selection, uint64_t place, VmqMsg *msg)
+{
+	if (place >= key_index_count(selection->keys))
+		return;
+
+	Job      job = deliver_describe(msg, JOB_QUEUED);
+	KeyOwner owner = find_owner(selection, msg, &job);
+
+	if (owner.kind != KEY_OWNER_NODE && postpone(selection, UINT64_MAX, msg))
+		owner = (KeyOwner){0};
+	key_index_insert(selection->keys, place, owner);
+	key_index_remove(selection->keys, MOST_SKIPPED, 1);
 }
 
 /* ---- a pass through the queue ---- */

@@ -76,3 +76,17 @@ bool selection_has_taker_behind(const MemberSelection *selection, uint64_t place
 
 /* Logs that members with room cannot skip more jobs than these. */
 void selection_log_wait(const MemberSelection *selection, uint64_t n_skipped);
+
+/* ---- only for a keyed group; see ordering.h ---- */
+
+/* Members on this node get no job with a later stamp: such a job is *held*. */
+void selection_set_limit(MemberSelection *selection, VmqStamp limit);
+bool selection_has_held(const MemberSelection *selection); /* since the limit was set */
+
+/* Returns the place of the first job that has not been skipped. */
+uint64_t selection_count_seen(const MemberSelection *selection);
+
+/* Returns the place of the owner's oldest skipped job, or else selection_count_seen(). */
+uint64_t selection_find_oldest(const MemberSelection *selection, KeyOwner owner);
+
+void selection_note_insertion(MemberSelection *selection, uint64_t place, VmqMsg *msg);

@@ -193,8 +193,9 @@
 /* clang-format on */
 
 typedef enum {
-	RECORD_RETAIN = 1,   /* the RETAIN flag */
-	RECORD_SHARED = 2,   /* for a member of the shared group in `filter` */
+	RECORD_RETAIN = 1, /* the RETAIN flag */
+	RECORD_SHARED =
+		2, /* for a member of the shared group in `filter`; MESSAGE: msg_job_stamp() */
 	RECORD_NO_LOCAL = 4, /* options of a subscription */
 	RECORD_RETAIN_AS_PUBLISHED = 8,
 	RECORD_SCAN = 16,
@@ -205,12 +206,13 @@ typedef enum {
 	RECORD_SINK = 256, /* SESSION: no client, but a sink of a plugin; `client_id` is its name */
 	RECORD_LEFT =
 		512, /* SESSION: it has moved to another node; `listener` is the name of the move */
-	RECORD_MOVED = 1024,     /* PROGRESS: that began at another node; `message` is a stamp */
-	RECORD_MERGED = 2048,    /* SESSION: it was merged with one from another node; SEGMENT: of that */
-	RECORD_DECIDED = 4096,   /* RECEIVER: a session that is arriving has taken the message */
-	RECORD_LONGEST = 8192,   /* WILL: `interval_s` + 1, see VmqDraft.has_longest_expiry */
-	RECORD_AHEAD = 16384,    /* RECEIVER: before the segments and the other deliveries that wait */
-	RECORD_QUEUE = 32768,    /* SESSION: the sink is a queue of <internal/sink_queue.h> */
+	RECORD_MOVED = 1024, /* PROGRESS: that began at another node; `message` is a stamp */
+	RECORD_MERGED =
+		2048, /* SESSION: it was merged with one from another node; SEGMENT: of that */
+	RECORD_DECIDED = 4096, /* RECEIVER: a session that is arriving has taken the message */
+	RECORD_LONGEST = 8192, /* WILL: `interval_s` + 1, see VmqDraft.has_longest_expiry */
+	RECORD_AHEAD = 16384, /* RECEIVER: before the segments and the other deliveries that wait */
+	RECORD_QUEUE = 32768, /* SESSION: the sink is a queue of <internal/sink_queue.h> */
 	RECORD_WORKER = 1 << 16, /* MESSAGE: times the worker that published it */
 } RecordFlags;
 

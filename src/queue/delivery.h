@@ -13,7 +13,10 @@
 
 typedef struct {
 	VmqMsg  *msg;
-	uint32_t id;    /* the Subscription Identifier if n_ids is 1 */
+	union {
+		uint32_t id;  /* the Subscription Identifier if n_ids is 1 */
+		uint32_t lag; /* in a sorted queue: see delivery_rank() */
+	};
 	uint16_t n_ids; /* the number of Subscription Identifiers */
 	uint8_t  qos;
 	bool     retain     : 1; /* the RETAIN flag of the PUBLISH */
@@ -51,6 +54,16 @@ delivery_new(VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
 		memory_allocated(grant->n_ids * sizeof(uint32_t));
 	}
 	return delivery;
+}
+
+/* This `lag` marks a job that waits at the end of a sorted queue. No Subscription Identifier is so high. */
+#define DELIVERY_UNPLACED UINT32_MAX
+
+/* Returns the value by which a job is sorted (sorted.h). */
+static inline VmqStamp
+delivery_rank(const Delivery *job)
+{
+	return job->msg->stamp + (job->lag != DELIVERY_UNPLACED ? job->lag : 0);
 }
 
 static inline const uint32_t *

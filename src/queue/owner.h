@@ -108,4 +108,10 @@ struct QueueOps {
 	 * with an equal one that another queue has loaded. This callback may be NULL.
 	 */
 	void (*share)(Queue *queue, Delivery *delivery);
+
+	/*
+	 * Reports that a sorted queue has inserted a job at `place`. That is QUEUE_NOWHERE for an
+	 * unplaced job, which is reported again later (sorted.h).
+	 */
+	void (*on_insert)(Queue *queue, uint64_t place, VmqMsg *msg);
 };

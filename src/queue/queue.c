@@ -9,6 +9,7 @@
 #include "queue/sealed.h"
 #include "queue/sealing.h"
 #include "queue/sharing.h"
+#include "queue/sorted.h"
 #include "queue/unsealing.h"
 
 #include <vibemq/loop.h>
@@ -33,6 +34,8 @@ free_unused(Queue *queue)
 static void
 finish_change(Queue *queue)
 {
+	if (queue->state->is_sorted)
+		sorted_update(queue->state);
 	free_unused(queue);
 	queue->ops->on_change(queue);
 }
@@ -203,23 +206,31 @@ begins_ahead(const QueueState *state)
 	       (state->resident.n > 0 && resident_at(&state->resident, 0)->is_ahead);
 }
 
+static inline void
+append(QueueState *state, Delivery *delivery, QueueEntrance entrance)
+{
+	Part part = delivery->is_ahead ? PART_AHEAD : PART_TAIL;
+
+	if (entrance == QUEUE_RETURNED) {
+		part = PART_FRONT;
+		delivery->is_ahead = begins_ahead(state);
+		if (delivery->is_ahead) /* its record lacks that */
+			delivery_write_drop(state->queue, delivery);
+	}
+	if (!delivery->is_written && journal_is_open())
+		delivery_write(state->queue, delivery);
+	resident_push(&state->resident, part, delivery);
+	if (part == PART_TAIL && entrance != QUEUE_BACK)
+		sealed_restore_pin(state);
+}
+
 void
 queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 {
 	QueueState *state = make_state(queue);
-	Part        part = delivery.is_ahead ? PART_AHEAD : PART_TAIL;
 
-	if (entrance == QUEUE_RETURNED) {
-		part = PART_FRONT;
-		delivery.is_ahead = begins_ahead(state);
-		if (delivery.is_ahead) /* its record lacks that */
-			delivery_write_drop(queue, &delivery);
-	}
-	if (!delivery.is_written && journal_is_open())
-		delivery_write(queue, &delivery);
-	resident_push(&state->resident, part, &delivery);
-	if (part == PART_TAIL && entrance != QUEUE_BACK)
-		sealed_restore_pin(state);
+	if (G_LIKELY(!state->is_sorted) || !sorted_add(state, &delivery, entrance))
+		append(state, &delivery, entrance);
 	if ((entrance == QUEUE_BACK || entrance == QUEUE_MERGED) &&
 	    state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES && journal_is_open())
 		sealing_note_added(state, &delivery);
@@ -228,6 +239,7 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 void
 queue_pin_tail(Queue *queue)
 {
+	queue_stop_sorting(queue);
 	if (!queue_is_empty(queue))
 		sealed_pin_tail(queue->state);
 }
@@ -435,6 +447,7 @@ queue_add_segments(Queue *queue, const ImageSession *stored, SegmentsOrigin orig
 	for (const GList *link = stored->segments.head; link != NULL; link = link->next) {
 		Segment segment = sealed_read_record(link->data);
 
+		queue_stop_sorting(queue);
 		segment.is_merged |= origin == SEGMENTS_MERGED;
 		sealed_add(make_state(queue), &segment, origin == SEGMENTS_RESTORED);
 	}

@@ -116,6 +116,7 @@ typedef enum {
 	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
 } QueueEntrance;
 
+/* A sorted queue chooses the place itself: see sorted.h. */
 void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
 
 /*

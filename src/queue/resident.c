@@ -80,6 +80,24 @@ ring_remove(Ring *ring, uint32_t at, uint32_t n)
 		ring->gap = 0;
 }
 
+/* Moves the last item to the index `at`. */
+static void
+ring_move_last(Ring *ring, uint32_t at)
+{
+	Delivery item = *ring_at(ring, --ring->n);
+
+	if (ring->gap == 0) { /* half of the free slots become the gap, from the nearer end */
+		ring->gap = (ring->room - ring->n + 1) / 2;
+		ring->gap_at = at < ring->n / 2 ? 0 : ring->n;
+		ring->head -= ring->gap_at == 0 ? ring->gap : 0;
+	}
+	ring_move_gap(ring, at);
+	ring->gap--;
+	ring->gap_at++;
+	ring->n++;
+	*ring_at(ring, at) = item;
+}
+
 /* ---- all three ---- */
 
 /* Makes `i` an index into the result. */
@@ -138,6 +156,17 @@ resident_push(Resident *resident, Part part, const Delivery *delivery)
 		item->queued_s = (uint32_t) (vmq_now_ms() / 1000);
 	if (part != PART_TAIL)
 		note_new_order(resident);
+}
+
+void
+resident_insert(Resident *resident, Part part, uint32_t i, const Delivery *delivery)
+{
+	for (Part before = PART_FRONT; before < part; before++)
+		i -= resident->parts[before].n;
+	g_assert(i <= resident->parts[part].n);
+	resident_push(resident, part, delivery);
+	if (i + 1 < resident->parts[part].n)
+		ring_move_last(&resident->parts[part], i);
 }
 
 void

@@ -20,7 +20,7 @@ typedef enum { PART_FRONT, PART_AHEAD, PART_TAIL, N_PARTS } Part;
 
 /*
  * A Ring is a ring buffer with one gap, as in a text editor's gap buffer. The gap moves to each
- * removal in the middle, so that removing many items in one pass takes linear time.
+ * insertion or removal in the middle, so that many of them in one pass take linear time.
  */
 typedef struct {
 	Delivery *items; /* The array has `room` slots, which is a power of two. */
@@ -44,6 +44,9 @@ Delivery *resident_at(const Resident *resident, uint32_t i);
 
 /* Appends the delivery to one part, and takes over its reference to the message. */
 void resident_push(Resident *resident, Part part, const Delivery *delivery);
+
+/* The same, but the delivery gets the index `i`, which must be in that part or just behind it. */
+void resident_insert(Resident *resident, Part part, uint32_t i, const Delivery *delivery);
 
 void resident_remove(Resident *resident, uint32_t i, Delivery *delivery);
 

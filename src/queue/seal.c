@@ -229,6 +229,8 @@ seal_replace(Seal *seal, QueueState *state)
 
 	g_autoptr(GArray) sealed = resident_extract(&state->resident, is_sealable, seal, rest.n);
 
+	if (state->sealed == NULL)
+		state->horizon = delivery_rank(&g_array_index(sealed, Delivery, 0));
 	for (guint i = 0; i < sealed->len; i++) {
 		delivery_write_drop(state->queue, &g_array_index(sealed, Delivery, i));
 		delivery_clear(&g_array_index(sealed, Delivery, i));

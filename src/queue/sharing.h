@@ -54,7 +54,7 @@ static inline bool
 seal_accepts(const Delivery *delivery, bool is_of_group)
 {
 	return !delivery->is_ahead && !delivery->is_pinned && !delivery->is_undecided &&
-	       (!delivery->is_shared || is_of_group);
+	       (!delivery->is_shared || (is_of_group && delivery->lag != DELIVERY_UNPLACED));
 }
 
 /* A Tail is the read-only view of a queue from which pieces are chosen. */

@@ -26,6 +26,9 @@ typedef struct QueueState {
 	 * state if the queue is now empty, and notifies the owner.
 	 */
 	void (*finish_change)(Queue *queue);
+
+	bool     is_sorted; /* See sorted.h, also for the horizon. */
+	VmqStamp horizon;
 } QueueState;
 
 static inline QueueOwner

@@ -10,6 +10,7 @@
 #include "queue/records.h"
 #include "queue/sealed.h"
 #include "queue/sharing.h"
+#include "queue/sorted.h"
 #include "run/worker.h"
 #include "segment/block.h"
 #include "segment/store.h"
@@ -244,6 +245,8 @@ push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 			continue;
 		if (shares && bytes >= SLOW_START_BYTES) /* that bounds the smaller ones */
 			state->queue->ops->share(state->queue, &delivery);
+		if (state->is_sorted)
+			sorted_note_read(state, &delivery);
 		delivery.is_ahead = true;
 		delivery_write(state->queue, &delivery);
 		resident_push(&state->resident, PART_AHEAD, &delivery);

@@ -297,12 +297,29 @@ note_several(Group *group)
 		group->several_ms = vmq_now_ms();
 }
 
+/* When keys get other owners, the bounds for these have so long to arrive. */
+#define SETTLE_MS 250
+
+/* Members that come and go all the time stop the others for at most half of the time. */
+static void
+unsettle(Group *group)
+{
+	uint64_t n = group->members.connected.n + members_count_elsewhere(&group->members, true);
+
+	if ((group->pool.n == 0 && group->members.connected.n > 0) ||
+	    (n != group->n_connected && (group->n_waiting > 0 || group->is_bounded) &&
+	     vmq_now_ms() > group->settled_ms + SETTLE_MS))
+		group->settled_ms = vmq_now_ms() + SETTLE_MS;
+	group->n_connected = n;
+}
+
 void
 dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node)
 {
 	bool     is_member = grants_find(members_find(&group->members, sink), sink) != NULL;
 	uint64_t n = count_members(&group->members);
 
+	unsettle(group);
 	update_pool(router, group, sink);
 	desertion_note_change(router, group, sink);
 	note_several(group);
@@ -315,7 +332,8 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
 	membership_update(&group->membership, &group->members, sink);
 	group->n_changes++;
-	if ((n == 0 || group->membership.version > 0 || group->n_waiting > 0) &&
+	if ((n == 0 || group->membership.version > 0 || group->n_waiting > 0 ||
+	     group->is_bounded) &&
 	    !vmq_addr_is_none(group->queue))
 		group->is_blocked = true;
 	wake_queue(router, group);
@@ -381,6 +399,14 @@ must_queue_wait(const Group *group)
 	return group->n_older > 0 || group->is_paused;
 }
 
+/* Returns whether another node may have older jobs for the members here. */
+static bool
+must_merge(const Group *group, const Choice *choice)
+{
+	return choice->own_name != 0 && choice->here &&
+	       (group->is_bounded || group->settled_ms > vmq_now_ms());
+}
+
 static Way
 find_way(const Router *router, Group *group, Choice *choice)
 {
@@ -403,7 +429,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->reserves = true;
 	if (group->n_waiting == 0 && !group->membership.is_selective && !job->is_failing &&
-	    choice_make(choice))
+	    !must_merge(group, choice) && choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))
 		return WAY_NONE;
@@ -451,6 +477,8 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		return;
 	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
 		group->presence.has_had_jobs = true;
+	if (choice->own_name != 0 && job != NULL && job->qos > 0)
+		matches->need_stamp = true;
 	if (is_older(way))
 		group->n_older++;
 	if (way > WAY_DIRECT)
@@ -466,6 +494,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 {
 	unsigned first = matches->n;
 
+	matches->need_stamp = false;
 	brlock_read(router->lock, vmq_worker_here());
 	for (unsigned i = 0; i < matches->n_groups; i++) {
 		Group *group =
@@ -525,7 +554,7 @@ dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue)
 	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
 
 	group->queue = queue;
-	group->is_paused = false;
+	group->is_paused &= vmq_addr_is_none(queue);
 	brlock_write_done(router->lock);
 }
 
@@ -589,6 +618,11 @@ dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
 	PoolMember  *member = NULL;
 	const Match *node = NULL;
 
+	if (owner != NULL && vmq_addr_is_none(owner->addr)) {
+		choice.here &= owner->kind == KEY_OWNER_MEMBER;
+		choice.elsewhere = owner->kind == KEY_OWNER_NODE;
+		owner = NULL;
+	}
 	if (owner != NULL && owner->kind == KEY_OWNER_MEMBER)
 		member = g_hash_table_lookup(router->pool_members,
 		                             &(MemberKey){match_key(owner->addr), number});
@@ -603,6 +637,29 @@ dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
 	router_n_steps += choice.n_steps;
 	unlock(router);
 	return has_room;
+}
+
+void
+dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded)
+{
+	Group *group = lock_group(router, number);
+
+	if (group != NULL)
+		group->is_bounded = is_bounded;
+	unlock(router);
+}
+
+GArray *
+dispatch_list_nodes(Router *router, uint32_t number)
+{
+	const GrantList *nodes = &lock_group(router, number)->members.nodes;
+	GArray          *sinks = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
+
+	for (uint32_t i = 0; i < nodes->n; i++)
+		if (members_count_on(grants_at(nodes, i), true) > 0)
+			g_array_append_val(sinks, grants_at(nodes, i)->addr);
+	unlock(router);
+	return sinks;
 }
 
 /* ---- the membership ---- */
@@ -669,6 +726,8 @@ dispatch_take_census(Router *router, uint32_t number)
 		census.owners_version = get_owners_version(router, group);
 		census.n_suspended = members->suspended.n;
 		census.most_members = group->most_members;
+		census.is_paused = group->is_paused;
+		census.settled_ms = group->settled_ms;
 		census.n_jobs = group->n_waiting;
 		census.has_jobs = group->n_waiting > 0;
 		census.membership_version = group->membership.version;

@@ -69,14 +69,23 @@ void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t 
 
 void dispatch_wake_queue(Router *router, uint32_t number); /* from any worker */
 
-/* See vmq_group_pause(); from any worker. The pause ends with dispatch_set_queue(). */
+/* See vmq_group_pause(); from any worker. The pause ends when the group gets a new queue. */
 bool dispatch_pause_queue(Router *router, uint32_t number);
 
 /* In a keyed group. */
 KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, const Job *job);
 
-/* Whether the owner, or with NULL anybody, could get a job now. If not, the queue is woken when that changes. */
+/*
+ * Whether the owner could get a job now. An owner without an address stands for all of its kind, and NULL for
+ * anybody. If not, the queue is woken when that changes.
+ */
 bool dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner);
+
+/* Closes the direct way of a keyed group while other nodes may have older jobs (group/merge.h); from any worker. */
+void dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded);
+
+/* Returns the VmqAddr of each sink that relays to a node with connected members. */
+GArray *dispatch_list_nodes(Router *router, uint32_t number);
 
 /* ---- the membership; see membership.h ---- */
 
@@ -98,7 +107,9 @@ typedef struct {
 	bool     has_jobs;                   /* in its queue, or on their way to or from it */
 	uint32_t owners_version;             /* changes whenever a key may get another owner */
 	uint32_t n_connected_here;
-	uint32_t n_jobs; /* see has_jobs */
+	uint32_t n_jobs;     /* see has_jobs */
+	bool     is_paused;  /* see dispatch_pause_queue() */
+	int64_t  settled_ms; /* the members have changed, and bounds may be missing until then */
 } GroupCensus;
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t number);

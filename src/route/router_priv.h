@@ -62,6 +62,9 @@ struct Group {
 	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
 	atomic_bool      is_blocked, is_watched; /* the group queue, or a plugin, waits for room */
+	atomic_bool      is_bounded;             /* see dispatch_set_bounded() */
+	uint64_t         n_connected;            /* on all nodes, as of the last change */
+	int64_t          settled_ms;             /* see GroupCensus */
 
 	char text[]; /* "$share/<name>/<filter>" */
 };

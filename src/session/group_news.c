@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* group_news.c - tells the queue of a shared group, on its own worker, what the members do */
+/* group_news.c - tells the queue of a shared group, on its own worker, what members and other nodes do */
 #include "session/session_priv.h"
 
 #include "core/deliver.h"
 #include "core/hooks.h"
 #include "group/former_members.h"
+#include "group/ordering.h"
 #include "run/worker.h"
+
+#include <internal/membership.h>
 
 typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
 
@@ -130,6 +133,47 @@ void
 group_left(const char *filter, const MembershipEntry *member, LastMember last, VmqAddr hold)
 {
 	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .last = last, .hold = hold});
+}
+
+typedef struct {
+	VmqHeardBound heard;
+	char          names[]; /* of the group and of the node, each with its NUL */
+} BoundNews;
+
+static void
+on_bound(void *data)
+{
+	g_autofree BoundNews *news = data;
+	uint32_t              group = router_find_group(core.router, news->names);
+	Session              *session = group_queue_find(
+			     news->names, news->heard.bound != VMQ_JOBS_NONE && dispatch_is_open(core.router) &&
+						  dispatch_take_census(core.router, group).has_members);
+	Ordering *ordering = session != NULL && session->rare->scheduler != NULL
+	                             ? scheduler_get_ordering(session->rare->scheduler)
+	                             : NULL;
+
+	if (ordering == NULL)
+		return;
+	merge_hear(ordering_get_merge(ordering), strchr(news->names, '\0') + 1, news->heard,
+	           vmq_now_ms());
+	group_queue_update(session);
+}
+
+bool
+vmq_group_hear_bound(const char *group, const char *name, VmqHeardBound heard)
+{
+	uint32_t number = router_find_group(core.router, group);
+
+	if (number == 0 || !vmq_group_is_keyed(group) || !dispatch_is_open(core.router))
+		return false;
+
+	BoundNews *news = g_malloc(sizeof(BoundNews) + strlen(group) + strlen(name) + 2);
+
+	news->heard = heard;
+	g_stpcpy(g_stpcpy(news->names, group) + 1, name);
+	dispatch_set_bounded(core.router, number, true); /* until the queue knows better */
+	deliver_invoke(session_worker_for(group), on_bound, news, g_free);
+	return true;
 }
 
 static void

@@ -21,6 +21,8 @@
 #include "core/returns.h"
 #include "core/slow_consumers.h"
 #include "group/former_members.h"
+#include "group/ordering.h"
+#include "queue/sorted.h"
 #include "run/worker.h"
 #include "session/room.h"
 
@@ -110,9 +112,12 @@ is_deserted(const Session *session)
 static void
 on_linger(Timer *timer)
 {
-	Session *session = container_of(timer, GroupQueue, linger)->session;
+	Session        *session = container_of(timer, GroupQueue, linger)->session;
+	const Ordering *ordering = scheduler_get_ordering(session->rare->scheduler);
+	bool has_bounds = ordering != NULL && merge_has_bounds(ordering_get_merge(ordering));
 
-	if (may_end(session) && (queue_is_empty(&session->queue) || is_deserted(session)))
+	if (may_end(session) &&
+	    ((queue_is_empty(&session->queue) && !has_bounds) || is_deserted(session)))
 		session_end(session);
 	else
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + GROUP_LINGER_MS);
@@ -281,6 +286,8 @@ add_job(Session *session, VmqMsg *msg, bool is_written, Way way)
 	} else if (!scheduler_accepts(scheduler, msg)) {
 		withhold_new(session, job);
 	} else {
+		if (queue_is_sorted(&session->queue) && room_is_crowded(session, &job))
+			ordering_note_crowding(scheduler_get_ordering(scheduler));
 		/* A whole burst comes here before the next pass, also the jobs for idle members. */
 		if (!room_suffices(session, &job))
 			group_queue_give(session);

@@ -101,4 +101,10 @@ share(Queue *queue, Delivery *delivery)
 	dedup_share(get_session(queue), delivery);
 }
 
-const QueueOps session_queue_ops = {describe, find, on_change, on_lost, fit, share};
+static void
+on_insert(Queue *queue, uint64_t place, VmqMsg *msg)
+{
+	scheduler_note_insertion(get_session(queue)->rare->scheduler, place, msg);
+}
+
+const QueueOps session_queue_ops = {describe, find, on_change, on_lost, fit, share, on_insert};

@@ -251,6 +251,14 @@ has_ample_room(const Session *session)
 	       (most.bytes == 0 || used.bytes + AMPLE_BYTES < most.bytes);
 }
 
+bool
+room_is_crowded(const Session *session, const Delivery *job)
+{
+	return room_is_half_full(session) &&
+	       dispatch_take_census(core.router, session_get_group(session)).has_connected &&
+	       is_above_half(queue_size(&session->queue), get_capacity(session, job));
+}
+
 /* See slow_consumers.h. */
 static bool
 is_slow_consumer(const Session *session)
@@ -263,9 +271,7 @@ is_slow_consumer(const Session *session)
 
 	const Delivery *job = queue_peek_in_memory(&session->queue, 0);
 
-	return job != NULL &&
-	       dispatch_take_census(core.router, session_get_group(session)).has_connected &&
-	       is_above_half(queue_size(&session->queue), get_capacity(session, job));
+	return job != NULL && room_is_crowded(session, job);
 }
 
 /* ---- a new message ---- */

@@ -31,6 +31,9 @@ room_suffices(const Session *session, const Delivery *delivery)
 
 bool room_is_half_full(const Session *session);
 
+/* Whether the queue of a group has used half of its room for such a job, although members are connected. */
+bool room_is_crowded(const Session *session, const Delivery *job);
+
 /* The limits that apply to the queue now; 0: none. Messages in segments count, too. */
 QueueSize room_get_capacity(const Session *session);
 

@@ -239,6 +239,10 @@ take_message(Reader *in, Frame *frame)
 	case FRAME_ROOM:
 		frame->room = take_room(in);
 		break;
+	case FRAME_BOUND:
+		frame->topic = take_string(in);
+		frame->number = reader_take_le(in, 8);
+		break;
 	case FRAME_PING:
 	case FRAME_PONG:
 	case FRAME_GOODBYE:

@@ -51,6 +51,7 @@ typedef enum {
 	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
 	FRAME_ROOM,       /* what the sender's members of a shared group can take (credit.h) */
 	FRAME_SLICES, /* in `payload`: parts of the retained messages, or their checksums (push.h) */
+	FRAME_BOUND,  /* `number` is the bound for the keyed group in `topic` (bounds.h) */
 	FRAME_N_TYPES,
 } FrameType;
 
@@ -264,6 +265,7 @@ void frame_put_update(GByteArray *out, const GPtrArray *added, const GPtrArray *
 void frame_put_paused(GByteArray *out, bool is_first);
 void frame_put_portion(GByteArray *out, FramePortion portion);
 void frame_put_room(GByteArray *out, const FrameRoom *room);
+void frame_put_bound(GByteArray *out, const char *group, VmqStamp bound);
 void frame_put_ack(GByteArray *out, uint64_t number, uint64_t backlog);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);

@@ -252,6 +252,15 @@ frame_put_room(GByteArray *out, const FrameRoom *room)
 }
 
 void
+frame_put_bound(GByteArray *out, const char *group, VmqStamp bound)
+{
+	guint    start;
+	uint8_t *at = begin(out, FRAME_BOUND, NUMBER_BYTES + strlen(group) + 8, &start);
+
+	end(out, start, put_le(put_bytes(at, vmq_bytes(group)), bound, 8));
+}
+
+void
 frame_put_version(GByteArray *out, uint64_t version)
 {
 	guint    start;

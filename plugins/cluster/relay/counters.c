@@ -13,6 +13,8 @@ cluster_register_counters(ClusterCounters *counters)
 			"Messages that this node relayed to peers"),
 		.retained_out = vmq_counter_register("vibemq_cluster_retained_sent_total",
 			"Retained messages that a peer may not have had when its link came up"),
+		.bounds_out = vmq_counter_register("vibemq_cluster_bounds_sent_total",
+			"Times that this node told a peer about its oldest job of a keyed group"),
 		.datagrams_refused = vmq_counter_register("vibemq_cluster_datagrams_refused_total",
 			"Gossip that was refused"),
 		.datagrams_unverified = vmq_counter_register("vibemq_cluster_datagrams_unasked_total",

@@ -2,6 +2,7 @@
 /* credit.c - how many messages of each shared group a peer may be sent, and may send */
 #include "relay/credit.h"
 
+#include "relay/bounds.h"
 #include "relay/dialler.h"
 #include "relay/groups.h"
 #include "relay/outbox.h"
@@ -213,12 +214,20 @@ find_room(const Credits *credits, Report *report)
 	VmqGroupLoad   load = vmq_group_get_load(cluster->host, report->group);
 	unsigned       n_peers = MAX(g_hash_table_size(cluster->peers), 1);
 	uint64_t       most = MAX(vmq_clients_get_room(0).messages / n_peers, 1);
-	uint64_t       n_free =
+	VmqHeardBound  merged;
+	bool           has_bound = bounds_get_credit(credits->peer->bounds, report->group, &merged);
+
+	if (has_bound) {
+		load.n_waiting = merged.n_older;
+		most = MIN(most, less(merged.n_most, merged.n_older));
+	}
+
+	uint64_t n_free =
 		less((uint64_t) load.n_free + measure_pace(report, load.n_taken), load.n_waiting);
 	uint32_t n_share = 0;
 
 	/* Else a backlog here would keep the messages of a node without working members waiting for ever. */
-	if (n_free == 0 && report->from_ms == vmq_now_ms())
+	if (n_free == 0 && !has_bound && report->from_ms == vmq_now_ms())
 		n_share = (uint32_t) MIN((load.n_taken - report->shared_n) / (n_peers + 1),
 		                         MIN(most, GUESS_UNTOLD));
 	if (n_free + n_share > 0)
@@ -273,6 +282,7 @@ credits_note_received(Credits *credits, const VmqDraft *draft)
 	Report *report = find_or_add(credits->reports, draft->group, sizeof(Report),
 	                             offsetof(Report, group));
 
+	bounds_note_received(credits->peer->bounds, draft->group);
 	report->told.arrived.messages++;
 	report->told.arrived.bytes += draft->payload.size;
 	report_soon(credits, report);

@@ -4,6 +4,7 @@
 
 #include "relay/spool.h"
 
+#include <internal/bounds.h>
 #include <internal/losses.h>
 #include <internal/membership.h>
 #include <vibemq/hash.h>
@@ -265,6 +266,8 @@ groups_new(Cluster *cluster, GroupsTellFunc tell, GroupsKnowFunc knows_all_membe
 	Groups *groups = g_new0(Groups, 1);
 
 	groups->cluster = cluster;
+	cluster->bounds =
+		g_hash_table_new_full(vmq_str_hash, g_str_equal, NULL, vmq_group_bounds_free);
 	groups->tell = tell;
 	groups->knows_all_members = knows_all_members;
 	groups->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, group_state_free);
@@ -284,5 +287,6 @@ groups_free(Groups *groups)
 	if (!vmq_addr_is_none(groups->sink))
 		vmq_sink_close(groups->sink);
 	g_hash_table_unref(groups->told);
+	g_hash_table_unref(groups->cluster->bounds);
 	g_free(groups);
 }

@@ -43,6 +43,7 @@ struct Outbox {
 	Cluster            *cluster;
 	const PeerPosition *received;
 	OutboxGroupFunc     to_group;
+	PeerFunc            on_sent;
 
 	Keeping  keeping;
 	Feed     feed;
@@ -437,7 +438,8 @@ outbox_send_spool(Outbox *outbox)
 	       (!outbox->cluster->is_delivering || spool_sends_restored(outbox->spool)) &&
 	       link_get_unsent(outbox->link) < OUTBOX_BATCH_BYTES)
 		if (!send_next(outbox))
-			return;
+			break;
+	outbox->on_sent(outbox->peer);
 }
 
 void
@@ -764,12 +766,12 @@ outbox_drop_overflow(Outbox *outbox)
 }
 
 Outbox *
-outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
+outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group, PeerFunc on_sent)
 {
 	Outbox  *outbox = g_new(Outbox, 1);
 	Cluster *cluster = peer->cluster;
 
-	*outbox = (Outbox){peer, cluster, received, to_group, .sink = VMQ_ADDR_NONE};
+	*outbox = (Outbox){peer, cluster, received, to_group, on_sent, .sink = VMQ_ADDR_NONE};
 	outbox->feed = cluster->is_early ? FEED_EARLY : FEED_FILTERS;
 	outbox->first_number = MAX((uint64_t) g_get_real_time(), cluster->next_number);
 	outbox->confirmed_ms = vmq_now_ms();

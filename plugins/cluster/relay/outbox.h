@@ -33,8 +33,9 @@ typedef enum {
 /* The broker has chosen the peer for a message to the group with this number. */
 typedef void (*OutboxGroupFunc)(Peer *peer, const VmqMsg *msg, uint32_t number);
 
-/* It borrows `received` for its notes. */
-Outbox *outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group);
+/* It borrows `received` for its notes. `on_sent` follows each attempt to send from the spool. */
+Outbox *outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group,
+                   PeerFunc on_sent);
 void    outbox_free(Outbox *outbox);
 
 /* Opens or closes the sink if necessary. A new one gets every retained message. */

@@ -3,6 +3,7 @@
 #include "relay/peer.h"
 
 #include "link/protection.h"
+#include "relay/bounds.h"
 #include "relay/interest.h"
 #include "relay/portions.h"
 
@@ -245,6 +246,8 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 		credits_settle(peer->credits);
 	} else if (frame->type == FRAME_ROOM) {
 		credits_take_room(peer->credits, &frame->room);
+	} else if (frame->type == FRAME_BOUND) {
+		bounds_take(peer->bounds, frame);
 	} else if (frame->type == FRAME_VERSION) {
 		take_version(peer, link, frame->number);
 	} else if (frame->type == FRAME_PAUSED) {
@@ -263,6 +266,7 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 		peer->said_goodbye = accepted_count(peer->accepted) == 1;
 		if (peer->said_goodbye) {
 			vmq_info("cluster", "peer %s says goodbye: it stops", peer->name);
+			bounds_forget(peer->bounds);
 			peer_tell(peer, PEER_EVENT_ENDED);
 		} else {
 			vmq_debug("cluster", "peer %s: Goodbye over one of its links, from %s",
@@ -448,11 +452,13 @@ peer_new(Cluster *cluster, const char *key)
 	peer->accepted = accepted_new(peer, on_oldest, peer_check_fate);
 	peer->dialler = dialler_new(peer, &dialler_events);
 	peer->inbox = inbox_new(peer);
-	peer->outbox = outbox_new(peer, inbox_get_position(peer->inbox), peer_send_to_group);
+	peer->outbox = outbox_new(peer, inbox_get_position(peer->inbox), peer_send_to_group,
+	                          peer_flush_bounds);
 	peer->push = push_new(peer);
 	peer->filters = filters_new(peer);
 	peer->portions = portions_new(peer);
 	peer->fate = fate_new();
+	peer->bounds = bounds_new(peer);
 	peer->credits = credits_new(peer);
 	peer_groups_init(peer);
 	peer_tell(peer, PEER_EVENT_ADDED);
@@ -489,6 +495,7 @@ peer_free(Peer *peer)
 	peer_tell(peer, PEER_EVENT_FREED);
 	peer_groups_clear(peer);
 	credits_free(peer->credits);
+	bounds_free(peer->bounds);
 	portions_free(peer->portions);
 	filters_free(peer->filters);
 	push_free(peer->push);

@@ -2,6 +2,7 @@
 /* peer_groups.c - another node: its members of shared groups, and messages for them */
 #include "relay/peer_groups.h"
 
+#include "relay/bounds.h"
 #include "relay/credit.h"
 #include "relay/dialler.h"
 #include "relay/groups.h"
@@ -150,6 +151,7 @@ peer_take_groups(Peer *peer, const Frame *frame)
 	for (unsigned i = 0; known[i] != NULL; i++)
 		if (!g_hash_table_contains(named, known[i]))
 			remove_group(peer, known[i]);
+	bounds_forget(peer->bounds);
 	peer->groups->are_told = true;
 	peer_note_change(peer);
 }
@@ -199,6 +201,7 @@ peer_send_groups(Peer *peer)
 {
 	if (peer_get_dialled(peer) != NULL)
 		groups_send_all(peer->cluster->groups, peer_get_dialled(peer));
+	bounds_restart(peer->bounds);
 }
 
 static void
@@ -221,6 +224,20 @@ peers_send_group_change(const Cluster *cluster, const GByteArray *frame)
 		send_change(peer, frame);
 }
 
+void
+peers_take_bounds(VmqGroupBounds *state, void *data)
+{
+	const Cluster *cluster = data;
+
+	g_hash_table_replace(cluster->bounds, state->group, state);
+	FOR_EACH_PEER (peer, cluster) {
+		bounds_update(peer->bounds, state);
+		credits_note_change(peer->credits, state->group);
+	}
+	if (state->for_others == VMQ_JOBS_NONE && state->heard->len == 0)
+		g_hash_table_remove(cluster->bounds, state->group);
+}
+
 /* ---- messages ---- */
 
 void
@@ -235,6 +252,8 @@ peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
 
 	outbox_send(peer->outbox, copy);
 	credits_note_sent(peer->credits, copy);
+	if (vmq_msg_get_qos(msg) > 0)
+		bounds_note_sent(peer->bounds, group);
 }
 
 /* The new number of members goes first. So the peer does not choose this node again. */

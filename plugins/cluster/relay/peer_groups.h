@@ -4,6 +4,8 @@
 
 #include "relay/profile.h"
 
+#include <internal/bounds.h>
+
 void peer_groups_init(Peer *peer);
 void peer_groups_clear(Peer *peer);
 
@@ -20,6 +22,9 @@ bool peer_owes_groups(const Peer *peer);     /* it has not, and is never given u
 /* For groups_new(). */
 void peers_send_group_change(const Cluster *cluster, const GByteArray *frame);
 bool peers_have_told_members(const Cluster *cluster);
+
+/* For vmq_group_watch_bounds(), with the cluster as `data`. */
+void peers_take_bounds(VmqGroupBounds *state, void *data);
 
 /* The peer's sink was opened, or its link has come up or has broken. */
 void peer_join_groups(Peer *peer);

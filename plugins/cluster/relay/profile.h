@@ -54,6 +54,7 @@ struct Peer {
 	struct Outbox     *outbox;
 	struct Push       *push;
 	struct Filters    *filters;
+	struct Bounds     *bounds;
 	struct Credits    *credits;
 	struct PeerGroups *groups;
 	struct Portions   *portions;

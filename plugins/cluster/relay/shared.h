@@ -49,8 +49,11 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room events " CLUSTER_CAP_SPREAD " " CLUSTER_CAP_SLICES \
-	" " CLUSTER_CAP_ASKS
+	"registry echo presence room events " CLUSTER_CAP_SPREAD " " CLUSTER_CAP_SLICES         \
+	" " CLUSTER_CAP_ASKS " " CLUSTER_CAP_BOUNDS
+
+/* It merges the queues of keyed groups (bounds.h). */
+#define CLUSTER_CAP_BOUNDS "bounds"
 
 /* It compares retained messages by slices (push.h). */
 #define CLUSTER_CAP_SLICES "slices"
@@ -105,7 +108,7 @@ typedef enum {
 } ClusterStage;
 
 typedef struct {
-	VmqCounter frames_in, frames_out, retained_out, link_downs;
+	VmqCounter frames_in, frames_out, retained_out, bounds_out, link_downs;
 	VmqCounter datagrams_refused, datagrams_unverified;
 	VmqCounter dropped_full, dropped_large, refused_topics, refused_strangers;
 	VmqCounter dropped_without_member, too_many_filters, pending_links_cut;
@@ -168,6 +171,8 @@ struct Cluster {
 	Seeds       *seeds;
 	Interest    *interest;
 	Groups      *groups;
+	GHashTable
+		*bounds; /* the last VmqGroupBounds of each group that has any; groups.c owns it */
 	Confirm     *confirm;
 	Readiness   *readiness;
 	Early       *early;
