@@ -22,43 +22,31 @@
 
 #define VMQ_JOBS_NONE UINT64_MAX
 
-/* The bound for a node with connected members. */
+/* A bound for, or from, the node to which `sink` relays. */
 typedef struct {
 	VmqAddr  sink;
 	VmqStamp bound;
-	bool     is_repeated; /* It is to be sent even if it is unchanged, as a sign of progress. */
-} VmqToldBound;
+	bool is_repeated; /* For it: send the bound even if it is unchanged, to show progress. */
 
-/* The bound of another node. */
-typedef struct {
-	const void *node; /* The broker only compares this address. */
-	VmqStamp    bound;
-	uint32_t    n_received; /* The plugin's count of that node's jobs when the bound came. */
+	/* From it: `n_older` jobs here count against its credit, and memory allows `n_most`. */
+	uint32_t n_older, n_most;
+} VmqNodeBound;
 
-	/* The broker sets these two in a VmqGroupBounds. */
-	uint32_t n_older; /* So many jobs here count against the credit of that node. */
-	uint32_t n_most;  /* Memory allows so many of them. */
-} VmqHeardBound;
-
-/* The state of a group's queue on this node, after a pass. */
+/* The state of a group's queue on this node, after a pass. Both arrays have VmqNodeBound. */
 typedef struct {
 	char    *group;
-	GArray  *told;       /* of VmqToldBound */
-	VmqStamp for_others; /* The bound for all nodes that are not in `told`. */
-	GArray  *heard;      /* of VmqHeardBound; all other nodes get their usual credit */
+	VmqStamp for_others;   /* The bound for all nodes that are not in `told`. */
+	GArray  *told, *heard; /* A node gets its usual credit unless `heard` has a stamp of it. */
 } VmqGroupBounds;
 
 VMQ_EXPORT void vmq_group_bounds_free(void *bounds);
 
 /*
- * `func` takes over each new state, after the sinks have got the jobs that the queue had given out until then.
- * NULL ends the calls.
+ * `func` takes over each new state, after the sinks have got the jobs that the queue had given out
+ * until then. NULL ends the calls.
  */
-VMQ_EXPORT void vmq_group_watch_bounds(void (*func)(VmqGroupBounds *bounds, void *data),
-                                       void *data);
+typedef void (*VmqBoundsFunc)(VmqGroupBounds *bounds, void *data);
+VMQ_EXPORT void vmq_group_watch_bounds(VmqBoundsFunc func, void *data);
 
-/*
- * The bound reaches the queue behind all jobs that were published before this call. `name` is the node's, for the log.
- * Returns false if this node has no such keyed group.
- */
-VMQ_EXPORT bool vmq_group_hear_bound(const char *group, const char *name, VmqHeardBound heard);
+/* The bound reaches the queue behind all jobs that were published before this call. `node` is a name for the log. */
+VMQ_EXPORT void vmq_group_hear_bound(const char *group, const char *node, VmqNodeBound heard);

@@ -82,7 +82,8 @@ topic_is_sys(VmqBytes topic)
 static inline VmqStamp
 msg_job_stamp(const VmqMsg *msg)
 {
-	return !msg->retain || msg->is_stamped_job ? msg->stamp : 0;
+	/* Only a damaged record can have a stamp that leaves no room for delivery_rank(). */
+	return (!msg->retain || msg->is_stamped_job) && msg->stamp >> 62 == 0 ? msg->stamp : 0;
 }
 
 static inline VmqBytes

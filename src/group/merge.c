@@ -2,100 +2,63 @@
 /* merge.c - decides how long the members of a keyed group wait for the older jobs of other nodes */
 #include "group/merge.h"
 
-typedef enum { SOURCE_AWAITED, SOURCE_OVERDUE } SourceState;
-
-/* A node that has jobs of the group. */
-typedef struct {
-	VmqHeardBound heard;
-	char         *name;
-	SourceState   state;
-	int64_t       charged_ms;
-} Source;
-
-struct Merge {
-	void (*on_overdue)(const char *name, void *data);
-	void *data;
-
-	Source   *others, own;
-	unsigned  n_others;
-	VmqStamp  limit;  /* as of the last pass */
-	VmqStamp  newest; /* of the jobs that members here have got */
-	MergeWait wait;
-	int64_t   charged_until_ms;
-};
-
-#define FOR_EACH_SOURCE(self_)                                                               \
-	for (Source *source = (self_)->others; source - (self_)->others < (self_)->n_others; \
-	     source++)
-
-Merge *
-merge_new(void (*on_overdue)(const char *name, void *data), void *data)
-{
-	return g_memdup2(&(Merge){on_overdue, data, .limit = VMQ_JOBS_NONE}, sizeof(Merge));
-}
-
 void
-merge_free(Merge *self)
+merge_clear(Merge *self)
 {
-	FOR_EACH_SOURCE (self)
-		g_free(source->name);
-	g_free(self->others);
-	g_free(self);
+	while (self->n_others > 0)
+		g_free(self->others[--self->n_others].name);
+	g_clear_pointer(&self->others, g_free);
 }
 
 /* ---- waiting ---- */
 
-/* Returns the time that the source has left, or INT64_MAX if it is overdue. */
+/* Returns the time at which the source will be overdue, or `due_ms` if that is earlier. */
 static int64_t
-charge(const Merge *self, Source *source, int64_t waited_ms)
+charge(const Merge *self, MergeSource *source, int64_t now_ms, int64_t due_ms)
 {
 	if (source->state == SOURCE_OVERDUE)
-		return INT64_MAX;
-	source->charged_ms += waited_ms;
+		return due_ms;
+	source->charged_ms += now_ms - self->charged_until_ms;
 	if (source->charged_ms < MERGE_PATIENCE_MS)
-		return MERGE_PATIENCE_MS - source->charged_ms;
-	*source = (Source){source->heard, source->name, SOURCE_OVERDUE};
-	self->on_overdue(source->name, self->data);
-	return INT64_MAX;
+		return MIN(due_ms, now_ms + MERGE_PATIENCE_MS - source->charged_ms);
+	*source = (MergeSource){source->heard, source->name, SOURCE_OVERDUE};
+	self->on_overdue(self, source);
+	return due_ms;
 }
 
 /* Charges all sources that members wait for. Returns when the first of them will be overdue. */
 static int64_t
 charge_until(Merge *self, int64_t now_ms)
 {
-	int64_t waited_ms = now_ms - self->charged_until_ms, left_ms = INT64_MAX;
+	int64_t due_ms = INT64_MAX;
 
-	g_assert(waited_ms >= 0);
-	self->charged_until_ms = now_ms;
+	g_assert(now_ms >= self->charged_until_ms);
 	if (self->wait == MERGE_AWAITS_QUEUE)
-		left_ms = charge(self, &self->own, waited_ms);
-	FOR_EACH_SOURCE (self) {
-		if (self->wait == MERGE_AWAITS_BOUND && source->heard.bound == self->limit) {
-			int64_t its_ms = charge(self, source, waited_ms);
-
-			left_ms = MIN(left_ms, its_ms);
-		}
-	}
-	return left_ms != INT64_MAX ? now_ms + left_ms : INT64_MAX;
+		due_ms = charge(self, &self->own, now_ms, due_ms);
+	FOR_EACH_SOURCE (self)
+		if (self->wait == MERGE_AWAITS_BOUND && source->heard.bound == self->limit)
+			due_ms = charge(self, source, now_ms, due_ms);
+	self->charged_until_ms = now_ms;
+	return due_ms;
 }
 
-static Source *
-find_or_add(Merge *self, const void *node, const char *name)
+static MergeSource *
+find_or_add(Merge *self, VmqAddr sink, const char *name)
 {
 	FOR_EACH_SOURCE (self)
-		if (source->heard.node == node)
+		if (vmq_addr_equal(source->heard.sink, sink))
 			return source;
-	self->others = g_renew(Source, self->others, self->n_others + 1);
-	self->others[self->n_others] = (Source){.name = g_strdup(name)};
+	self->others = g_renew(MergeSource, self->others, self->n_others + 1);
+	self->others[self->n_others] = (MergeSource){.name = g_strdup(name)};
 	return &self->others[self->n_others++];
 }
 
 void
-merge_hear(Merge *self, const char *name, VmqHeardBound heard, int64_t now_ms)
+merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms)
 {
 	charge_until(self, now_ms);
 
-	Source *source = find_or_add(self, heard.node, name);
+	MergeSource *source = find_or_add(self, heard.sink, name);
 
 	source->heard = heard;
 	if (heard.bound == VMQ_JOBS_NONE) {
@@ -110,7 +73,7 @@ merge_hear(Merge *self, const char *name, VmqHeardBound heard, int64_t now_ms)
 
 /* ---- a pass ---- */
 
-VmqStamp
+void
 merge_begin_pass(Merge *self, int64_t now_ms)
 {
 	charge_until(self, now_ms);
@@ -118,13 +81,12 @@ merge_begin_pass(Merge *self, int64_t now_ms)
 	FOR_EACH_SOURCE (self)
 		if (source->state == SOURCE_AWAITED)
 			self->limit = MIN(self->limit, source->heard.bound);
-	return self->limit;
 }
 
 void
 merge_note_given(Merge *self, VmqStamp stamp, bool is_here)
 {
-	self->own = (Source){.state = SOURCE_AWAITED};
+	self->own = (MergeSource){.state = SOURCE_AWAITED};
 	if (is_here)
 		self->newest = MAX(self->newest, stamp);
 }
@@ -134,50 +96,4 @@ merge_end_pass(Merge *self, MergeWait wait)
 {
 	self->wait = wait;
 	return charge_until(self, self->charged_until_ms);
-}
-
-/* ---- questions ---- */
-
-bool
-merge_has_bounds(const Merge *self)
-{
-	return self->n_others > 0;
-}
-
-bool
-merge_is_crowded(const Merge *self)
-{
-	return self->limit == VMQ_JOBS_CROWDED;
-}
-
-bool
-merge_is_stuck(const Merge *self)
-{
-	return self->own.state == SOURCE_OVERDUE;
-}
-
-/*
- * Jobs that an idle member has skipped do not count, or a hung member would use up the credit of its colleagues.
- * For the same reason, memory does not limit an overdue node. Jobs beyond the limit always count, since any member
- * may get them later.
- */
-void
-merge_list_credits(const Merge *self, const MergeQueue *queue, GArray *credits)
-{
-	uint32_t n_skipped =
-		queue->n_skipped > 0 ? queue->count_older(self->limit, queue->data) : 0;
-
-	n_skipped = MIN(n_skipped, queue->n_skipped);
-	FOR_EACH_SOURCE (self) {
-		VmqHeardBound credit = source->heard;
-		uint32_t      n = queue->count_older(credit.bound, queue->data);
-		uint32_t      n_exempt = MIN(n, n_skipped);
-
-		credit.n_older = n - n_exempt;
-		credit.n_most = source->state == SOURCE_OVERDUE
-		                        ? UINT32_MAX
-		                        : queue->n_most - MIN(queue->n_most, n_exempt);
-		if (credit.bound >= VMQ_JOBS_OLDEST)
-			g_array_append_val(credits, credit);
-	}
 }

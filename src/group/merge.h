@@ -21,49 +21,41 @@
 #define MERGE_PATIENCE_MS 2500
 #define MERGE_STEP_MS     250
 
-typedef struct Merge Merge;
+/* A node that has jobs of the group. */
+typedef struct {
+	VmqNodeBound heard;
+	char        *name; /* NULL: it is this node. */
+	enum { SOURCE_AWAITED, SOURCE_OVERDUE } state;
+	int64_t charged_ms;
+} MergeSource;
 
-/* `on_overdue` gets the name of a node, or NULL for this one. It must not change the engine. */
-Merge *merge_new(void (*on_overdue)(const char *name, void *data), void *data);
-void   merge_free(Merge *self);
+/* What an idle member here waits for. With MERGE_AWAITS_QUEUE, the pass cannot get at further jobs of the queue. */
+typedef enum { MERGE_AWAITS_NOTHING, MERGE_AWAITS_BOUND, MERGE_AWAITS_QUEUE } MergeWait;
+
+/* The owner sets `on_overdue`, zeroes the rest, and then only reads it. */
+typedef struct Merge {
+	void (*on_overdue)(const struct Merge *self, const MergeSource *source);
+	MergeSource *others, own;
+	unsigned     n_others;
+	VmqStamp     limit;  /* in this pass; VMQ_JOBS_NONE: members may get any job */
+	VmqStamp     newest; /* of the jobs that members here have got */
+	MergeWait    wait;
+	int64_t      charged_until_ms;
+} Merge;
+
+#define FOR_EACH_SOURCE(merge_)                      \
+	for (MergeSource *source = (merge_)->others; \
+	     source - (merge_)->others < (merge_)->n_others; source++)
+
+void merge_clear(Merge *self);
 
 /* Takes a node's bound. With VMQ_JOBS_NONE, the node is forgotten. */
-void merge_hear(Merge *self, const char *name, VmqHeardBound heard, int64_t now_ms);
+void merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms);
 
-/* ---- a pass through the queue ---- */
-
-/* Returns the limit, or VMQ_JOBS_NONE if members may get any job. */
-VmqStamp merge_begin_pass(Merge *self, int64_t now_ms);
+void merge_begin_pass(Merge *self, int64_t now_ms); /* Sets the limit. */
 
 /* A job has left the queue, for a member here or for another node. */
 void merge_note_given(Merge *self, VmqStamp stamp, bool is_here);
 
-/* What an idle member on this node waits for. */
-typedef enum {
-	MERGE_AWAITS_NOTHING,
-	MERGE_AWAITS_BOUND,
-	MERGE_AWAITS_QUEUE, /* The queue here has further jobs, but the pass cannot get at them. */
-} MergeWait;
-
 /* Returns the time at which the next pass is due, or INT64_MAX. */
 int64_t merge_end_pass(Merge *self, MergeWait wait);
-
-/* ---- questions ---- */
-
-bool merge_has_bounds(const Merge *self);
-bool merge_is_crowded(const Merge *self); /* Another node has told VMQ_JOBS_CROWDED. */
-bool merge_is_stuck(const Merge *self);   /* The queue here is overdue. */
-
-/* The facts about the queue here from which the credit of other nodes follows. */
-typedef struct {
-	uint32_t (*count_older)(VmqStamp stamp, void *data);
-	void    *data;
-	uint32_t n_skipped; /* An idle member has looked at so many jobs; 0: no member is idle. */
-	uint32_t n_most;    /* See VmqHeardBound. */
-} MergeQueue;
-
-/*
- * Appends a VmqHeardBound for each node whose bound is a stamp. Only jobs that are older than this stamp count
- * against the node's credit, because the newer ones wait for that node.
- */
-void merge_list_credits(const Merge *self, const MergeQueue *queue, GArray *credits);

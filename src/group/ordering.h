@@ -15,24 +15,35 @@
 
 #include "group/merge.h"
 #include "group/selection.h"
+#include "run/worker.h"
 
-typedef struct Ordering Ordering;
+/* The scheduler sets the first four fields and `has_inserted`, and tells `merge` of bounds and of given jobs. */
+typedef struct Ordering {
+	Queue           *queue;
+	MemberSelection *selection;
+	uint32_t         group;
+	const char      *filter;
 
-/* The arguments are those of the scheduler, and must outlast the result. */
-Ordering *ordering_new(Queue *queue, MemberSelection *selection, uint32_t group,
-                       const char *filter);
+	Merge   merge;
+	Timer   due;
+	int64_t sort_ms; /* No attempt to sort is made before this time; 0: there was no pass yet. */
+	uint64_t
+		crowded_from; /* The queue is crowded until it is shorter than this; 0: it is not. */
+	bool    has_inserted; /* The queue has sorted a job in since the last pass. */
+	bool    has_reported; /* The plugin has bounds or credits of this queue. */
+	bool takes_part; /* In this pass, the queue tells bounds and waits for those of others. */
+} Ordering;
+
+Ordering *ordering_new(Ordering first_fields);
 void      ordering_free(Ordering *self);
 
-Merge *ordering_get_merge(const Ordering *self);
-
 void ordering_begin_pass(Ordering *self);
-void ordering_note_given(Ordering *self, const VmqMsg *job, bool is_here);
-void ordering_end_pass(Ordering *self, bool has_run); /* `has_run`: members could get jobs. */
 
-void ordering_note_insertion(Ordering *self); /* A job was sorted in. */
+/* `has_run`: members could get jobs in the pass. `has_given`: jobs have left the queue. */
+void ordering_end_pass(Ordering *self, bool has_run, bool has_given);
 
 /* The queue grows beyond half of its quota, although members are connected. */
 void ordering_note_crowding(Ordering *self);
 
-/* Stops sorting the queue. `why` completes a sentence in the log. */
-void ordering_waive(Ordering *self, const char *why);
+/* Logs and counts that the order is waived. `node` is the one at which `why` is true; NULL: this one. */
+void ordering_warn(const Ordering *self, const char *node, const char *why);

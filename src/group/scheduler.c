@@ -125,16 +125,15 @@ static void
 send_job(GroupScheduler *self, uint64_t place, const Matches *matches)
 {
 	Delivery job = *queue_peek(self->queue, place);
-	bool     is_refused = matches->items[0].flags & VMQ_GRANT_RELAY &&
-	                  msg_origin(job.msg) != NULL &&
+	bool     is_relayed = matches->items[0].flags & VMQ_GRANT_RELAY;
+	bool     is_refused = is_relayed && msg_origin(job.msg) != NULL &&
 	                  selection_is_denied_here(self->selection, place, job.msg);
 	g_autoptr(VmqMsg) msg =
 		is_refused ? scheduler_copy_refused(job.msg, self->filter) : vmq_msg_ref(job.msg);
 
 	remove_job(self, place);
 	if (self->ordering != NULL)
-		ordering_note_given(self->ordering, msg,
-		                    !(matches->items[0].flags & VMQ_GRANT_RELAY));
+		merge_note_given(&self->ordering->merge, msg_job_stamp(msg), !is_relayed);
 	if (job.is_written && !is_refused) /* then its content is not written again */
 		durable_copy(msg);
 	deliver_send(msg, matches);
@@ -268,16 +267,8 @@ update_selection(GroupScheduler *self)
 	if (core.node_id == NULL || !selection_is_keyed(self->selection))
 		g_clear_pointer(&self->ordering, ordering_free);
 	else if (self->ordering == NULL)
-		self->ordering =
-			ordering_new(self->queue, self->selection, self->group, self->filter);
-}
-
-static bool
-is_at_hand(const GroupScheduler *self, uint64_t place)
-{
-	return self->ordering != NULL && queue_is_sorted(self->queue)
-	               ? queue_is_at_hand(self->queue, place)
-	               : queue_peek(self->queue, place) != NULL;
+		self->ordering = ordering_new(
+			(Ordering){self->queue, self->selection, self->group, self->filter});
 }
 
 bool
@@ -301,7 +292,7 @@ scheduler_run(GroupScheduler *self)
 		if (place == SELECTION_BUSY || place >= get_length(self)) {
 			/* Each member is busy, or has skipped all jobs. */
 			goes_on = review_first_job(self);
-		} else if (is_at_hand(self, place)) {
+		} else if (queue_peek_in_order(self->queue, place) != NULL) {
 			offer_job(self, place, &matches);
 		} else {
 			read_segment(self, place);
@@ -315,7 +306,8 @@ scheduler_run(GroupScheduler *self)
 		set_reads_past_skipped(self, false);
 	report_length(self, get_length(self));
 	if (self->ordering != NULL)
-		ordering_end_pass(self->ordering, self->presence != MEMBERS_ARRIVING);
+		ordering_end_pass(self->ordering, self->presence != MEMBERS_ARRIVING,
+		                  get_length(self) < n_before);
 	return get_length(self) < n_before;
 }
 
@@ -346,7 +338,7 @@ void
 scheduler_note_insertion(GroupScheduler *self, uint64_t place, VmqMsg *msg)
 {
 	selection_note_insertion(self->selection, place, msg);
-	ordering_note_insertion(self->ordering);
+	self->ordering->has_inserted = true;
 }
 
 void
@@ -384,10 +376,8 @@ scheduler_add_moved(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 {
-	update_selection(self);
-	if (self->ordering != NULL)
-		ordering_waive(self->ordering,
-		               "a node has stopped or failed with a backlog on disk");
+	if (scheduler_get_ordering(self) != NULL)
+		ordering_warn(self->ordering, NULL, "has taken over a backlog on disk");
 	if (scheduler_is_keyed(self))
 		queue_pin_tail(self->queue);
 	queue_add_segments(self->queue, stored, SEGMENTS_MERGED);

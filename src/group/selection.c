@@ -5,7 +5,6 @@
 #include "core/access.h"
 #include "core/core.h"
 #include "core/deliver.h"
-#include "group/key_index.h"
 #include "group/retry.h"
 #include "run/worker.h"
 
@@ -42,7 +41,7 @@ struct MemberSelection {
 	Retries  *retries;                       /* NULL: the queue has had no failing job */
 
 	VmqStamp limit;    /* see selection_set_limit() */
-	bool     has_held; /* see selection_has_held() */
+	bool     has_held; /* a job, since the limit was set */
 };
 
 #define FOR_EACH_CURSOR(selection_)                  \
@@ -415,21 +414,15 @@ selection_set_limit(MemberSelection *selection, VmqStamp limit)
 }
 
 bool
-selection_has_held(const MemberSelection *selection)
+selection_is_done(const MemberSelection *selection, uint64_t length)
 {
-	return selection->has_held;
+	return selection->has_held || key_index_count(selection->keys) >= length;
 }
 
-uint64_t
-selection_count_seen(const MemberSelection *selection)
+const KeyIndex *
+selection_get_keys(const MemberSelection *selection)
 {
-	return key_index_count(selection->keys);
-}
-
-uint64_t
-selection_find_oldest(const MemberSelection *selection, KeyOwner owner)
-{
-	return key_index_find(selection->keys, owner);
+	return selection->keys;
 }
 
 void

@@ -18,6 +18,7 @@
 
 #include "core/limits.h"
 #include "core/message.h"
+#include "group/key_index.h"
 #include "queue/queue.h"
 #include "route/dispatch.h"
 
@@ -81,12 +82,10 @@ void selection_log_wait(const MemberSelection *selection, uint64_t n_skipped);
 
 /* Members on this node get no job with a later stamp: such a job is *held*. */
 void selection_set_limit(MemberSelection *selection, VmqStamp limit);
-bool selection_has_held(const MemberSelection *selection); /* since the limit was set */
 
-/* Returns the place of the first job that has not been skipped. */
-uint64_t selection_count_seen(const MemberSelection *selection);
+/* Returns whether the pass has reached the limit, or the end of a queue with this length. */
+bool selection_is_done(const MemberSelection *selection, uint64_t length);
 
-/* Returns the place of the owner's oldest skipped job, or else selection_count_seen(). */
-uint64_t selection_find_oldest(const MemberSelection *selection, KeyOwner owner);
+const KeyIndex *selection_get_keys(const MemberSelection *selection); /* of the skipped jobs */
 
 void selection_note_insertion(MemberSelection *selection, uint64_t place, VmqMsg *msg);

@@ -59,11 +59,14 @@ delivery_new(VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
 /* This `lag` marks a job that waits at the end of a sorted queue. No Subscription Identifier is so high. */
 #define DELIVERY_UNPLACED UINT32_MAX
 
+/* This is added to the rank of such a job. No stamp is so high. */
+#define RANK_UNPLACED (UINT64_C(1) << 63)
+
 /* Returns the value by which a job is sorted (sorted.h). */
 static inline VmqStamp
 delivery_rank(const Delivery *job)
 {
-	return job->msg->stamp + (job->lag != DELIVERY_UNPLACED ? job->lag : 0);
+	return job->msg->stamp + (job->lag != DELIVERY_UNPLACED ? job->lag : RANK_UNPLACED);
 }
 
 static inline const uint32_t *

@@ -196,6 +196,26 @@ queue_peek(const Queue *queue, uint64_t place)
 	return queue_peek_in_memory(queue, find_index(queue, place));
 }
 
+const Delivery *
+queue_peek_in_order(const Queue *queue, uint64_t place)
+{
+	const Delivery *job = queue_peek(queue, place);
+
+	if (job == NULL || !queue->state->is_sorted || job->is_ahead)
+		return job;
+	return queue_peek(queue, queue_size(queue).n - 1)->lag != DELIVERY_UNPLACED ? job : NULL;
+}
+
+VmqStamp
+queue_get_lowest_stamp(const Queue *queue, uint64_t place)
+{
+	const Delivery *job = queue_peek_in_order(queue, place);
+
+	if (place >= queue_size(queue).n)
+		return UINT64_MAX;
+	return job != NULL ? delivery_rank(job) : queue->state->horizon;
+}
+
 /* ---- adding and taking ---- */
 
 /* Whether the journal would put a delivery behind others unless it has `is_ahead`. */

@@ -95,6 +95,12 @@ uint64_t queue_measure_broadcasts(Queue *queue, uint64_t *n_steps);
 /* Returns the delivery at `place`, or NULL if there is none or it is in a segment. */
 const Delivery *queue_peek(const Queue *queue, uint64_t place);
 
+/* As queue_peek(), but also NULL if an unplaced job of a sorted queue may belong before it (sorted.h). */
+const Delivery *queue_peek_in_order(const Queue *queue, uint64_t place);
+
+/* Returns a stamp that no job of a sorted queue precedes from `place` on; UINT64_MAX if there is no such job. */
+VmqStamp queue_get_lowest_stamp(const Queue *queue, uint64_t place);
+
 /* Returns delivery number `i` of those in memory, or NULL if there are not that many. */
 const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i);
 

@@ -7,44 +7,21 @@
 
 /* ---- searching ---- */
 
-/* Returns the first index in the range whose job has at least this rank. */
+/* Returns the first index whose job has at least this rank. The tail behind segments is only searched past. */
 static uint32_t
-find_rank(const Resident *resident, uint32_t low, uint32_t high, VmqStamp rank)
+find_rank(const QueueState *state, VmqStamp rank)
 {
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
+	const Resident *resident = &state->resident;
+	bool            is_ahead = state->sealed != NULL && rank < RANK_UNPLACED;
+	uint32_t low = 0, high = is_ahead ? resident_count_before_tail(resident) : resident->n;
 
+	/* Most searches end at the back, so the last job is tried first. */
+	for (uint32_t middle = high - 1; low < high; middle = low + (high - low) / 2)
 		if (delivery_rank(resident_at(resident, middle)) < rank)
 			low = middle + 1;
 		else
 			high = middle;
-	}
 	return low;
-}
-
-/* Returns the index of the first unplaced job. */
-static uint32_t
-count_placed(const Resident *resident)
-{
-	uint32_t low = 0, high = resident->n;
-
-	while (low < high) {
-		/* Most queues have none, so the last job is tried first. */
-		uint32_t middle = high == resident->n ? high - 1 : low + (high - low) / 2;
-
-		if (resident_at(resident, middle)->lag == DELIVERY_UNPLACED)
-			high = middle;
-		else
-			low = middle + 1;
-	}
-	return low;
-}
-
-static uint32_t
-count_before_segments(const QueueState *state)
-{
-	return state->sealed != NULL ? resident_count_before_tail(&state->resident)
-	                             : state->resident.n;
 }
 
 bool
@@ -53,45 +30,14 @@ queue_is_sorted(const Queue *queue)
 	return !queue_is_empty(queue) && queue->state->is_sorted;
 }
 
-/* Returns NULL unless the job is at hand. */
-static const Delivery *
-peek(const QueueState *state, uint64_t place)
-{
-	const Resident *resident = &state->resident;
-
-	if (place < count_before_segments(state))
-		return resident_at(resident, (uint32_t) place);
-	if (place < count_before_segments(state) + state->sealed->n ||
-	    count_placed(resident) < resident->n)
-		return NULL;
-	return resident_at(resident, (uint32_t) (place - state->sealed->n));
-}
-
-bool
-queue_is_at_hand(const Queue *queue, uint64_t place)
-{
-	return peek(queue->state, place) != NULL;
-}
-
-VmqStamp
-queue_get_lowest_stamp(const Queue *queue, uint64_t place)
-{
-	const Delivery *job = peek(queue->state, place);
-
-	return job != NULL ? delivery_rank(job) : queue->state->horizon;
-}
-
 uint32_t
 queue_count_older(const Queue *queue, VmqStamp stamp)
 {
-	if (queue_is_empty(queue))
+	if (!queue_is_sorted(queue))
 		return 0;
-
-	const Resident *resident = &queue->state->resident;
-	uint32_t        n_placed = count_placed(resident);
-
-	return find_rank(resident, 0, count_before_segments(queue->state), stamp) +
-	       find_rank(resident, n_placed, resident->n, stamp) - n_placed;
+	stamp = MIN(stamp, RANK_UNPLACED - 1);
+	return find_rank(queue->state, stamp) + find_rank(queue->state, RANK_UNPLACED + stamp) -
+	       find_rank(queue->state, RANK_UNPLACED);
 }
 
 /* ---- adding ---- */
@@ -120,27 +66,19 @@ put(QueueState *state, Delivery *job, bool is_ahead, uint32_t i)
 static void
 insert(QueueState *state, Delivery *job)
 {
-	const Resident *resident = &state->resident;
-	VmqStamp        stamp = job->msg->stamp;
-	uint64_t        place = QUEUE_NOWHERE;
+	job->lag = job->msg->stamp > state->horizon ? DELIVERY_UNPLACED : 0;
 
-	job->lag = stamp > state->horizon ? DELIVERY_UNPLACED : 0;
-	if (job->lag == DELIVERY_UNPLACED) {
-		put(state, job, false,
-		    find_rank(resident, count_placed(resident), resident->n, stamp + 1));
-	} else {
-		place = find_rank(resident, 0, count_before_segments(state), stamp + 1);
-		put(state, job,
-		    state->sealed != NULL || place < resident_count_before_tail(resident),
-		    (uint32_t) place);
-	}
-	state->queue->ops->on_insert(state->queue, place, job->msg);
+	uint32_t i = find_rank(state, delivery_rank(job) + 1);
+	bool is_ahead = state->sealed != NULL || i < resident_count_before_tail(&state->resident);
+
+	put(state, job, job->lag == 0 && is_ahead, i);
+	state->queue->ops->on_insert(state->queue, job->lag == 0 ? i : QUEUE_NOWHERE, job->msg);
 }
 
 bool
 sorted_add(QueueState *state, Delivery *job, QueueEntrance entrance)
 {
-	uint32_t end = count_placed(&state->resident);
+	uint32_t end = find_rank(state, RANK_UNPLACED);
 	bool     is_own = entrance == QUEUE_BACK && msg_origin(job->msg) == NULL && !job->is_ahead;
 
 	if (!raise_rank(job, is_own && end > 0
@@ -176,7 +114,7 @@ void
 sorted_update(QueueState *state)
 {
 	Resident *resident = &state->resident;
-	uint32_t  n_placed = count_placed(resident);
+	uint32_t  n_placed = find_rank(state, RANK_UNPLACED);
 
 	if (state->sealed == NULL && state->horizon != UINT64_MAX) {
 		/* The tail now follows the jobs that were read. */
@@ -233,7 +171,8 @@ queue_sort(Queue *queue)
 		bool is_unplaced = job->msg->stamp > state->horizon && msg_origin(job->msg) != NULL;
 
 		job->lag = is_unplaced ? DELIVERY_UNPLACED : 0;
-		put(state, job, i < n_ahead, is_unplaced ? resident->n : count_placed(resident));
+		put(state, job, i < n_ahead,
+		    is_unplaced ? resident->n : find_rank(state, RANK_UNPLACED));
 	}
 	state->is_sorted = true;
 	return true;
@@ -244,10 +183,7 @@ queue_stop_sorting(Queue *queue)
 {
 	if (!queue_is_sorted(queue))
 		return;
-
-	Resident *resident = &queue->state->resident;
-
-	for (uint32_t i = count_placed(resident); i < resident->n; i++)
-		resident_at(resident, i)->lag = 0;
+	for (uint32_t i = find_rank(queue->state, RANK_UNPLACED); i < queue->state->resident.n; i++)
+		resident_at(&queue->state->resident, i)->lag = 0;
 	queue->state->is_sorted = false;
 }

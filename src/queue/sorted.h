@@ -26,12 +26,6 @@ bool queue_sort(Queue *queue);
 void queue_stop_sorting(Queue *queue);
 bool queue_is_sorted(const Queue *queue);
 
-/* Returns whether the job at `place` is in memory, and no unplaced job may belong before it. */
-bool queue_is_at_hand(const Queue *queue, uint64_t place);
-
-/* Returns a stamp that no job from `place` on precedes. There must be a job at that place. */
-VmqStamp queue_get_lowest_stamp(const Queue *queue, uint64_t place);
-
 /* Counts the jobs that are older than `stamp`, without the segments and the tail behind them. */
 uint32_t queue_count_older(const Queue *queue, VmqStamp stamp);
 

@@ -7,6 +7,8 @@
 #include "route/router_priv.h"
 #include "run/worker.h"
 
+#include <internal/bounds.h>
+
 _Thread_local uint64_t router_n_steps;
 
 static Group *
@@ -649,17 +651,15 @@ dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded)
 	unlock(router);
 }
 
-GArray *
-dispatch_list_nodes(Router *router, uint32_t number)
+void
+dispatch_list_nodes(Router *router, uint32_t number, GArray *bounds)
 {
 	const GrantList *nodes = &lock_group(router, number)->members.nodes;
-	GArray          *sinks = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
 
 	for (uint32_t i = 0; i < nodes->n; i++)
 		if (members_count_on(grants_at(nodes, i), true) > 0)
-			g_array_append_val(sinks, grants_at(nodes, i)->addr);
+			g_array_append_vals(bounds, &(VmqNodeBound){grants_at(nodes, i)->addr}, 1);
 	unlock(router);
-	return sinks;
 }
 
 /* ---- the membership ---- */

@@ -84,8 +84,8 @@ bool dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner);
 /* Closes the direct way of a keyed group while other nodes may have older jobs (group/merge.h); from any worker. */
 void dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded);
 
-/* Returns the VmqAddr of each sink that relays to a node with connected members. */
-GArray *dispatch_list_nodes(Router *router, uint32_t number);
+/* Appends a VmqNodeBound with only its sink for each node that has connected members. */
+void dispatch_list_nodes(Router *router, uint32_t number, GArray *bounds);
 
 /* ---- the membership; see membership.h ---- */
 

@@ -10,15 +10,18 @@
 
 #include <internal/membership.h>
 
-typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
+typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT, NEWS_BOUND } NewsKind;
 
 typedef struct {
 	NewsKind         kind;
 	char            *filter;
-	MembershipEntry *member; /* NULL with NEWS_ROOM */
+	MembershipEntry *member; /* only with NEWS_JOINED and NEWS_LEFT */
 	/* these two with NEWS_LEFT; `last` counts only if no member remains */
 	LastMember       last;
 	VmqAddr          hold;
+	/* these two with NEWS_BOUND */
+	char            *node;
+	VmqNodeBound     heard;
 } News;
 
 /* Whether a member here may have the same user. Only entries with REACH_PART stand for a single client. */
@@ -66,7 +69,12 @@ update_lasting(Session *session, const News *news)
 static void
 take_news(Session *session, const News *news)
 {
-	if (news->kind != NEWS_ROOM)
+	Ordering *ordering =
+		news->kind == NEWS_BOUND ? scheduler_get_ordering(session->rare->scheduler) : NULL;
+
+	if (ordering != NULL)
+		merge_hear(&ordering->merge, news->node, news->heard, vmq_now_ms());
+	if (news->kind == NEWS_JOINED || news->kind == NEWS_LEFT)
 		update_lasting(session, news);
 	group_queue_update(session);
 	if (news->kind == NEWS_ROOM) /* before the next group is woken */
@@ -80,6 +88,7 @@ static void
 news_free(void *news)
 {
 	g_free(((News *) news)->filter);
+	g_free(((News *) news)->node);
 	membership_entry_free(((News *) news)->member);
 	g_free(news);
 }
@@ -91,6 +100,12 @@ on_news(void *data)
 	bool  makes = news->kind != NEWS_ROOM &&
 	             limits_is_group_durable(core_limits(), news->filter) &&
 	             (news->kind == NEWS_JOINED || router_has_members(core.router, news->filter));
+
+	if (news->kind ==
+	    NEWS_BOUND) /* the queue remembers it, also for a member that comes later */
+		makes = news->heard.bound != VMQ_JOBS_NONE && dispatch_is_open(core.router) &&
+		        router_find_group(core.router, news->filter) != 0;
+
 	Session *session = group_queue_find(news->filter, makes);
 
 	if (session != NULL)
@@ -135,45 +150,18 @@ group_left(const char *filter, const MembershipEntry *member, LastMember last, V
 	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .last = last, .hold = hold});
 }
 
-typedef struct {
-	VmqHeardBound heard;
-	char          names[]; /* of the group and of the node, each with its NUL */
-} BoundNews;
-
-static void
-on_bound(void *data)
+void
+vmq_group_hear_bound(const char *group, const char *node, VmqNodeBound heard)
 {
-	g_autofree BoundNews *news = data;
-	uint32_t              group = router_find_group(core.router, news->names);
-	Session              *session = group_queue_find(
-			     news->names, news->heard.bound != VMQ_JOBS_NONE && dispatch_is_open(core.router) &&
-						  dispatch_take_census(core.router, group).has_members);
-	Ordering *ordering = session != NULL && session->rare->scheduler != NULL
-	                             ? scheduler_get_ordering(session->rare->scheduler)
-	                             : NULL;
-
-	if (ordering == NULL)
+	if (!vmq_group_is_keyed(group) || !dispatch_is_open(core.router))
 		return;
-	merge_hear(ordering_get_merge(ordering), strchr(news->names, '\0') + 1, news->heard,
-	           vmq_now_ms());
-	group_queue_update(session);
-}
 
-bool
-vmq_group_hear_bound(const char *group, const char *name, VmqHeardBound heard)
-{
-	uint32_t number = router_find_group(core.router, group);
+	News news = {NEWS_BOUND, g_strdup(group), .node = g_strdup(node), .heard = heard};
 
-	if (number == 0 || !vmq_group_is_keyed(group) || !dispatch_is_open(core.router))
-		return false;
-
-	BoundNews *news = g_malloc(sizeof(BoundNews) + strlen(group) + strlen(name) + 2);
-
-	news->heard = heard;
-	g_stpcpy(g_stpcpy(news->names, group) + 1, name);
-	dispatch_set_bounded(core.router, number, true); /* until the queue knows better */
-	deliver_invoke(session_worker_for(group), on_bound, news, g_free);
-	return true;
+	/* The next pass of the queue opens the direct way again, if that is right. */
+	dispatch_set_bounded(core.router, router_find_group(core.router, group), true);
+	deliver_invoke(session_worker_for(group), on_news, g_memdup2(&news, sizeof(news)),
+	               news_free);
 }
 
 static void

@@ -114,7 +114,7 @@ on_linger(Timer *timer)
 {
 	Session        *session = container_of(timer, GroupQueue, linger)->session;
 	const Ordering *ordering = scheduler_get_ordering(session->rare->scheduler);
-	bool has_bounds = ordering != NULL && merge_has_bounds(ordering_get_merge(ordering));
+	bool            has_bounds = ordering != NULL && ordering->merge.n_others > 0;
 
 	if (may_end(session) &&
 	    ((queue_is_empty(&session->queue) && !has_bounds) || is_deserted(session)))

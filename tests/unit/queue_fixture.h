@@ -78,7 +78,7 @@ let_time_pass(void)
 
 /* Ends the writes and reads of segments that have begun, and returns their number. */
 static unsigned
-answer(VmqSegmentResult result)
+answer_at_once(VmqSegmentResult result)
 {
 	unsigned n = 0;
 
@@ -88,12 +88,20 @@ answer(VmqSegmentResult result)
 		g_bytes_unref(request->blocks);
 		n++;
 	}
+	return n;
+}
+
+static unsigned
+answer(VmqSegmentResult result)
+{
+	unsigned n = answer_at_once(result);
+
 	let_time_pass();
 	return n;
 }
 
 /* What the journal has since `units` was emptied. */
-static Image *
+static inline Image *
 read_journal(void)
 {
 	Image *image = image_new();

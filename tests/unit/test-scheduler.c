@@ -60,6 +60,29 @@ join(void)
 	set_state(member, MEMBER_CONNECTED);
 }
 
+/* As session/failure.c, but jobs begin to fail sooner. The other node keeps its jobs. */
+static void
+disconnect(Member *member, MemberState state)
+{
+	set_state(member, state);
+	if (member->capacity == NULL)
+		acknowledge(member, UINT_MAX);
+	for (bool is_oldest = true; member->in_flight.length > 0; is_oldest = false) {
+		g_autoptr(VmqMsg) msg = g_queue_pop_head(&member->in_flight);
+		TestJob *job = job_of(msg);
+		Returns  returns = {(uint16_t) (returns_get(msg, run.group).n + 1 + roll(3)),
+		                    (uint16_t) (1 + roll(3)),
+                                   is_oldest ? RETURN_LEADING : RETURN_QUEUED};
+
+		returns_set(msg, run.group, returns);
+		job->state = JOB_WAITS;
+		job->was_returned = true;
+		job->has_failed |= returns.n >= RETURNS_FAILING;
+		if (!deliver_to_group(msg, run.group))
+			job->state = JOB_LOST;
+	}
+}
+
 static void
 leave(void)
 {
@@ -335,34 +358,7 @@ check_queue(void)
 static void
 begin_run(unsigned seed)
 {
-	Slots *slots = worker_slots(worker_here());
-
-	memset(&run, 0, sizeof(run));
-	run.seed = seed;
-	run.dice = g_rand_new_with_seed(seed);
-	run.is_lasting = roll(3) == 0;
-	run.has_large_jobs = roll(3) == 0;
-	run.has_expiry = !run.has_large_jobs && roll(2) == 0;
-	run.is_narrow = roll(2) == 0;
-	run.queue.ops = run.of_other_node.ops = &queue_ops;
-	run.pass.run = on_pass;
-	run.addr = slots_add(slots, &run, NULL);
-	router_add(core.router, FILTER, run.addr,
-	           &(VmqGrant){2, run.is_lasting ? MATCH_KEEPER : MATCH_KEEPER | VMQ_GRANT_RELAY});
-	run.group = router_find_group(core.router, FILTER);
-	run.scheduler = scheduler_new(&run.queue, run.group, FILTER, on_due);
-	dispatch_set_queue(core.router, run.group, run.addr);
-	for (unsigned i = 0; i < N_MEMBERS; i++) {
-		Member *member = &run.members[i];
-
-		*member = (Member){{'m', (char) ('0' + i)},
-		                   slots_add(slots, member, &member_ops),
-		                   .may_read = ALL_TOPICS,
-		                   .known = ALL_TOPICS};
-		if (i < N_MEMBERS - 1)
-			member->capacity =
-				dispatch_open_capacity(core.router, member->addr, member->id);
-	}
+	group_fixture_begin_run(seed);
 	for (unsigned n = run.is_narrow ? 3 * N_MEMBERS : 0; n > 0; n--)
 		change_rights();
 	change_strategy();
@@ -387,25 +383,6 @@ finish_jobs(void)
 }
 
 static void
-end_run(void)
-{
-	FOR_EACH_MEMBER (run.members) {
-		acknowledge(member, UINT_MAX);
-		set_state(member, MEMBER_GONE);
-		if (member->capacity != NULL)
-			dispatch_close_capacity(core.router, member->capacity);
-		slots_remove(worker_slots(worker_here()), member->addr);
-	}
-	dispatch_set_queue(core.router, run.group, VMQ_ADDR_NONE);
-	g_clear_pointer(&run.scheduler, scheduler_free);
-	worker_cancel(worker_here(), &run.pass);
-	router_remove(core.router, FILTER, run.addr);
-	slots_remove(worker_slots(worker_here()), run.addr);
-	answer(VMQ_SEGMENT_OK);
-	g_rand_free(run.dice);
-}
-
-static void
 play(unsigned seed)
 {
 	static void (*const usual[])(void) = {publish, work, work, work, work, join, join, leave};
@@ -424,32 +401,18 @@ play(unsigned seed)
 		check_queue();
 	}
 	finish_jobs();
-	end_run();
+	group_fixture_end_run();
 }
 
 START_TEST(each_job_goes_in_order_and_without_delay_to_a_member_that_may_read_it)
 {
-	static const DispatchOps ops = {find_worker, on_wake, ignore, ignore};
-	VmqHooks hooks = {VMQ_HOOKS_INIT, .on_authorize = on_authorize, .on_review = on_review};
-
-	hooks_add("test", &hooks, NULL);
-	hooks_open();
-	queue_fixture_start(&(Limits){.max_journal_bytes = 1 << 30,
-	                              .queue_memory = 1 << 20,
-	                              .n_group_rules = 1,
-	                              .group_rules = {{.name = "g"}}});
-	access_swap_listeners(g_array_new(FALSE, FALSE, sizeof(RightsListener)));
-	ck_assert(access_begin_epoch(true));
-	deliver_to_group_queue = on_job_waits;
-	dispatch_start(core.router, &ops);
+	group_fixture_start(GROUP_PREFER_LOCAL);
 	for (unsigned i = 0; i < N_SEEDS; i++)
 		play(unit_seed() + i);
 	ck_assert(seen.skipped > 0 && seen.postponed > 0 && seen.unreadable > 0 &&
 	          seen.expired > 0);
 	ck_assert(seen.sealed > 0 && seen.moved_segments > 0 && seen.backlogs > 0);
-	dispatch_stop_worker();
-	queue_fixture_stop();
-	g_array_unref(access_swap_listeners(NULL));
+	group_fixture_stop();
 }
 END_TEST
 

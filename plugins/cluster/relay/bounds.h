@@ -2,35 +2,23 @@
 /*
  * bounds.h - carries the bounds of keyed groups between this node and a peer (include/internal/bounds.h)
  *
- * A bound is in no spool or journal, and each new link begins with all of them. A bound that has risen waits until the
- * spool has sent the jobs before it. Meanwhile later bounds replace each other.
+ * A bound waits until the spool has sent the jobs before it. It is in no journal, and each new link begins with all
+ * bounds.
  */
 #pragma once
 
-#include "link/frame.h"
 #include "relay/profile.h"
 
 #include <internal/bounds.h>
 
-typedef struct Bounds Bounds;
+/* Sends the peer its bound if that is news. `former` is the state before this one, or NULL. */
+void bounds_tell(Peer *peer, const VmqGroupBounds *state, const VmqGroupBounds *former);
 
-Bounds *bounds_new(Peer *peer);
-void    bounds_free(Bounds *bounds);
+void bounds_flush(Peer *peer);   /* The spool may have sent more. */
+void bounds_restart(Peer *peer); /* The peer was sent all groups, and forgets their bounds. */
 
-/* ---- sending ---- */
+void bounds_take(const Peer *peer, const Frame *frame);
+void bounds_forget(const Peer *peer); /* all that the peer has told */
 
-void bounds_update(Bounds *bounds, const VmqGroupBounds *state);
-void bounds_restart(Bounds *bounds); /* The peer was sent all groups, and forgets their bounds. */
-void peer_flush_bounds(Peer *peer);  /* The spool may have sent more. */
-
-/* The peer has been sent a job, which counts against its credit there until the next bound. */
-void bounds_note_sent(Bounds *bounds, const char *group);
-
-/* ---- receiving ---- */
-
-void bounds_take(Bounds *bounds, const Frame *frame);
-void bounds_note_received(Bounds *bounds, const char *group); /* a job */
-void bounds_forget(Bounds *bounds);                           /* all that the peer has told */
-
-/* Returns false if the peer gets its usual credit for the group. */
-bool bounds_get_credit(const Bounds *bounds, const char *group, VmqHeardBound *credit);
+/* Returns NULL if the peer gets its usual credit for the group. */
+VmqNodeBound *bounds_find_credit(const Peer *peer, const char *group);

@@ -210,16 +210,15 @@ measure_pace(Report *report, uint32_t n_taken)
 static FrameRoom
 find_room(const Credits *credits, Report *report)
 {
-	const Cluster *cluster = credits->peer->cluster;
-	VmqGroupLoad   load = vmq_group_get_load(cluster->host, report->group);
-	unsigned       n_peers = MAX(g_hash_table_size(cluster->peers), 1);
-	uint64_t       most = MAX(vmq_clients_get_room(0).messages / n_peers, 1);
-	VmqHeardBound  merged;
-	bool           has_bound = bounds_get_credit(credits->peer->bounds, report->group, &merged);
+	const Cluster      *cluster = credits->peer->cluster;
+	VmqGroupLoad        load = vmq_group_get_load(cluster->host, report->group);
+	unsigned            n_peers = MAX(g_hash_table_size(cluster->peers), 1);
+	uint64_t            most = MAX(vmq_clients_get_room(0).messages / n_peers, 1);
+	const VmqNodeBound *bound = bounds_find_credit(credits->peer, report->group);
 
-	if (has_bound) {
-		load.n_waiting = merged.n_older;
-		most = MIN(most, less(merged.n_most, merged.n_older));
+	if (bound != NULL) {
+		load.n_waiting = bound->n_older;
+		most = MIN(most, less(bound->n_most, bound->n_older));
 	}
 
 	uint64_t n_free =
@@ -227,7 +226,7 @@ find_room(const Credits *credits, Report *report)
 	uint32_t n_share = 0;
 
 	/* Else a backlog here would keep the messages of a node without working members waiting for ever. */
-	if (n_free == 0 && !has_bound && report->from_ms == vmq_now_ms())
+	if (n_free == 0 && bound == NULL && report->from_ms == vmq_now_ms())
 		n_share = (uint32_t) MIN((load.n_taken - report->shared_n) / (n_peers + 1),
 		                         MIN(most, GUESS_UNTOLD));
 	if (n_free + n_share > 0)
@@ -279,10 +278,12 @@ credits_note_received(Credits *credits, const VmqDraft *draft)
 	if (draft->qos == 0)
 		return;
 
-	Report *report = find_or_add(credits->reports, draft->group, sizeof(Report),
-	                             offsetof(Report, group));
+	Report       *report = find_or_add(credits->reports, draft->group, sizeof(Report),
+	                                   offsetof(Report, group));
+	VmqNodeBound *bound = bounds_find_credit(credits->peer, draft->group);
 
-	bounds_note_received(credits->peer->bounds, draft->group);
+	if (bound != NULL) /* until the queue has seen the job */
+		bound->n_older++;
 	report->told.arrived.messages++;
 	report->told.arrived.bytes += draft->payload.size;
 	report_soon(credits, report);

@@ -247,7 +247,7 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 	} else if (frame->type == FRAME_ROOM) {
 		credits_take_room(peer->credits, &frame->room);
 	} else if (frame->type == FRAME_BOUND) {
-		bounds_take(peer->bounds, frame);
+		bounds_take(peer, frame);
 	} else if (frame->type == FRAME_VERSION) {
 		take_version(peer, link, frame->number);
 	} else if (frame->type == FRAME_PAUSED) {
@@ -266,7 +266,7 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 		peer->said_goodbye = accepted_count(peer->accepted) == 1;
 		if (peer->said_goodbye) {
 			vmq_info("cluster", "peer %s says goodbye: it stops", peer->name);
-			bounds_forget(peer->bounds);
+			bounds_forget(peer);
 			peer_tell(peer, PEER_EVENT_ENDED);
 		} else {
 			vmq_debug("cluster", "peer %s: Goodbye over one of its links, from %s",
@@ -452,13 +452,12 @@ peer_new(Cluster *cluster, const char *key)
 	peer->accepted = accepted_new(peer, on_oldest, peer_check_fate);
 	peer->dialler = dialler_new(peer, &dialler_events);
 	peer->inbox = inbox_new(peer);
-	peer->outbox = outbox_new(peer, inbox_get_position(peer->inbox), peer_send_to_group,
-	                          peer_flush_bounds);
+	peer->outbox =
+		outbox_new(peer, inbox_get_position(peer->inbox), peer_send_to_group, bounds_flush);
 	peer->push = push_new(peer);
 	peer->filters = filters_new(peer);
 	peer->portions = portions_new(peer);
 	peer->fate = fate_new();
-	peer->bounds = bounds_new(peer);
 	peer->credits = credits_new(peer);
 	peer_groups_init(peer);
 	peer_tell(peer, PEER_EVENT_ADDED);
@@ -495,7 +494,7 @@ peer_free(Peer *peer)
 	peer_tell(peer, PEER_EVENT_FREED);
 	peer_groups_clear(peer);
 	credits_free(peer->credits);
-	bounds_free(peer->bounds);
+	g_queue_clear_full(&peer->bounds, g_free);
 	portions_free(peer->portions);
 	filters_free(peer->filters);
 	push_free(peer->push);

@@ -151,7 +151,7 @@ peer_take_groups(Peer *peer, const Frame *frame)
 	for (unsigned i = 0; known[i] != NULL; i++)
 		if (!g_hash_table_contains(named, known[i]))
 			remove_group(peer, known[i]);
-	bounds_forget(peer->bounds);
+	bounds_forget(peer);
 	peer->groups->are_told = true;
 	peer_note_change(peer);
 }
@@ -192,6 +192,7 @@ peer_forget_groups(Peer *peer)
 
 	for (unsigned i = 0; known[i] != NULL; i++)
 		remove_group(peer, known[i]);
+	bounds_forget(peer);
 }
 
 /* ---- the members on this node ---- */
@@ -201,7 +202,7 @@ peer_send_groups(Peer *peer)
 {
 	if (peer_get_dialled(peer) != NULL)
 		groups_send_all(peer->cluster->groups, peer_get_dialled(peer));
-	bounds_restart(peer->bounds);
+	bounds_restart(peer);
 }
 
 static void
@@ -229,11 +230,11 @@ peers_take_bounds(VmqGroupBounds *state, void *data)
 {
 	const Cluster *cluster = data;
 
-	g_hash_table_replace(cluster->bounds, state->group, state);
 	FOR_EACH_PEER (peer, cluster) {
-		bounds_update(peer->bounds, state);
+		bounds_tell(peer, state, g_hash_table_lookup(cluster->bounds, state->group));
 		credits_note_change(peer->credits, state->group);
 	}
+	g_hash_table_replace(cluster->bounds, state->group, state);
 	if (state->for_others == VMQ_JOBS_NONE && state->heard->len == 0)
 		g_hash_table_remove(cluster->bounds, state->group);
 }
@@ -252,8 +253,6 @@ peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
 
 	outbox_send(peer->outbox, copy);
 	credits_note_sent(peer->credits, copy);
-	if (vmq_msg_get_qos(msg) > 0)
-		bounds_note_sent(peer->bounds, group);
 }
 
 /* The new number of members goes first. So the peer does not choose this node again. */

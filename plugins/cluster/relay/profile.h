@@ -54,7 +54,7 @@ struct Peer {
 	struct Outbox     *outbox;
 	struct Push       *push;
 	struct Filters    *filters;
-	struct Bounds     *bounds;
+	GQueue             bounds; /* that wait for the spool: see bounds.c */
 	struct Credits    *credits;
 	struct PeerGroups *groups;
 	struct Portions   *portions;

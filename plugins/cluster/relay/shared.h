@@ -50,10 +50,7 @@ typedef struct Udp        Udp;
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
 	"registry echo presence room events " CLUSTER_CAP_SPREAD " " CLUSTER_CAP_SLICES         \
-	" " CLUSTER_CAP_ASKS " " CLUSTER_CAP_BOUNDS
-
-/* It merges the queues of keyed groups (bounds.h). */
-#define CLUSTER_CAP_BOUNDS "bounds"
+	" " CLUSTER_CAP_ASKS " bounds"
 
 /* It compares retained messages by slices (push.h). */
 #define CLUSTER_CAP_SLICES "slices"

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test-ordering.c - the real queue of a keyed group merges the jobs of other nodes, in memory and around segments
+ *
+ * This file plays the other nodes, which send their jobs within the credit that the queue reports. group_fixture.h
+ * checks that no job overtakes an older one of its key, wherever that waits.
+ */
+#include "group/ordering.h"
+#include "group_fixture.h"
+#include "queue/sorted.h"
+
+#define N_SEEDS 40
+#define N_STEPS 400
+#define N_NODES 3
+#define WINDOW  6 /* a node's credit */
+
+typedef struct {
+	GQueue   jobs; /* of VmqMsg */
+	unsigned credit;
+} Node;
+
+static Node nodes[N_NODES];
+
+/* If this is true, each topic stays at one node, and anything may end the sorting. */
+static bool is_rough;
+
+static unsigned n_unplaced, n_unsorted;
+
+static void
+on_bounds(VmqGroupBounds *state, G_GNUC_UNUSED void *unused)
+{
+	for (guint i = 0; i < state->heard->len; i++) {
+		const VmqNodeBound *heard = &g_array_index(state->heard, VmqNodeBound, i);
+
+		nodes[heard->sink.slot].credit =
+			minus_or_zero(MIN(WINDOW, heard->n_most), heard->n_older);
+	}
+	vmq_group_bounds_free(state);
+}
+
+static void
+tell_bound(Node *node)
+{
+	const VmqMsg *first = g_queue_peek_head(&node->jobs);
+	VmqNodeBound  heard = {{.generation = 1, .slot = (uint32_t) (node - nodes)},
+                              first != NULL ? MAX(first->stamp, VMQ_JOBS_OLDEST) : VMQ_JOBS_NONE};
+
+	dispatch_set_bounded(core.router, run.group, true);
+	merge_hear(&scheduler_get_ordering(run.scheduler)->merge, "other", heard, vmq_now_ms());
+	on_due(&run.queue);
+}
+
+/* The stamps of different topics are a little out of order, as if several workers had made them. */
+static void
+publish_at(unsigned at)
+{
+	TestJob          job = {JOB_WAITS, roll(N_TOPICS)};
+	g_autofree char *payload =
+		g_strdup_printf("%-*u", run.has_large_jobs ? 10000 : 8, run.n_jobs);
+	VmqDraft draft = draft_of((char[]){(char) ('0' + job.topic), '\0'}, payload, 1);
+
+	at = is_rough ? job.topic % (2 * N_NODES) : at;
+	draft.origin = at < N_NODES ? "other" : NULL;
+	draft.stamp = 100 + run.n_jobs + (is_rough && at >= N_NODES ? job.topic : 0);
+	if (is_rough && roll(300) == 0)
+		draft.stamp = 0; /* as from version 0.6.0 */
+	run.jobs[run.n_jobs++] = job;
+
+	g_autoptr(VmqMsg) msg = msg_freeze(&draft, 0);
+
+	if (at >= N_NODES) {
+		EXPECT(deliver_to_member(msg, run.group, 0, JOB_NEW));
+		return;
+	}
+	g_queue_push_tail(&nodes[at].jobs, vmq_msg_ref(msg));
+	tell_bound(&nodes[at]);
+}
+
+/* `n_more` jobs exceed the credit, as after a guess. */
+static void
+forward(Node *node, unsigned n_more)
+{
+	for (node->credit += n_more; node->credit > 0 && node->jobs.length > 0; node->credit--) {
+		g_autoptr(VmqMsg) msg = g_queue_pop_head(&node->jobs);
+
+		EXPECT(deliver_to_member(msg, run.group, ROUTE_LOCAL_ONLY, JOB_NEW));
+	}
+	tell_bound(node);
+}
+
+/* Hardly any time passes, so no node becomes overdue. */
+static void
+turn(void)
+{
+	fake_clock_advance(1);
+	offload_stop();
+	turn_once();
+	if (fake_commits_pending()->len > 0)
+		fake_commits_sync(fake_commits_pending()->len);
+	if (roll(3) == 0)
+		answer_at_once(VMQ_SEGMENT_OK);
+
+	const Delivery *last = queue_peek(&run.queue, queue_size(&run.queue).n - 1);
+
+	n_unplaced += last != NULL && last->lag == DELIVERY_UNPLACED;
+	n_unsorted += queue_has_segments(&run.queue) && !queue_is_sorted(&run.queue);
+	seen.sealed += queue_has_segments(&run.queue) &&
+	               selection_is_done(scheduler_get_ordering(run.scheduler)->selection, 1);
+}
+
+static void
+take_step(unsigned n_members)
+{
+	for (unsigned n = roll(4) == 0 ? roll(20) : 0, at = roll(2 * N_NODES); n > 0; n--)
+		publish_at(at);
+	forward(&nodes[roll(N_NODES)], roll(20) == 0 ? 10 : 0);
+	acknowledge(&run.members[roll(n_members)], roll(run.step / 100 % 2 == 0 ? 2 : 10));
+	if (is_rough && roll(150) == 0)
+		queue_stop_sorting(&run.queue);
+	if (is_rough && roll(100) == 0)
+		fake_clock_advance(MERGE_PATIENCE_MS);
+	turn();
+}
+
+static void
+play(unsigned seed)
+{
+	group_fixture_begin_run(seed);
+	is_rough = roll(2) == 0;
+	run.has_large_jobs = roll(4) > 0;
+
+	unsigned n_members = 1 + roll(N_MEMBERS - 1);
+
+	for (unsigned i = 0; i < n_members; i++) {
+		run.members[i].window = 1 + roll(8);
+		set_state(&run.members[i], MEMBER_CONNECTED);
+	}
+	on_due(&run.queue);
+	let_time_pass();
+	for (run.step = 0; run.step < N_STEPS; run.step++)
+		take_step(n_members);
+	for (unsigned i = 0; i < run.n_jobs; i++) {
+		for (unsigned n_turns = 0; run.jobs[i].state != JOB_DONE; n_turns++) {
+			EXPECT(n_turns < 2000);
+			forward(&nodes[roll(N_NODES)], 0);
+			acknowledge(&run.members[roll(n_members)], UINT_MAX);
+			turn();
+		}
+	}
+	group_fixture_end_run();
+}
+
+START_TEST(the_jobs_of_a_key_keep_their_order_and_all_get_done)
+{
+	group_fixture_start(GROUP_BY_TOPIC);
+	core.node_id = "this";
+	vmq_group_watch_bounds(on_bounds, NULL);
+	for (unsigned i = 0; i < N_SEEDS; i++)
+		play(unit_seed() + i);
+	ck_assert(n_unplaced > 0 && n_unsorted > 0 && seen.sealed > 0);
+	group_fixture_stop();
+}
+END_TEST
+
+UNIT_MAIN("ordering", the_jobs_of_a_key_keep_their_order_and_all_get_done)
