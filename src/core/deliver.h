@@ -19,7 +19,7 @@ void deliver_send(VmqMsg *msg, const Matches *matches);
 /* As vmq_invoke(), but the call follows the messages that this worker has sent to that one. */
 void deliver_invoke(unsigned worker, VmqInvokeFunc func, void *data, VmqInvokeFunc drop);
 
-/* A will that has waited for a group may have been passed by later messages of its client. Counts it. */
+/* Whether the client of a will that has waited for a group has published at another node since. Counts it. */
 bool deliver_is_late_will(const VmqMsg *msg);
 
 Job deliver_describe(const VmqMsg *msg, JobKind kind);

@@ -133,6 +133,16 @@ msg_origin(const VmqMsg *msg)
 	return (const char *) payload.data + payload.size + msg->source_size;
 }
 
+/*
+ * Whether msg_origin() is certain. A node's records do not name that node, and they move with sessions.
+ * So a message that was read from a record without an origin may be from any node.
+ */
+static inline bool
+msg_knows_origin(const VmqMsg *msg)
+{
+	return msg->origin_size > 0 || msg->repeat == VMQ_REPEAT_NO;
+}
+
 /* The subscribers that get the message, see VmqDraft.group; NULL: all. */
 static inline const char *
 msg_group(const VmqMsg *msg)

@@ -1,0 +1,36 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""due_wills.py - a cluster delivers wills that a single broker would deliver, although their clients are back"""
+from lib import packet as p
+from lib.dead_nodes import SESSION, for_test
+from lib.tap import run, test
+
+GROUP = "$share/workers/alarm"
+
+
+def fail_and_return(node):
+    node.client("device", will=p.Will("alarm", b"power lost", 1)).drop()
+    node.client("device").published("temperature", b"21", 1)
+
+
+@test
+def a_will_stays_in_the_queue_of_a_group_when_its_client_returns_to_the_same_node(nodes):
+    member = nodes[1].client("member", **SESSION)
+    member.subscribed(GROUP, qos=1)
+    member.disconnect()
+    fail_and_return(nodes[1])
+    nodes[1].client("member", session_present=1, **SESSION).taken("alarm", b"power lost")
+
+
+@test
+def a_will_that_a_member_has_not_acknowledged_goes_to_another_one(nodes):
+    first, second = nodes[1].client("first"), nodes[1].client("second")
+    first.subscribed(GROUP, qos=1)
+    fail_and_return(nodes[1])
+    first.expect_publish("alarm", b"power lost")
+    second.subscribed(GROUP, qos=1)
+    first.drop()
+    second.taken("alarm", b"power lost")
+
+
+run(given=for_test)
