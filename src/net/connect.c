@@ -518,7 +518,7 @@ on_take_over(void *data)
 
 	if (conn == NULL || conn->state != CONN_ACTIVE)
 		return;
-	session_prepare_takeover(conn->session, takeover->flags & VMQ_TAKEOVER_ENDS_SESSION);
+	session_prepare_takeover(conn->session, takeover->flags);
 	conn->normal_end |= (takeover->flags & VMQ_TAKEOVER_LATE) != 0;
 	vmq_counter_add(core.counters.takeovers, 1);
 	on_evict(conn);

@@ -283,7 +283,7 @@ give_way(Session *session)
 		session_end(session);
 		return;
 	}
-	session_prepare_takeover(session, true);
+	session_prepare_takeover(session, VMQ_TAKEOVER_ENDS_SESSION);
 	session->outlet->evict(session->conn);
 }
 

@@ -621,11 +621,15 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 }
 
 void
-session_prepare_takeover(Session *session, bool ends)
+session_prepare_takeover(Session *session, unsigned flags)
 {
+	bool ends = flags & VMQ_TAKEOVER_ENDS_SESSION;
+
 	events_note_takeover(session, ends);
 	if (ends)
 		session->expiry_s = 0;
+	if (flags & VMQ_TAKEOVER_OTHER_USER)
+		return;
 	if (session->expiry_s > 0 && session->will != NULL && will_delay_s(session->will) > 0) {
 		g_clear_pointer(&session->will, will_free);
 		session_write_will(session);

@@ -231,10 +231,11 @@ typedef enum {
 bool session_detach(Session *session, WillFate fate, uint64_t newest);
 
 /*
- * The client has connected again at another node. That ends the session if `ends` is set; else a will
- * that has a delay is not published [MQTT-3.1.3-9]. The caller then closes the connection.
+ * The client has connected again at another node. `flags` are VmqTakeoverFlags. If the same user
+ * resumes the session, a will that has a delay is not published [MQTT-3.1.3-9]. The caller then closes
+ * the connection.
  */
-void session_prepare_takeover(Session *session, bool ends);
+void session_prepare_takeover(Session *session, unsigned flags);
 
 /* CONNECT sets the expiry interval, and DISCONNECT may change it [MQTT-3.14.2-2]. */
 void     session_set_expiry(Session *session, uint32_t expiry_s);

@@ -33,4 +33,17 @@ def a_will_that_a_member_has_not_acknowledged_goes_to_another_one(nodes):
     second.taken("alarm", b"power lost")
 
 
+@test
+def a_delayed_will_is_published_when_another_user_takes_the_identifier(nodes):
+    observer = nodes[3].client("observer")
+    observer.subscribed("status/+", qos=1)
+    for i, is_clean in ((1, False), (1, True), (2, False), (2, True)):
+        name = "device-%d-%d" % (i, is_clean)
+        will = p.Will("status/" + name, b"offline", 1, properties={"will_delay_interval": 1000})
+        old = nodes[1].client(name, username="first", will=will, **SESSION)
+        nodes[i].client(name, username="second", **{**SESSION, "clean": is_clean})
+        old.expect_closed(0x8E)
+        observer.taken("status/" + name, b"offline")
+
+
 run(given=for_test)

@@ -441,6 +441,9 @@ claim_replace(Claim *claim, const char *node, const Heir *heir, unsigned flags)
 	stop_awaiting_silent(claim);
 	if (claim->has_ended || was_replaced)
 		return;
+	if (heir->here != NULL ? g_strcmp0(heir->here->username, claim->username) != 0
+	                       : heir->is_other_user)
+		flags |= VMQ_TAKEOVER_OTHER_USER;
 	if (claim->was_granted)
 		claims->events->on_taken_over(claim, node, flags, claims->data);
 	else
