@@ -318,7 +318,7 @@ VMQ_EXPORT VmqVerdict vmq_choose_node(const char *task);
 
 typedef enum {
 	VMQ_TAKEOVER_ENDS_SESSION = 1, /* the newer connection has Clean Start */
-	VMQ_TAKEOVER_LATE = 2, /* it has its CONNACK already, so the will is not published */
+	VMQ_TAKEOVER_LATE = 2,       /* it has its CONNACK already, so the will is not published */
 	VMQ_TAKEOVER_OTHER_USER = 4, /* it has another user name, so a delayed will stays due */
 } VmqTakeoverFlags;
 

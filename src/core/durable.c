@@ -567,6 +567,19 @@ durable_make(uint64_t name, const Record *record)
 	return msg;
 }
 
+VmqMsg *
+durable_duplicate(const VmqMsg *msg)
+{
+	Record record;
+
+	durable_describe(msg, &record);
+
+	VmqMsg *copy = durable_make(0, &record);
+
+	copy->expires_ms = msg->expires_ms;
+	return copy;
+}
+
 void
 durable_restore(Image *image)
 {

@@ -26,6 +26,9 @@ StepRecord durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool re
 
 VmqMsg *durable_make(uint64_t name, const Record *record); /* from a MESSAGE with a steady time */
 
+/* Makes an equal message that has no name in the journal yet. */
+VmqMsg *durable_duplicate(const VmqMsg *msg);
+
 /*
  * Writes the content of a message, unless this worker has just done so, and returns the name of the
  * message for other records.

@@ -74,6 +74,16 @@ refuse_to_write(const VmqMsg *msg, const VmqDraft *draft)
 	return VMQ_REASON_QUOTA_EXCEEDED;
 }
 
+/* Whether this message is the stored one, and has come before as a repetition that nobody was sent. */
+static bool
+was_only_stored(const VmqMsg *msg)
+{
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
+
+	return stored != NULL && stored->repeat == VMQ_REPEAT_STORE &&
+	       stored->stamp == msg->stamp && g_strcmp0(msg_origin(stored), msg_origin(msg)) == 0;
+}
+
 /*
  * Stores a retained message, and returns whether it is also delivered. Nodes send each other their
  * retained messages again; see VmqRepeat. `newest` is that of publish_will(); NULL: it is no will.
@@ -96,7 +106,7 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 		}
 		return !is_repeated || msg->repeat == VMQ_REPEAT_DELIVER;
 	case RETAINED_STALE: /* it may come after its repetition, and so may older messages */
-		return !is_repeated && !draft->is_will;
+		return !is_repeated && (!draft->is_will || was_only_stored(msg));
 	case RETAINED_FULL:
 		*reason = refuse_to_retain(draft, "limits.max_retained_messages");
 		break;

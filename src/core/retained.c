@@ -273,7 +273,7 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	const VmqMsg *present = node != NULL ? node->value : NULL;
 
 	/* A single broker has no tombstones, but its journal has, and there the stamps decide. */
-	if (kind == MSG_WILL && core.node_id == NULL)
+	if ((kind == MSG_WILL || (kind == MSG_NEW && present == NULL)) && core.node_id == NULL)
 		msg->stamp = clock_stamp_new();
 	if (present != NULL &&
 	    (kind == MSG_NEW ||
@@ -320,6 +320,8 @@ make_tombstone(const VmqMsg *msg)
 
 	draft.topic = msg_topic(msg);
 	draft.retain = true;
+	draft.qos = is_tombstone(msg) ? msg->qos : 0;
+	draft.publisher.worker = msg->publisher.worker;
 	draft.origin = msg_origin(msg);
 	draft.stamp = msg->stamp;
 	draft.repeat = msg->repeat;

@@ -102,19 +102,6 @@ follows_written_use(const Session *session, const VmqMsg *msg)
 	return delivery != NULL && delivery->msg == msg && delivery->is_written;
 }
 
-static VmqMsg *
-make_copy(const VmqMsg *msg)
-{
-	Record record;
-
-	durable_describe(msg, &record);
-
-	VmqMsg *copy = durable_make(0, &record);
-
-	copy->expires_ms = msg->expires_ms;
-	return copy;
-}
-
 /* A new reference. `is_spare`: nothing else uses `content`, so it can enter the table itself. */
 static VmqMsg *
 find_or_add(Dedup *dedup, VmqMsg *content, bool is_spare)
@@ -125,7 +112,7 @@ find_or_add(Dedup *dedup, VmqMsg *content, bool is_spare)
 
 	key.occurrence = GPOINTER_TO_UINT(g_hash_table_lookup(dedup->occurrences, hash));
 	while ((msg = find_equal(dedup, content, &key)) == NULL) {
-		msg = is_spare ? vmq_msg_ref(content) : make_copy(content);
+		msg = is_spare ? vmq_msg_ref(content) : durable_duplicate(content);
 		if (intern_add(key, msg))
 			break;
 		vmq_msg_unref(msg); /* another worker was faster */
@@ -147,7 +134,7 @@ dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 	/* A message for a member may go back to its group, which reads more of it than the content. */
 	if (dedup->session == NULL || !intern_accepts(content) ||
 	    image_read(stored->record).flags & RECORD_SHARED)
-		return is_lent ? make_copy(content) : vmq_msg_ref(content);
+		return is_lent ? durable_duplicate(content) : vmq_msg_ref(content);
 
 	VmqMsg *msg = find_or_add(dedup, content, !is_lent && stored->message->refs == 1);
 

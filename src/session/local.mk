@@ -6,6 +6,7 @@ libsession_la_SOURCES = \
 	src/session/events.h src/session/filters.c \
 	src/session/group_news.c src/session/inspect.c src/session/inspect.h src/session/group_queue.c \
 	src/session/dead_letters.c src/session/dead_letters.h src/session/dead_queue.h src/session/dedup.c src/session/dedup.h \
+	src/session/last_value.c src/session/last_value.h \
 	src/session/late_will.c src/session/load.c src/session/load.h src/session/loan.c src/session/loan.h \
 	src/session/kind.c src/session/kind.h src/session/known.c src/session/known.h \
 	src/session/member.c src/session/merge.c src/session/move.c src/session/move_note.c src/session/movers.c \

@@ -6,6 +6,7 @@
 #include "core/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
+#include "session/last_value.h"
 #include "session/load.h"
 #include "session/loan.h"
 #include "session/movers.h"
@@ -585,6 +586,7 @@ vmq_session_end_move(VmqAddr addr)
 	} else {
 		session_set_note(session, NULL);
 		session_stop_moving(session);
+		last_value_repeat(session, session_offer);
 		member_give_back(session);
 	}
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/drops.h"
+#include "session/last_value.h"
 #include "session/rights.h"
 #include "session/room.h"
 #include "session/session_priv.h"
@@ -161,6 +162,8 @@ send_new(Session *session, Delivery delivery, bool is_live)
 	note_qos(session, delivery.qos);
 	if (delivery.is_shared)
 		shares_count(session, delivery.group);
+	if (G_UNLIKELY(delivery.msg->retain))
+		last_value_note_sent(session, &flight->delivery);
 	if (session_is_written(session, flight))
 		session_write_sent(session, flight, is_live);
 	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, dup) ==
@@ -190,6 +193,8 @@ send_again(Session *session, InFlight *flight)
 	}
 	begin_wait(flight);
 	note_qos(session, flight->delivery.qos);
+	if (flight->delivery.msg != NULL && flight->delivery.msg->retain)
+		last_value_note_sent(session, &flight->delivery);
 	if (flight->delivery.msg == NULL)
 		session->outlet->pubrel(session->conn, flight->packet_id);
 	else
@@ -307,6 +312,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 		withhold_new(session, delivery);
 		return;
 	}
+	if (G_UNLIKELY(msg->retain) && qos == 0 && last_value_leaves_out(session, msg, grant))
+		return;
 	limit_hold(session, msg);
 	if (qos == 0 && session->outlet != NULL && !has_to_wait(session, qos)) {
 		/* Borrows the message, so that its reference count need not change. */
@@ -662,6 +669,8 @@ session_pump(Session *session)
 	do
 		send_retained(session);
 	while (send_queue(session));
+	if (G_UNLIKELY(session->rare->late_values != NULL))
+		last_value_repeat(session, session_offer);
 	member_update(session);
 }
 
@@ -696,5 +705,6 @@ session_pause(Session *session)
 {
 	if (session->scans != NULL)
 		retained_scans_pause(session->scans);
+	last_value_repeat(session, session_offer);
 	queue_stop_fetching(&session->queue);
 }

@@ -10,6 +10,7 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
+#include "session/last_value.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -139,6 +140,7 @@ session_free(Session *session)
 		g_free(session->rare->last_denied);
 		g_free(session->rare->drops);
 		g_free(session->rare->meter);
+		g_clear_pointer(&session_change_rare(session)->late_values, g_hash_table_unref);
 		g_bytes_unref(session->rare->former_members);
 		g_free(session_change_rare(session));
 	}
@@ -308,6 +310,7 @@ sessions_free(void)
 		session_free(session);
 	queues_stop_worker();
 	movers_stop_worker();
+	last_value_stop_worker();
 	dispatch_stop_worker();
 }
 

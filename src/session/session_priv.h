@@ -105,6 +105,8 @@ typedef struct {
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
+	GHashTable *late_values; /* private to last_value.c; NULL: no repetition is pending */
+
 	int64_t wait_begins_ms; /* see consumer_sample_wait(); 0: the client was never held up */
 
 	/* After a crash, so many of the first queued messages may have been sent without a record. */
@@ -139,6 +141,8 @@ struct Session {
 	/* In a cluster: the stamps of its last connection, and of its Clean Start; 0: not known. */
 	VmqStamp used, cleaned;
 	VmqStamp unheard; /* that of the ConnectionName until its first PUBLISH; else 0 */
+
+	VmqStamp newest_value; /* the client has no retained message with a later stamp */
 
 	uint64_t unit;       /* session_unit() */
 	uint64_t promised;   /* session_promised() */

@@ -2,6 +2,7 @@
 /* subscriptions.c - the subscriptions of a session */
 #include "session/session_priv.h"
 
+#include "base/clock.h"
 #include "base/container.h"
 #include "core/core.h"
 #include "core/durable.h"
@@ -317,6 +318,11 @@ store_filter(Session *session, const SubscribeRequest *request)
 	session->n_no_local -= has_no_local(session, request->filter);
 	session->n_no_local += (request->flags & VMQ_GRANT_NO_LOCAL) != 0;
 	g_tree_replace(session->filters, g_strdup(request->filter), session_pack_options(request));
+
+	/* The client learns the stored values now, or has got them before a restart or a move. */
+	VmqStamp now = clock_stamp_new();
+
+	session->newest_value = MAX(session->newest_value, now);
 }
 
 void
