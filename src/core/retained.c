@@ -31,6 +31,7 @@ struct Retained {
 
 	GQueue      tombstones;   /* their links, in the order in which they were stored */
 	GHashTable *tombstone_of; /* message -> its Tombstone */
+	size_t      tombstone_bytes;
 
 	TurnTask        sweep;
 	RetainedCursor *sweep_cursor; /* NULL: no sweep is running */
@@ -185,6 +186,7 @@ add_tombstone(Retained *store, VmqMsg *msg)
 	tombstone->since_ms = cleared_ms(msg);
 	g_queue_push_tail_link(&store->tombstones, &tombstone->link);
 	g_hash_table_insert(store->tombstone_of, msg, tombstone);
+	store->tombstone_bytes += msg_bytes(msg);
 }
 
 static void
@@ -194,6 +196,7 @@ remove_tombstone(Retained *store, VmqMsg *msg)
 
 	g_queue_unlink(&store->tombstones, &tombstone->link);
 	g_hash_table_remove(store->tombstone_of, msg);
+	store->tombstone_bytes -= msg_bytes(msg);
 }
 
 static void
@@ -229,28 +232,36 @@ remove_msg(Retained *store, TreeNode *node)
 	return msg;
 }
 
+/* The most that the tombstones of a single broker may use. */
+#define SINGLE_TOMBSTONE_BYTES ((size_t) 128 * 1024)
+
 static void
 limit_tombstones(Retained *store)
 {
-	if (store->max_messages == 0 || store->tombstones.length <= store->max_messages)
-		return;
+	while ((store->max_messages != 0 && store->tombstones.length > store->max_messages) ||
+	       (core.node_id == NULL && store->tombstone_bytes > SINGLE_TOMBSTONE_BYTES)) {
+		TREE_PATH(path, msg_topic(store->tombstones.head->data));
+		TreeNode *node = tree_find(store->root, path);
 
-	TREE_PATH(path, msg_topic(store->tombstones.head->data));
-	TreeNode *node = tree_find(store->root, path);
-
-	vmq_msg_unref(remove_msg(store, node));
-	tree_prune(node);
+		vmq_msg_unref(remove_msg(store, node));
+		tree_prune(node);
+		/* After a reload, a node may be far above its limit. That is too much work for one call. */
+		if (core.node_id != NULL)
+			break;
+	}
 }
 
 /*
  * A tombstone keeps out older messages, which only other nodes can have. It is also needed if no
  * message was retained here, because the one that was cleared may still arrive.
+ * A single broker needs one only to repeat a clearing that has overtaken a message of another worker.
  */
 static bool
 needs_tombstone(const VmqMsg *msg, const VmqMsg *old)
 {
-	return core.node_id != NULL && !topic_is_sys(msg_topic(msg)) &&
-	       (old != NULL || !memory_is_short());
+	if (core.node_id == NULL)
+		return old != NULL && is_tombstone(msg) && msg->qos == 1 && vmq_workers() > 1;
+	return !topic_is_sys(msg_topic(msg)) && (old != NULL || !memory_is_short());
 }
 
 typedef enum { MSG_NEW, MSG_STAMPED, MSG_RESTORED, MSG_WILL } MsgKind;
@@ -272,7 +283,7 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	TreeNode     *node = tree_find(store->root, path);
 	const VmqMsg *present = node != NULL ? node->value : NULL;
 
-	/* A single broker has no tombstones, but its journal has, and there the stamps decide. */
+	/* A single broker may have no tombstone, but its journal and its sessions compare the stamps. */
 	if ((kind == MSG_WILL || (kind == MSG_NEW && present == NULL)) && core.node_id == NULL)
 		msg->stamp = clock_stamp_new();
 	if (present != NULL &&
@@ -539,7 +550,7 @@ take(const RetainedCursor *cursor, const Place *place, int64_t now_ms, GPtrArray
 	    (cursor->has_hash_sign ? place->depth < cursor->n_plain
 	                           : place->depth != cursor->n_plain))
 		return 0;
-	if (number_of(msg) > cursor->newest)
+	if (number_of(msg) > cursor->newest || (is_tombstone(msg) && core.node_id == NULL))
 		return 0;
 	if (!cursor->finds_all && (is_tombstone(msg) || msg_is_expired(msg, now_ms)))
 		return 0;

@@ -15,9 +15,6 @@
 /* Repetitions wait until the queue is this short, because they cost a pass through it. */
 #define SHORT_QUEUE 100
 
-/* The size of one generation of `clearings`. */
-#define CLEARING_BYTES ((size_t) 256 * 1024)
-
 /* The last message of a topic that a client was sent. */
 typedef struct {
 	VmqStamp stamp;
@@ -29,53 +26,6 @@ static char *
 dup_topic(const VmqMsg *msg)
 {
 	return g_strndup((const char *) msg_topic(msg).data, msg->topic_size);
-}
-
-/* ---- the stored message ---- */
-
-/*
- * The store of a single broker has no tombstones. So each worker keeps the clearings that it has sent
- * recently, by topic. When the first table is full, it replaces the second.
- */
-static _Thread_local GHashTable *clearings[2];
-static _Thread_local size_t      clearing_bytes;
-
-/* Returns a new reference to the topic's retained message or its clearing; NULL: neither is known. */
-static VmqMsg *
-find_stored(const char *topic)
-{
-	VmqMsg *msg = retained_find(core.retained, vmq_bytes(topic));
-
-	for (unsigned i = 0; msg == NULL && i < 2 && clearings[i] != NULL; i++)
-		if ((msg = g_hash_table_lookup(clearings[i], topic)) != NULL)
-			vmq_msg_ref(msg);
-	return msg;
-}
-
-static void
-keep_clearing(VmqMsg *msg)
-{
-	g_autofree char *topic = dup_topic(msg);
-	g_autoptr(VmqMsg) known = find_stored(topic);
-
-	if ((known != NULL && known->stamp >= msg->stamp) || msg_bytes(msg) > CLEARING_BYTES)
-		return;
-	clearing_bytes += msg_bytes(msg);
-	if (clearings[0] == NULL || clearing_bytes > CLEARING_BYTES) {
-		g_clear_pointer(&clearings[1], g_hash_table_unref);
-		clearings[1] = clearings[0];
-		clearings[0] = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
-		                                     (GDestroyNotify) vmq_msg_unref);
-		clearing_bytes = msg_bytes(msg);
-	}
-	g_hash_table_insert(clearings[0], g_steal_pointer(&topic), vmq_msg_ref(msg));
-}
-
-void
-last_value_stop_worker(void)
-{
-	g_clear_pointer(&clearings[0], g_hash_table_unref);
-	g_clear_pointer(&clearings[1], g_hash_table_unref);
 }
 
 /* ---- finding late messages ---- */
@@ -106,26 +56,22 @@ is_followed_by(const VmqMsg *msg, const VmqMsg *stored)
 
 /* Notes that the client gets `msg`. Returns false if it cannot be late, which is the usual case. */
 static bool
-note_stamp(Session *session, VmqMsg *msg)
+note_stamp(Session *session, const VmqMsg *msg)
 {
 	bool is_newest = msg->stamp > session->newest_value;
 
-	if (session->kind != SESSION_CLIENT)
-		return false;
-	if (msg->payload_size == 0 && core.node_id == NULL && vmq_workers() > 1)
-		keep_clearing(msg);
 	session->newest_value = MAX(session->newest_value, msg->stamp);
-	return !is_newest && (session->move != NULL || !retained_is_current(msg));
+	return !is_newest && session->kind == SESSION_CLIENT &&
+	       (session->move != NULL || !retained_is_current(msg));
 }
 
 bool
-last_value_leaves_out(Session *session, VmqMsg *msg, const VmqGrant *grant)
+last_value_leaves_out(Session *session, const VmqMsg *msg, const VmqGrant *grant)
 {
 	if (grant->group != 0 || !note_stamp(session, msg) || msg->qos > 0)
 		return false;
 
-	g_autofree char *topic = dup_topic(msg);
-	g_autoptr(VmqMsg) stored = find_stored(topic);
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
 
 	return !is_followed_by(msg, stored) &&
 	       is_overtaken(&(Sent){msg->stamp, session->newest_value, hash_content(msg)},
@@ -147,16 +93,13 @@ forget_topic(GHashTable *late, const Delivery *next)
 void
 last_value_note_sent(Session *session, const Delivery *delivery)
 {
-	VmqMsg *msg = delivery->msg;
+	const VmqMsg *msg = delivery->msg;
 
-	if (delivery->is_shared)
-		return;
 	forget_topic(session->rare->late_values, delivery);
-	if (!note_stamp(session, msg))
+	if (delivery->is_shared || !note_stamp(session, msg))
 		return;
 
-	g_autofree char *topic = dup_topic(msg);
-	g_autoptr(VmqMsg) stored = find_stored(topic);
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
 	Sent sent = {msg->stamp, session->newest_value, hash_content(msg)};
 
 	/* During a move, the old node may pass a message on before this node has stored it. */
@@ -168,8 +111,7 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 	if (rare->late_values == NULL)
 		rare->late_values =
 			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
-	g_hash_table_insert(rare->late_values, g_steal_pointer(&topic),
-	                    g_memdup2(&sent, sizeof(sent)));
+	g_hash_table_insert(rare->late_values, dup_topic(msg), g_memdup2(&sent, sizeof(sent)));
 	worker_at_turn_end(worker_here(), TURN_WORK, &rare->continue_scans);
 }
 
@@ -179,7 +121,7 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 static void
 repeat(Session *session, const char *topic, const Sent *sent, void (*offer)(Session *, Delivery))
 {
-	g_autoptr(VmqMsg) stored = find_stored(topic);
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, vmq_bytes(topic));
 	Matches own = {0}; /* without shared subscriptions and those with No Local */
 
 	if (is_overtaken(sent, stored) && stored->qos == 1 && !msg_is_expired(stored, vmq_now_ms()))

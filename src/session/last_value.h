@@ -7,8 +7,7 @@
  * docs/internals/relay.md has the rules and their reasons.
  *
  * Owner:   one session.        Threads: the session's worker only.
- * Memory:  a topic and 24 bytes for each topic whose last message was late. On a single broker, each
- *          worker also keeps up to 512 KiB of the messages that have cleared topics.
+ * Memory:  a topic and 24 bytes for each topic whose last message was late.
  */
 #pragma once
 
@@ -16,7 +15,7 @@
 #include "session/session.h"
 
 /* For a retained message that is routed to the session with QoS 0: whether the client does not get it. */
-bool last_value_leaves_out(Session *session, VmqMsg *msg, const VmqGrant *grant);
+bool last_value_leaves_out(Session *session, const VmqMsg *msg, const VmqGrant *grant);
 
 /* A retained message is sent with QoS 1 or 2. If it is late, session_pump() runs at the end of the turn. */
 void last_value_note_sent(Session *session, const Delivery *delivery);
@@ -26,5 +25,3 @@ void last_value_note_sent(Session *session, const Delivery *delivery);
  * or while its client reads a long queue, because the stored messages may still come by themselves.
  */
 void last_value_repeat(Session *session, void (*offer)(Session *, Delivery));
-
-void last_value_stop_worker(void);

@@ -10,7 +10,6 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
-#include "session/last_value.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -310,7 +309,6 @@ sessions_free(void)
 		session_free(session);
 	queues_stop_worker();
 	movers_stop_worker();
-	last_value_stop_worker();
 	dispatch_stop_worker();
 }
 

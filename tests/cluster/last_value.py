@@ -6,9 +6,11 @@ import time
 
 from interop import wire
 from lib import cluster, dead_nodes, packet as p
+from lib.control import with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import SESSION
 from lib.fake_peer import CAPS, FakePeer
+from lib.shelves import counter
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -19,7 +21,9 @@ ONE_NODE = {"n": 1, "secured": False, "on_disk": True}
 
 
 def for_test(one):
-    return Daemon(one.config) if "workers" in one.config else dead_nodes.for_test(one)
+    if "workers" not in one.config:
+        return dead_nodes.for_test(one)
+    return with_control(Daemon(one.config))
 
 
 class Spools:
@@ -243,6 +247,15 @@ def subscribers_of_a_single_broker_end_with_the_stored_values_when_clients_publi
         for app in apps:
             last = {message.topic: message.payload for message in read(app)}
             assert {topic: value for topic, value in last.items() if value} == stored
+
+
+@test
+@config(workers=2)
+def a_single_broker_keeps_few_of_its_clearings(daemon):
+    publisher = daemon.client("publisher")
+    for i, payload in itertools.product(range(500), (b"on", b"")):
+        publisher.published("%01000d" % i, payload, 1, retain=True)
+    assert counter(daemon, "messages") < 300
 
 
 run(given=for_test)
