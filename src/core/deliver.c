@@ -248,21 +248,14 @@ deliver_send(VmqMsg *msg, const Matches *matches)
 		matches_free(&others);
 }
 
+/* A will that has come with a moved queue may not name its node, so a later message at any node makes it late. */
 bool
-deliver_is_late_will(const VmqMsg *msg)
+deliver_is_late_will(const VmqMsg *msg, bool may_have_moved)
 {
+	if (msg->has_connection && may_have_moved && !msg_knows_origin(msg))
+		return presence_forbids_publishing(
+			connection_name_read(vmq_msg_get_connection(msg)));
 	return is_outdated(msg);
-}
-
-/*
- * A will that has come with a moved queue may not name its node. It is then late even if its client has
- * returned to this one. deliver_send() checks all other wills.
- */
-static bool
-is_late_moved_will(const VmqMsg *msg)
-{
-	return msg->has_connection && !msg_knows_origin(msg) &&
-	       presence_forbids_publishing(connection_name_read(vmq_msg_get_connection(msg)));
 }
 
 static GroupStrategy
@@ -341,7 +334,7 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 	Matches matches = {0};
 	Job     job = deliver_describe(msg, kind);
 
-	if (kind == JOB_RETURNED && is_late_moved_will(msg))
+	if (kind == JOB_RETURNED && deliver_is_late_will(msg, true))
 		return true;
 	if (draft_returns != 0) {
 		returns_set(msg, group, unpack_returns(draft_returns));

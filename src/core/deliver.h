@@ -20,7 +20,7 @@ void deliver_send(VmqMsg *msg, const Matches *matches);
 void deliver_invoke(unsigned worker, VmqInvokeFunc func, void *data, VmqInvokeFunc drop);
 
 /* Whether the client of a will that has waited for a group has published at another node since. Counts it. */
-bool deliver_is_late_will(const VmqMsg *msg);
+bool deliver_is_late_will(const VmqMsg *msg, bool may_have_moved);
 
 Job deliver_describe(const VmqMsg *msg, JobKind kind);
 

@@ -44,6 +44,7 @@ struct GroupScheduler {
 	Ordering        *ordering;  /* NULL unless the group is keyed, and this is a cluster */
 	uint32_t         n_counted; /* the length of the queue that the router knows */
 	bool             reads_past_skipped; /* it counts in n_reading_past_skipped */
+	bool has_moved_jobs; /* another node's queue was added since this one was empty */
 
 	/* While no member may read the first job: when that is dropped; else 0. */
 	int64_t drop_at_ms;
@@ -147,7 +148,7 @@ offer_job(GroupScheduler *self, uint64_t place, Matches *matches)
 
 	if (msg_is_expired(msg, vmq_now_ms()))
 		queue_drop_at(self->queue, place, DROP_EXPIRED);
-	else if (deliver_is_late_will(msg))
+	else if (deliver_is_late_will(msg, self->has_moved_jobs))
 		remove_job(self, place);
 	else if (selection_assign(self->selection, place, msg, matches))
 		send_job(self, place, matches);
@@ -304,6 +305,7 @@ scheduler_run(GroupScheduler *self)
 	matches_free(&matches);
 	if (!queue_has_segments(self->queue))
 		set_reads_past_skipped(self, false);
+	self->has_moved_jobs &= !queue_is_empty(self->queue);
 	report_length(self, get_length(self));
 	if (self->ordering != NULL)
 		ordering_end_pass(self->ordering, self->presence != MEMBERS_ARRIVING,
@@ -362,6 +364,7 @@ scheduler_add_returned(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved(GroupScheduler *self, Delivery job)
 {
+	self->has_moved_jobs = true;
 	if (job.is_ahead && scheduler_is_keyed(self) &&
 	    !(queue_is_sorted(self->queue) && msg_job_stamp(job.msg) != 0)) {
 		job.is_ahead = false; /* it precedes only the segments that are still to come */
@@ -376,6 +379,7 @@ scheduler_add_moved(GroupScheduler *self, Delivery job)
 void
 scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 {
+	self->has_moved_jobs = true;
 	if (scheduler_get_ordering(self) != NULL)
 		ordering_warn(self->ordering, NULL, "has taken over a backlog on disk");
 	if (scheduler_is_keyed(self))
