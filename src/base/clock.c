@@ -59,6 +59,17 @@ clock_stamp_new(void)
 	return next;
 }
 
+VmqStamp
+clock_stamp_new_fine(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	clock_stamp_continue(clock_stamp_at((int64_t) now.tv_sec * 1000) +
+	                     ((VmqStamp) now.tv_nsec << COUNTER_BITS) / 1000000);
+	return ++highest;
+}
+
 void
 clock_stamp_continue(VmqStamp stamp)
 {

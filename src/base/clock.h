@@ -20,6 +20,9 @@ int64_t clock_wall_ms(void);
  */
 VmqStamp clock_stamp_new(void);
 
+/* The same, but its counter has the fraction of the millisecond, so it also compares with those of other nodes within one. */
+VmqStamp clock_stamp_new_fine(void);
+
 /* The stamp of this time, without regard to others. */
 VmqStamp clock_stamp_at(int64_t wall_ms);
 

@@ -157,7 +157,7 @@ static VmqReason
 deliver_with_jobs(VmqMsg *msg, const Matches *matches)
 {
 	if (matches->need_stamp && !msg->retain)
-		msg->stamp = clock_stamp_new();
+		msg->stamp = clock_stamp_new_fine();
 	if (!matches->need_stamp || !msg->retain)
 		return deliver(msg, matches);
 
@@ -165,7 +165,7 @@ deliver_with_jobs(VmqMsg *msg, const Matches *matches)
 	Matches plain = *matches, shared = *matches;
 
 	job->name = 0;
-	job->stamp = clock_stamp_new();
+	job->stamp = clock_stamp_new_fine();
 	job->is_stamped_job = true;
 	while (plain.n > 0 && plain.items[plain.n - 1].flags & MATCH_SHARED)
 		plain.n--;

@@ -126,7 +126,7 @@ static struct {
 	GRand   *dice;
 	unsigned seed, n_nodes;
 	unsigned dead; /* MOST_NODES: none */
-	int64_t  now_ms;
+	int64_t  now_ms, progress_ms;
 	Merge    merges[MOST_NODES];
 	VmqStamp told[MOST_NODES][MOST_NODES];
 	struct {
@@ -182,6 +182,7 @@ work(unsigned node, unsigned room)
 			ck_abort_msg("VMQ_SEED=%u: job %u has overtaken another", world.seed, i);
 		world.jobs[i].is_done = true;
 		merge_note_given(merge, i, true);
+		world.progress_ms = world.now_ms;
 		room--;
 	}
 	merge_end_pass(merge, room > 0 ? MERGE_AWAITS_BOUND : MERGE_AWAITS_NOTHING);
@@ -214,7 +215,7 @@ play(unsigned seed)
 		}
 		if (seed % 2 == 1 && roll(10) == 0)
 			world.dead = 0;
-		if (world.now_ms > (int64_t) (world.n_nodes + 2) * MERGE_PATIENCE_MS)
+		if (world.now_ms - world.progress_ms > (int64_t) world.n_nodes * MERGE_PATIENCE_MS)
 			ck_abort_msg("VMQ_SEED=%u: %u jobs still wait", seed, n_left);
 	}
 	ck_assert_msg(n_overdue == 0 || world.dead != MOST_NODES, "VMQ_SEED=%u", seed);
