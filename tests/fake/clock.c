@@ -70,3 +70,9 @@ clock_stamp_is_possible(VmqStamp stamp)
 {
 	return stamp >> 63 == 0;
 }
+
+VmqStamp
+clock_stamp_new_fine(void)
+{
+	return clock_stamp_new();
+}
