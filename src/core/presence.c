@@ -9,7 +9,7 @@
 #include "run/worker.h"
 
 #define MAX_NOTES      (UINT64_C(256) * 1024)
-#define NOTE_BYTES     48 /* with its place in the table */
+#define NOTE_BYTES     56 /* with its place in the table */
 #define MEMORY_DIVISOR 64
 
 /* Nodes that hear each other have closed one of two connections of a client long before. */
@@ -26,6 +26,7 @@ typedef struct {
 	uint64_t       worker   : 8; /* which has heard of it first */
 	uint32_t       node;         /* hash_node() */
 	uint32_t       time_s;
+	VmqStamp elsewhere; /* of the last connection that has published at another node; 0: none */
 } Note;
 
 static struct {
@@ -107,8 +108,11 @@ presence_name(const char *mount, const char *client_id, const char *username, Vm
 static void
 add(ConnectionName name, uint32_t node)
 {
-	const Note *known = g_hash_table_lookup(notes.latest, &name.client);
+	Note *known = g_hash_table_lookup(notes.latest, &name.client);
 
+	if (known != NULL && known->node != node)
+		known->elsewhere =
+			MAX(known->elsewhere, MIN(stamp_of(known->name), stamp_of(name)));
 	if (known != NULL && stamp_of(known->name) >= stamp_of(name))
 		return;
 	if (notes.ring == NULL)
@@ -122,7 +126,8 @@ add(ConnectionName name, uint32_t node)
 	               .position = notes.end & UINT64_MAX >> 8,
 	               .worker = (uint8_t) vmq_worker_here(),
 	               .node = node,
-	               .time_s = (uint32_t) (vmq_now_ms() / 1000)};
+	               .time_s = (uint32_t) (vmq_now_ms() / 1000),
+	               .elsewhere = known != NULL ? known->elsewhere : 0};
 	g_hash_table_add(notes.latest, note);
 	notes.end++;
 	if (node == HERE)
@@ -234,9 +239,11 @@ presence_forbids_delivery(const VmqMsg *will)
 	Note           later;
 
 	/* News may overtake messages, but those of one client at one node stay in their order. */
-	if (!find_later(name, &later) || later.node == hash_node(vmq_msg_get_origin(will)))
+	if (!find_later(name, &later))
 		return false;
-	if (later.worker != vmq_worker_here() && later.position >= heard[later.worker])
+	if (later.elsewhere <= stamp_of(name) &&
+	    (later.node == hash_node(vmq_msg_get_origin(will)) ||
+	     (later.worker != vmq_worker_here() && later.position >= heard[later.worker])))
 		return false;
 	vmq_counter_add(core.counters.wills_outdated, 1);
 	return true;

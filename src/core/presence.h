@@ -8,7 +8,7 @@
  * and between workers (deliver.c).
  *
  * Threads: any worker.
- * Memory:  the last 262,144 connections, with about 48 bytes each; at most 1/64 of limits.memory_limit.
+ * Memory:  the last 262,144 connections, with about 56 bytes each; at most 1/64 of limits.memory_limit.
  */
 #pragma once
 

@@ -23,6 +23,19 @@ def a_will_stays_in_the_queue_of_a_group_when_its_client_returns_to_the_same_nod
 
 
 @test
+def a_will_is_dropped_if_its_client_has_published_at_another_node_in_between(nodes):
+    member = nodes[1].client("member", **SESSION)
+    member.subscribed(GROUP, qos=1)
+    member.disconnect()
+    nodes[2].client("device", will=p.Will("alarm", b"power lost", 1)).drop()
+    nodes[1].client("device").published("alarm", b"over", 1)
+    nodes[2].client("device").published("alarm", b"over", 1)
+    member = nodes[1].client("member", session_present=1, **SESSION)
+    member.taken("alarm", b"over")
+    member.taken("alarm", b"over")
+
+
+@test
 def a_will_that_a_member_has_not_acknowledged_goes_to_another_one(nodes):
     first, second = nodes[1].client("first"), nodes[1].client("second")
     first.subscribed(GROUP, qos=1)
