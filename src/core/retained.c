@@ -291,7 +291,9 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	     (kind == MSG_WILL && !may_be_of_client(store, present, msg, newest))))
 		msg->stamp = MAX(msg->stamp, present->stamp + 1);
 
-	int order = present != NULL ? compare(store, msg, present) : 1;
+	/* The tombstones of a single broker keep nothing out, not even a message from a backup. */
+	bool has_rival = present != NULL && (core.node_id != NULL || !is_tombstone(present));
+	int  order = has_rival ? compare(store, msg, present) : 1;
 
 	if (order <= 0)
 		return RETAINED_STALE;

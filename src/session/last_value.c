@@ -12,15 +12,28 @@
 
 #include <vibemq/hash.h>
 
-/* Repetitions wait until the queue is this short, because they cost a pass through it. */
+/* Repetitions cost a pass through the queue. So they wait until it is this short, or for this time. */
 #define SHORT_QUEUE 100
+#define PATIENCE_MS 1000
 
 /* The last message of a topic that a client was sent. */
 typedef struct {
 	VmqStamp stamp;
 	VmqStamp newest; /* Session.newest_value at that time */
 	uint64_t content;
+	bool     is_due; /* it was noted before the workers were asked */
 } Sent;
+
+/*
+ * Another worker may have stored a message that it has still to pass on. Its repetition would overtake the earlier
+ * messages of its publisher, so all workers first end their turns.
+ */
+typedef struct LateValues {
+	Session    *session; /* NULL: on_workers_done() only has to free this */
+	GHashTable *sent;    /* by topic */
+	int64_t     since_ms;
+	enum { LATE_NOTED, LATE_AWAITS_WORKERS, LATE_DUE } state;
+} LateValues;
 
 static char *
 dup_topic(const VmqMsg *msg)
@@ -49,7 +62,8 @@ is_overtaken(const Sent *sent, const VmqMsg *stored)
 static bool
 is_followed_by(const VmqMsg *msg, const VmqMsg *stored)
 {
-	return stored != NULL && stored->stamp > msg->stamp && msg_knows_origin(msg) &&
+	return stored != NULL && stored->stamp > msg->stamp &&
+	       (core.node_id == NULL || msg_knows_origin(msg)) &&
 	       msg->publisher.worker == stored->publisher.worker &&
 	       g_strcmp0(msg_origin(msg), msg_origin(stored)) == 0;
 }
@@ -81,12 +95,12 @@ last_value_leaves_out(Session *session, const VmqMsg *msg, const VmqGrant *grant
 
 /* A late message needs no repetition if `next` follows it, because that is checked when it is sent. */
 static void
-forget_topic(GHashTable *late, const Delivery *next)
+forget_topic(LateValues *late, const Delivery *next)
 {
 	if (late != NULL && next->msg->retain && next->qos > 0 && !next->is_shared) {
 		g_autofree char *topic = dup_topic(next->msg);
 
-		g_hash_table_remove(late, topic);
+		g_hash_table_remove(late->sent, topic);
 	}
 }
 
@@ -108,10 +122,14 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 
 	SessionRare *rare = session_change_rare(session);
 
-	if (rare->late_values == NULL)
-		rare->late_values =
-			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
-	g_hash_table_insert(rare->late_values, dup_topic(msg), g_memdup2(&sent, sizeof(sent)));
+	if (rare->late_values == NULL) {
+		rare->late_values = g_new(LateValues, 1);
+		*rare->late_values = (LateValues){
+			session, g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free),
+			vmq_now_ms()};
+	}
+	g_hash_table_insert(rare->late_values->sent, dup_topic(msg),
+	                    g_memdup2(&sent, sizeof(sent)));
 	worker_at_turn_end(worker_here(), TURN_WORK, &rare->continue_scans);
 }
 
@@ -137,19 +155,86 @@ repeat(Session *session, const char *topic, const Sent *sent, void (*offer)(Sess
 }
 
 void
-last_value_repeat(Session *session, void (*offer)(Session *, Delivery))
+late_values_free(LateValues *late)
 {
-	if (session->rare->late_values == NULL || session->move != NULL ||
-	    (session->outlet != NULL && queue_size(&session->queue).n > SHORT_QUEUE))
-		return;
+	g_hash_table_unref(late->sent);
+	late->session = NULL;
+	if (late->state != LATE_AWAITS_WORKERS)
+		g_free(late);
+}
 
-	g_autoptr(GHashTable) late = g_steal_pointer(&session_change_rare(session)->late_values);
+static void
+on_workers_done(void *data)
+{
+	LateValues *late = data;
+
+	g_assert(late->state == LATE_AWAITS_WORKERS);
+	late->state = LATE_DUE;
+	if (late->session != NULL)
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(late->session)->continue_scans);
+	else
+		g_free(late);
+}
+
+/* A message that is stored after this call comes by itself. */
+static void
+make_due(gpointer topic, gpointer value, G_GNUC_UNUSED gpointer unused)
+{
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, vmq_bytes(topic));
+	Sent *sent = value;
+
+	sent->newest = MIN(sent->newest, stored != NULL ? stored->stamp : 0);
+	sent->is_due = true;
+}
+
+/* Moves the notes that need a repetition now to `due`. */
+static void
+take_due(const Session *session, LateValues *late, GHashTable *due)
+{
 	GHashTableIter iter;
 	gpointer       topic, sent;
 
 	for (uint32_t i = 0; i < queue_size_in_memory(&session->queue).n; i++)
 		forget_topic(late, queue_peek_in_memory(&session->queue, i));
-	g_hash_table_iter_init(&iter, late);
+	g_hash_table_iter_init(&iter, late->sent);
+	while (g_hash_table_iter_next(&iter, &topic, &sent)) {
+		if (((const Sent *) sent)->is_due || session->outlet == NULL) {
+			g_hash_table_iter_steal(&iter);
+			g_hash_table_insert(due, topic, sent);
+		}
+	}
+	late->since_ms = vmq_now_ms();
+}
+
+void
+last_value_repeat(Session *session, void (*offer)(Session *, Delivery))
+{
+	LateValues *late = session->rare->late_values;
+
+	if (late == NULL || session->move != NULL)
+		return;
+
+	g_autoptr(GHashTable) due = g_hash_table_new_similar(late->sent);
+	GHashTableIter iter;
+	gpointer       topic, sent;
+
+	if (late->state == LATE_DUE || session->outlet == NULL)
+		take_due(session, late, due);
+	if (late->state == LATE_DUE)
+		late->state = LATE_NOTED;
+	if (g_hash_table_size(late->sent) == 0) {
+		g_clear_pointer(&session_change_rare(session)->late_values, late_values_free);
+	} else if (late->state == LATE_NOTED && !queue_has_segments(&session->queue) &&
+	           (queue_size(&session->queue).n <= SHORT_QUEUE ||
+	            vmq_now_ms() - late->since_ms >= PATIENCE_MS)) {
+		g_hash_table_foreach(late->sent, make_due, NULL);
+		late->state = LATE_AWAITS_WORKERS;
+		vmq_retire(late, on_workers_done);
+	}
+
+	/* This comes last, because an offer can lead to this function again. */
+	g_hash_table_iter_init(&iter, due);
 	while (g_hash_table_iter_next(&iter, &topic, &sent))
 		repeat(session, topic, sent, offer);
 }

@@ -7,7 +7,7 @@
  * docs/internals/relay.md has the rules and their reasons.
  *
  * Owner:   one session.        Threads: the session's worker only.
- * Memory:  a topic and 24 bytes for each topic whose last message was late.
+ * Memory:  a topic and 32 bytes for each topic whose last message was late.
  */
 #pragma once
 
@@ -22,6 +22,9 @@ void last_value_note_sent(Session *session, const Delivery *delivery);
 
 /*
  * Passes the repetitions that are due to `offer`, which takes them. Does nothing while the session moves,
- * or while its client reads a long queue, because the stored messages may still come by themselves.
+ * or while its client reads a queue on disk, because the stored messages may still come by themselves.
  */
 void last_value_repeat(Session *session, void (*offer)(Session *, Delivery));
+
+struct LateValues;
+void late_values_free(struct LateValues *late);

@@ -10,6 +10,7 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
+#include "session/last_value.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -139,7 +140,7 @@ session_free(Session *session)
 		g_free(session->rare->last_denied);
 		g_free(session->rare->drops);
 		g_free(session->rare->meter);
-		g_clear_pointer(&session_change_rare(session)->late_values, g_hash_table_unref);
+		g_clear_pointer(&session_change_rare(session)->late_values, late_values_free);
 		g_bytes_unref(session->rare->former_members);
 		g_free(session_change_rare(session));
 	}

@@ -105,7 +105,8 @@ typedef struct {
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
-	GHashTable *late_values; /* private to last_value.c; NULL: no repetition is pending */
+	struct LateValues
+		*late_values; /* private to last_value.c; NULL: no repetition is pending */
 
 	int64_t wait_begins_ms; /* see consumer_sample_wait(); 0: the client was never held up */
 

@@ -6,7 +6,7 @@ import time
 
 from interop import wire
 from lib import cluster, dead_nodes, packet as p
-from lib.control import with_control
+from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import SESSION
 from lib.fake_peer import CAPS, FakePeer
@@ -256,6 +256,53 @@ def a_single_broker_keeps_few_of_its_clearings(daemon):
     for i, payload in itertools.product(range(500), (b"on", b"")):
         publisher.published("%01000d" % i, payload, 1, retain=True)
     assert counter(daemon, "messages") < 300
+
+
+@test
+@config(workers=2)
+def a_backup_brings_back_what_a_single_broker_has_cleared(daemon):
+    publisher = daemon.client("publisher")
+    publisher.published("lamp", b"on", 1, retain=True)
+    vibemqctl(daemon, "backup", daemon.dir + "/backup")
+    publisher.published("lamp", b"", 1, retain=True)
+    vibemqctl(daemon, "restore", daemon.dir + "/backup", "--merge")
+    assert cluster.all_retained(daemon, "#") == {"lamp": b"on"}
+
+
+@test
+@config(**ONE_NODE)
+def a_subscriber_whose_queue_stays_long_is_corrected(nodes):
+    app, publisher = subscriber(nodes[1], properties={"receive_maximum": 1}), nodes[1].client("publisher")
+    Spools(nodes[1]).swap()
+    for _ in range(200):
+        publisher.published("other", b"", 1)
+    app.taken("lamp", b"new")
+    app.taken("lamp", b"old")
+
+    def is_corrected():
+        for _ in range(50):
+            publisher.published("other", b"", 1)
+            message = app.expect(p.PUBLISH)
+            app.ack(p.PUBACK, message.id)
+            if message.payload == b"new":
+                return True
+    wait_until(is_corrected, 15, "the repetition")
+
+
+@test
+@within(120)
+@config(workers=4)
+def a_repetition_does_not_overtake_the_earlier_messages_of_its_publisher(daemon):
+    apps = [subscriber(daemon, "app%d" % i) for i in range(8)]
+    publishers = [daemon.client("publisher%d" % i) for i in range(8)]
+    for turn in range(40):
+        for k, (i, publisher) in itertools.product(range(8), enumerate(publishers)):
+            publisher.publish("%d" % ((i + k) % 3), b"%d %d" % (i, k), 1, retain=True)
+        for publisher in publishers * 8:
+            publisher.expect(p.PUBACK)
+        for app in apps:
+            firsts = list(dict.fromkeys(payloads(app)))
+            assert sorted(firsts, key=lambda payload: payload[0]) == sorted(firsts), (turn, firsts)
 
 
 run(given=for_test)
