@@ -14,14 +14,17 @@ merge_clear(Merge *self)
 
 /* Returns the time at which the source will be overdue, or `due_ms` if that is earlier. */
 static int64_t
-charge(const Merge *self, MergeSource *source, int64_t now_ms, int64_t due_ms)
+charge(Merge *self, MergeSource *source, int64_t now_ms, int64_t due_ms)
 {
 	if (source->state == SOURCE_OVERDUE)
 		return due_ms;
+	if (self->overdue_ms > source->progress_ms) /* one cause may have stopped both */
+		source->charged_ms = MAX(source->charged_ms, MERGE_PATIENCE_MS - MERGE_STEP_MS);
 	source->charged_ms += now_ms - self->charged_until_ms;
 	if (source->charged_ms < MERGE_PATIENCE_MS)
 		return MIN(due_ms, now_ms + MERGE_PATIENCE_MS - source->charged_ms);
 	*source = (MergeSource){source->heard, source->name, SOURCE_OVERDUE};
+	self->overdue_ms = now_ms;
 	self->on_overdue(self, source);
 	return due_ms;
 }
@@ -61,6 +64,7 @@ merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms)
 	MergeSource *source = find_or_add(self, heard.sink, name);
 
 	source->heard = heard;
+	source->progress_ms = now_ms;
 	if (heard.bound == VMQ_JOBS_NONE) {
 		g_free(source->name);
 		*source = self->others[--self->n_others];
@@ -86,7 +90,7 @@ merge_begin_pass(Merge *self, int64_t now_ms)
 void
 merge_note_given(Merge *self, VmqStamp stamp, bool is_here)
 {
-	self->own = (MergeSource){.state = SOURCE_AWAITED};
+	self->own = (MergeSource){.state = SOURCE_AWAITED, .progress_ms = self->charged_until_ms};
 	if (is_here)
 		self->newest = MAX(self->newest, stamp);
 }

@@ -11,6 +11,7 @@
  * time for which an idle member waits is charged to the node with the lowest bound, and each bound that arrives takes
  * MERGE_STEP_MS off that charge. At MERGE_PATIENCE_MS the node is *overdue*. It is not waited for again until its
  * bound has passed the jobs that members have got meanwhile. This node's own queue is charged in the same way.
+ * A node that has been silent since another one became overdue has only MERGE_STEP_MS left.
  *
  * This is an engine: it has no clock, queue or link. ordering.h connects it to a scheduler.
  */
@@ -26,7 +27,7 @@ typedef struct {
 	VmqNodeBound heard;
 	char        *name; /* NULL: it is this node. */
 	enum { SOURCE_AWAITED, SOURCE_OVERDUE } state;
-	int64_t charged_ms;
+	int64_t charged_ms, progress_ms;
 } MergeSource;
 
 /* What an idle member here waits for. With MERGE_AWAITS_QUEUE, the pass cannot get at further jobs of the queue. */
@@ -40,7 +41,7 @@ typedef struct Merge {
 	VmqStamp     limit;  /* in this pass; VMQ_JOBS_NONE: members may get any job */
 	VmqStamp     newest; /* of the jobs that members here have got */
 	MergeWait    wait;
-	int64_t      charged_until_ms;
+	int64_t      charged_until_ms, overdue_ms; /* when a node last became overdue */
 } Merge;
 
 #define FOR_EACH_SOURCE(merge_)                      \

@@ -141,8 +141,6 @@ on_overdue(const Merge *merge, const MergeSource *source)
 void
 ordering_note_crowding(Ordering *self)
 {
-	if (self == NULL) /* a reload has just changed the strategy */
-		return;
 	self->crowded_from = queue_size(self->queue).n / 4 * 3 + 1;
 	ordering_warn(self, NULL, "is more than half full. Add members, or raise its quota");
 	queue_stop_sorting(self->queue);
@@ -196,6 +194,8 @@ ordering_begin_pass(Ordering *self)
 	merge_begin_pass(&self->merge, vmq_now_ms());
 	self->takes_part = update_sorting(self, census.n_connected_here > 0);
 	self->has_inserted = false;
+	self->has_yielded |= self->takes_part && census.has_connected && self->merge.n_others > 0;
+	self->has_yielded &= !queue_is_empty(self->queue);
 
 	VmqStamp limit = census.settled_ms > vmq_now_ms() ? 0 : self->merge.limit;
 

@@ -31,7 +31,8 @@ typedef struct Ordering {
 		crowded_from; /* The queue is crowded until it is shorter than this; 0: it is not. */
 	bool    has_inserted; /* The queue has sorted a job in since the last pass. */
 	bool    has_reported; /* The plugin has bounds or credits of this queue. */
-	bool takes_part; /* In this pass, the queue tells bounds and waits for those of others. */
+	bool takes_part;  /* In this pass, the queue tells bounds and waits for those of others. */
+	bool has_yielded; /* Other nodes may have had its turns since it was last empty. */
 } Ordering;
 
 Ordering *ordering_new(Ordering first_fields);

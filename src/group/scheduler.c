@@ -380,7 +380,7 @@ void
 scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 {
 	self->has_moved_jobs = true;
-	if (scheduler_get_ordering(self) != NULL)
+	if (self->ordering != NULL)
 		ordering_warn(self->ordering, NULL, "has taken over a backlog on disk");
 	if (scheduler_is_keyed(self))
 		queue_pin_tail(self->queue);
@@ -410,10 +410,9 @@ scheduler_give_backlog(GroupScheduler *self, LastMember member)
 /* ---- questions ---- */
 
 Ordering *
-scheduler_get_ordering(GroupScheduler *self)
+scheduler_get_ordering(const GroupScheduler *self)
 {
-	update_selection(self);
-	return self->ordering;
+	return self != NULL ? self->ordering : NULL;
 }
 
 uint32_t
@@ -460,6 +459,7 @@ scheduler_new(Queue *queue, uint32_t group, const char *filter, void (*on_due)(Q
 	                         .selection = selection_new(group, filter),
 	                         .drop.func = on_drop_due,
 	                         .arrival.func = on_arrived};
+	update_selection(self);
 	return self;
 }
 

@@ -94,8 +94,8 @@ void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 
 /* ---- questions ---- */
 
-/* Returns NULL unless the group is keyed, and this is a cluster. */
-struct Ordering *scheduler_get_ordering(GroupScheduler *self);
+/* Returns NULL unless the group is keyed, and this is a cluster. Accepts NULL. */
+struct Ordering *scheduler_get_ordering(const GroupScheduler *self);
 
 uint32_t scheduler_get_group(const GroupScheduler *self);
 bool     scheduler_is_keyed(const GroupScheduler *self);

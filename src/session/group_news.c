@@ -69,10 +69,9 @@ update_lasting(Session *session, const News *news)
 static void
 take_news(Session *session, const News *news)
 {
-	Ordering *ordering =
-		news->kind == NEWS_BOUND ? scheduler_get_ordering(session->rare->scheduler) : NULL;
+	Ordering *ordering = scheduler_get_ordering(session->rare->scheduler);
 
-	if (ordering != NULL)
+	if (news->kind == NEWS_BOUND && ordering != NULL)
 		merge_hear(&ordering->merge, news->node, news->heard, vmq_now_ms());
 	if (news->kind == NEWS_JOINED || news->kind == NEWS_LEFT)
 		update_lasting(session, news);

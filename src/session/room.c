@@ -7,6 +7,7 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "core/slow_consumers.h"
+#include "group/ordering.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
 #include "segment/store.h"
@@ -141,6 +142,12 @@ get_capacity(const Session *session, const Delivery *delivery)
 	    scheduler_has_taker_behind(session->rare->scheduler, queue_size(&session->queue).n / 2,
 	                               delivery->msg))
 		return (QueueSize){2 * most.n, 2 * most.bytes};
+
+	/* Waiting for the older jobs of other nodes may have filled half of the queue. */
+	const Ordering *ordering = scheduler_get_ordering(session->rare->scheduler);
+
+	if (ordering != NULL && ordering->has_yielded && !ordering->takes_part)
+		return (QueueSize){most.n + most.n / 2, most.bytes + most.bytes / 2};
 	return most;
 }
 

@@ -57,6 +57,10 @@ START_TEST(only_the_waits_of_an_idle_member_count_and_they_add_up)
 	ck_assert_int_eq(due_ms, 100000 + MERGE_PATIENCE_MS - 1000);
 	ck_assert_uint_eq(pass(&merge, MERGE_AWAITS_BOUND, due_ms - 1), VMQ_JOBS_UNASSIGNED);
 	ck_assert_uint_eq(pass(&merge, MERGE_AWAITS_BOUND, due_ms), 20);
+
+	/* The next silent node does not cost the whole time again. */
+	ck_assert_uint_eq(pass(&merge, MERGE_AWAITS_BOUND, due_ms + MERGE_STEP_MS - 1), 20);
+	ck_assert_uint_eq(pass(&merge, MERGE_AWAITS_BOUND, due_ms + MERGE_STEP_MS), VMQ_JOBS_NONE);
 	merge_clear(&merge);
 }
 END_TEST

@@ -216,6 +216,8 @@ find_room(const Credits *credits, Report *report)
 	uint64_t            most = MAX(vmq_clients_get_room(0).messages / n_peers, 1);
 	const VmqNodeBound *bound = bounds_find_credit(credits->peer, report->group);
 
+	/* Jobs that come in advance must not take the quota from those that are published here. */
+	most = MAX(less(most, load.n_waiting / n_peers), MIN(most, GUESS_PER_MEMBER));
 	if (bound != NULL) {
 		load.n_waiting = bound->n_older;
 		most = MIN(most, less(bound->n_most, bound->n_older));
