@@ -4,6 +4,7 @@ import select
 
 from lib import packet as p
 from lib.control import ask
+from lib.mqtt import Closed
 from lib.wait import wait_until
 
 POOL = "$share/g/jobs/#"
@@ -23,6 +24,8 @@ class Worker:
             if packet.type == p.PUBREL:
                 self.client.ack(p.PUBCOMP, packet.id)
                 continue
+            if packet.type == p.DISCONNECT:
+                raise Closed("DISCONNECT 0x%02x" % packet.reason)
             self.jobs.append(int(packet.payload))
             self.topics.append(packet.topic)
             self.unfinished.append(packet)
@@ -41,10 +44,10 @@ class Worker:
         return self.read()
 
 
-def publish_jobs(client, numbers, qos=1, topic="jobs/a", size=0):
+def publish_jobs(client, numbers, qos=1, topic="jobs/a", size=0, **how):
     numbers = list(numbers)
     for first in range(0, len(numbers), 20):
-        ids = [client.publish(topic, (b"%d" % n).ljust(size), qos) for n in numbers[first:first + 20]]
+        ids = [client.publish(topic, (b"%d" % n).ljust(size), qos, **how) for n in numbers[first:first + 20]]
         for id in ids:
             assert client.expect(p.PUBACK if qos == 1 else p.PUBREC, 60, id=id).reason == 0
         if qos == 2:
@@ -63,7 +66,7 @@ def work_until(workers, condition):
         while not condition():
             for worker in workers:
                 worker.work()
-            if not any(worker.unfinished for worker in workers) and \
+            if not any(worker.unfinished or worker.client.unread for worker in workers) and \
                     not select.select([worker.client.socket for worker in workers], [], [], 0.05)[0]:
                 return False
         return True
