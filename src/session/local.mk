@@ -31,11 +31,11 @@ dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py tests/cluster/denied_wills.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py tests/cluster/pool_guards.py
-dist_check_SCRIPTS += tests/cluster/keyed_moves.py
+dist_check_SCRIPTS += tests/cluster/keyed_moves.py tests/cluster/keyed_order.py tests/cluster/keyed_progress.py
 dist_check_SCRIPTS += tests/cluster/keyed_pools.py tests/cluster/fatal_jobs.py tests/wire/fatal_jobs.py
 dist_check_SCRIPTS += tests/wire/backlogs.py tests/wire/wrong_rights.py
 dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py tests/wire/queue_memory.py
-EXTRA_DIST += tests/lib/backlogs.py
+EXTRA_DIST += tests/lib/backlogs.py tests/lib/keyed.py
 EXTRA_DIST += tests/lib/pools.py tests/lib/users.py
 
 check_PROGRAMS += tests/fuzz/fuzz-letter
