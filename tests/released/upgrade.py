@@ -13,11 +13,12 @@ import time
 
 from lib.backlogs import await_segments, backend, leave, pile_up
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish, without_repetitions
-from lib.cluster import await_filters, await_map, await_whole
+from lib.cluster import await_filters, await_map, await_whole, start_together
 from lib.control import ask
 from lib.daemon import BUILD
 from lib.dead_nodes import Nodes, await_known
 from lib.exports import Hook, flood
+from lib.keyed import LARGE, ON_DISK, Devices, await_jobs, await_on_disk, hire
 from lib.mqtt import Closed
 from lib.pools import Worker, publish_jobs, work_until
 from lib.tap import diagnose, run, skip, test, within
@@ -28,6 +29,7 @@ OLD_CONFIGURE = (pathlib.Path(OLD_BUILD).parent / "configure.ac").read_text(enco
 OLD_VERSION = tuple(map(int, re.search(r"AC_INIT\(\[vibemq\], \[(\d+)\.(\d+)", OLD_CONFIGURE).groups()))
 HAS_EXPORTS = os.path.exists(os.path.join(OLD_BUILD, ".libs", "export.so"))
 HAS_KEYED_GROUPS = OLD_VERSION >= (0, 2)
+KEYED_MEMBER = {"filters": ("$share/keyed/jobs/#",), "expiry": 3600}
 
 serials = itertools.count()
 
@@ -239,6 +241,92 @@ def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
         jumps = find_jumps(got)
         assert sorted(got) == numbers, "%s got %d messages, so some came twice: %s" % (name, len(got), jumps)
         assert got == numbers, "%s got each message once, but with the jumps %s" % (name, jumps)
+
+
+def found_keyed_group(nodes):
+    if OLD_VERSION < (0, 5):
+        skip("before 0.5.0, a backlog that moves can lose its order")
+    for node in nodes.nodes:
+        node.reload(limits={**node.settings["limits"], **ON_DISK})
+    leave(hire(nodes, nodes[1], **KEYED_MEMBER))
+
+
+def send_some_retained(nodes, devices, n):
+    """Each node has one device. Up to 0.6.0, only the retained jobs get a stamp."""
+    for node in nodes.nodes:
+        for _ in range(10):
+            devices.send(node, node.name, n // 10 - 1)
+            devices.send(node, node.name, 1, retain=True)
+
+
+def change_all_at_once(nodes, tree):
+    """The nodes are killed, so that each keeps its queue."""
+    nodes.crash(*nodes.nodes)
+    for node in nodes.nodes:
+        install(node, tree)
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+
+
+@test
+@within(300)
+def an_old_keyed_backlog_with_retained_jobs_keeps_its_order_before_new_jobs(nodes):
+    found_keyed_group(nodes)
+    devices = Devices(size=LARGE)
+    send_some_retained(nodes, devices, 400)
+    await_on_disk(*nodes.nodes)
+    devices.disconnect()
+    change_all_at_once(nodes, BUILD)
+    send_some_retained(nodes, devices, 100)
+    worker = hire(nodes, nodes[2], session_present=True, **KEYED_MEMBER)
+    devices.finish([worker])
+    assert not devices.find_late(worker.jobs, "key"), find_jumps(worker.jobs)
+
+
+@test
+@within(300)
+def keyed_backlogs_move_between_old_and_new_nodes_in_an_upgrade_and_back(nodes):
+    found_keyed_group(nodes)
+    devices = Devices()
+    for tree in BUILD, OLD_BUILD:
+        for node in nodes.nodes:
+            send_some_retained(nodes, devices, 50)
+            devices.clients.pop(node.name).disconnect()
+            restart_with(tree, nodes, node)
+        worker = hire(nodes, nodes[2], session_present=True, **KEYED_MEMBER)
+        devices.finish([worker])
+        leave(worker)
+        devices.origins.clear()
+
+
+@test
+@within(300)
+def keyed_members_at_old_and_new_nodes_get_the_jobs_of_both(nodes):
+    found_keyed_group(nodes)
+    for node in nodes[2], nodes[3]:
+        restart_with(BUILD, nodes, node)
+    for home in nodes[1], nodes[2]:
+        devices = Devices(size=LARGE)
+        send_some_retained(nodes, devices, 400)
+        worker = hire(nodes, home, session_present=True, **KEYED_MEMBER)
+        await_jobs([worker], range(50))
+        devices.roam(nodes.nodes, 20)
+        send_some_retained(nodes, devices, 100)
+        devices.finish([worker])
+        devices.disconnect()
+        leave(worker)
+
+
+@test
+@within(300)
+def the_way_back_keeps_a_keyed_backlog_on_disk(nodes):
+    found_keyed_group(nodes)
+    change_all_at_once(nodes, BUILD)
+    devices = Devices(size=LARGE)
+    send_some_retained(nodes, devices, 400)
+    await_on_disk(*nodes.nodes)
+    change_all_at_once(nodes, OLD_BUILD)
+    devices.finish([hire(nodes, nodes[2], session_present=True, **KEYED_MEMBER)])
 
 
 run(given=old_nodes)
