@@ -258,7 +258,6 @@ def a_queue_does_not_overflow_while_older_jobs_of_other_nodes_are_served(nodes):
     for n in range(20, 2 * QUOTA, 20):
         work_until([worker], lambda: len(worker.jobs) >= n)
         devices.send(nodes[1], 1, 5)
-        time.sleep(0.02)    # for a faster worker, other nodes would send so much in advance that this fills the queue
     assert sum_counter(nodes.nodes, "vibemq_dropped_queue_full_total") == 0
     devices.finish([worker])
     expect_waiver(nodes.nodes)

@@ -291,18 +291,23 @@ def a_subscriber_whose_queue_stays_long_is_corrected(nodes):
 
 @test
 @within(120)
-@config(workers=4)
-def a_repetition_does_not_overtake_the_earlier_messages_of_its_publisher(daemon):
-    apps = [subscriber(daemon, "app%d" % i) for i in range(8)]
-    publishers = [daemon.client("publisher%d" % i) for i in range(8)]
-    for turn in range(40):
-        for k, (i, publisher) in itertools.product(range(8), enumerate(publishers)):
-            publisher.publish("%d" % ((i + k) % 3), b"%d %d" % (i, k), 1, retain=True)
-        for publisher in publishers * 8:
+@config(settings={**dead_nodes.UNLIMITED, "workers": 3})
+def a_repetition_does_not_overtake_the_earlier_messages_of_its_publisher(nodes):
+    apps = [subscriber(node, "app%d" % i) for i, node in enumerate(nodes.nodes * 3)]
+    publishers = [node.client("publisher%d" % i) for i, node in enumerate(nodes.nodes * 3)]
+    for turn in range(150):
+        for k, (i, publisher) in itertools.product(range(3), enumerate(publishers)):
+            publisher.publish("%d" % ((i + k) % 4), b"%d %03d %d" % (i, turn, k), 1, retain=True)
+        for publisher in publishers * 3:
             publisher.expect(p.PUBACK)
         for app in apps:
-            firsts = list(dict.fromkeys(payloads(app)))
-            assert sorted(firsts, key=lambda payload: payload[0]) == sorted(firsts), (turn, firsts)
+            firsts = {}
+            while len(firsts) < 3 * len(publishers):
+                message = app.expect(p.PUBLISH)
+                app.ack(p.PUBACK, message.id)
+                if int(message.payload.split()[1]) == turn:
+                    firsts[message.payload] = True
+            assert sorted(firsts, key=lambda payload: payload[0]) == sorted(firsts), list(firsts)
 
 
 run(given=for_test)
