@@ -45,23 +45,20 @@ charge_until(Merge *self, int64_t now_ms)
 	return due_ms;
 }
 
-static MergeSource *
-find_or_add(Merge *self, VmqAddr sink, const char *name)
-{
-	FOR_EACH_SOURCE (self)
-		if (vmq_addr_equal(source->heard.sink, sink))
-			return source;
-	self->others = g_renew(MergeSource, self->others, self->n_others + 1);
-	self->others[self->n_others] = (MergeSource){.name = g_strdup(name)};
-	return &self->others[self->n_others++];
-}
-
 void
 merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms)
 {
-	charge_until(self, now_ms);
+	unsigned i = 0;
 
-	MergeSource *source = find_or_add(self, heard.sink, name);
+	charge_until(self, now_ms);
+	while (i < self->n_others && !vmq_addr_equal(self->others[i].heard.sink, heard.sink))
+		i++;
+	if (i == self->n_others) {
+		self->others = g_renew(MergeSource, self->others, i + 1);
+		self->others[self->n_others++] = (MergeSource){.name = g_strdup(name)};
+	}
+
+	MergeSource *source = &self->others[i];
 
 	source->heard = heard;
 	source->progress_ms = now_ms;
@@ -69,7 +66,10 @@ merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms)
 		g_free(source->name);
 		*source = self->others[--self->n_others];
 	} else if (heard.bound >= VMQ_JOBS_OLDEST) {
-		source->charged_ms = MAX(source->charged_ms - MERGE_STEP_MS, 0);
+		int64_t refund_ms = MIN(MIN(source->charged_ms, self->earned_ms), MERGE_STEP_MS);
+
+		source->charged_ms -= refund_ms;
+		self->earned_ms -= refund_ms;
 		if (heard.bound >= self->newest)
 			source->state = SOURCE_AWAITED;
 	}
@@ -91,13 +91,15 @@ void
 merge_note_given(Merge *self, VmqStamp stamp, bool is_here)
 {
 	self->own = (MergeSource){.state = SOURCE_AWAITED, .progress_ms = self->charged_until_ms};
-	if (is_here)
-		self->newest = MAX(self->newest, stamp);
+	self->newest = MAX(self->newest, is_here ? stamp : 0);
+	if (is_here && stamp <= self->limit) /* else it has gone ahead, as it was about to expire */
+		self->earned_ms = MIN(self->earned_ms + MERGE_STEP_MS, MERGE_PATIENCE_MS);
 }
 
 int64_t
-merge_end_pass(Merge *self, MergeWait wait)
+merge_end_pass(Merge *self, MergeWait wait, bool has_held)
 {
+	self->earned_ms = MAX(self->earned_ms, has_held ? 0 : MERGE_STEP_MS);
 	self->wait = wait;
 	return charge_until(self, self->charged_until_ms);
 }

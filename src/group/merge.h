@@ -13,6 +13,9 @@
  * bound has passed the jobs that members have got meanwhile. This node's own queue is charged in the same way.
  * A node that has been silent since another one became overdue has only MERGE_STEP_MS left.
  *
+ * While jobs are held back here, a bound takes time off only if a member here has got a job for it. Otherwise a long run
+ * of jobs for a slow member elsewhere would stop the members here for as long as it lasts.
+ *
  * This is an engine: it has no clock, queue or link. ordering.h connects it to a scheduler.
  */
 #pragma once
@@ -41,6 +44,7 @@ typedef struct Merge {
 	VmqStamp     limit;  /* in this pass; VMQ_JOBS_NONE: members may get any job */
 	VmqStamp     newest; /* of the jobs that members here have got */
 	MergeWait    wait;
+	int64_t      earned_ms;                    /* what bounds may still take off the charges */
 	int64_t      charged_until_ms, overdue_ms; /* when a node last became overdue */
 } Merge;
 
@@ -58,5 +62,5 @@ void merge_begin_pass(Merge *self, int64_t now_ms); /* Sets the limit. */
 /* A job has left the queue, for a member here or for another node. */
 void merge_note_given(Merge *self, VmqStamp stamp, bool is_here);
 
-/* Returns the time at which the next pass is due, or INT64_MAX. */
-int64_t merge_end_pass(Merge *self, MergeWait wait);
+/* Returns the time at which the next pass is due, or INT64_MAX. `has_held`: the limit has held a job back. */
+int64_t merge_end_pass(Merge *self, MergeWait wait, bool has_held);

@@ -135,7 +135,7 @@ static void
 on_overdue(const Merge *merge, const MergeSource *source)
 {
 	ordering_warn(container_of(merge, Ordering, merge), source->name,
-	              "does not move on. Look for a failed node or disk, or a member that hangs");
+	              "is too slow. Look for a hung or slow member, or a failed node or disk");
 }
 
 void
@@ -211,14 +211,15 @@ ordering_end_pass(Ordering *self, bool has_run, bool has_given)
 	bool      is_settled = settled_ms <= vmq_now_ms();
 	uint64_t  n = queue_size(self->queue).n;
 	VmqStamp  for_others = self->takes_part && n > 0 ? VMQ_JOBS_UNASSIGNED : VMQ_JOBS_NONE;
+	uint64_t  n_seen = key_index_count(selection_get_keys(self->selection));
+	bool      has_held = selection_has_held(self->selection);
 	MergeWait wait = MERGE_AWAITS_NOTHING;
 
 	if (self->takes_part && has_run && is_settled &&
 	    dispatch_has_room(core.router, self->group, &(KeyOwner){KEY_OWNER_MEMBER}))
-		wait = selection_is_done(self->selection, n) ? MERGE_AWAITS_BOUND
-		                                             : MERGE_AWAITS_QUEUE;
+		wait = has_held || n_seen >= n ? MERGE_AWAITS_BOUND : MERGE_AWAITS_QUEUE;
 
-	int64_t due_ms = merge_end_pass(&self->merge, wait);
+	int64_t due_ms = merge_end_pass(&self->merge, wait, has_held);
 
 	if (!is_settled || due_ms != INT64_MAX)
 		worker_set_timer(worker_here(), &self->due, is_settled ? due_ms : settled_ms);

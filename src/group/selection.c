@@ -5,6 +5,7 @@
 #include "core/access.h"
 #include "core/core.h"
 #include "core/deliver.h"
+#include "group/merge.h"
 #include "group/retry.h"
 #include "run/worker.h"
 
@@ -367,7 +368,8 @@ assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *
 		}
 	}
 
-	bool is_held = owner.kind == KEY_OWNER_MEMBER && msg->stamp > selection->limit;
+	bool is_held = owner.kind == KEY_OWNER_MEMBER && msg->stamp > selection->limit &&
+	               !msg_is_expired(msg, vmq_now_ms() + MERGE_PATIENCE_MS);
 
 	if (owner.kind != KEY_OWNER_NONE && !is_held &&
 	    key_index_find(selection->keys, owner) >= place &&
@@ -414,9 +416,9 @@ selection_set_limit(MemberSelection *selection, VmqStamp limit)
 }
 
 bool
-selection_is_done(const MemberSelection *selection, uint64_t length)
+selection_has_held(const MemberSelection *selection)
 {
-	return selection->has_held || key_index_count(selection->keys) >= length;
+	return selection->has_held;
 }
 
 const KeyIndex *

@@ -80,11 +80,9 @@ void selection_log_wait(const MemberSelection *selection, uint64_t n_skipped);
 
 /* ---- only for a keyed group; see ordering.h ---- */
 
-/* Members on this node get no job with a later stamp: such a job is *held*. */
+/* Members on this node get no job with a later stamp, unless it is about to expire. Such a job is *held*. */
 void selection_set_limit(MemberSelection *selection, VmqStamp limit);
-
-/* Returns whether the pass has reached the limit, or the end of a queue with this length. */
-bool selection_is_done(const MemberSelection *selection, uint64_t length);
+bool selection_has_held(const MemberSelection *selection); /* since the limit was set */
 
 const KeyIndex *selection_get_keys(const MemberSelection *selection); /* of the skipped jobs */
 

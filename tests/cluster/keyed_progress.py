@@ -12,7 +12,7 @@ from lib.backlogs import leave
 from lib.daemon import BUILD
 from lib.keyed import BOUNDS, LARGE, ON_DISK, WAIVED, Devices, await_jobs, await_on_disk, hire, make_nodes, sum_counter
 from lib.pair import await_filters
-from lib.pools import Mortal, finish, of_group, work_until
+from lib.pools import Mortal, finish, hold, of_group, work_until
 from lib.tap import config, figure, run, test, within
 from lib.users import PASSWORD, write, write_users
 from lib.wait import wait_until
@@ -104,6 +104,37 @@ def many_jobs_for_a_hung_member_beside_a_working_one_hold_up_no_other_node(nodes
 @config(limits=ON_DISK)
 def jobs_on_disk_for_a_hung_member_hold_up_no_other_node(nodes):
     pass_hung_member(nodes, (3, 2), 1500, LARGE)
+
+
+@test
+@within(180)
+def a_long_run_of_jobs_for_a_slow_member_holds_up_no_other_node(nodes):
+    devices = Devices()
+    slow, other = hire_with_keys(nodes, devices, 1, 2)
+    devices.send(nodes[1], slow.keys[0], MOST_SKIPPED + 4000)
+    (job,) = devices.send(nodes[2], other.keys[0], 1)
+    while other.work() and job not in other.jobs:
+        assert slow.read() < 1000, "the other member waits for the slow one"
+        if slow.unfinished:
+            slow.client.ack(p.PUBACK, slow.unfinished.pop(0).id)
+        time.sleep(0.02)    # the slow member's work
+    devices.finish([slow, other])
+    expect_waiver([nodes[2]])
+
+
+@test
+@within(180)
+@config(copy=False)
+def a_job_does_not_expire_while_it_waits_for_another_node(nodes):
+    worker, devices, publisher = hire(nodes, nodes[1], window=100), Devices(), nodes[1].client()
+    devices.send(nodes[3], 3, 2000)
+    hold([worker], 100)
+    nodes[3].freeze()
+    work_until([worker], lambda: of_group(nodes[1], "backlog", node="node1") == 0)
+    worker.work()
+    publisher.publish("jobs/urgent", b"-1", 1, properties={"message_expiry_interval": 2})
+    await_jobs([worker], [-1])
+    nodes[3].thaw()
 
 
 @test

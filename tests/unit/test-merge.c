@@ -22,7 +22,7 @@ static VmqStamp
 pass(Merge *merge, MergeWait wait, int64_t now_ms)
 {
 	merge_begin_pass(merge, now_ms);
-	merge_end_pass(merge, wait);
+	merge_end_pass(merge, wait, true);
 	return merge->limit;
 }
 
@@ -52,7 +52,7 @@ START_TEST(only_the_waits_of_an_idle_member_count_and_they_add_up)
 	hear(&merge, 1, VMQ_JOBS_UNASSIGNED, 2000);
 	merge_begin_pass(&merge, 100000);
 
-	int64_t due_ms = merge_end_pass(&merge, MERGE_AWAITS_BOUND);
+	int64_t due_ms = merge_end_pass(&merge, MERGE_AWAITS_BOUND, true);
 
 	ck_assert_int_eq(due_ms, 100000 + MERGE_PATIENCE_MS - 1000);
 	ck_assert_uint_eq(pass(&merge, MERGE_AWAITS_BOUND, due_ms - 1), VMQ_JOBS_UNASSIGNED);
@@ -85,14 +85,16 @@ START_TEST(a_silent_node_is_overdue_within_three_seconds_and_until_it_has_caught
 END_TEST
 
 static bool
-becomes_overdue(int64_t step_ms)
+becomes_overdue(int64_t step_ms, bool gets_jobs, bool has_held)
 {
 	Merge merge = {on_overdue};
 
 	n_overdue = 0;
 	for (unsigned i = 0; i < 100; i++) {
 		hear(&merge, 1, 10 + i, i * step_ms);
-		pass(&merge, MERGE_AWAITS_BOUND, i * step_ms);
+		merge_begin_pass(&merge, i * step_ms);
+		merge_note_given(&merge, 9 + i, gets_jobs);
+		merge_end_pass(&merge, MERGE_AWAITS_BOUND, has_held);
 	}
 	merge_clear(&merge);
 	return n_overdue > 0;
@@ -100,8 +102,15 @@ becomes_overdue(int64_t step_ms)
 
 START_TEST(a_distant_node_is_waited_for_but_not_one_that_crawls)
 {
-	ck_assert(!becomes_overdue(200));
-	ck_assert(becomes_overdue(500));
+	ck_assert(!becomes_overdue(200, true, true));
+	ck_assert(becomes_overdue(500, true, true));
+}
+END_TEST
+
+START_TEST(a_node_that_serves_only_others_is_overdue_if_jobs_wait_for_it)
+{
+	ck_assert(becomes_overdue(50, false, true));
+	ck_assert(!becomes_overdue(50, false, false));
 }
 END_TEST
 
@@ -189,7 +198,7 @@ work(unsigned node, unsigned room)
 		world.progress_ms = world.now_ms;
 		room--;
 	}
-	merge_end_pass(merge, room > 0 ? MERGE_AWAITS_BOUND : MERGE_AWAITS_NOTHING);
+	merge_end_pass(merge, room > 0 ? MERGE_AWAITS_BOUND : MERGE_AWAITS_NOTHING, n_left > 0);
 	return n_left;
 }
 
@@ -244,5 +253,6 @@ UNIT_MAIN("merge", the_limit_is_the_lowest_bound_of_any_number_of_nodes,
           only_the_waits_of_an_idle_member_count_and_they_add_up,
           a_silent_node_is_overdue_within_three_seconds_and_until_it_has_caught_up,
           a_distant_node_is_waited_for_but_not_one_that_crawls,
+          a_node_that_serves_only_others_is_overdue_if_jobs_wait_for_it,
           the_own_queue_is_overdue_until_it_gives_out_a_job,
           members_get_the_oldest_job_first_and_never_wait_for_ever)

@@ -105,7 +105,8 @@ turn(void)
 	n_unplaced += last != NULL && last->lag == DELIVERY_UNPLACED;
 	n_unsorted += queue_has_segments(&run.queue) && !queue_is_sorted(&run.queue);
 	seen.sealed += queue_has_segments(&run.queue) &&
-	               selection_is_done(scheduler_get_ordering(run.scheduler)->selection, 1);
+	               key_index_count(selection_get_keys(
+			       scheduler_get_ordering(run.scheduler)->selection)) > 0;
 }
 
 static void

@@ -2,7 +2,6 @@
 /* peer_groups.c - another node: its members of shared groups, and messages for them */
 #include "relay/peer_groups.h"
 
-#include "relay/bounds.h"
 #include "relay/credit.h"
 #include "relay/dialler.h"
 #include "relay/groups.h"

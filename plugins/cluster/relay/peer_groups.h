@@ -2,9 +2,7 @@
 /* peer_groups.h - the members of shared groups on a peer's node, and messages for them */
 #pragma once
 
-#include "relay/profile.h"
-
-#include <internal/bounds.h>
+#include "relay/bounds.h"
 
 void peer_groups_init(Peer *peer);
 void peer_groups_clear(Peer *peer);
