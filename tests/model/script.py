@@ -15,7 +15,7 @@ lines of a script is a script.
 """
 
 
-FLAGS = ("keep", "retain", "nolocal", "rap", "dup", "wretain", "twice", "kill", "empty")
+FLAGS = ("keep", "retain", "nolocal", "rap", "dup", "wretain", "twice", "kill", "empty", "lazy", "hurry")
 
 
 class Step:
