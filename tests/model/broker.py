@@ -70,6 +70,7 @@ class Delivery:
         self.absent = {session: session.left for session in terms if group and not session.connection}
         self.possible_group = None      # when it came, it looked like one of this group
         self.n_returns = 0              # connections that have ended, and may have had it as a job
+        self.offered = set(terms)       # all sessions that may have had it, also those that have ended
         self.later_terms = {}           # of sessions that have subscribed anew and then may get it from others
 
     def is_like(self, session, packet, are_ids_known=True):
@@ -298,6 +299,7 @@ class Session:
 class Broker:
     def __init__(self, limits, has_journal=False, is_cluster=False):
         self.is_cluster, self.published_wills = is_cluster, {}
+        self.node_of = {}               # by client identifier; a client always connects to the same node
         self.deserted = {}              # by filter: in a cluster, the queue of a group outlasts its last member
         self.has_journal, self.is_stopping = has_journal, False
         self.is_inflight_default = "max_inflight" not in limits
@@ -363,6 +365,7 @@ class Broker:
 
     def connect(self, name, node, user, version, clean, expiry, receive_maximum, will, will_delay):
         """Returns whether there was a session that goes on."""
+        self.node_of[name] = node
         session = self.sessions.get(name)
         if session and session.connection:
             self.disconnect(session)
@@ -478,10 +481,21 @@ class Broker:
         was_there = session.filters.pop(filter, None) is not None
         session.scanned.discard(filter)
         self.note_end(filter)
+        if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
+            self.excuse([job for job in session.waiting if job.group and job.group[0] == filter
+                         and self.nodes_of(job) != {session.node}])
         return was_there
 
     def members(self, filter):
         return [session for session in self.sessions.values() if filter in session.filters]
+
+    def nodes_of(self, job):
+        """Where it may wait: at the node of its publisher, or at that of a member to which it was sent ahead."""
+        return {self.node_of[job.message.publisher], *(session.node for session in job.offered)}
+
+    def may_drop_will(self, job):
+        """Excuse.MOVED_WILL in excuses.py: another node than its client's may have passed it on to a second member."""
+        return job.message.is_outdated and len(job.offered) > 1 and len(self.nodes_of(job)) > 1
 
     def share_backlog(self, session, filter):
         """What waits for the group may go to this member, with the terms that it has now."""
@@ -494,6 +508,8 @@ class Broker:
                 delivery.is_ordered &= terms[0] == delivery.terms[session][0]
             else:
                 delivery.terms[session] = terms
+                delivery.offered.add(session)
+                delivery.must &= not self.may_drop_will(delivery)
                 self.has_room(session)      # it counts among those that push the oldest out
                 session.waiting.add(delivery)
 
@@ -501,9 +517,6 @@ class Broker:
         """A group without members is no more; one that is made later is another one."""
         if split_share(filter)[0] and not self.members(filter):
             self.ends[filter] += 1
-            if self.is_cluster:         # a backlog at another node does not follow the member that leaves
-                self.excuse([delivery for session in self.sessions.values() for delivery in session.waiting
-                             if delivery.group and delivery.group[0] == filter])
 
     @staticmethod
     def excuse(deliveries):
@@ -521,7 +534,7 @@ class Broker:
             for will in self.published_wills.pop(message.publisher, []):
                 will.is_outdated = self.is_cluster
                 self.excuse([delivery for session in self.sessions.values() for delivery in session.waiting
-                             if delivery.group and delivery.message.is_outdated])
+                             if delivery.group and self.may_drop_will(delivery)])
         if message.expiry:
             message.until = time.monotonic() + message.expiry
             self.after(message.expiry, lambda: self.expire(message))
@@ -602,11 +615,12 @@ class Broker:
                 session.waiting.remove(delivery)
             else:
                 delivery.terms[session] = terms
+                delivery.offered.add(session)
             delivery.must &= self.has_room(session) and terms[0] == 1               # [MQTT-4.8.2-5]
             session.waiting.add(delivery)
         if not delivery.terms and self.is_cluster:
             self.deserted.setdefault(filter, []).append(delivery)
         delivery.is_ordered = False
-        delivery.must &= not delivery.message.is_outdated       # it comes before later messages, or not at all
+        delivery.must &= not self.may_drop_will(delivery)
         delivery.must &= bool(members) and ends == self.ends[filter]
         delivery.must &= all(qos == 1 for qos, _, _ in delivery.terms.values())
