@@ -12,12 +12,14 @@ import time
 
 from lib import cluster, dead_nodes, packet as p
 from lib.tap import PATIENCE
+from lib.wait import TooLate
 from model.broker import NEVER
 from model.client import Closed, Wire
 from model.ledger import KEYS, Ledger, Message, Subscription
 from model.script import Step
 
 DEADLINE_S = 60 * PATIENCE
+JOIN_S = 0.25           # a keyed group's new member waits so long to hear of the older jobs at other nodes
 STRATEGIES = ("prefer_local", "round_robin", *KEYS)
 
 
@@ -78,6 +80,7 @@ class ClusterPlay:
         self.away = None        # the one node that does not serve
         self.is_hung = False    # whether that node is frozen
         self.n_played, self.serials = 0, itertools.count(1)
+        self.slow_until = 0     # a member has joined slowly after the messages below this number were published
 
     def run(self, steps):
         try:
@@ -93,13 +96,15 @@ class ClusterPlay:
                 connection.close()
 
     def play(self, step):
-        connection = self.connections.get(step.who)
+        connection, started = self.connections.get(step.who), time.monotonic()
         if step.who.startswith("node"):
             self.change_node(self.nodes.named(step.who), step.verb)
         elif step.verb == "connect":
             self.connect(step)
         elif connection and not (self.is_hung and connection.node is self.away):
             getattr(self, "do_" + step.verb)(connection, step)
+        if step.verb in ("connect", "subscribe") and time.monotonic() - started >= JOIN_S:
+            self.slow_until = next(self.ledger.numbers)
 
     def finish(self):
         """Every client returns, every group gets a member, and they take all that is left."""
@@ -139,6 +144,12 @@ class ClusterPlay:
         for node in self.nodes.nodes:
             node.await_idle()
 
+    def await_known(self, node):
+        """Waits until the other nodes know the subscribers at this one, and have answered."""
+        self.await_idle()
+        for other in self.nodes.without(node, self.away):
+            dead_nodes.await_known(node, other)
+
     def await_debts(self):
         self.serve_clients(self.ledger.missing)
 
@@ -161,7 +172,14 @@ class ClusterPlay:
             self.ping(connection)
         self.await_debts()
         self.await_stored(serving)
+        self.check_order_of_jobs()
         self.ledger.note_settled()
+
+    def check_order_of_jobs(self):
+        """The broker gives up the order of jobs if a node answers too slowly. Such a run has to be repeated."""
+        for job, text in [one for group in self.ledger.groups.values() for one in group.late]:
+            has_given_up = any("may get jobs out of order" in node.whole_log() for node in self.nodes.nodes)
+            raise (TooLate if has_given_up or job.number < self.slow_until else AssertionError)(text)
 
     def await_stored(self, nodes):
         right = {(topic, one.payload.decode()) for topic, one in self.ledger.retained.items() if topic[0] != "$"}
@@ -207,6 +225,8 @@ class ClusterPlay:
             while old.is_open:
                 old.hear()
             old.close()
+        if session.group and not self.ledger.is_crashing:
+            self.await_known(node)      # so the duration of this step can be compared with JOIN_S
         if not step.get("lazy"):
             self.do_work(connection)
 
@@ -252,9 +272,7 @@ class ClusterPlay:
         data = p.subscribe(connection.version, 1, (step.words[0], one.qos | one.no_local << 2))
         assert self.ask(connection, data, p.SUBACK).reasons == [one.qos]
         self.catch_up(connection, step)
-        self.await_idle()
-        for other in self.nodes.without(connection.node, self.away):    # SUBACK does not wait long for a busy node
-            dead_nodes.await_known(connection.node, other)
+        self.await_known(connection.node)       # SUBACK does not wait long for a busy node
 
     def do_unsubscribe(self, connection, step):
         self.catch_up(connection, step)
@@ -297,7 +315,7 @@ class ClusterPlay:
         if verb == "start":
             return
         if verb != "drain":
-            self.ledger.note_failure()
+            self.ledger.note_failure(is_crash=verb != "stop")
         self.away, self.is_hung = node, verb == "hang"
         getattr(self, verb)(node, [one for one in self.connections.values() if one.node is node])
         if not node.is_running():

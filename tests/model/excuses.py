@@ -24,6 +24,12 @@ class Excuse(enum.Enum):
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
     STORED_VALUE = REPEATED, GUARANTEES, \
         "It repeats a message only if that was published, and is delivered, with QoS 1."
+    GROUP_WITHOUT_KEY = LATE, QUEUES, "two jobs from one device can be handled in any order"
+    OTHER_PUBLISHER = LATE, GUARANTEES, "Two publishers have no common order"
+    KEYED_IN_CRASH = LATE, QUEUES, \
+        "A node crashes or hangs. The group waits up to 3 s for its jobs, and gets them after the failover."
+    MEMBERS_CHANGE = LATE, QUEUES, "When several workers reconnect, keys change their worker, and a few jobs can " \
+        "overtake those that the former worker still has."
 
     def __init__(self, allows, path, sentence):
         self.allows, self.path, self.sentence = allows, path, sentence

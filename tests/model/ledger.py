@@ -79,8 +79,11 @@ class Consumer:
         newest = self.newest.get(stream, debt)
         if debt.message.number >= newest.message.number:
             self.newest[stream] = debt
-        else:
-            assert debt.may_be(LATE), "%s gets %s after %s" % (self.name, debt, newest)
+        elif not debt.may_be(LATE):
+            self.report_late(debt, "%s gets %s after %s" % (self.name, debt, newest))
+
+    def report_late(self, _, text):
+        raise AssertionError(text)
 
     def stream_of(self, message):
         return message.publisher, message.topic         # [MQTT-4.6.0-5]
@@ -125,13 +128,21 @@ class Group(Consumer):
         super().__init__(name)
         self.strategy, self.filter = split_share(name)
         self.members, self.sessions, self.has_ended = set(), set(), False
+        self.late = []          # the jobs that came out of order without an excuse, each with a description
 
     @property
     def is_working(self):
         return self.members and all(session.is_working for session in self.sessions)
 
-    def check_order(self, debt):
-        """Only the delivery of jobs is checked."""
+    def stream_of(self, message):
+        return getattr(message, KEYS.get(self.strategy, "publisher"))
+
+    def report_late(self, debt, text):
+        self.late.append((debt.message, text))
+
+    def note_change_of_members(self):
+        if len(self.sessions) > 1:
+            excuse(self.unpaid(), Excuse.MEMBERS_CHANGE)
 
 
 def excuse(debts, reason):
@@ -146,6 +157,7 @@ class Ledger:
         self.mixed_topics = set()       # those with a message that was not retained, or had another QoS than 1
         self.under_way = []             # the messages that may not have reached all nodes yet
         self.is_failing = False         # a node has failed, and the cluster has not settled since
+        self.is_crashing = False        # the same, but not for a planned stop
 
     def consumers(self):
         return [*self.sessions.values(), *self.groups.values()]
@@ -154,8 +166,11 @@ class Ledger:
         """What has yet to reach the consumers that acknowledge their messages."""
         return [text for consumer in self.consumers() if consumer.is_working for text in consumer.missing()]
 
-    def note_failure(self):
+    def note_failure(self, is_crash):
         self.is_failing = True
+        self.is_crashing |= is_crash
+        if is_crash:
+            excuse([debt for group in self.groups.values() for debt in group.unpaid()], Excuse.KEYED_IN_CRASH)
         for consumer in self.consumers():
             self.excuse_failure(consumer.debts.values())
 
@@ -174,7 +189,7 @@ class Ledger:
         self.review_wills(ended_node=node)
 
     def note_settled(self):
-        self.under_way, self.is_failing = [], False
+        self.under_way, self.is_failing, self.is_crashing = [], False, False
 
     # -- sessions
 
@@ -187,10 +202,14 @@ class Ledger:
         session.node = node
         self.review_wills()
         session.is_connected, session.is_persistent = True, keep
+        if session.group:
+            session.group.note_change_of_members()
         return session, is_present
 
     def leave(self, session):
         session.is_connected = session.is_working = False
+        if session.group:
+            session.group.note_change_of_members()
         excuse([debt for debt in session.unpaid() if debt.qos == 0], Excuse.QOS_0_WHILE_ABSENT)
         if not session.is_persistent:
             self.end(session)
@@ -200,6 +219,7 @@ class Ledger:
     def end(self, session):
         del self.sessions[session.name]
         if session.group:
+            session.group.note_change_of_members()
             session.group.members.discard(session)
             session.group.sessions.discard(session)
         self.publish_will(session)
@@ -212,6 +232,7 @@ class Ledger:
             group.members.add(session)
             self.review_wills()
             group.sessions.add(session)
+            group.note_change_of_members()
             return
         session.filters[filter] = subscription
         for message in self.retained.values():
@@ -227,6 +248,7 @@ class Ledger:
         group = self.groups.get(filter)
         if group and session in group.members:
             group.members.remove(session)
+            group.note_change_of_members()
             if not group.members:
                 group.has_ended = True
                 excuse(group.unpaid(), Excuse.LAST_UNSUBSCRIBE)
@@ -290,11 +312,18 @@ class Ledger:
                 session.promised[message.topic] = debt
         return debt
 
-    @staticmethod
-    def owe_group(group, message):
+    def owe_group(self, group, message):
         if not matches(group.filter, message.topic):
             return None
+        if group.strategy == "by_topic":
+            rivals = {one for one in self.under_way
+                      if one.topic == message.topic and one.publisher != message.publisher}
+            excuse([job for job in group.unpaid() if job.message in rivals], Excuse.OTHER_PUBLISHER)
         debt = group.owe(message, 1)
+        if group.strategy not in KEYS:
+            excuse([debt], Excuse.GROUP_WITHOUT_KEY)
+        elif self.is_crashing:
+            excuse([debt], Excuse.KEYED_IN_CRASH)
         if group.has_ended:
             excuse([debt], Excuse.LAST_UNSUBSCRIBE)
         return debt

@@ -13,6 +13,7 @@ import sys
 import time
 
 from lib import tap
+from lib.wait import TooLate
 from model.cluster_generate import ClusterGenerator
 from model.cluster_play import ClusterPlay, make_nodes
 from model.excuses import Excuse
@@ -21,10 +22,10 @@ from model.script import Script, parse
 HERE = pathlib.Path(__file__).resolve().parent
 SEEDS = (2, 6, 7)       # together they have each fault of a node, a rolling restart, and one and two workers
 N_STEPS = 300
+N_REPETITIONS = 3
 
 
-@tap.within(600)
-def the_cluster_keeps_its_promises(script):
+def play_once(script):
     nodes = make_nodes(script)
     play = ClusterPlay(nodes)
     try:
@@ -33,6 +34,16 @@ def the_cluster_keeps_its_promises(script):
     except (Exception, tap.TimedOut):
         tap.diagnose("this script fails:\n\n%s\n" % Script(script.settings, script.steps[:play.n_played], script.title))
         raise
+
+
+@tap.within(600)
+def the_cluster_keeps_its_promises(script):
+    for _ in range(N_REPETITIONS):
+        try:
+            return play_once(script)
+        except TooLate as late:
+            tap.diagnose("a node was too slow, so the script is played again: %s" % late)
+    return play_once(script)
 
 
 def the_manual_has_the_sentence_of_each_excuse():
