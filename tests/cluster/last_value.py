@@ -194,8 +194,8 @@ def a_client_that_leaves_in_the_middle_of_its_backlog_is_corrected_after_a_resta
 @test
 @within(120)
 def a_queue_that_is_in_order_moves_without_repetitions(nodes):
-    subscriber(nodes[1], **SESSION).disconnect()
-    observer = subscriber(nodes[1], "observer")
+    subscriber(nodes[1], filter="lamp", **SESSION).disconnect()
+    observer = subscriber(nodes[1], "observer", "lamp")
     publishers = [node.client("publisher at " + node.name) for node in nodes.nodes[:2]]
     values = [b"%d" % i for i in range(300)]
     for publisher, value in zip(itertools.cycle(publishers), values):
@@ -211,7 +211,7 @@ def a_queue_that_is_in_order_moves_without_repetitions(nodes):
 @within(120)
 @config(on_disk=True, takeover_after="6s")
 def a_subscriber_whose_node_hangs_ends_with_the_stored_values(nodes):
-    subscriber(nodes[3], **SESSION)
+    subscriber(nodes[3], filter="lamp/+", **SESSION)
     publishers = [node.client("publisher at " + node.name) for node in nodes.nodes[:2]]
     nodes[3].freeze()
     try:
@@ -293,7 +293,7 @@ def a_subscriber_whose_queue_stays_long_is_corrected(nodes):
 @within(120)
 @config(settings={**dead_nodes.UNLIMITED, "workers": 3})
 def a_repetition_does_not_overtake_the_earlier_messages_of_its_publisher(nodes):
-    apps = [subscriber(node, "app%d" % i) for i, node in enumerate(nodes.nodes * 3)]
+    apps = [subscriber(node, "app%d" % i, "+") for i, node in enumerate(nodes.nodes * 3)]
     publishers = [node.client("publisher%d" % i) for i, node in enumerate(nodes.nodes * 3)]
     for turn in range(150):
         for k, (i, publisher) in itertools.product(range(3), enumerate(publishers)):
