@@ -370,7 +370,7 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	if (!is_new)
 		clock_stamp_seen(draft.stamp);
 	else if (draft.retain && (draft.group == NULL || *draft.group == '\0'))
-		draft.stamp = clock_stamp_new();
+		draft.stamp = clock_stamp_new_fine();
 
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));
 

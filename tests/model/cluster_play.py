@@ -290,8 +290,6 @@ class ClusterPlay:
             self.ask(connection, data if qos else data + p.PINGREQ_BYTES, (p.PINGRESP, p.PUBACK, p.PUBREC)[qos])
             if qos == 2:
                 self.ask(connection, p.ack(p.PUBREL, version, 1), p.PUBCOMP)
-            if message.retain:
-                time.sleep(0.001)       # nodes compare the times of retained messages in whole milliseconds
 
     # -- nodes
 
