@@ -217,8 +217,9 @@ class Session:
             alike = [d for d in same if d.is_like(self, packet, False)]
         assert alike, "nobody owes it to %s" % self.name
         may_be_copy = any(d.filter is not None for d in alike)
+        # A job is kept for last, because it may still go to another member, or come with other terms.
         found = min(alike, key=lambda d: (self.is_late(d), may_be_copy and self.is_early(d), len(d.terms) > 1,
-                                          d.filter is not None, not d.must))
+                                          d.group is not None, d.filter is not None, not d.must))
         # Of two queues that drop, either may have sent it, so it does not tell how far one of them is.
         is_guess = any(d.group != found.group for d in alike) and not all(d.must for d in alike)
         assert not (is_guess and found.is_ordered and self.is_late(found)), "something newer came before"
@@ -227,6 +228,8 @@ class Session:
             one.is_ordered &= found.is_ordered and not may_be_copy and not is_guess
         if any(one.group != found.group for one in alike):
             found.possible_group = next(one.group for one in alike if one.group)
+            if found.filter is not None:    # what is left may be the retained copy, which a newer one can replace
+                self.broker.excuse(alike)
         return found
 
     def is_late(self, delivery):
@@ -302,6 +305,7 @@ class Broker:
         self.node_of = {}               # by client identifier; a client always connects to the same node
         self.deserted = {}              # by filter: in a cluster, the queue of a group outlasts its last member
         self.has_journal, self.is_stopping = has_journal, False
+        self.has_disk_quota = has_journal and "max_queued_messages" not in limits      # which no script fills
         self.is_inflight_default = "max_inflight" not in limits
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
         self.sessions, self.retained, self.counted = {}, {}, 0
@@ -408,7 +412,10 @@ class Broker:
         for job in session.jobs():
             job.n_returns += 1
         session.connection, session.left = 0, self.count()
+        has_own = any(not split_share(filter)[0] for filter in session.filters)
         for delivery in session.waiting:
+            # Its own messages may have taken the room for a job, which now returns: Excuse.GROUP_WITHOUT_KEY.
+            delivery.is_ordered &= not (delivery.group and has_own and len(delivery.terms) > 1)
             if delivery.filter is not None or delivery.terms[session][0] == 0:
                 delivery.must = False
 
@@ -588,7 +595,7 @@ class Broker:
     def has_room(self, session):
         """When its queue is full, this one may be dropped, or the oldest one for it."""
         most = self.limits["max_queued_messages"]
-        if len(session.waiting) < most:
+        if len(session.waiting) < most or (self.has_disk_quota and session.expiry):
             return True
         if self.limits["drop_policy"] == "newest":
             return False
