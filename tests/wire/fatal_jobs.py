@@ -160,6 +160,7 @@ def a_persistent_session_gets_rid_of_a_fatal_job_with_qos_2(broker):
 @group(max_deliveries=2)
 def the_window_opens_again_after_last_deliveries(broker):
     first = Worker(broker, "first")
+    broker.await_idle()     # another thread makes the group durable
     publish_jobs(broker.client("p"), range(20))
     hold([first], 4)
     first.client.drop()
