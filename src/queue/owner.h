@@ -78,6 +78,23 @@ typedef struct {
 
 #define QUEUE_NOWHERE UINT64_MAX
 
+/* Says where queue_add() puts a delivery. */
+typedef enum {
+	/*
+	 * Appends to the tail. A delivery with `is_ahead` belongs before the segments, so it is
+	 * appended to the ahead part instead.
+	 */
+	QUEUE_BACK,
+
+	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
+	QUEUE_RESTORED,
+
+	/* Appends like QUEUE_BACK, for another node's queue. What was pinned there is pinned here. */
+	QUEUE_MERGED,
+
+	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
+} QueueEntrance;
+
 struct QueueOps {
 	QueueOwner (*describe)(const Queue *queue);
 

@@ -106,22 +106,6 @@ const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i);
 
 /* ---- adding and taking ---- */
 
-typedef enum {
-	/*
-	 * Appends to the tail. A delivery with `is_ahead` belongs before the segments, so it is
-	 * appended to the ahead part instead.
-	 */
-	QUEUE_BACK,
-
-	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
-	QUEUE_RESTORED,
-
-	/* Appends like QUEUE_BACK, for another node's queue. What was pinned there is pinned here. */
-	QUEUE_MERGED,
-
-	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
-} QueueEntrance;
-
 /* A sorted queue chooses the place itself: see sorted.h. */
 void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
 

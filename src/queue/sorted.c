@@ -27,7 +27,7 @@ find_rank(const QueueState *state, VmqStamp rank)
 bool
 queue_is_sorted(const Queue *queue)
 {
-	return !queue_is_empty(queue) && queue->state->is_sorted;
+	return queue->state != NULL && queue->state->is_sorted;
 }
 
 uint32_t

@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "queue/queue.h"
+#include "queue/owner.h"
 
 /*
  * Sorts the jobs in memory, and keeps the queue sorted from now on. The queue must have jobs, and its own segments must

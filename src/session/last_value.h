@@ -25,6 +25,3 @@ void last_value_note_sent(Session *session, const Delivery *delivery);
  * or while its client reads a queue on disk, because the stored messages may still come by themselves.
  */
 void last_value_repeat(Session *session, void (*offer)(Session *, Delivery));
-
-struct LateValues;
-void late_values_free(struct LateValues *late);

@@ -668,3 +668,7 @@ void session_complete(Session *session, InFlight *flight);
  * left.
  */
 bool session_find_retained(Session *session);
+
+/* ---- last_value.c ---- */
+
+void late_values_free(struct LateValues *late);

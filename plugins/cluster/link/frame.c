@@ -197,6 +197,9 @@ take_message(Reader *in, Frame *frame)
 		if (frame->type == FRAME_SUBSCRIPTION_UPDATE)
 			frame->removed = take_strings(in);
 		break;
+	case FRAME_BOUND:
+		frame->topic = take_string(in);
+		G_GNUC_FALLTHROUGH;
 	case FRAME_ACK:
 	case FRAME_VERSION:
 		frame->number = take_number(in, 8);
@@ -239,17 +242,10 @@ take_message(Reader *in, Frame *frame)
 	case FRAME_ROOM:
 		frame->room = take_room(in);
 		break;
-	case FRAME_BOUND:
-		frame->topic = take_string(in);
-		frame->number = reader_take_le(in, 8);
-		break;
-	case FRAME_PING:
-	case FRAME_PONG:
-	case FRAME_GOODBYE:
-	case FRAME_PUSHED:
-		break;
 	case FRAME_N_TYPES:
 		reader_refuse(in, "an unknown type of message");
+		break;
+	default: /* it has no fields */
 		break;
 	}
 }

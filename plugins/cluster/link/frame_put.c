@@ -255,9 +255,9 @@ void
 frame_put_bound(GByteArray *out, const char *group, VmqStamp bound)
 {
 	guint    start;
-	uint8_t *at = begin(out, FRAME_BOUND, NUMBER_BYTES + strlen(group) + 8, &start);
+	uint8_t *at = begin(out, FRAME_BOUND, 2 * NUMBER_BYTES + strlen(group), &start);
 
-	end(out, start, put_le(put_bytes(at, vmq_bytes(group)), bound, 8));
+	end(out, start, put_number(put_bytes(at, vmq_bytes(group)), bound));
 }
 
 void
