@@ -124,6 +124,20 @@ take_step(unsigned n_members)
 }
 
 static void
+finish_run(unsigned n_members)
+{
+	for (unsigned i = 0; i < run.n_jobs; i++) {
+		for (unsigned n_turns = 0; run.jobs[i].state != JOB_DONE; n_turns++) {
+			EXPECT(n_turns < 2000);
+			forward(&nodes[roll(N_NODES)], 0);
+			acknowledge(&run.members[roll(n_members)], UINT_MAX);
+			turn();
+		}
+	}
+	group_fixture_end_run();
+}
+
+static void
 play(unsigned seed)
 {
 	group_fixture_begin_run(seed);
@@ -140,15 +154,7 @@ play(unsigned seed)
 	let_time_pass();
 	for (run.step = 0; run.step < N_STEPS; run.step++)
 		take_step(n_members);
-	for (unsigned i = 0; i < run.n_jobs; i++) {
-		for (unsigned n_turns = 0; run.jobs[i].state != JOB_DONE; n_turns++) {
-			EXPECT(n_turns < 2000);
-			forward(&nodes[roll(N_NODES)], 0);
-			acknowledge(&run.members[roll(n_members)], UINT_MAX);
-			turn();
-		}
-	}
-	group_fixture_end_run();
+	finish_run(n_members);
 }
 
 START_TEST(the_jobs_of_a_key_keep_their_order_and_all_get_done)
@@ -163,4 +169,32 @@ START_TEST(the_jobs_of_a_key_keep_their_order_and_all_get_done)
 }
 END_TEST
 
-UNIT_MAIN("ordering", the_jobs_of_a_key_keep_their_order_and_all_get_done)
+START_TEST(jobs_that_exceed_their_credit_and_the_memory_go_to_disk_in_order)
+{
+	group_fixture_start(GROUP_BY_TOPIC);
+	core.node_id = "this";
+	vmq_group_watch_bounds(on_bounds, NULL);
+	group_fixture_begin_run(unit_seed());
+	is_rough = false;
+	run.has_large_jobs = true;
+	run.members[0].window = 8;
+	set_state(&run.members[0], MEMBER_CONNECTED);
+	for (; !queue_has_segments(&run.queue); answer(VMQ_SEGMENT_OK))
+		publish_at(N_NODES);
+	ck_assert(queue_is_sorted(&run.queue));
+	for (unsigned i = 0; i < 1500; i++) {
+		publish_at(0);
+		forward(&nodes[0], 1);
+		turn();
+		ck_assert_uint_lt(queue_size_in_memory(&run.queue).bytes, 10 << 20);
+	}
+	for (unsigned i = 0; i < 50; i++)
+		answer(VMQ_SEGMENT_OK);
+	ck_assert_uint_lt(queue_size_in_memory(&run.queue).bytes, core_limits()->queue_memory);
+	finish_run(1);
+	group_fixture_stop();
+}
+END_TEST
+
+UNIT_MAIN("ordering", the_jobs_of_a_key_keep_their_order_and_all_get_done,
+          jobs_that_exceed_their_credit_and_the_memory_go_to_disk_in_order)
