@@ -310,6 +310,7 @@ class Broker:
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
         self.sessions, self.retained, self.counted = {}, {}, 0
         self.expired = set()            # topics whose retained message has expired; the broker still counts it
+        self.maybe_gone = set()         # those that had expired at the last restart, which may have removed them
         self.ends = collections.Counter()       # of shared groups, by filter: how often the last member left
         self.timers = []                # of a time, a number that is unique, and what happens then
 
@@ -341,6 +342,7 @@ class Broker:
             self.sessions, self.retained, self.expired = {}, {}, set()
             self.timers.clear()
             return
+        self.maybe_gone = self.expired | {topic for topic, one in self.retained.items() if one.until < time.monotonic()}
         for session in list(self.sessions.values()):
             if was_killed and not session.is_durable:
                 self.lose(session)
@@ -489,8 +491,9 @@ class Broker:
         session.scanned.discard(filter)
         self.note_end(filter)
         if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
+            lacks_room = len(session.waiting) > self.limits["max_queued_messages"]      # Excuse.LARGE_BACKLOG
             self.excuse([job for job in session.waiting if job.group and job.group[0] == filter
-                         and self.nodes_of(job) != {session.node}])
+                         and (lacks_room or self.nodes_of(job) != {session.node})])
         return was_there
 
     def members(self, filter):
@@ -547,6 +550,7 @@ class Broker:
             self.after(message.expiry, lambda: self.expire(message))
         if message.retain:
             self.expired.discard(message.topic)
+            self.maybe_gone.discard(message.topic)
             if message.topic in self.retained:
                 self.excuse(self.retained.pop(message.topic).resent)
             if message.payload:

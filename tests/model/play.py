@@ -552,12 +552,14 @@ class Play:
         # What a client was sent when it was leaving is in flight, too, though the client has not seen it until it
         # has come back and has room.
         n_unseen = sum(len(session.waiting) for session in sessions if not session.is_ready())
+        n_retained = len(self.model.retained) + len(self.model.expired) + self.model.has_journal
         right = {
             "clients/total": len(sessions) + n_own,
             "clients/connected": sum(session.connection > 0 for session in sessions) + n_own,
             "subscriptions/count": len(filters) + self.n_workers + 1,
             "shared_subscriptions/count": sum(filter.startswith("$share/") for filter in filters),
-            "retained messages/count": len(self.model.retained) + len(self.model.expired) + self.model.has_journal,
+            "retained messages/count": min(max(n_retained - len(self.model.maybe_gone),
+                                               found.get("retained messages/count", 0)), n_retained),
             "messages/inflight": min(max(n_sent, found.get("messages/inflight", 0)), n_sent + n_unseen),
         }
         return {name: (found.get(name), value) for name, value in right.items() if found.get(name) != value}
