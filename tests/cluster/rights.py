@@ -77,6 +77,7 @@ def a_user_of_a_service_keeps_its_identifier_at_other_nodes_only_while_it_is_con
         assert ask_as_bob(nodes[2])[1].reason == 0x85
         device.pinged()
         device.disconnect()
+        nodes[1].await_idle()   # the worker closes the socket before it gives up the claim
         answer = ask_as_bob(nodes[2])[1]
         assert (answer.reason, answer.session_present) == (0, 0), answer
         wait_until(lambda: nodes[1].logged("session of client=c user=200 ends"), 10, nodes[1].log)
