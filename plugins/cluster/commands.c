@@ -23,7 +23,12 @@ typedef struct {
 	Commands *commands;
 	char     *node; /* the peer */
 	uint64_t  number;
-	bool      has_lost_link; /* so a frame may be lost, even if there is a new link */
+
+	/*
+	 * Whose links carry it. The label cannot tell, since it passes to another peer when a node returns
+	 * with a new journal. NULL: a link has ended, so a frame may be lost, even if there is a new link.
+	 */
+	const Peer *peer;
 
 	/* A command that was given here. */
 	VmqLinesFunc on_lines; /* NULL: it is a served one */
@@ -127,7 +132,7 @@ add(Commands *commands, const char *node, uint64_t number)
 	running->node = g_strdup(node);
 	running->number = number;
 	running->asked_ms = vmq_now_ms();
-	running->has_lost_link = get_link(commands, node) == NULL;
+	running->peer = get_link(commands, node) != NULL ? find_peer(commands, node) : NULL;
 	g_ptr_array_add(commands->running, running);
 	if (commands->running->len == 1) /* or frequent commands would postpone the check */
 		vmq_timer_set(commands->timer, CHECK_MS);
@@ -276,7 +281,8 @@ on_link_ended(Peer *peer, void *data)
 	for (unsigned i = 0; i < commands->running->len; i++) {
 		Running *running = commands->running->pdata[i];
 
-		running->has_lost_link |= g_str_equal(running->node, get_label(peer));
+		if (running->peer == peer)
+			running->peer = NULL;
 	}
 }
 
@@ -290,7 +296,7 @@ check(Commands *commands, unsigned i)
 		return false;
 
 	bool has_link = get_link(commands, running->node) != NULL;
-	bool is_lost = !has_link || running->has_lost_link;
+	bool is_lost = !has_link || running->peer == NULL;
 	bool is_late = !running->is_answered && vmq_now_ms() - running->asked_ms > SILENCE_MS;
 
 	if (running->on_lines == NULL && is_lost)
@@ -437,6 +443,7 @@ commands_new(Cluster *cluster)
 	                        commands);
 	observers_add(cluster->observers, PEER_EVENT_DIAL_ENDED, on_link_ended, commands);
 	observers_add(cluster->observers, PEER_EVENT_HUNG_UP, on_link_ended, commands);
+	observers_add(cluster->observers, PEER_EVENT_FREED, on_link_ended, commands);
 	return commands;
 }
 
