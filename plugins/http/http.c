@@ -291,6 +291,12 @@ static const Route routes[] = {
 	{.path = "/console/", .is_folder = true, .is_public = true, .answer = answer_file},
 	{.path = "/health/live", .is_public = true, .method = "OPTIONS", .answer = answer_live},
 	{.path = "/health/ready", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
+	/* The health checks of VibeMQ. */
+	{.path = "/health", .is_public = true, .method = "OPTIONS", .answer = answer_live},
+	{.path = "/healthz", .is_public = true, .method = "OPTIONS", .answer = answer_live},
+	{.path = "/ready", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
+	{.path = "/readyz", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
+
 	{.path = "/metrics", .answer = answer_metrics},
 	{.path = "/whoami", .answer = answer_whoami},
 	{.path = "/login", .is_public = true, .is_json = true, .answer = answer_login},

@@ -112,6 +112,20 @@ def the_default_health_check_of_haproxy_follows_the_readiness(broker):
     assert b"\r\nAllow: GET, HEAD, OPTIONS\r\n" in broker.talk(b"PUT /health/ready HTTP/1.0\r\n\r\n")
 
 
+@test
+@config(has_token=True)
+def the_health_checks_of_vibemq_need_no_token(broker):
+    def check():
+        statuses = [broker.ask(path, Host="broker.example.org")[0] for path in paths]
+        assert [broker.ask(path, "OPTIONS")[0] for path in paths] == statuses
+        return statuses
+
+    paths = ("/health", "/healthz", "/ready", "/readyz", "/ready?draining=404", "/health/other")
+    assert check() == [200, 200, 200, 200, 200, 404]
+    broker.lines("drain", "POST", TOKEN)
+    assert check() == [200, 200, 503, 503, 404, 404]
+
+
 # ---- commands ----
 
 @test
