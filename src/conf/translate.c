@@ -45,7 +45,6 @@ static const Rule tls_rules[] = {
 };
 
 static const Rule cluster_rules[] = {
-	{"enabled", "enabled"},
 	{"node_id", "node_id"},
 	{"gossip_addr", "gossip_addr"},
 	{"gossip_advertise_addr", "gossip_advertise_addr"},
@@ -70,6 +69,42 @@ static const Rule bridge_rules[] = {
 };
 
 static const Rule role_rules[] = {{"publish", "publish"}, {"subscribe", "subscribe"}, {NULL}};
+
+/*
+ * Their defaults that differ from ours, and are only named in a comment. Some of them would admit more
+ * clients, or keep fewer messages.
+ */
+typedef struct {
+	const char *key, *theirs, *ours;
+} Difference;
+
+static const Difference top_differences[] = {
+	{"limits.max_connections", "100000", "no limit"},
+	{"limits.max_queued_messages", "1000", "with persist, a queue continues on disk"},
+	{"limits.max_awaiting_rel", "100", "receive_maximum is 1000"},
+	{"limits.max_topic_levels", "no limit", "128"},
+	{"limits.retry_interval", "30s", "messages are sent again only after a reconnect"},
+	{"session.default_keep_alive", "60", "a client may have no keep alive"},
+	{"session.max_topic_aliases", "65535", "topic_alias_maximum is 16"},
+	{NULL},
+};
+
+static const Difference auth_differences[] = {{"auth.allow_anonymous", "true", "false"}, {NULL}};
+
+static const Difference persist_differences[] = {
+	{"persistence.path", "./data", "the path of vibemq-persist(7)"},
+	{"persistence.flush_interval", "100ms", "acknowledgements wait for the disk"},
+	{NULL},
+};
+
+static const Difference bridge_differences[] = {
+	{"client_id", "vibemq-bridge-PID", "one that outlasts a restart"},
+	{"clean_start", "true", "clean_session is false, so messages wait in an outage"},
+	{NULL},
+};
+
+static const Difference forward_differences[] = {{"qos", "1", "2"}, {NULL}};
+static const Difference cluster_differences[] = {{"dead_node_grace_period", "30s", "24h"}, {NULL}};
 
 /* ---- their tree; `is_told` marks what has been dealt with ---- */
 
@@ -192,6 +227,15 @@ add_rules(GString *out, const char *indent, VmqConf *table, const Rule *rules)
 	}
 }
 
+static void
+add_differences(GString *out, const char *indent, VmqConf *table, const Difference *differences)
+{
+	for (const Difference *one = differences; one->key != NULL; one++)
+		if (find(table, one->key) == NULL)
+			g_string_append_printf(out, "%s# Default of %s in VibeMQ: %s. Here: %s.\n",
+			                       indent, one->key, one->theirs, one->ours);
+}
+
 /* Puts a heading before what was added since `start`, if that is anything. */
 static void
 add_heading(GString *out, size_t start, const char *heading)
@@ -239,6 +283,7 @@ add_broker(GString *out, VmqConf *toml)
 	start = out->len;
 	add_rules(out, "  ", toml, limit_rules);
 	add_heading(out, start, "limits:\n");
+	add_differences(out, "", toml, top_differences);
 }
 
 static void
@@ -280,6 +325,7 @@ add_auth(GString *out, VmqConf *toml, bool has_acl)
 		g_string_append(out, "    acl: " FOLDER "acl.yaml\n");
 	if (!has_users)
 		return;
+	add_differences(out, "    ", toml, auth_differences);
 	g_string_append(
 		out, "    # Write a line user:password or user:hash into this file for each user,\n"
 		     "    # and run vibemq-passwd -U on it.\n"
@@ -297,8 +343,8 @@ add_auth(GString *out, VmqConf *toml, bool has_acl)
 static void
 add_forward(GString *out, VmqConf *forward)
 {
-	const char *local = take(forward, "local_topic", "#");
-	const char *remote = take(forward, "remote_topic", local);
+	const char *local = take(forward, "local_topic", take(forward, "local", "#"));
+	const char *remote = take(forward, "remote_topic", take(forward, "remote", local));
 	const char *direction = take(forward, "direction", "out"), *filter = local;
 
 	for (; !g_str_has_suffix(remote, filter); filter = strchr(filter, '/') + 1) {
@@ -320,6 +366,7 @@ add_forward(GString *out, VmqConf *forward)
 	add_pair(out, "            ", "qos", take(forward, "qos", NULL));
 	add_pair(out, "            ", "prefix", *prefix != '\0' ? prefix : NULL);
 	add_pair(out, "            ", "local_prefix", *local_prefix != '\0' ? local_prefix : NULL);
+	add_differences(out, "            ", forward, forward_differences);
 }
 
 static void
@@ -327,6 +374,7 @@ add_bridge(GString *out, VmqConf *bridge)
 {
 	g_autofree char *address = g_strconcat(take(bridge, "protocol", "mqtt"), "://",
 	                                       take(bridge, "address", ""), NULL);
+	const char      *list = find(bridge, "forwards") != NULL ? "forwards" : "forward";
 	VmqConf         *forward;
 
 	if (!is_on(bridge, "enabled", "true")) {
@@ -335,13 +383,14 @@ add_bridge(GString *out, VmqConf *bridge)
 	}
 	add_pair(out, "      - ", "address", address);
 	add_rules(out, "        ", bridge, bridge_rules);
+	add_differences(out, "        ", bridge, bridge_differences);
 	if (take(bridge, "password", NULL) != NULL)
 		g_string_append_printf(out,
 		                       "        # Write its password into this file.\n"
 		                       "        password_file: " FOLDER "bridge-%u.password\n",
 		                       bridge->place.line);
 	g_string_append(out, "        topics:\n");
-	for (unsigned i = 0; (forward = get_item(find(bridge, "forwards"), i)) != NULL; i++)
+	for (unsigned i = 0; (forward = get_item(find(bridge, list), i)) != NULL; i++)
 		add_forward(out, forward);
 }
 
@@ -350,20 +399,23 @@ add_plugins(GString *out, VmqConf *toml, bool has_acl)
 {
 	VmqConf    *cluster = get_item(find(toml, "cluster"), 0), *bridge;
 	const char *path = take(toml, "persistence.path", NULL);
-	const char *address = take(toml, "metrics.bind", NULL);
+	const char *address = take(toml, "metrics.bind", "0.0.0.0:9090");
 	size_t      start;
 
 	add_auth(out, toml, has_acl);
-	if (find(toml, "persistence") != NULL && is_on(toml, "persistence.enabled", "true")) {
+	if (is_on(toml, "persistence.enabled", "true")) {
 		g_string_append(out, "  # The files of VibeMQ are not read.\n  - name: persist\n");
 		add_pair(out, "    ", "path", path);
+		add_differences(out, "    ", toml, persist_differences);
 	}
 	if (is_on(toml, "metrics.enabled", "false")) {
 		g_string_append(out, "  - name: http\n");
 		add_pair(out, "    ", "address", address);
-		if (address != NULL && !g_str_has_prefix(address, "127."))
-			g_string_append(out, "    # This address needs a token: vibemq-http(7).\n"
-			                     "    token_file: " FOLDER "http.token\n");
+		if (!g_str_has_prefix(address, "127."))
+			g_string_append(out,
+			                "    # At this address, /metrics needs a token, and health "
+			                "checks do not: vibemq-http(7).\n"
+			                "    token_file: " FOLDER "http.token\n");
 	}
 	start = out->len;
 	for (unsigned i = 0; (bridge = get_item(find(toml, "bridge"), i)) != NULL; i++)
@@ -371,7 +423,9 @@ add_plugins(GString *out, VmqConf *toml, bool has_acl)
 	add_heading(out, start, "  - name: bridge\n    remotes:\n");
 	if (cluster != NULL) {
 		g_string_append(out, "  - name: cluster\n");
+		add_pair(out, "    ", "enabled", take(cluster, "enabled", "false"));
 		add_rules(out, "    ", cluster, cluster_rules);
+		add_differences(out, "    ", cluster, cluster_differences);
 	}
 }
 

@@ -3,7 +3,7 @@
  * translate.h - says how a TOML file of the broker VibeMQ is written for vibemqd
  *
  * The result is for people to read and save. It never has a password or a hash, because it may be
- * logged; and it names each line that it has not translated.
+ * logged. It names each line that it has not translated, and the defaults that differ.
  */
 #pragma once
 

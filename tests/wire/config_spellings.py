@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 
@@ -63,6 +64,7 @@ plugins:
     allow_anonymous: false
     acl: /etc/vibemq/acl.yaml
     users: /etc/vibemq/passwd
+  - name: persist
   - name: bridge
     remotes:
       - address: "mqtt://127.0.0.1:1885"
@@ -249,8 +251,39 @@ def toml_is_answered_with_yaml_that_is_valid_and_has_no_password(folder):
     assert answer.count("not translated") == 1 and "Line 8 is not translated: limits.retry_interval" in answer
     (folder / "passwd").write_text("")
     (folder / "acl.yaml").write_text(ACL[1:].replace("\n#", "\n"))
-    check(folder, answer.replace("/etc/vibemq/", ""))
+    check(folder, answer.replace("/etc/vibemq/", ""), STATE_DIRECTORY=str(folder))
     assert "v.yaml:2: this file is TOML" in check(folder, "[log]\nlevel = 'info\n", EX_CONFIG)
+
+
+def translate(folder, toml):
+    """The plugins without comments, and the keys whose defaults the comments name."""
+    answer = check(folder, toml, EX_CONFIG)
+    assert "not translated" not in answer, answer
+    plugins = re.sub(r"(?m)^ *#.*", "", answer.partition("\nplugins:")[2])
+    return " ".join(plugins.split()), set(re.findall(r"# Default of (\S+)", answer))
+
+
+@test
+def toml_keeps_its_defaults_for_persistence_metrics_and_the_cluster(folder):
+    assert translate(folder, "[metrics]\nenabled = true\n[[cluster]]\nnode_id = 'a'\n")[0] == (
+        '- name: persist - name: http address: "0.0.0.0:9090" token_file: /etc/vibemq/http.token '
+        "- name: cluster enabled: false node_id: a")
+    assert translate(folder, "[persistence]\nenabled = false\n[metrics]\n")[0] == ""
+
+
+@test
+def defaults_of_toml_that_admit_more_or_keep_less_are_only_named(folder):
+    plugins, named = translate(folder, "[auth]\nenabled = true\n[[bridge]]\naddress = 'b'\nclient_id = 'c'\n")
+    assert "allow_anonymous: false" in plugins and "clean_session" not in plugins, plugins
+    assert {"auth.allow_anonymous", "clean_start", "limits.max_queued_messages"} <= named, named
+    assert not named & {"client_id", "dead_node_grace_period"}, named
+
+
+@test
+def the_short_keys_of_a_bridge_in_toml_forward_only_their_topics(folder):
+    for table in "forward", "forwards":
+        toml = "[[bridge]]\naddress = 'b'\n[[bridge.%s]]\nlocal = 'a/#'\nremote = 'edge/a/#'\n" % table
+        assert translate(folder, toml)[0].endswith('topics: - out: "a/#" prefix: edge/')
 
 
 @test
