@@ -47,6 +47,8 @@
     # Whether clients without a client identifier are assigned one, and how it begins.
 #    allow_empty_client_id: true
 #    assigned_id_prefix: auto-
+    # Whether a client's user name replaces its client identifier. Clients without one are refused.
+#    username_as_client_id: false
 
 # The number of threads that serve clients (restart): 1 to 64. auto: one per core, but in a container no
 # more than its CPU quota allows.

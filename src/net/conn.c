@@ -207,10 +207,13 @@ conn_close_if_banned(Conn *conn, const char *mount)
 	return true;
 }
 
-/* An authentication method may provide the user name. */
+/* An authentication method may provide the user name, but too late for the client identifier. */
 static const char *
 check_anonymous(const Conn *conn)
 {
+	if (conn->client.username == NULL &&
+	    listener_options(conn->listener)->username_as_client_id)
+		return "no user name, and username_as_client_id of its listener is on";
 	if (conn->client.username != NULL || conn->rare->auth_method != NULL ||
 	    listener_options(conn->listener)->allow_anonymous)
 		return NULL;

@@ -175,6 +175,10 @@ connect_request_new(const MqttConnect *connect, const ListenerOptions *options, 
 		request->password = g_bytes_new(connect->password.data, connect->password.size);
 
 	*reason = read_client_id(request, connect, options);
+	if (options->username_as_client_id && request->username != NULL) {
+		g_free(request->client_id);
+		request->client_id = g_strdup(request->username);
+	}
 	if (!vmq_reason_is_failure(*reason))
 		*reason = read_will(request, connect, options);
 	if (vmq_reason_is_failure(*reason))

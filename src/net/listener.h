@@ -35,7 +35,9 @@
 	SWITCH(allow_anonymous, "true", \
 	       "whether clients without a user name may ask the plugins for access") \
 	SWITCH(allow_empty_client_id, "true", \
-	       "whether clients without a client identifier are assigned one")
+	       "whether clients without a client identifier are assigned one") \
+	SWITCH(username_as_client_id, "false", \
+	       "whether a client's user name replaces its client identifier")
 /* clang-format on */
 
 /* vibemqd.yaml(5), section listeners. */

@@ -104,3 +104,4 @@ dist_check_SCRIPTS += tests/cluster/paused_by.py tests/wire/paused_by.py
 dist_check_SCRIPTS += tests/wire/tenants.py tests/wire/chosen_names.py
 dist_check_SCRIPTS += tests/cluster/client_events.py tests/wire/client_events.py
 EXTRA_DIST += tests/lib/client_events.py
+dist_check_SCRIPTS += tests/wire/username_as_id.py

@@ -200,7 +200,7 @@ def a_message_names_each_line_that_cannot_be_translated(folder):
     result.check(folder)
     assert_equal(result.yaml, "listeners: []\nlog:\n  level: error\nplugins:\n  - name: auth")
     assert [m.split(": ")[:2] for m in result.messages if ": note: " not in m] == [
-        ["edge.conf:7", "use_username_as_clientid"], ["edge.conf:15", "use_subject_as_username"],
+        ["edge.conf:15", "use_subject_as_username"],
         ["edge.conf:26", "plugin"], ["edge.conf:28", "max_qos"], ["edge.conf:29", "mount_pont"]], result.messages
     assert ("edge.conf:29: mount_pont: unknown option, perhaps mount_point; all listeners and bridges are left out"
             in result.messages)

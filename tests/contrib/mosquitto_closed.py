@@ -38,7 +38,7 @@ def a_listener_that_would_be_less_secure_is_left_out(folder):
                        ("mount_point a/+/", "wildcards"), ("mount_point %u/", "placeholder"),
                        ("bind_interface eth0", "write that of eth0"),
                        ("socket_domain ipv6", "only for IPv6"),
-                       ("use_username_as_clientid true", "choose their identifiers"),
+                       ("use_username_as_clientid yes", "neither true nor false"),
                        ("accept_protocol_versions 6", "not a list"),
                        ("max_connections 10k", "not a number"),
                        ("max_connections 010", "read \"010\" differently"),
@@ -46,6 +46,8 @@ def a_listener_that_would_be_less_secure_is_left_out(folder):
                        ("listener_allow_anonymous no", "neither true nor false"),
                        ("plugin_use missing", "no plugin_load"),
                        ("plugin_load a /lib/go-auth.so\nplugin_use a", "may restrict clients"),
+                       ("plugin_load a /lib/go-auth.so\nauth_opt_backends files, http\nplugin_use a",
+                        "go-auth-json of vibemq-auth-http(7)"),
                        ("listener 2", "the same address")):
         result = translated(folder, OPEN + "listener 2\n" + lines)
         assert result.addresses() == ["[::1]:1"] and result.status == 1, (lines, result.yaml)

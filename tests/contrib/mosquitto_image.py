@@ -164,7 +164,7 @@ def a_reload_of_a_broken_file_changes_nothing(box):
 def a_new_restriction_that_cannot_be_converted_closes_its_listener(box):
     other = "listener %d 127.0.0.1" % free_port(socket.SOCK_STREAM)
     client = box.configure("allow_anonymous true", other).start().client()
-    box.configure("allow_anonymous true", "use_username_as_clientid true", other).reload("broker: ready")
+    box.configure("allow_anonymous true", "use_subject_as_username true", other).reload("broker: ready")
     client.expect_end()
     assert not box.admits() and "the listener is left out" in box.log()
     box.configure("allow_anonymous true", "clientid_prefixes a").reload("broker: stopped")

@@ -57,13 +57,13 @@ LINES = [
         persistent_client_expiration 1d; pid_file f; plugin_load p mosquitto_acl_file.so; protocol websockets;
         psk_file other; queue_qos0_messages; retain_available false; retain_expiry_interval 5; retained_persistence;
         retry_interval 5; set_tcp_nodelay; store_clean_interval 5; sys_interval 5; trace_level 5; trace_output f;
-        message_size_limit 5;
+        message_size_limit 5; use_username_as_clientid;
         user u; websockets_headers_size 4096; websockets_log_level 5; websockets_origin https://example.org"""),
     ("listener", 1, """
         allow_duplicate_messages; auth_plugin other.so; clientid_prefixes a;
         connection c; enable_control_api; global_max_clients 5; global_plugin other.so; http_dir d; include_dir none;
         log_dest topic; max_keepalive 5; packet_buffer_size 8193; plugin other.so; plugin_use p;
-        protocol http_api; proxy_protocol_v2_require_tls; upgrade_outgoing_qos; use_username_as_clientid;
+        protocol http_api; proxy_protocol_v2_require_tls; upgrade_outgoing_qos;
         websockets_headers_size 8193"""),
     ("no listener", 0, "allow_anonymous false; bind_address ::1; port 2"),
     ("everywhere", 0, "socket_domain ipv4"),

@@ -61,6 +61,7 @@ PLAIN: dict[str, tuple[str, Callable[[Line], object]]] = {
     "max_topic_alias": ("topic_alias_maximum", lambda line: values.number(line, 0, 65535)),
     "max_topic_alias_broker": ("topic_alias_maximum_out", lambda line: values.number(line, 0, 65535)),
     "mount_point": ("mount_point", mount),
+    "use_username_as_clientid": ("username_as_client_id", values.boolean),
 }
 
 # Options that become an option in its section tls.
@@ -80,8 +81,6 @@ IMPOSSIBLE = {
     "proxy_protocol_v2_require_tls": "vibemqd does not know whether clients connect to the proxy with TLS",
     "use_subject_as_username": "the user name can be the Common Name, with use_identity_as_username, but not the "
                                "whole subject",
-    "use_username_as_clientid": "clients choose their identifiers, so one user could end the connection of another "
-                                "one, or use its rights for %c",
 }
 
 

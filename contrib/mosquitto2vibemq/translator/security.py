@@ -50,6 +50,10 @@ class Plugin:
             return {key: values.path(self.options[option])}
         if kind in OWN_PLUGINS or kind in OPEN_PLUGINS:
             return {}
+        if "backends" in self.options and "http" in re.split(r"[\s,#]+", self.options["backends"].value):
+            raise Untranslatable("the HTTP service of mosquitto-go-auth can stay, but go-auth checks each delivery and "
+                                 "vibemqd does not: configure it by hand, with the form go-auth-status, go-auth-text "
+                                 "or go-auth-json of vibemq-auth-http(7)")
         raise Untranslatable("%s may restrict clients, and plugins of mosquitto do not work with vibemqd; see "
                              "vibemq-auth(7)" % os.path.basename(file_name(self.file)))
 
