@@ -130,6 +130,7 @@ on_give(TurnTask *task)
 	Session    *session = self->session;
 	bool        has_members = !is_deserted(session);
 
+	self->awaits_member &= !has_members;
 	self->is_needed |= has_members && !queue_is_empty(&session->queue);
 	run_scheduler(session);
 

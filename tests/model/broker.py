@@ -71,6 +71,7 @@ class Delivery:
         self.possible_group = None      # when it came, it looked like one of this group
         self.n_returns = 0              # connections that have ended, and may have had it as a job
         self.offered = set(terms)       # all sessions that may have had it, also those that have ended
+        self.may_linger = False         # the last member of its group may have had no room for it
         self.later_terms = {}           # of sessions that have subscribed anew and then may get it from others
 
     def is_like(self, session, packet, are_ids_known=True):
@@ -303,7 +304,7 @@ class Broker:
     def __init__(self, limits, has_journal=False, is_cluster=False):
         self.is_cluster, self.published_wills = is_cluster, {}
         self.node_of = {}               # by client identifier; a client always connects to the same node
-        self.deserted = {}              # by filter: in a cluster, the queue of a group outlasts its last member
+        self.deserted = {}              # by filter: the jobs that outlast the last member of their group
         self.has_journal, self.is_stopping = has_journal, False
         self.has_disk_quota = has_journal and "max_queued_messages" not in limits      # which no script fills
         self.is_inflight_default = "max_inflight" not in limits
@@ -418,7 +419,8 @@ class Broker:
         for delivery in session.waiting:
             # Its own messages may have taken the room for a job, which now returns: Excuse.GROUP_WITHOUT_KEY.
             delivery.is_ordered &= not (delivery.group and has_own and len(delivery.terms) > 1)
-            if delivery.filter is not None or delivery.terms[session][0] == 0:
+            terms = [delivery.terms[session], *delivery.later_terms.get(session, ())]
+            if delivery.filter is not None or any(qos == 0 for qos, _, _ in terms):     # Excuse.QOS_0_WHILE_ABSENT
                 delivery.must = False
 
     def go_on_without(self, session):
@@ -492,8 +494,9 @@ class Broker:
         self.note_end(filter)
         if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
             lacks_room = len(session.waiting) > self.limits["max_queued_messages"]      # Excuse.LARGE_BACKLOG
-            self.excuse([job for job in session.waiting if job.group and job.group[0] == filter
-                         and (lacks_room or self.nodes_of(job) != {session.node})])
+            for job in (one for one in session.waiting if one.group and one.group[0] == filter):
+                job.may_linger = lacks_room
+                job.must &= not lacks_room and self.nodes_of(job) == {session.node}
         return was_there
 
     def members(self, filter):
@@ -629,7 +632,7 @@ class Broker:
                 delivery.offered.add(session)
             delivery.must &= self.has_room(session) and terms[0] == 1               # [MQTT-4.8.2-5]
             session.waiting.add(delivery)
-        if not delivery.terms and self.is_cluster:
+        if not delivery.terms and (self.is_cluster or delivery.may_linger):
             self.deserted.setdefault(filter, []).append(delivery)
         delivery.is_ordered = False
         delivery.must &= not self.may_drop_will(delivery)

@@ -18,7 +18,8 @@ class Excuse(enum.Enum):
     CRASH_BEFORE_REPETITION = MISSING, GUARANTEES, "Their node crashes between a late message and its repetition."
     REMOTE_BACKLOG = MISSING, GUARANTEES, \
         "It gets only the backlog at its own node. The jobs at other nodes are dropped."
-    LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog in memory, as far as its own queue has room."
+    LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog in memory, as far as its own queue has room. " \
+        "A member that joins within a minute may get the rest."
     LAST_UNSUBSCRIBE = MISSING, QUEUES, \
         "If the last worker unsubscribes, even a durable group may end, and lose its jobs."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
