@@ -52,6 +52,9 @@ typedef struct {
 	/* True if the payload has no usable timestamp where the option `time_member` points. */
 	bool lacks_time;
 
+	/* True if Kafka has refused the payload's timestamp, so that the record has the arrival time. */
+	bool is_time_refused;
+
 	Unfit    unfit;
 	VmqBytes topic, payload, properties, client_id, username, address, node;
 	uint8_t  bytes[]; /* The storage into which the VmqBytes members point. */

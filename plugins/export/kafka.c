@@ -17,7 +17,29 @@
 #define SET_BYTES    990000 /* below the defaults of batch.size and of the server's limit */
 #define RECORD_BYTES 90     /* besides its key, its value and the topic in its header */
 
+/* Kafka 4 by default refuses records that are further ahead (message.timestamp.after.max.ms). */
+#define USUAL_AHEAD_MS 3600000
+
+/* The margin of step n in narrow_window() is n / WINDOW_STEPS of the distance from now. */
+#define WINDOW_STEPS 128
+
+/*
+ * RD_KAFKA_RESP_ERR__INVALID_DIFFERENT_RECORD, which older headers lack. Newer versions of librdkafka
+ * report it for the good records of a refused set.
+ */
+#define ERR_DIFFERENT_RECORD (-138)
+
+/*
+ * A record has its payload's time if that lies between these bounds, and otherwise its time of arrival.
+ * Each batch begins without bounds, so that a server that takes the time gets it.
+ */
 typedef struct {
+	int64_t  after_ms, before_ms;
+	unsigned n_steps;
+} TimeWindow;
+
+typedef struct {
+	TimeWindow           window;
 	rd_kafka_t          *producer;
 	rd_kafka_topic_t    *topic;
 	rd_kafka_resp_err_t *reports; /* one for each item of the batch */
@@ -159,6 +181,16 @@ kafka_close(void *state)
 	g_free(kafka);
 }
 
+static int64_t
+choose_time_ms(const TimeWindow *window, const Settings *settings, Item *item)
+{
+	int64_t time_ms = (int64_t) (item_get_time_ns(item, &settings->time) / 1000000);
+
+	item->is_time_refused =
+		!item->lacks_time && (time_ms <= window->after_ms || time_ms >= window->before_ms);
+	return item->is_time_refused ? (int64_t) (item->time_ns / 1000000) : time_ms;
+}
+
 /* False: it has to wait for the next batch, or `report` says why librdkafka does not take it. */
 static bool
 produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t *report,
@@ -178,7 +210,7 @@ produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t 
 		kafka->producer, RD_KAFKA_V_RKT(kafka->topic),
 		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
 		RD_KAFKA_V_VALUE(value->str, value->len),
-		RD_KAFKA_V_TIMESTAMP((int64_t) (item_get_time_ns(item, &settings->time) / 1000000)),
+		RD_KAFKA_V_TIMESTAMP(choose_time_ms(&kafka->window, settings, item)),
 		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
 		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
 		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);
@@ -200,7 +232,7 @@ static bool
 blames_record(rd_kafka_resp_err_t code)
 {
 	return is_too_large(code) || code == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
-	       code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
+	       code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP || (int) code == ERR_DIFFERENT_RECORD;
 }
 
 /* Behind a failure, the records of its key are sent again, so that the last is still the newest. */
@@ -275,15 +307,63 @@ probe(Kafka *kafka, Attempt *attempt)
 	return *kafka->trouble != '\0' ? attempt_fail(attempt, "%s", kafka->trouble) : SEND_FAILED;
 }
 
-static SendResult
-send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
+/* If several records of a set have a bad time, newer versions of librdkafka only call them invalid. */
+static bool
+may_blame_time(rd_kafka_resp_err_t code, unsigned n_records)
+{
+	return code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP ||
+	       (code == RD_KAFKA_RESP_ERR_INVALID_RECORD && n_records > 1);
+}
+
+/*
+ * Excludes the most extreme time of the refused records from the window. Returns false if none is left.
+ *
+ * The server refuses a whole set for one time, and does not tell its limits. Times in the future are
+ * excluded first. If the set is refused without any of them, its oldest time is to blame, and they get
+ * another try. Each step also excludes a growing margin, which bounds the number of requests.
+ */
+static bool
+narrow_window(Kafka *kafka, const Settings *settings, Item **items, unsigned n)
+{
+	TimeWindow *window = &kafka->window;
+	int64_t     now_ms = g_get_real_time() / 1000, oldest_ms = INT64_MAX, latest_ms = 0;
+
+	for (unsigned i = 0; i < n && settings->time.name != NULL; i++) {
+		if (!may_blame_time(kafka->reports[i], n) || items[i]->lacks_time ||
+		    items[i]->is_time_refused)
+			continue;
+
+		int64_t time_ms = choose_time_ms(window, settings, items[i]);
+
+		oldest_ms = MIN(oldest_ms, time_ms);
+		latest_ms = MAX(latest_ms, time_ms);
+	}
+	if (latest_ms == 0)
+		return false;
+	window->n_steps = MIN(window->n_steps + 1, WINDOW_STEPS);
+	if (latest_ms > now_ms) {
+		window->before_ms =
+			latest_ms - (latest_ms - now_ms) * window->n_steps / WINDOW_STEPS;
+		if (latest_ms > now_ms + USUAL_AHEAD_MS)
+			window->before_ms = MAX(window->before_ms, now_ms + USUAL_AHEAD_MS);
+	} else {
+		window->after_ms =
+			oldest_ms + (now_ms - oldest_ms) * window->n_steps / WINDOW_STEPS;
+		window->before_ms = INT64_MAX;
+	}
+	return true;
+}
+
+/* Sends the open items that fit into one set, and waits. Returns the index of the first that is left. */
+static unsigned
+send_set(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 {
 	unsigned n_given = 0;
 	size_t   bytes = 0;
 
-	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
-	while (n_given < n &&
-	       produce(kafka, attempt->settings, items[n_given], &kafka->reports[n_given], &bytes))
+	while (n_given < n && (items[n_given]->fate == FATE_TAKEN ||
+	                       produce(kafka, attempt->settings, items[n_given],
+	                               &kafka->reports[n_given], &bytes)))
 		n_given++;
 	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt)) {
 		unsigned n_awaited = kafka->n_awaited;
@@ -292,9 +372,21 @@ send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 		if (kafka->n_awaited < n_awaited)
 			attempt_extend(attempt);
 	}
+	return n_given;
+}
 
-	SendResult result = read_reports(kafka, attempt, items, MAX(n_given, 1));
+static SendResult
+send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
+{
+	unsigned   n_given = n;
+	SendResult result;
 
+	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
+	kafka->window = (TimeWindow){.after_ms = INT64_MIN, .before_ms = INT64_MAX};
+	do {
+		n_given = send_set(kafka, attempt, items, n_given);
+		result = read_reports(kafka, attempt, items, MAX(n_given, 1));
+	} while (result == SEND_REFUSED && narrow_window(kafka, attempt->settings, items, n_given));
 	return result == SEND_TAKEN && n_given < n ? SEND_AGAIN : result;
 }
 

@@ -71,5 +71,6 @@ dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
+dist_check_SCRIPTS += tests/plugins/export_timestamps.py
 dist_check_SCRIPTS += tests/plugins/export_values.py
 dist_check_SCRIPTS += tests/plugins/inside_clients.py

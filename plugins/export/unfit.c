@@ -21,13 +21,13 @@ unfit_register_counters(void)
 void
 unfit_report(const Item *item, const char *export_name)
 {
-	if (item->unfit.n == 0 && !item->lacks_time)
+	if (item->unfit.n == 0 && !item->lacks_time && !item->is_time_refused)
 		return;
 
 	g_autofree char *topic = g_strndup((const char *) item->topic.data, item->topic.size);
 
 	vmq_counter_add(values, item->unfit.n);
-	vmq_counter_add(times, item->lacks_time);
+	vmq_counter_add(times, item->lacks_time || item->is_time_refused);
 	if (item->unfit.n > 0)
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "export",
@@ -39,5 +39,12 @@ unfit_report(const Item *item, const char *export_name)
 			LOG_INTERVAL_MS, "export",
 			"%s: a payload has no usable time, so the time of arrival is used; "
 			"check time_member and the clock of the device: id=%s topic=%s",
+			export_name, item->id, topic);
+	if (item->is_time_refused)
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "export",
+			"%s: Kafka refuses the time in a payload, so the record has the time of "
+			"arrival; check the clock and time zone of the device, or raise "
+			"message.timestamp.*.max.ms in Kafka: id=%s topic=%s",
 			export_name, item->id, topic);
 }
