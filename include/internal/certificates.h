@@ -25,3 +25,6 @@ VMQ_EXPORT void vmq_certificates_remove(const char *kind);
  * dates are still checked. Call this before the first stream uses it.
  */
 VMQ_EXPORT void vmq_tls_accept_any_host(VmqTls *tls);
+
+/* Makes a VmqTls of vmq_tls_new_for_server() refuse TLS 1.2. Call this before a stream uses it. */
+VMQ_EXPORT void vmq_tls_require_1_3(VmqTls *tls);

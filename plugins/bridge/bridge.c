@@ -141,7 +141,7 @@ start(Bridge *bridge)
 		RemoteSettings *settings = g_steal_pointer(&bridge->settings->pdata[i]);
 		Remote         *remote = take_remote(old, settings->name);
 
-		vmq_certificates_add("bridge", settings->name, settings->tls);
+		vmq_certificates_add("bridge", settings->name, settings->addresses[0].tls);
 		if (remote != NULL)
 			remote = remote_reload(remote, settings);
 		else

@@ -65,6 +65,7 @@ EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
 EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py tests/lib/stalls.py
+dist_check_SCRIPTS += tests/plugins/bridge_addresses.py
 dist_check_SCRIPTS += tests/plugins/bridge_agreement.py
 dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py

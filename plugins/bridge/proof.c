@@ -76,7 +76,8 @@ proof_free(Proof *proof)
 unsigned
 proof_get_delay_ms(const RemoteSettings *settings)
 {
-	if (settings->is_clean || settings->protocol == MQTT_V5 || settings->tls != NULL)
+	if (settings->is_clean || settings->protocol == MQTT_V5 ||
+	    settings->addresses[0].tls != NULL)
 		return 0;
 	for (guint i = 0; i < settings->topics->len; i++)
 		if (((const Topic *) settings->topics->pdata[i])->is_from[SIDE_REMOTE])

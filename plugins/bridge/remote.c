@@ -15,7 +15,7 @@
 
 /*
  * After a failure the next attempt follows after a random part of this time, but at least half of it.
- * It doubles with each failure.
+ * It doubles each time that all addresses have failed. Within such a round it is the minimum.
  */
 #define RETRY_MIN_MS 1000
 #define RETRY_MAX_MS 30000
@@ -77,6 +77,13 @@ typedef struct {
 	Pace       pace;
 } End;
 
+/* What the bridge has learned about one address. Failures at the others say nothing about it. */
+typedef struct {
+	Level    level;
+	unsigned n_attempts; /* chooses among the IP addresses of its host */
+	char    *last_why;   /* of the last failure, NULL: the bridge was connected since */
+} AddressState;
+
 struct Remote {
 	VmqHost              *host;
 	RemoteSettings       *settings;
@@ -89,20 +96,41 @@ struct Remote {
 	End                   ends[N_SIDES];
 	Stage                 stage;
 	bool                  has_subacks; /* of this broker, since this node was chosen */
-	Level                 level;
+	AddressState         *states;      /* one for each of settings->addresses */
+	unsigned              current; /* the index of the address in use, or to be tried next */
+	int                   accepted_at; /* the index of the last successful login; -1: none */
 	WillForm              will; /* for the next connection */
 	unsigned              retry_ms;
-	unsigned              n_attempts;
+	unsigned              n_failures; /* of addresses, in a row */
 	int64_t               changed_ms; /* it came here, became connected, or ceased to be */
 	int64_t               connect_ms; /* the last CONNECT to the other broker; 0: none */
 	KeepAlive             keep_alive;
-	char                 *last_why;   /* of the last failure, NULL: it was connected since */
 	char                 *last_error; /* a failure, a drop or a refusal; NULL: none */
 	int64_t               error_ms;
 	uint64_t              n_noted_drops;
 };
 
 /* ---- the state of the bridge ---- */
+
+static const RemoteAddress *
+get_address(const Remote *remote)
+{
+	return &remote->settings->addresses[remote->current];
+}
+
+static Level *
+get_level(Remote *remote)
+{
+	return &remote->states[remote->current].level;
+}
+
+static void
+forget_failures(Remote *remote)
+{
+	remote->n_failures = 0;
+	for (unsigned i = 0; i < remote->settings->n_addresses; i++)
+		g_clear_pointer(&remote->states[i].last_why, g_free);
+}
 
 static void
 set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
@@ -195,9 +223,9 @@ static void
 on_connected(Remote *remote)
 {
 	vmq_info("bridge", "%s: connected to %s at %s", remote->settings->name,
-	         remote->settings->address,
+	         get_address(remote)->url,
 	         vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
-	g_clear_pointer(&remote->last_why, g_free);
+	forget_failures(remote);
 	set_stage(remote, STAGE_CONNECTED, CHECK_MS);
 	traffic_announce(remote->traffic, remote->will.retain, vmq_now_ms());
 	remote->will = handshake_will(remote->settings); /* the broker may take more next time */
@@ -210,9 +238,9 @@ send_connect(Remote *remote)
 		vmq_timer_set(remote->pump, NOTES_POLL_MS);
 		return;
 	}
-	handshake_choose_level(&remote->level, remote->settings, vmq_now_ms());
+	handshake_choose_level(get_level(remote), remote->settings, vmq_now_ms());
 	handshake_connect_there(&remote->relay->sides[SIDE_REMOTE].out, remote->settings,
-	                        &remote->level, remote->will,
+	                        get_level(remote), remote->will,
 	                        &remote->relay->sides[SIDE_LOCAL].terms);
 	remote->connect_ms = vmq_now_ms();
 	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
@@ -294,11 +322,13 @@ wait_for_retry(Remote *remote, bool is_soon)
 	if (is_soon || remote->retry_ms == 0)
 		remote->retry_ms = RETRY_MIN_MS;
 
-	unsigned wait_ms = remote->retry_ms / 2 +
-	                   (unsigned) g_random_int_range(0, (gint32) remote->retry_ms / 2 + 1);
+	bool     is_round_over = remote->n_failures % remote->settings->n_addresses == 0;
+	unsigned most_ms = is_round_over ? remote->retry_ms : RETRY_MIN_MS;
+	unsigned wait_ms = most_ms / 2 + (unsigned) g_random_int_range(0, (gint32) most_ms / 2 + 1);
 
 	set_stage(remote, STAGE_WAITING, keep_gap(remote, wait_ms));
-	remote->retry_ms = MIN(remote->retry_ms * 2, RETRY_MAX_MS);
+	if (is_round_over)
+		remote->retry_ms = MIN(remote->retry_ms * 2, RETRY_MAX_MS);
 }
 
 static void
@@ -306,22 +336,33 @@ fail_at(Remote *remote, SideName side, Blame blame, const char *why)
 {
 	bool was_connected = remote->stage == STAGE_CONNECTED;
 	bool was_stable = was_connected && vmq_now_ms() - remote->changed_ms > remote->retry_ms;
+	bool moves_on = remote->settings->n_addresses > 1 && side == SIDE_REMOTE &&
+	                remote->stage >= STAGE_DIALING;
+	AddressState *state = &remote->states[remote->current];
 
-	if (was_connected || g_strcmp0(why, remote->last_why) != 0)
+	if (was_connected || g_strcmp0(why, state->last_why) != 0)
 		vmq_warn("bridge", "%s: %s %s: %s; until it is connected, messages are %s",
 		         remote->settings->name,
 		         was_connected ? "lost the connection to" : "cannot connect to",
-		         remote->settings->address, why,
+		         get_address(remote)->url, why,
 		         remote->settings->is_clean ? "lost (clean_session)" : "queued");
 	else
 		vmq_debug("bridge", "%s: still not connected: %s", remote->settings->name, why);
-	g_free(remote->last_why);
-	remote->last_why = g_strdup(why);
+	g_free(state->last_why);
+	state->last_why = g_strdup(why);
 	vmq_counter_add(remote->counters->failures, 1);
 
 	bool has_suspect = close_ends(remote, side, blame);
 
-	set_error(remote, g_strdup(remote->last_why));
+	if (moves_on) {
+		set_error(remote,
+		          g_strconcat(get_address(remote)->url, ": ", state->last_why, NULL));
+		remote->current = (remote->current + 1) % remote->settings->n_addresses;
+		remote->n_failures++;
+	} else {
+		set_error(remote, g_strdup(state->last_why));
+		remote->n_failures = 0;
+	}
 	take_problem(remote); /* a refusal that this end has proved says more */
 	wait_for_retry(remote, was_stable || has_suspect);
 }
@@ -347,6 +388,22 @@ on_end(End *end, Blame blame, const char *why)
 
 static void connect_remote(Remote *remote);
 
+/* Nodes of one broker share the session, so its absence can reveal a wrong list of addresses. */
+static void
+check_session(Remote *remote, bool is_present)
+{
+	const RemoteSettings *settings = remote->settings;
+
+	if (!is_present && !settings->is_clean && remote->accepted_at >= 0 &&
+	    remote->accepted_at != (int) remote->current)
+		vmq_warn("bridge",
+		         "%s: %s lacks the session from %s, so messages that waited there do not "
+		         "arrive; all addresses must be nodes of one broker",
+		         settings->name, get_address(remote)->url,
+		         settings->addresses[remote->accepted_at].url);
+	remote->accepted_at = (int) remote->current;
+}
+
 static void
 on_connack(End *end, const MqttConnack *connack)
 {
@@ -360,14 +417,17 @@ on_connack(End *end, const MqttConnack *connack)
 	}
 
 	bool is_accepted = !vmq_reason_is_failure(connack->reason);
-	bool is_unused = !is_local && handshake_answered(&remote->level, remote->settings,
+	bool is_unused = !is_local && handshake_answered(get_level(remote), remote->settings,
 	                                                 connack->reason, vmq_now_ms());
 
 	if (!is_local)
 		sync_answered(remote->traffic->sync, is_accepted && !connack->session_present);
+	if (!is_local && is_accepted)
+		check_session(remote, connack->session_present);
 	if (is_accepted) { /* even if the connection is not used, it tells of a lost session */
 		terms = is_local ? handshake_terms_here(connack)
-		                 : handshake_terms_there(connack, remote->settings, &remote->level);
+		                 : handshake_terms_there(connack, remote->settings,
+		                                         get_level(remote));
 		relay_set_terms(remote->relay, end->side, &terms);
 	}
 	if (!is_local && handshake_adapt_will(&remote->will, connack->reason)) {
@@ -400,7 +460,7 @@ leave_to_other_node(Remote *remote)
 {
 	if (remote->stage >= STAGE_LOCAL)
 		vmq_info("bridge", "%s: another node connects to %s from now on",
-		         remote->settings->name, remote->settings->address);
+		         remote->settings->name, get_address(remote)->url);
 	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
 	sync_forget(remote->traffic->sync);
 	remote->has_subacks = false;
@@ -523,7 +583,7 @@ on_closed(void *data, const char *why)
 		g_strconcat(why, is_unanswered ? handshake_advise_will(remote->will) : "", NULL);
 
 	if (is_unanswered)
-		handshake_closed(&remote->level, remote->settings);
+		handshake_closed(get_level(remote), remote->settings);
 	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE, text);
 }
 
@@ -566,12 +626,14 @@ on_found(const GPtrArray *addresses, const char *why, void *data)
 		fail(remote, why);
 		return;
 	}
-	end->stream = vmq_stream_connect(addresses->pdata[remote->n_attempts++ % addresses->len],
-	                                 &events, end, &error);
+
+	unsigned turn = remote->states[remote->current].n_attempts++ % addresses->len;
+
+	end->stream = vmq_stream_connect(addresses->pdata[turn], &events, end, &error);
 	if (end->stream == NULL) {
 		fail(remote, error->message);
-	} else if (remote->settings->tls != NULL) {
-		vmq_stream_start_tls(end->stream, remote->settings->tls, VMQ_TLS_CONNECT);
+	} else if (get_address(remote)->tls != NULL) {
+		vmq_stream_start_tls(end->stream, get_address(remote)->tls, VMQ_TLS_CONNECT);
 		vmq_stream_set_handshake_timeout(end->stream, ATTEMPT_MS);
 	}
 }
@@ -583,7 +645,7 @@ connect_remote(Remote *remote)
 	set_paused(&remote->ends[SIDE_LOCAL], true);
 	set_stage(remote, STAGE_DIALING, ATTEMPT_MS);
 	remote->lookup =
-		lookup_new(remote->settings->host, remote->settings->port, on_found, remote);
+		lookup_new(get_address(remote)->host, get_address(remote)->port, on_found, remote);
 }
 
 static void
@@ -615,7 +677,7 @@ runs_here(const Remote *remote)
 		vmq_error_limited(3600000, "bridge",
 		                  "%s: set client_id: without it, each node of a cluster has a "
 		                  "session of its own at %s",
-		                  remote->settings->name, remote->settings->address);
+		                  remote->settings->name, get_address(remote)->url);
 	return verdict != VMQ_DENY;
 }
 
@@ -697,6 +759,8 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 
 	remote->host = host;
 	remote->settings = settings;
+	remote->states = g_new0(AddressState, settings->n_addresses);
+	remote->accepted_at = -1;
 	remote->will = handshake_will(settings);
 	remote->counters = counters;
 	remote->relay =
@@ -718,7 +782,7 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 		         "%s: the client identifier has a host name that Docker seems to have made "
 		         "up, so a new container would not get the messages that wait at %s; write "
 		         "\"client_id: %s\" to keep this session, or give the container a hostname",
-		         settings->name, settings->address, settings->client_id);
+		         settings->name, get_address(remote)->url, settings->client_id);
 	report_state(host, settings->name, "0");
 	if (vmq_choose_node(settings->name) != VMQ_DENY) /* a crash may have left "1" */
 		report_local_state(remote->traffic, false);
@@ -732,6 +796,9 @@ replace(Remote *old, RemoteSettings *settings)
 {
 	Remote *remote = remote_new(old->host, settings, old->counters);
 
+	for (unsigned i = 0; i < settings->n_addresses && has_traffic(old); i++)
+		if (g_str_equal(settings->addresses[i].url, get_address(old)->url))
+			remote->current = i;
 	close_ends(old, SIDE_LOCAL, BLAME_NONE);
 	if (g_str_equal(settings->route_checksum, old->settings->route_checksum))
 		sync_inherit(remote->traffic->sync, old->traffic->sync);
@@ -744,12 +811,13 @@ replace(Remote *old, RemoteSettings *settings)
 Remote *
 remote_reload(Remote *remote, RemoteSettings *settings)
 {
-	VmqTls *old_tls = remote->settings->tls;
+	RemoteAddress *old_addresses = remote->settings->addresses;
 
 	if (!g_str_equal(settings->checksum, remote->settings->checksum))
 		return replace(remote, settings);
-	remote->settings->tls = settings->tls; /* the authorities of the system may have changed */
-	settings->tls = old_tls;
+	/* The addresses are the same, but the authorities of the system may have changed. */
+	remote->settings->addresses = settings->addresses;
+	settings->addresses = old_addresses;
 	remote_settings_free(settings);
 	for (SideName side = 0; side < N_SIDES; side++)
 		subscriptions_retry_now(remote->traffic->subscriptions[side]);
@@ -772,8 +840,9 @@ remote_free(Remote *remote)
 	vmq_timer_free(remote->pump);
 	traffic_free(remote->traffic);
 	relay_free(remote->relay);
+	forget_failures(remote);
+	g_free(remote->states);
 	remote_settings_free(remote->settings);
-	g_free(remote->last_why);
 	g_free(remote->last_error);
 	g_free(remote);
 }
@@ -795,8 +864,8 @@ remote_get_outage_ms(const Remote *remote)
 void
 remote_describe(const Remote *remote, int64_t backlog, VmqAnswer *answer)
 {
-	report_line(remote->traffic, stages[remote->stage].name, vmq_now_ms() - remote->changed_ms,
-	            backlog, answer);
+	report_line(remote->traffic, get_address(remote), stages[remote->stage].name,
+	            vmq_now_ms() - remote->changed_ms, backlog, answer);
 	if (remote->last_error == NULL)
 		return;
 	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - remote->error_ms) / 1000);

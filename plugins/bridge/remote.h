@@ -5,6 +5,7 @@
  * It connects to this broker first, and to the other one when that has succeeded. So in a cluster only
  * the node that has the session of the bridge connects to the other broker. When one connection ends,
  * it closes the other one, and tries again later: until then both brokers queue messages for it.
+ * A failure of the other broker also moves the bridge on to the next of its addresses.
  *
  * Threads: control.
  */

@@ -40,17 +40,16 @@ report_local_state(const Traffic *traffic, bool is_connected)
 }
 
 void
-report_line(const Traffic *traffic, const char *state, int64_t for_ms, int64_t backlog,
-            VmqAnswer *answer)
+report_line(const Traffic *traffic, const RemoteAddress *in_use, const char *state, int64_t for_ms,
+            int64_t backlog, VmqAnswer *answer)
 {
 	const RemoteSettings *settings = traffic->settings;
 	const Relay          *relay = traffic->relay;
 	Subscriptions *const *subscriptions = traffic->subscriptions;
 
-	/* The address in the settings may have a user name and a password in it. */
 	g_autofree char *address =
-		g_strdup_printf(strchr(settings->host, ':') != NULL ? "[%s]:%s" : "%s:%s",
-	                        settings->host, settings->port);
+		g_strdup_printf(strchr(in_use->host, ':') != NULL ? "[%s]:%s" : "%s:%s",
+	                        in_use->host, in_use->port);
 
 	vmq_answer_line(answer, "bridge");
 	vmq_answer_text(answer, "bridge", settings->name);

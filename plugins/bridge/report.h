@@ -20,5 +20,5 @@ void report_state(VmqHost *host, const char *name, const char *state);
 void report_local_state(const Traffic *traffic, bool is_connected);
 
 /* Begins a line of the command "bridges". `backlog` is -1 without a session here. */
-void report_line(const Traffic *traffic, const char *state, int64_t for_ms, int64_t backlog,
-                 VmqAnswer *answer);
+void report_line(const Traffic *traffic, const RemoteAddress *in_use, const char *state,
+                 int64_t for_ms, int64_t backlog, VmqAnswer *answer);

@@ -22,6 +22,7 @@
 #define AWS_ALPN      "x-amzn-mqtt-ca"
 
 static const char *const versions[] = {"5.0", "5", "3.1.1", NULL};
+static const char *const tls_versions[] = {"1.2", "1.3", NULL};
 static const char *const services[] = {"auto", "aws", "azure", "other", NULL}; /* as Service */
 
 /* clang-format off */
@@ -30,6 +31,8 @@ const VmqOption remote_options[] = {
 	 .help = "the name of the bridge, in the log and in $SYS; default: host:port"},
 	{.key = "address", .type = VMQ_OPTION_STRING, .required = true, .reload = true,
 	 .help = "mqtt://host:port, or mqtts://host:port with TLS"},
+	{.key = "other_addresses", .type = VMQ_OPTION_LIST, .reload = true,
+	 .help = "further nodes of the same broker, which are tried in turn after a failure"},
 	{.key = "client_id", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
 	 .help = "the client identifier at the other broker; default: the user name or else the "
 		 "host name, a dot, and the name of the bridge"},
@@ -47,6 +50,8 @@ const VmqOption remote_options[] = {
 	{.key = "cert", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "with TLS: the certificate of this broker as a client"},
 	{.key = "key", .type = VMQ_OPTION_STRING, .reload = true, .help = "its private key"},
+	{.key = "min_version", .type = VMQ_OPTION_ENUM, .fallback = "1.2", .choices = tls_versions,
+	 .reload = true, .help = "with TLS: the lowest version that the other broker may use"},
 	{.key = "alpn", .type = VMQ_OPTION_STRING, .max = UINT8_MAX, .reload = true,
 	 .help = "with TLS: the protocol that is named in the handshake"},
 	{.key = "protocol_version", .type = VMQ_OPTION_ENUM, .fallback = "5.0", .choices = versions,
@@ -90,10 +95,13 @@ remote_settings_free(RemoteSettings *settings)
 		return;
 	g_free(settings->name);
 	g_free(settings->client_id);
-	g_free(settings->address);
-	g_free(settings->host);
-	g_free(settings->port);
-	vmq_tls_free(settings->tls);
+	for (unsigned i = 0; i < settings->n_addresses; i++) {
+		g_free(settings->addresses[i].url);
+		g_free(settings->addresses[i].host);
+		g_free(settings->addresses[i].port);
+		vmq_tls_free(settings->addresses[i].tls);
+	}
+	g_free(settings->addresses);
 	g_free(settings->username);
 	if (settings->password != NULL)
 		explicit_bzero(settings->password, strlen(settings->password));
@@ -108,25 +116,63 @@ remote_settings_free(RemoteSettings *settings)
 }
 
 static bool
-read_address(RemoteSettings *settings, const VmqConf *conf, bool *has_tls, GError **error)
+has_tls(const RemoteAddress *address)
 {
-	const char *text = vmq_conf_get_string(conf, "address");
+	return g_str_has_prefix(address->url, "mqtts://");
+}
+
+/* Appends `text`, which is a value of the option `key`, to the addresses. */
+static bool
+read_address(RemoteSettings *settings, const VmqConf *conf, const char *key, const char *text,
+             GError **error)
+{
+	RemoteAddress *address = &settings->addresses[settings->n_addresses++];
+	g_autoptr(GRegex) login =
+		g_regex_new("^(\\w+://|).*@", G_REGEX_DOTALL | G_REGEX_RAW, 0, NULL);
 	g_autoptr(GSocketConnectable) parsed = NULL;
 
-	*has_tls = g_str_has_prefix(text, "mqtts://");
-	if (*has_tls || g_str_has_prefix(text, "mqtt://"))
-		parsed = g_network_address_parse_uri(text, *has_tls ? TLS_PORT : PORT, NULL);
-	if (parsed == NULL) {
-		vmq_conf_set_error(conf, error, "address",
+	address->url = g_regex_replace(login, text, -1, 0, "\\1", 0, NULL);
+	if (has_tls(address) || g_str_has_prefix(text, "mqtt://"))
+		parsed =
+			g_network_address_parse_uri(text, has_tls(address) ? TLS_PORT : PORT, NULL);
+	if (parsed != NULL)
+		address->host = g_strdup(g_network_address_get_hostname(G_NETWORK_ADDRESS(parsed)));
+	/*
+	 * GLib accepts an empty host, and takes "a, mqtt:" for a host. A spare address with such a
+	 * mistake would go unnoticed until it is needed.
+	 */
+	if (parsed == NULL || (settings->n_addresses > 1 &&
+	                       (*address->host == '\0' || strpbrk(address->host, ", ") != NULL))) {
+		vmq_conf_set_error(conf, error, key,
 		                   "\"%s\" is not like mqtt://broker.example.org:1883 or "
 		                   "mqtts://broker.example.org:8883",
-		                   text);
+		                   address->url);
 		return false;
 	}
-	settings->address = g_strdup(text);
-	settings->host = g_strdup(g_network_address_get_hostname(G_NETWORK_ADDRESS(parsed)));
-	settings->port =
+	if (has_tls(address) != has_tls(&settings->addresses[0])) {
+		vmq_conf_set_error(conf, error, key,
+		                   "only one of %s and %s has TLS; use mqtts:// for all or none",
+		                   settings->addresses[0].url, address->url);
+		return false;
+	}
+	address->port =
 		g_strdup_printf("%u", g_network_address_get_port(G_NETWORK_ADDRESS(parsed)));
+	return true;
+}
+
+static bool
+read_addresses(RemoteSettings *settings, const VmqConf *conf, GError **error)
+{
+	const VmqConf *others = vmq_conf_get(conf, "other_addresses");
+	unsigned       n_others = others != NULL ? vmq_conf_length(others) : 0;
+
+	settings->addresses = g_new0(RemoteAddress, 1 + n_others);
+	if (!read_address(settings, conf, "address", vmq_conf_get_string(conf, "address"), error))
+		return false;
+	for (unsigned i = 0; i < n_others; i++)
+		if (!read_address(settings, conf, "other_addresses",
+		                  vmq_conf_scalar(vmq_conf_at(others, i)), error))
+			return false;
 	return true;
 }
 
@@ -166,7 +212,7 @@ read_password(RemoteSettings *settings, const VmqConf *conf, GError **error)
 static void
 read_limits(RemoteSettings *settings, const VmqConf *conf)
 {
-	g_autofree char *host = g_ascii_strdown(settings->host, -1);
+	g_autofree char *host = g_ascii_strdown(settings->addresses[0].host, -1);
 
 	while (!g_str_equal(services[settings->service], vmq_conf_get_string(conf, "service")))
 		settings->service++;
@@ -187,18 +233,18 @@ read_limits(RemoteSettings *settings, const VmqConf *conf)
 }
 
 static bool
-read_alpn(RemoteSettings *settings, const VmqConf *conf, GError **error)
+read_alpn(RemoteAddress *address, Service service, const VmqConf *conf, GError **error)
 {
 	const char *alpn = vmq_conf_get_string(conf, "alpn");
 
-	if (alpn == NULL && settings->service == SERVICE_AWS &&
-	    g_str_equal(settings->port, AWS_ALPN_PORT) && vmq_conf_get_string(conf, "cert") != NULL)
+	if (alpn == NULL && service == SERVICE_AWS && g_str_equal(address->port, AWS_ALPN_PORT) &&
+	    vmq_conf_get_string(conf, "cert") != NULL)
 		alpn = AWS_ALPN;
-	if (alpn == NULL || (settings->tls != NULL && vmq_tls_set_alpn(settings->tls, alpn)))
+	if (alpn == NULL || (address->tls != NULL && vmq_tls_set_alpn(address->tls, alpn)))
 		return true;
 	vmq_conf_set_error(conf, error, "alpn", "%s",
-	                   settings->tls == NULL ? "it needs an address with mqtts://"
-	                                         : "it must name a protocol, such as mqtt");
+	                   address->tls == NULL ? "it needs an address with mqtts://"
+	                                        : "it must name a protocol, such as mqtt");
 	return false;
 }
 
@@ -213,17 +259,22 @@ read_topic(char **topic, const VmqConf *conf, const char *key, GError **error)
 }
 
 static bool
-read_tls(RemoteSettings *settings, const VmqConf *conf, bool has_tls, GError **error)
+read_tls(RemoteAddress *address, const VmqConf *conf, GError **error)
 {
-	VmqTlsServer server = {.host = settings->host,
+	VmqTlsServer server = {.host = address->host,
 	                       .ca_file = vmq_conf_get_string(conf, "ca_file"),
 	                       .cert = vmq_conf_get_string(conf, "cert"),
 	                       .key = vmq_conf_get_string(conf, "key")};
 	g_autoptr(GError) cause = NULL;
 
-	if (!has_tls && server.ca_file == NULL && server.cert == NULL && server.key == NULL)
+	if (!has_tls(address) && vmq_conf_has(conf, "min_version")) {
+		vmq_conf_set_error(conf, error, "min_version", "it needs an address with mqtts://");
+		return false;
+	}
+	if (!has_tls(address) && server.ca_file == NULL && server.cert == NULL &&
+	    server.key == NULL)
 		return true;
-	if (!has_tls) {
+	if (!has_tls(address)) {
 		vmq_conf_set_error(conf, error, "address", "ca_file, cert and key need mqtts://");
 		return false;
 	}
@@ -231,12 +282,14 @@ read_tls(RemoteSettings *settings, const VmqConf *conf, bool has_tls, GError **e
 		vmq_conf_set_error(conf, error, NULL, "cert and key need each other");
 		return false;
 	}
-	settings->tls = vmq_tls_new_for_server(&server, &cause);
-	if (settings->tls == NULL)
+	address->tls = vmq_tls_new_for_server(&server, &cause);
+	if (address->tls == NULL)
 		vmq_conf_set_error(conf, error, NULL, "%s", cause->message);
 	else if (!vmq_conf_get_bool(conf, "check_hostname"))
-		vmq_tls_accept_any_host(settings->tls);
-	return settings->tls != NULL;
+		vmq_tls_accept_any_host(address->tls);
+	if (address->tls != NULL && g_str_equal(vmq_conf_get_string(conf, "min_version"), "1.3"))
+		vmq_tls_require_1_3(address->tls);
+	return address->tls != NULL;
 }
 
 /* Two brokers with the same client identifier would end each other's connections for ever. */
@@ -275,7 +328,7 @@ add_options(GChecksum *sum, const VmqConf *conf, const VmqOption *options)
 			add_text(sum, vmq_conf_get_string(conf, option->key));
 		else if (option->type == VMQ_OPTION_BOOL)
 			number = vmq_conf_get_bool(conf, option->key);
-		else if (option->type != VMQ_OPTION_SECTIONS)
+		else if (option->type != VMQ_OPTION_SECTIONS && option->type != VMQ_OPTION_LIST)
 			number = vmq_conf_get_int(conf, option->key);
 		g_checksum_update(sum, (const guchar *) &number, sizeof(number));
 	}
@@ -286,8 +339,8 @@ make_route_checksum(const RemoteSettings *settings, const VmqConf *conf)
 {
 	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
 
-	add_text(sum, settings->host);
-	add_text(sum, settings->port);
+	add_text(sum, settings->addresses[0].host);
+	add_text(sum, settings->addresses[0].port);
 	for (unsigned i = 0; i < settings->topics->len; i++)
 		add_options(sum, vmq_conf_at(vmq_conf_get(conf, "topics"), i), topic_options);
 	return g_strdup(g_checksum_get_string(sum));
@@ -300,6 +353,8 @@ make_checksum(const RemoteSettings *settings, const VmqConf *conf)
 	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
 
 	add_options(sum, conf, remote_options);
+	for (unsigned i = 1; i < settings->n_addresses; i++)
+		add_text(sum, settings->addresses[i].url);
 	add_text(sum, settings->route_checksum);
 	add_text(sum, settings->password);
 	add_text(sum, settings->has_max_rate ? "max_rate" : NULL);
@@ -320,19 +375,22 @@ remote_settings_read(const VmqConf *conf, GError **error)
 {
 	g_autoptr(RemoteSettings) settings = g_new0(RemoteSettings, 1);
 	const char *name = vmq_conf_get_string(conf, "name");
-	bool        has_tls;
 
-	if (!read_address(settings, conf, &has_tls, error))
+	if (!read_addresses(settings, conf, error))
 		return NULL;
 	read_limits(settings, conf);
-	if (!read_password(settings, conf, error) || !read_tls(settings, conf, has_tls, error) ||
-	    !read_alpn(settings, conf, error) ||
+	for (unsigned i = 0; i < settings->n_addresses; i++)
+		if (!read_tls(&settings->addresses[i], conf, error) ||
+		    !read_alpn(&settings->addresses[i], settings->service, conf, error))
+			return NULL;
+	if (!read_password(settings, conf, error) ||
 	    !read_topic(&settings->state_topic, conf, "state_topic", error) ||
 	    !read_topic(&settings->local_state_topic, conf, "local_state_topic", error) ||
 	    (settings->topics = topics_read(conf, error)) == NULL)
 		return NULL;
 	settings->name = name != NULL ? g_strdup(name)
-	                              : g_strdup_printf("%s:%s", settings->host, settings->port);
+	                              : g_strdup_printf("%s:%s", settings->addresses[0].host,
+	                                                settings->addresses[0].port);
 	if (!vmq_topic_is_valid(vmq_bytes(settings->name))) {
 		vmq_conf_set_error(conf, error, "name", "\"%s\" cannot be a part of a topic",
 		                   settings->name);

@@ -23,11 +23,18 @@ typedef struct {
 	uint32_t packet_size, payload_size, rate;
 } RemoteLimits;
 
+/* One node of the other broker. */
 typedef struct {
-	char      *name, *client_id;
-	char      *address; /* as configured, for the log */
-	char      *host, *port;
-	VmqTls    *tls;      /* NULL: without */
+	char   *url; /* as configured, but without a user name and password, for the log */
+	char   *host, *port;
+	VmqTls *tls; /* NULL: no address of this bridge has TLS */
+} RemoteAddress;
+
+typedef struct {
+	RemoteAddress *addresses; /* the option `address`, followed by `other_addresses` */
+	unsigned       n_addresses;
+
+	char        *name, *client_id;
 	char      *username; /* NULL: none */
 	char      *password; /* NULL: none */
 	GPtrArray *topics;   /* topics.h */
@@ -35,7 +42,7 @@ typedef struct {
 	char        *local_state_topic; /* the same at this broker */
 	char        *password_doubt; /* a warning about the password file; NULL: none */
 	char        *checksum;       /* of all options, and of the files that they name */
-	char        *route_checksum; /* of the host, the port and the topics */
+	char        *route_checksum; /* of the first host and port, and the topics */
 	Service      service;        /* SERVICE_AUTO: the address does not tell */
 	RemoteLimits limits;
 	bool         has_max_rate; /* it is set, perhaps to 0 */

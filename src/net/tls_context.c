@@ -319,6 +319,12 @@ vmq_tls_accept_any_host(VmqTls *context)
 	X509_VERIFY_PARAM_set1_ip(param, NULL, 0);
 }
 
+void
+vmq_tls_require_1_3(VmqTls *context)
+{
+	SSL_CTX_set_min_proto_version(context->ssl->pdata[0], TLS1_3_VERSION);
+}
+
 VmqTls *
 vmq_tls_new_with_certificate(const char *cert, const char *key, GError **error)
 {
