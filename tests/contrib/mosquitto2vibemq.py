@@ -214,7 +214,7 @@ def bridges_are_translated_with_their_topics(folder):
           "bridge_protocol_version mqttv50\ncleansession true\nkeepalive_interval 30\nremote_clientid site1\n"
           "connection b\naddress b.example.org:8883 c.example.org:8883\ntopic #\nbridge_capath /etc/ssl/certs\n"
           "notifications_local_only true\nbridge_alpn mqtt\nbridge_outgoing_retain false\ntry_private false\n"
-          "bridge_max_packet_size 131072\nnotification_topic health/b\n"
+          "bridge_max_packet_size 131072\nnotification_topic health/b\nbridge_tls_version tlsv1.3\n"
           "connection c\nbridge_psk 0123\naddress c.example.org\ntopic #\n")
     result = Translation("m.conf", folder)
     result.check(folder)
@@ -240,11 +240,13 @@ def bridges_are_translated_with_their_topics(folder):
         retain: false
         try_private: false
         max_packet_size: 128KiB
+        min_version: 1.3
         local_state_topic: health/b
         topics:
           - {out: "#", qos: 0}
 """)
     assert result.changed() == ["address", "bridge_psk"], result.messages
+    assert any("into other_addresses" in message for message in result.messages), result.messages
 
 
 # ---- TLS, WebSocket and the PROXY protocol

@@ -82,7 +82,7 @@ def the_listener_that_vibemqd_opens_if_all_are_left_out_refuses_everybody(folder
 @within(60)
 def a_bridge_that_would_be_less_secure_is_left_out(folder):
     for lines in ("bridge_psk 00\nbridge_identity a", "bridge_capath /etc/mosquitto/ca", "bridge_bind_address ::1",
-                  "bridge_cafile a\nbridge_require_ocsp true", "bridge_cafile a\nbridge_tls_version tlsv1.3",
+                  "bridge_cafile a\nbridge_require_ocsp true", "bridge_cafile a\nbridge_tls_version tlsv1.4",
                   "bridge_cafile a\nbridge_ciphers AES256-SHA", "bridge_cafile", "bridge_tls_use_os_certs yes",
                   "bridge_cafile a\nbridge_certfile b", "address mqtts://a", "remote_password a", "connection a"):
         result = translated(folder, OPEN + BRIDGE + lines)

@@ -92,8 +92,8 @@ LINES = [
         start_type lazy"""),
     ("bridge 5.0", 0, "bridge_session_expiry_interval 0xFFFFFFFF"),
     ("bridge 5.0", 1, "bridge_session_expiry_interval 3600"),
-    ("bridge with tls", 0, "bridge_insecure"),
-    ("bridge with tls", 1, "bridge_require_ocsp; bridge_tls_version tlsv1.3"),
+    ("bridge with tls", 0, "bridge_insecure; bridge_tls_version tlsv1.3"),
+    ("bridge with tls", 1, "bridge_require_ocsp"),
 ]
 CASES = [(place, status, line if " " in line else line + " true")
          for place, status, lines in LINES for line in re.split(r";\s+", lines.strip())]

@@ -53,7 +53,7 @@ HARMLESS = {
     "local_password": NO_RIGHTS,
     "local_username": NO_RIGHTS,
     "restart_timeout": "a bridge connects again after one second to half a minute",
-    "round_robin": "a bridge has one address",
+    "round_robin": "a bridge stays with an address while it works",
     "threshold": NOT_LAZY,
 }
 
@@ -145,7 +145,8 @@ class Bridge:
         has_port = colon and not first.endswith("]")
         self.address = values.address(*((host, values.to_number(port, 1, 65535)) if has_port else (first, 1883)))
         if others:
-            self.report.change(line, "only the first address is used; a host name may have several")
+            self.report.change(line, "only the first address is used; if all are nodes of one broker, put the rest "
+                                     "into other_addresses, see vibemq-bridge(7)")
 
     on_addresses = on_address
 
@@ -183,7 +184,9 @@ class Bridge:
 
     def on_bridge_tls_version(self, line: Line) -> None:
         if values.choice(line, "tlsv1", "tlsv1.1", "tlsv1.2", "tlsv1.3") == "tlsv1.3":
-            raise Untranslatable("a bridge also accepts TLS 1.2")
+            self.plain["min_version"] = "1.3"
+        else:
+            self.plain.pop("min_version", None)
 
     # -- the result
 
@@ -205,6 +208,7 @@ class Bridge:
                                                               "bridge does, with the authorities of the system")
         if not self.has_tls:
             self.plain.pop("alpn", None)
+            self.plain.pop("min_version", None)
             self.report.unused(self.lines, OF_TLS, "the bridge has no TLS")
         elif len(str(self.plain.get("alpn", "")).encode()) > 255:
             self.leave_out(self.lines["bridge_alpn"], "it has more than 255 bytes")
