@@ -272,6 +272,8 @@
 #    remotes:
 #      - name: factory
 #        address: mqtts://broker.example.org:8883
+        # Further nodes of the same broker, which are tried in turn after a failure.
+        #other_addresses: ["mqtts://broker2.example.org:8883"]
         # The client identifier there, by default site1.factory, and the user name.
 #        client_id: site1
 #        username: site1
@@ -287,7 +289,8 @@
         #state_topic: factory/site1/state
         # A topic here that tells the same.
         #local_state_topic: bridges/factory/state
-        # With TLS: the protocol that is named in the handshake.
+        # With TLS: its lowest version, and the protocol that is named in the handshake.
+        #min_version: 1.2
         #alpn: mqtt
         # The limits of the other broker, if it does not announce them: those of aws or azure, or your own.
         #service: auto
