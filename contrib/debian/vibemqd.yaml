@@ -47,8 +47,6 @@
     # Whether clients without a client identifier are assigned one, and how it begins.
 #    allow_empty_client_id: true
 #    assigned_id_prefix: auto-
-    # Whether a client's user name replaces its client identifier. Clients without one are refused.
-#    username_as_client_id: false
 
 # The number of threads that serve clients (restart): 1 to 64. auto: one per core, but in a container no
 # more than its CPU quota allows.
@@ -272,8 +270,6 @@
 #    remotes:
 #      - name: factory
 #        address: mqtts://broker.example.org:8883
-        # Further nodes of the same broker, which are tried in turn after a failure.
-        #other_addresses: ["mqtts://broker2.example.org:8883"]
         # The client identifier there, by default site1.factory, and the user name.
 #        client_id: site1
 #        username: site1
@@ -289,8 +285,7 @@
         #state_topic: factory/site1/state
         # A topic here that tells the same.
         #local_state_topic: bridges/factory/state
-        # With TLS: its lowest version, and the protocol that is named in the handshake.
-        #min_version: 1.2
+        # With TLS: the protocol that is named in the handshake.
         #alpn: mqtt
         # The limits of the other broker, if it does not announce them: those of aws or azure, or your own.
         #service: auto
