@@ -2,7 +2,7 @@
 /* damage.c - keeps unrepaired damage in the verdict until an operator confirms it */
 #include "control/damage.h"
 
-#include "base/clock.h"
+#include "journal/steady.h"
 
 #include <internal/timeline.h>
 #include <stdatomic.h>
@@ -21,13 +21,43 @@
 #define REPORTS_KEPT  256
 #define REPORTS_SHOWN 5
 
+/* A smaller change of the wall clock is ignored. */
+#define JUMP_MS 2000
+
 static struct {
 	GKeyFile   *reports;
 	char       *path;   /* NULL: there is no file. */
 	VmqSerial  *thread; /* It is started for the first write. */
 	atomic_bool is_unsaved;
 	atomic_uint n_writing;
+	int64_t     began_ms; /* monotonic */
+	int64_t     skew_ms;  /* the steady_skew_ms() that the reports have followed */
 } damage;
+
+/*
+ * When the wall clock is set, the reports of the last day move with it, and so keep their age.
+ * A report from the future stays, as the clock of its own run was probably the right one.
+ */
+static void
+follow_clock(void)
+{
+	int64_t jump_ms = steady_skew_ms() - damage.skew_ms;
+	int64_t before_ms = steady_now_ms() + damage.skew_ms;
+
+	if (damage.reports == NULL || ABS(jump_ms) < JUMP_MS)
+		return;
+
+	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
+
+	for (char **report = all; *report != NULL; report++) {
+		int64_t time_ms = g_key_file_get_int64(damage.reports, *report, "time_ms", NULL);
+
+		if (time_ms > before_ms - EXPIRY_MS && time_ms <= before_ms)
+			g_key_file_set_int64(damage.reports, *report, "time_ms", time_ms + jump_ms);
+		damage.is_unsaved = true;
+	}
+	damage.skew_ms += jump_ms;
+}
 
 /* ---- the file ---- */
 
@@ -53,6 +83,7 @@ write_file(void *data)
 void
 damage_save(void)
 {
+	follow_clock();
 	if (damage.path == NULL || !atomic_exchange(&damage.is_unsaved, false))
 		return;
 	if (damage.thread == NULL)
@@ -75,11 +106,11 @@ static bool
 is_active(const char *report)
 {
 	int64_t time_ms = g_key_file_get_int64(damage.reports, report, "time_ms", NULL);
-	int64_t now_ms = clock_wall_ms();
+	int64_t now_ms = steady_now_ms() + damage.skew_ms;
 
-	/* A clock that was set back must not prolong the report by as much. */
+	/* A report from the future counts from the start of this run. */
 	if (time_ms > now_ms)
-		g_key_file_set_int64(damage.reports, report, "time_ms", now_ms);
+		time_ms = now_ms - (vmq_now_ms() - damage.began_ms);
 	return time_ms > now_ms - EXPIRY_MS &&
 	       !g_key_file_get_boolean(damage.reports, report, "confirmed", NULL);
 }
@@ -115,7 +146,7 @@ vmq_damage_report(const char *key, const char *format, ...)
 	if (is_known || g_strv_length(all) >= REPORTS_KEPT)
 		g_key_file_remove_group(damage.reports, is_known ? report : all[0], NULL);
 	g_key_file_set_string(damage.reports, report, "reason", reason);
-	g_key_file_set_int64(damage.reports, report, "time_ms", clock_wall_ms());
+	g_key_file_set_int64(damage.reports, report, "time_ms", steady_now_ms() + damage.skew_ms);
 	damage.is_unsaved = true;
 	/* The rest of a burst is saved when the verdict is next computed. */
 	if (damage.n_writing == 0)
@@ -183,6 +214,7 @@ void
 damage_start(void)
 {
 	damage.reports = g_key_file_new();
+	damage.began_ms = vmq_now_ms();
 	vmq_commands_add(NULL, commands, NULL);
 }
 

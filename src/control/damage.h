@@ -17,7 +17,7 @@ void damage_open(const char *folder); /* Without this call the reports are only 
 void damage_close(void);              /* Blocks until the file is written. */
 void damage_stop(void);
 
-/* Writes the file if it is out of date, as after a full disk. */
+/* Writes the file if it is out of date, as after a full disk or when the clock was set. */
 void damage_save(void);
 
 typedef void (*DamageFunc)(void *data, const char *cause, const char *reason, const char *remedy);

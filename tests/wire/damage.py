@@ -8,6 +8,7 @@ import shutil
 import struct
 import time
 
+from lib.clock import set_clock, with_clock
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.history import await_events, events
@@ -16,6 +17,7 @@ from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 
 BLOCK = 4096
+DAY = 86400
 TOPICS = {"t/%d" % i for i in range(10)}
 
 
@@ -115,6 +117,31 @@ def the_verdict_names_damage_for_a_day(broker):
         broker.stop()
         path.write_text(re.sub(r"time_ms=\d+", "time_ms=%d" % ((time.time() - hours * 3600) * 1000), path.read_text()))
         assert cause(broker.start()) == expected
+
+
+@test
+def damage_keeps_its_age_when_the_clock_is_set(broker):
+    set_clock(with_clock(broker), -4 * DAY)
+    start_damaged(broker)
+    for offset in -2 * DAY, 0, -6 * DAY:
+        set_clock(broker, offset)
+        assert cause(broker) == "disk_damaged"
+        broker.stop()
+        assert cause(broker.start()) == "disk_damaged"
+    broker.stop()
+    set_clock(broker, -5 * DAY + 3600)
+    assert cause(broker.start()) is None
+
+
+@test
+def a_start_with_a_wrong_clock_neither_erases_nor_renews_damage(broker):
+    start_damaged(with_clock(broker))
+    for wrong, right, expected in (-9, 0, "disk_damaged"), (9, 0, "disk_damaged"), (-9, 2, None):
+        broker.stop()
+        set_clock(broker, wrong * DAY)
+        assert cause(broker.start()) == ("disk_damaged" if wrong < 0 else None)
+        set_clock(broker, right * DAY)
+        assert cause(broker) == expected
 
 
 @test
