@@ -278,7 +278,7 @@
     # The disk space for all long queues; by default half of the room on the disk.
 #    max_segment_bytes: 10GiB
     # When they are written: before each acknowledgement (always), or once a second, so that a crash loses the
-    # last second (1s).
+    # last second (1s). Use 1s only for a single broker: a cluster can lose whole sessions with it.
 #    sync: always
 
   # Messages go to other brokers, and theirs to clients here: vibemq-bridge(7).

@@ -677,6 +677,10 @@ start(GError **error)
 	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		history_begin_run();
+	if (g_getenv(BROKER_STAND_IN) == NULL && core.node_id != NULL && journal_syncs_late())
+		vmq_warn("persist", "`sync: 1s` is meant for a single broker: a crash of this node "
+		                    "can lose whole sessions and old queues that have just moved "
+		                    "here. Set `sync: always`");
 	broker.state = BROKER_RESTORING;
 	signals_watch(stop_early, NULL);
 	journal_prepare(restore);

@@ -634,6 +634,12 @@ write_nothing(void *store, const VmqBytes *units, size_t *n)
 /* For a journal that exists only for the follower. */
 static const VmqJournalOps nowhere = {.commit = write_nothing};
 
+bool
+journal_syncs_late(void)
+{
+	return journal.ops != NULL && !journal.answers_wait;
+}
+
 void
 journal_prepare(void (*go_on)(void))
 {

@@ -110,6 +110,9 @@ bool journal_outlives_broker(void);
  */
 Image *journal_take_image(void);
 
+/* Whether acknowledgements do not wait for the disk. Control, before journal_prepare(). */
+bool journal_syncs_late(void);
+
 /* If the wall clock was set, writes that down for the ages of messages after a restart. Control. */
 void journal_follow_clock(void);
 

@@ -6,6 +6,7 @@ import os
 
 from lib import packet as p
 from lib.cluster import Cluster, all_retained, await_interest, await_mesh, await_settled, retained
+from lib.daemon import Daemon
 from lib.stalls import routed
 from lib.tap import run, test
 from lib.wait import wait_until
@@ -106,6 +107,19 @@ def a_retained_message_for_a_node_that_was_away_arrives_once(cluster):
             got.append((packet.topic, packet.payload))
     assert got == [("r/%d" % (i % 3), b"%d" % i) for i in range(10)], got
     reader.expect_quiet()
+
+
+@test
+def only_a_node_of_a_cluster_warns_of_lazy_syncs(cluster):
+    node, warning = cluster[1], "warn .*`sync: 1s` is meant for a single broker.*whole sessions"
+    assert not node.logged(warning), node.log()
+    persist = node.settings["plugins"][-1]
+    persist["sync"] = "1s"
+    node.kill()
+    node.start()
+    wait_until(lambda: node.logged(warning), 20, node.log)
+    with Daemon({"plugins": [dict(persist, path=os.path.join(node.dir, "single"))]}) as single:
+        assert not single.logged(warning), single.log()
 
 
 run(given=nodes_on_disk)
