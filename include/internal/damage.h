@@ -18,6 +18,13 @@
  */
 VMQ_EXPORT void vmq_damage_report(const char *key, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
+/*
+ * Records that the cluster has given up a copy of a journal; the verdict stays. `is_harmless` says
+ * that it was only longer after a crash, and any loss is reported. "health" calls the folders aside-*
+ * deletable only if each is of a harmless journal, and no node has any other record or report.
+ */
+VMQ_EXPORT void vmq_damage_note_journal(uint64_t journal, bool is_harmless);
+
 /* Blocks until the reports so far are written. Otherwise that happens in the background. */
 VMQ_EXPORT void vmq_damage_flush(void);
 

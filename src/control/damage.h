@@ -6,6 +6,10 @@
  * that is named after the SHA-256 of its key, with "reason", "time_ms" (since 1970) and "confirmed".
  * Confirmed and expired reports stay there, so that their damage raises no second alarm.
  *
+ * vmq_damage_note_journal() adds groups that are confirmed from the beginning. "harmless" has a key
+ * for each harmless journal, and any other group means that data may have been lost. The command
+ * "aside-here" tells that to "health", with the folders aside-*, which another thread measures.
+ *
  * Threads: the control thread.
  */
 #pragma once

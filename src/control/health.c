@@ -435,6 +435,34 @@ warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 		            survey_get_text(line, "node"), survey_get_text(line, "error"));
 }
 
+/* `lines` are the answers to "aside-here". */
+static void
+warn_of_folders(VmqAnswer *answer, const GPtrArray *lines, bool is_deletable)
+{
+	/* Any other line is "keep", or the error of a node that is silent or of an earlier release. */
+	for (unsigned i = 0; i < lines->len; i++)
+		is_deletable &= json_object_has_member(lines->pdata[i], "folder");
+	for (unsigned i = 0; i < lines->len; i++) {
+		const char      *node = survey_get_text(lines->pdata[i], "node");
+		const char      *folder = survey_get_text(lines->pdata[i], "folder");
+		int64_t          n_bytes = survey_get_number(lines->pdata[i], "size_bytes");
+		g_autofree char *size = g_format_size((guint64) n_bytes);
+
+		if (*folder == '\0')
+			continue;
+		answer_warn(
+			answer, "%s keeps %s in %s: %s", *node != '\0' ? node : "the broker", size,
+			folder,
+			is_deletable
+				? "no loss was reported, so you can delete it"
+				: "it may have the only copy of a message; see vibemq-persist(7)");
+		vmq_answer_text(answer, "holder", *node != '\0' ? node : NULL);
+		vmq_answer_text(answer, "folder", folder);
+		vmq_answer_number(answer, "size_bytes", n_bytes);
+		vmq_answer_switch(answer, "deletable", is_deletable);
+	}
+}
+
 static void
 put_problems(VmqAnswer *answer, const VmqHealth *health)
 {
@@ -476,7 +504,7 @@ run_for_metrics(void *unused, const VmqRequest *request, VmqAnswer *answer, uint
 
 /* Every release tells its worst problem with its status. The further ones need 0.3.0. */
 typedef struct {
-	Survey *status, *further;
+	Survey *status, *further, *aside;
 } Others;
 
 static void
@@ -486,20 +514,33 @@ clear_others(void *data)
 
 	survey_free(others->status);
 	survey_free(others->further);
+	survey_free(others->aside);
 }
 
 static VmqAnswerState
 run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            uint64_t *position)
 {
-	if (request->node != NULL || core.node_id == NULL)
-		return run_here(NULL, request, answer, position);
-
 	Others *others = vmq_request_get_state(request, sizeof(Others), clear_others);
+	bool    is_local = request->node != NULL || core.node_id == NULL;
 
-	if (others->status == NULL) {
+	if (others->aside == NULL)
+		others->aside = survey_new(is_local ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL,
+		                           "aside-here", NULL);
+	if (others->status == NULL && !is_local) {
 		others->status = survey_new(0, "status", NULL);
 		others->further = survey_new(VMQ_ASK_INTERNAL, "health-here", NULL);
+	}
+
+	const GPtrArray *aside = survey_get_lines(others->aside);
+
+	answer->awaits_disk = is_local;
+	if (aside == NULL)
+		return VMQ_ANSWER_LATER;
+	if (is_local) {
+		run_here(NULL, request, answer, position);
+		warn_of_folders(answer, aside, false);
+		return VMQ_ANSWER_DONE;
 	}
 
 	const GPtrArray *status = survey_get_lines(others->status);
@@ -518,6 +559,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	put_problems(answer, &health);
 	for (unsigned i = 0; i < status->len; i++)
 		warn_if_unasked(answer, status->pdata[i]);
+	warn_of_folders(answer, aside, health.problems->len == 0);
 	return VMQ_ANSWER_DONE;
 }
 

@@ -6,7 +6,7 @@ import pathlib
 import shutil
 
 from lib.cluster import await_map, await_whole, gossip_address, start_together
-from lib.control import vibemqctl
+from lib.control import ask, vibemqctl
 from lib.daemon import Daemon
 from lib.dead_nodes import Nodes, await_known, await_no_remains, find_session, leave_session, publish, replica_of, take
 from lib.journal import run_program
@@ -167,9 +167,7 @@ def a_longer_journal_that_comes_late_is_set_aside_and_reported(nodes):
     lose_end(nodes, short=holder, late=writer)
 
 
-@test
-@within(180)
-def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
+def set_harmless_surplus_aside(nodes):
     writer, holder, third = fill_queue(nodes)
     client = writer.client("")
     holder.freeze()
@@ -180,9 +178,102 @@ def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
     nodes.crash(*nodes.nodes)
     start_with_one_late(nodes, writer)
     wait_until(lambda: files(writer, "aside-*/*.wal"), 30, writer.log)
+    return writer, holder, third
+
+
+@test
+@within(180)
+def a_surplus_that_was_never_acknowledged_raises_no_alarm(nodes):
+    writer, _, _ = set_harmless_surplus_aside(nodes)
     await_healthy(nodes)
     assert not writer.logged("messages.* lost"), writer.log()
     take(find_session(writer, "c"), *MESSAGES)
+
+
+def await_advice(asked, holder, health="healthy", **how):
+    """Waits until this verdict names just the folders that the holder has. Returns whether one is deletable."""
+    def look():
+        verdict, *rest = ask(asked, "health", **how)
+        lines = [line for line in rest if line.get("holder") == holder.name]
+        sizes = {str(path): sum(file.stat().st_size for file in path.iterdir()) for path in files(holder, "aside-*")}
+        return verdict["health"] == health and {line["folder"]: line["size_bytes"] for line in lines} == sizes and lines
+    return any(line["deletable"] for line in wait_until(look, 90, lambda: ask(asked, "health"))[0])
+
+
+def await_deletable(asked, holder):
+    await_output(asked, "health", holder.name + r" keeps .*B in /.*/aside-.*you can delete it", HEALTHY)
+
+
+def start_again(nodes, meanwhile=lambda: None):
+    stop_all(nodes, last=nodes[1])
+    meanwhile()
+    for node in nodes.nodes:
+        node.options["takeover_after"] = "1h"
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+
+
+def make_folder(node, name):
+    path = pathlib.Path(node.folder, name)
+    path.mkdir()
+    (path / "file").write_bytes(bytes(1000))
+    return path
+
+
+@test
+@within(400)
+def folders_are_deletable_only_while_all_are_harmless_and_all_nodes_answer(nodes):
+    writer, holder, third = set_harmless_surplus_aside(nodes)
+    await_deletable(third, writer)
+    start_again(nodes, lambda: make_folder(writer, "aside-segments"))
+    await_deletable(third, writer)
+    assert not await_advice(third, writer, node=writer.name)
+    for node, name in (writer, "aside-20260101T000000Z-00000000000000ab-1"), (holder, "aside-segments"):
+        unknown = make_folder(node, name)
+        assert not await_advice(third, node)
+        shutil.rmtree(unknown)
+        await_deletable(third, writer)
+    nodes.crash(holder)
+    assert not await_advice(third, writer, "degraded")
+
+
+@test
+@within(300)
+def no_folder_is_deletable_after_an_expired_report_of_another_node(nodes):
+    writer, _, third = set_harmless_surplus_aside(nodes)
+    await_deletable(writer, writer)
+    start_again(nodes, lambda: pathlib.Path(third.folder, "damage").write_text("[old]\nreason=lost\ntime_ms=1\n"))
+    assert not await_advice(writer, writer)
+
+
+@test
+@within(300)
+def no_folder_is_deletable_after_a_confirmed_loss_and_a_restart(nodes):
+    writer, holder, third = fill_queue(nodes)
+    lose_end(nodes, short=writer, late=holder)
+    assert not await_advice(third, holder, "degraded")
+    start_again(nodes)
+    vibemqctl(third, "confirm-damage")
+    assert not await_advice(third, holder)
+    start_again(nodes)
+    assert not await_advice(third, holder)
+
+
+@test
+@within(300)
+def no_folder_is_deletable_after_a_forced_removal(nodes):
+    """That loss is in the log and the timeline, but never in the verdict."""
+    writer, holder, third = set_harmless_surplus_aside(nodes)
+    await_deletable(writer, writer)
+    for node in nodes.nodes:
+        node.options["takeover"] = False
+    start_again(nodes)
+    await_map(writer, lambda map: not map.replicas(third.name))
+    nodes.crash(third)
+    await_map(writer, lambda map: map.members[third.name]["state"] == "dead")
+    vibemqctl(writer, "cluster", "remove", third.name, "--force")
+    await_whole([writer, holder])
+    assert not await_advice(writer, writer)
 
 
 def run_alone(node):
@@ -369,6 +460,7 @@ def with_lazy_syncs_even_the_last_commit_of_a_damaged_replica_is_reported(nodes)
     for node in nodes.nodes:
         node.settings["plugins"][-1]["sync"] = "1s"
     start_together(*nodes.nodes)
+    assert nodes[1].logged("`sync: 1s` is meant for a single broker"), nodes[1].log()
     give_way_to_shorter_journal(nodes, b"surplus")
 
 

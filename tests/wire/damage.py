@@ -145,6 +145,22 @@ def a_start_with_a_wrong_clock_neither_erases_nor_renews_damage(broker):
 
 
 @test
+@within(180)
+def a_folder_that_was_set_aside_is_named_and_the_verdict_stays(broker):
+    folder = broker.folder / "aside-segments"
+    folder.mkdir()
+    for i in range(300):
+        (folder / str(i)).write_bytes(bytes(10))
+    (line,), _ = wait_until(lambda: ask(broker, "health")[1:], 60)
+    assert (line["type"], line["folder"], line["size_bytes"]) == ("warning", str(folder), 3000), line
+    assert line["deletable"] is False and "only copy" in line["warning"], line
+    assert vibemqctl(broker, "health").split() == ["health", "healthy"]
+    assert len(list(folder.iterdir())) == 300
+    shutil.rmtree(folder)
+    wait_until(lambda: len(ask(broker, "health")) == 1, 90)
+
+
+@test
 def a_damaged_list_of_damage_still_warns(broker):
     start_damaged(broker)
     broker.stop()

@@ -153,6 +153,9 @@ typedef struct {
 	/* Reports a loss of data, for `vibemqctl health`. This callback may be NULL. */
 	void (*on_damage)(void *data, const char *text);
 
+	/* Reports a copy that is set aside or lost, as vmq_damage_note_journal(). It may be NULL. */
+	void (*note_journal)(uint64_t journal, bool is_harmless);
+
 	/* Reports a newer map, before it is saved and takes effect. This callback may be NULL. */
 	void (*on_learned)(void *data, const Map *map);
 

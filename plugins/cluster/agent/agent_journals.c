@@ -282,12 +282,16 @@ agent_tend_journals(Agent *agent)
 			tend_writer(agent, holding, entry);
 		} else if (tend_copy(agent, holding, entry) &&
 		           !replica_is_syncing(holding->replica)) {
+			uint64_t id = holding->journal;
+			bool     is_needed = holding->is_only ||
+			                 map_is_overruled(agent->map, id, agent->self.disk);
+
 			if (holding->has_surplus)
 				agent_report_surplus(agent, holding);
-			agent->ops->discard(agent->data, holding->journal,
-			                    holding->is_only || holding->has_surplus ||
-			                            map_is_overruled(agent->map, holding->journal,
-			                                             agent->self.disk));
+			/* With `sync: 1s`, a surplus may be acknowledged without any proof. */
+			if ((is_needed || holding->has_surplus) && agent->ops->note_journal != NULL)
+				agent->ops->note_journal(id, !is_needed && !agent->disk_lags);
+			agent->ops->discard(agent->data, id, is_needed || holding->has_surplus);
 			g_hash_table_remove(agent->by_journal, &holding->journal);
 			g_ptr_array_remove_index(agent->holdings, i);
 		}

@@ -108,6 +108,8 @@ log_journal(const Agent *agent, const Map *old, const Map *map, const MapJournal
 			"the disk of %s was damaged, and no other node has a listed copy "
 			"of the journal of %s",
 			agent->self.name, was->origin);
+	if (is_lost && agent->ops->note_journal != NULL)
+		agent->ops->note_journal(was->id, false);
 	if (is_lost)
 		note_failover(agent, AGENT_LOG_ERROR, was->origin,
 		              is != NULL

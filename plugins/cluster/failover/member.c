@@ -528,6 +528,7 @@ static const AgentOps agent_ops = {
 	.get_extent = on_get_extent,
 	.get_acknowledged = on_get_acknowledged,
 	.on_damage = on_damage,
+	.note_journal = vmq_damage_note_journal,
 	.on_changed = on_changed,
 	.log = on_log,
 	.on_failover = on_failover,
