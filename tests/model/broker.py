@@ -47,6 +47,7 @@ class Message:
         self.until = math.inf           # when it expires
         self.publisher, self.topic, self.payload, self.qos, self.retain = publisher, topic, payload, qos, retain
         self.is_outdated = False        # a will whose client has published again in a cluster
+        self.stamp = 0                  # orders retained messages
         self.resent = []                # its deliveries as a retained message
 
     def __repr__(self):
@@ -149,6 +150,7 @@ class Session:
         self.waiting = Waiting()
         self.scanned = set()            # filters whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
+        self.newest_stamp = 0           # of the retained messages that came
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
         self.was_v3 = False
@@ -208,7 +210,19 @@ class Session:
         # The broker may have sent it on an earlier connection, which broke before it arrived.
         assert not packet.dup or delivery.number < self.connection, "a first delivery with DUP"
         self.withdraw(delivery)
+        if packet.qos and delivery.message.retain and not delivery.group:
+            self.allow_repetition(delivery.message)
+        self.newest_stamp = max(self.newest_stamp, delivery.message.stamp)
         return delivery
+
+    def allow_repetition(self, came):
+        """Excuse.STORED_VALUE in excuses.py: the stored message may have overtaken this one, with QoS 0."""
+        stored = self.broker.stored.get(came.topic, came)
+        own = [one for filter, one in self.filters.items() if matches(filter, came.topic) and not one.no_local]
+        if came.stamp < stored.stamp <= self.newest_stamp and stored.qos == 1 and any(one.qos for one in own):
+            repetition = Delivery(stored, {self: self.broker.terms(stored, own)}, False, self.broker.count())
+            repetition.is_ordered = False
+            self.waiting.add(repetition)
 
     def find(self, packet):
         """The delivery that it is. If several look the same, the one with which the others can still be right."""
@@ -220,7 +234,8 @@ class Session:
         may_be_copy = any(d.filter is not None for d in alike)
         # A job is kept for last, because it may still go to another member, or come with other terms.
         found = min(alike, key=lambda d: (self.is_late(d), may_be_copy and self.is_early(d), len(d.terms) > 1,
-                                          d.group is not None, d.filter is not None, not d.must))
+                                          d.group is not None, self in d.later_terms, d.filter is not None,
+                                          not d.must))
         # Of two queues that drop, either may have sent it, so it does not tell how far one of them is.
         is_guess = any(d.group != found.group for d in alike) and not all(d.must for d in alike)
         assert not (is_guess and found.is_ordered and self.is_late(found)), "something newer came before"
@@ -310,6 +325,7 @@ class Broker:
         self.is_inflight_default = "max_inflight" not in limits
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
         self.sessions, self.retained, self.counted = {}, {}, 0
+        self.stored = {}                # like `retained`, but with the messages that have cleared a topic
         self.expired = set()            # topics whose retained message has expired; the broker still counts it
         self.maybe_gone = set()         # those that had expired at the last restart, which may have removed them
         self.ends = collections.Counter()       # of shared groups, by filter: how often the last member left
@@ -552,6 +568,7 @@ class Broker:
             message.until = time.monotonic() + message.expiry
             self.after(message.expiry, lambda: self.expire(message))
         if message.retain:
+            message.stamp, self.stored[message.topic] = self.count(), message
             self.expired.discard(message.topic)
             self.maybe_gone.discard(message.topic)
             if message.topic in self.retained:

@@ -273,13 +273,10 @@ class Play:
 
     # -- quiet
 
-    def count_optional(self):
-        return sum(not one.must for session in self.model.sessions.values() for one in session.waiting)
-
     def settle(self):
         deadline = time.monotonic() + self.patience
         while True:
-            n_optional = self.count_optional()
+            n_waiting = {session: len(session.waiting) for session in self.model.sessions.values()}
             if self.model.has_journal:
                 # CONNACK waits for it, and then a QoS 2 message that follows.
                 self.witnesses.observers[0].await_journal()
@@ -290,8 +287,8 @@ class Play:
             for client in self.clients.values():
                 client.await_answers()
             missing = [one for session in self.model.sessions.values() for one in session.missing()]
-            if 0 < self.count_optional() < n_optional:      # the backlog of a group comes in portions
-                continue
+            if any(session.is_ready() and 0 < len(session.waiting) < n for session, n in n_waiting.items()):
+                continue        # the backlog of a group comes in portions, also what need not come
             if not missing:
                 break
             assert time.monotonic() < deadline, "never sent: %s" % missing
