@@ -13,7 +13,8 @@ NO_LOG = "vibemqd logs to standard error, from where the service manager writes 
 LOG_TIMES = "vibemqd chooses the form of the times in its log"
 SYNC = ("by default the plugin persist writes each change to the disk before it is acknowledged, which can wear out an "
         "SD card; with its option `sync: 1s` (in a container, VIBEMQ__PLUGINS__PERSIST__SYNC=1s) it writes once a "
-        "second, but a crash or power cut can then lose the acknowledged messages of the last second")
+        "second, but a crash or power cut can then lose the acknowledged messages of the last second; use it only "
+        "for a single broker")
 OBSOLETE = "mosquitto ignores it, too"
 WEBSOCKET_REQUEST_BYTES = 8 * KIB
 LONGEST_EXPIRY_S = 4294967294
