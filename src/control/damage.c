@@ -2,16 +2,12 @@
 /* damage.c - keeps unrepaired damage in the verdict until an operator confirms it */
 #include "control/damage.h"
 
-#include "control/answer.h"
 #include "journal/steady.h"
 
-#include <internal/survey.h>
 #include <internal/timeline.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <sys/stat.h>
+#include <vibemq/control.h>
 #include <vibemq/loop.h>
-#include <vibemq/segment.h>
 
 #define CAUSE "disk_damaged"
 #define REMEDY                                                                                   \
@@ -28,24 +24,14 @@
 /* A smaller change of the wall clock is ignored. */
 #define JUMP_MS 2000
 
-/* The verdict is needed most when the disk hangs, so an answer waits only this long for a scan. */
-#define SCAN_WAIT_MS 1000
-
-/* The result of a scan is used for so many times as long as an answer has waited for it. */
-#define SCAN_REUSE_FACTOR 50
-
 static struct {
 	GKeyFile   *reports;
 	char       *path;   /* NULL: there is no file. */
-	VmqSerial  *thread; /* It is started for the first write or scan. */
+	VmqSerial  *thread; /* It is started for the first write. */
 	atomic_bool is_unsaved;
 	atomic_uint n_writing;
 	int64_t     began_ms; /* monotonic */
 	int64_t     skew_ms;  /* the steady_skew_ms() that the reports have followed */
-
-	JsonObject *folders;      /* the bytes of each folder aside-*, by its path */
-	int64_t     scan_ms;      /* when the last scan for them began */
-	int64_t     next_scan_ms; /* INT64_MAX while a scan runs */
 } damage;
 
 /*
@@ -214,7 +200,15 @@ run_confirm(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 	return VMQ_ANSWER_DONE;
 }
 
-/* ---- folders that were set aside ---- */
+static const VmqCommand commands[] = {
+	{.name = "confirm-damage",
+         .help = "takes the damage to stored data that was found so far out of the verdict",
+         .flags = VMQ_COMMAND_CHANGES,
+         .run = run_confirm},
+	{.name = NULL},
+};
+
+/* ---- copies that the cluster has given up ---- */
 
 void
 vmq_damage_note_journal(uint64_t journal, bool is_harmless)
@@ -229,92 +223,19 @@ vmq_damage_note_journal(uint64_t journal, bool is_harmless)
 	damage_save();
 }
 
-static void
-scan_folders(void *folders)
+bool
+damage_is_harmless(const char *journal)
 {
-	g_autofree char *parent = g_path_get_dirname(damage.path);
-	g_autoptr(GDir) top = g_dir_open(parent, 0, NULL);
-	struct stat status;
-
-	for (const char *name; top != NULL && (name = g_dir_read_name(top)) != NULL;) {
-		g_autofree char *path = g_build_filename(parent, name, NULL);
-		g_autoptr(GDir) dir =
-			g_str_has_prefix(name, "aside-") ? g_dir_open(path, 0, NULL) : NULL;
-
-		for (int64_t n_bytes = 0; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-			g_autofree char *file = g_build_filename(path, name, NULL);
-
-			n_bytes += lstat(file, &status) == 0 ? status.st_size : 0;
-			json_object_set_int_member(folders, path, n_bytes);
-		}
-	}
+	return g_key_file_has_key(damage.reports, "harmless", journal, NULL);
 }
 
-static void
-on_scanned(void *folders)
+bool
+damage_knows_loss(void)
 {
-	int64_t waited_ms = MIN(vmq_now_ms() - damage.scan_ms, SCAN_WAIT_MS);
-
-	g_clear_pointer(&damage.folders, json_object_unref);
-	damage.folders = folders;
-	damage.next_scan_ms = vmq_now_ms() + SCAN_REUSE_FACTOR * waited_ms;
-}
-
-/* Adds a line "aside" for each folder, and a line "keep" if any node's folders may be needed. */
-static void
-put_folders(VmqAnswer *answer)
-{
-	g_autoptr(GList) paths = json_object_get_members(damage.folders);
 	g_auto(GStrv) all = g_key_file_get_groups(damage.reports, NULL);
-	bool is_harmless = all[0] == NULL || (g_str_equal(all[0], "harmless") && all[1] == NULL);
 
-	for (const GList *at = paths; at != NULL; at = at->next) {
-		char journal[17];
-
-		vmq_answer_line(answer, "aside");
-		vmq_answer_text(answer, "folder", at->data);
-		vmq_answer_number(answer, "size_bytes",
-		                  survey_get_number(damage.folders, at->data));
-		/* Segments belong to the copies beside them. Without one, their origin is unknown. */
-		if (sscanf(strrchr(at->data, '/'), "/aside-%*[^-]-%16s", journal) == 1)
-			is_harmless &=
-				g_key_file_has_key(damage.reports, "harmless", journal, NULL);
-		else
-			is_harmless &=
-				g_str_has_suffix(at->data, VMQ_SHELF_ASIDE_FOLDER) && paths->next;
-	}
-	if (!is_harmless)
-		vmq_answer_line(answer, "keep");
+	return all[0] != NULL && (!g_str_equal(all[0], "harmless") || all[1] != NULL);
 }
-
-static VmqAnswerState
-run_aside(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
-          uint64_t *n_calls)
-{
-	if ((*n_calls)++ == 0 && damage.path != NULL && vmq_now_ms() >= damage.next_scan_ms) {
-		damage.scan_ms = vmq_now_ms();
-		damage.next_scan_ms = INT64_MAX;
-		damage.thread = damage.thread != NULL ? damage.thread : vmq_serial_new();
-		vmq_serial_add(damage.thread, scan_folders, on_scanned, json_object_new());
-	}
-	answer->awaits_disk = true;
-	if (damage.next_scan_ms == INT64_MAX && vmq_now_ms() < damage.scan_ms + SCAN_WAIT_MS)
-		return VMQ_ANSWER_LATER;
-	put_folders(answer);
-	return VMQ_ANSWER_DONE;
-}
-
-static const VmqCommand commands[] = {
-	{.name = "aside-here",
-         .help = "lists the folders that this node has set aside",
-         .flags = VMQ_COMMAND_INTERNAL,
-         .run = run_aside},
-	{.name = "confirm-damage",
-         .help = "takes the damage to stored data that was found so far out of the verdict",
-         .flags = VMQ_COMMAND_CHANGES,
-         .run = run_confirm},
-	{.name = NULL},
-};
 
 /* ---- start and end ---- */
 
@@ -322,7 +243,6 @@ void
 damage_start(void)
 {
 	damage.reports = g_key_file_new();
-	damage.folders = json_object_new();
 	damage.began_ms = vmq_now_ms();
 	vmq_commands_add(NULL, commands, NULL);
 }
@@ -357,5 +277,4 @@ void
 damage_stop(void)
 {
 	g_clear_pointer(&damage.reports, g_key_file_unref);
-	g_clear_pointer(&damage.folders, json_object_unref);
 }

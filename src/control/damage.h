@@ -7,8 +7,7 @@
  * Confirmed and expired reports stay there, so that their damage raises no second alarm.
  *
  * vmq_damage_note_journal() adds groups that are confirmed from the beginning. "harmless" has a key
- * for each harmless journal, and any other group means that data may have been lost. The command
- * "aside-here" tells that to "health", with the folders aside-*, which another thread measures.
+ * for each harmless journal, and any other group means that data may have been lost.
  *
  * Threads: the control thread.
  */
@@ -23,6 +22,9 @@ void damage_stop(void);
 
 /* Writes the file if it is out of date, as after a full disk or when the clock was set. */
 void damage_save(void);
+
+bool damage_is_harmless(const char *journal); /* its identity in 16 hexadecimal digits */
+bool damage_knows_loss(void);                 /* Confirmed and expired reports count, too. */
 
 typedef void (*DamageFunc)(void *data, const char *cause, const char *reason, const char *remedy);
 

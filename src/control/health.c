@@ -2,6 +2,7 @@
 /* health.c - the one verdict of a node: healthy, degraded or not serving */
 #include "control/health.h"
 
+#include "control/aside.h"
 #include "control/commands.h"
 #include "control/findings.h"
 #include "control/health_events.h"
@@ -435,34 +436,6 @@ warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 		            survey_get_text(line, "node"), survey_get_text(line, "error"));
 }
 
-/* `lines` are the answers to "aside-here". */
-static void
-warn_of_folders(VmqAnswer *answer, const GPtrArray *lines, bool is_deletable)
-{
-	/* Any other line is "keep", or the error of a node that is silent or of an earlier release. */
-	for (unsigned i = 0; i < lines->len; i++)
-		is_deletable &= json_object_has_member(lines->pdata[i], "folder");
-	for (unsigned i = 0; i < lines->len; i++) {
-		const char      *node = survey_get_text(lines->pdata[i], "node");
-		const char      *folder = survey_get_text(lines->pdata[i], "folder");
-		int64_t          n_bytes = survey_get_number(lines->pdata[i], "size_bytes");
-		g_autofree char *size = g_format_size((guint64) n_bytes);
-
-		if (*folder == '\0')
-			continue;
-		answer_warn(
-			answer, "%s keeps %s in %s: %s", *node != '\0' ? node : "the broker", size,
-			folder,
-			is_deletable
-				? "no loss was reported, so you can delete it"
-				: "it may have the only copy of a message; see vibemq-persist(7)");
-		vmq_answer_text(answer, "holder", *node != '\0' ? node : NULL);
-		vmq_answer_text(answer, "folder", folder);
-		vmq_answer_number(answer, "size_bytes", n_bytes);
-		vmq_answer_switch(answer, "deletable", is_deletable);
-	}
-}
-
 static void
 put_problems(VmqAnswer *answer, const VmqHealth *health)
 {
@@ -539,7 +512,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 		return VMQ_ANSWER_LATER;
 	if (is_local) {
 		run_here(NULL, request, answer, position);
-		warn_of_folders(answer, aside, false);
+		aside_warn(answer, aside, false);
 		return VMQ_ANSWER_DONE;
 	}
 
@@ -559,7 +532,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	put_problems(answer, &health);
 	for (unsigned i = 0; i < status->len; i++)
 		warn_if_unasked(answer, status->pdata[i]);
-	warn_of_folders(answer, aside, health.problems->len == 0);
+	aside_warn(answer, aside, health.problems->len == 0);
 	return VMQ_ANSWER_DONE;
 }
 

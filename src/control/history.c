@@ -3,6 +3,7 @@
 #include "control/history.h"
 
 #include "base/clock.h"
+#include "control/aside.h"
 #include "control/damage.h"
 #include "control/past_file.h"
 #include "core/core.h"
@@ -288,6 +289,7 @@ history_start(void)
 	history.offset_ms = clock_wall_ms() - clock_monotonic_ms();
 	on_tick(NULL);
 	damage_start();
+	aside_start();
 }
 
 void
@@ -302,6 +304,7 @@ vmq_history_open(const char *folder)
 	history.unended_ms = past->is_running ? past->saved_ms : 0;
 	past_free(past);
 	damage_open(folder);
+	aside_open(folder);
 }
 
 static const char *
@@ -341,6 +344,7 @@ vmq_history_close(void)
 	}
 	past_file_close();
 	damage_close();
+	aside_close();
 }
 
 void

@@ -20,6 +20,7 @@ libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/que
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c
 libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \
 	src/control/health_events.c src/control/health_events.h src/control/damage.c src/control/damage.h
+libcontrol_la_SOURCES += src/control/aside.c src/control/aside.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
 libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h src/control/denials.c src/control/denials.h
