@@ -20,8 +20,8 @@
 /* Kafka 4 by default refuses records that are further ahead (message.timestamp.after.max.ms). */
 #define USUAL_AHEAD_MS 3600000
 
-/* The margin of step n in narrow_window() is n / WINDOW_STEPS of the distance from now. */
-#define WINDOW_STEPS 128
+/* The first margin of narrow_window() is the distance from now, divided by this. */
+#define FIRST_DIVISOR 8
 
 /*
  * RD_KAFKA_RESP_ERR__INVALID_DIFFERENT_RECORD, which older headers lack. Newer versions of librdkafka
@@ -34,8 +34,8 @@
  * Each batch begins without bounds, so that a server that takes the time gets it.
  */
 typedef struct {
-	int64_t  after_ms, before_ms;
-	unsigned n_steps;
+	int64_t after_ms, before_ms;
+	int     past_divisor, future_divisor; /* for the next margins */
 } TimeWindow;
 
 typedef struct {
@@ -320,7 +320,7 @@ may_blame_time(rd_kafka_resp_err_t code, unsigned n_records)
  *
  * The server refuses a whole set for one time, and does not tell its limits. Times in the future are
  * excluded first. If the set is refused without any of them, its oldest time is to blame, and they get
- * another try. Each step also excludes a growing margin, which bounds the number of requests.
+ * another try. Each step also excludes a margin that doubles, which bounds the number of requests.
  */
 static bool
 narrow_window(Kafka *kafka, const Settings *settings, Item **items, unsigned n)
@@ -340,16 +340,16 @@ narrow_window(Kafka *kafka, const Settings *settings, Item **items, unsigned n)
 	}
 	if (latest_ms == 0)
 		return false;
-	window->n_steps = MIN(window->n_steps + 1, WINDOW_STEPS);
 	if (latest_ms > now_ms) {
-		window->before_ms =
-			latest_ms - (latest_ms - now_ms) * window->n_steps / WINDOW_STEPS;
+		window->before_ms = latest_ms - (latest_ms - now_ms) / window->future_divisor;
+		window->future_divisor = MAX(window->future_divisor / 2, 1);
 		if (latest_ms > now_ms + USUAL_AHEAD_MS)
 			window->before_ms = MAX(window->before_ms, now_ms + USUAL_AHEAD_MS);
 	} else {
-		window->after_ms =
-			oldest_ms + (now_ms - oldest_ms) * window->n_steps / WINDOW_STEPS;
+		window->after_ms = oldest_ms + (now_ms - oldest_ms) / window->past_divisor;
+		window->past_divisor = MAX(window->past_divisor / 2, 2); /* good clocks are past */
 		window->before_ms = INT64_MAX;
+		window->future_divisor = FIRST_DIVISOR;
 	}
 	return true;
 }
@@ -382,7 +382,7 @@ send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 	SendResult result;
 
 	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
-	kafka->window = (TimeWindow){.after_ms = INT64_MIN, .before_ms = INT64_MAX};
+	kafka->window = (TimeWindow){INT64_MIN, INT64_MAX, FIRST_DIVISOR, FIRST_DIVISOR};
 	do {
 		n_given = send_set(kafka, attempt, items, n_given);
 		result = read_reports(kafka, attempt, items, MAX(n_given, 1));

@@ -56,6 +56,7 @@ class Log(Server):
         super().__init__()
         self.ahead, self.behind = ahead, behind
         self.records, self.n_refusals = [], 0
+        self.in_a_row = self.longest_run = 0    # of refusals
         self.is_open = threading.Event()
 
     def serve(self, sock):
@@ -85,6 +86,8 @@ class Log(Server):
         records = list(read_records(body[29:]))
         bad = [i for i, one in enumerate(records) if not -self.behind <= one.time_ms - now_ms() <= self.ahead]
         self.n_refusals += bool(bad)
+        self.in_a_row = self.in_a_row + 1 if bad else 0
+        self.longest_run = max(self.longest_run, self.in_a_row)
         self.records += [] if bad else records
         answer = struct.pack(">iih3q", 1, partition, INVALID_TIMESTAMP if bad else 0, len(self.records), -1, 0)
         if version >= 8:
@@ -153,12 +156,12 @@ def a_server_may_have_other_limits_in_both_directions():
 @test
 @within(150)
 def many_different_times_need_few_requests():
-    log, offsets = Log(), [55 * MINUTE, *range(65 * MINUTE, 23 * HOUR, MINUTE)]
+    log, offsets = Log(), [55 * MINUTE, *range(65 * MINUTE, 23 * HOUR, 10 * MINUTE)] * 10
     with exporting(log) as broker:
         send(broker, offsets)
         check(log, broker, offsets)
         figure("%d refusals" % log.n_refusals)
-        assert log.n_refusals < len(offsets) / 5, log.n_refusals
+        assert log.longest_run <= 2 * 4, log.longest_run    # on a busy machine, librdkafka may split a set
 
 
 @test
