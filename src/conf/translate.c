@@ -292,6 +292,9 @@ add_acl(GString *out, VmqConf *toml)
 	VmqConf *item;
 	size_t   start;
 
+	if (find(toml, "acl.default") != NULL)
+		g_string_append(out, "# In VibeMQ, users with a role also have the rights of "
+		                     "acl.default. Here they do not.\n");
 	g_string_append(out, "# Save this, without the \"#\", as " FOLDER "acl.yaml:\n#roles:\n");
 	for (unsigned i = 0; (item = get_item(find(toml, "acl.roles"), i)) != NULL; i++) {
 		add_pair(out, "#  - ", "name", take(item, "name", ""));
@@ -411,10 +414,12 @@ add_plugins(GString *out, VmqConf *toml, bool has_acl)
 	if (is_on(toml, "metrics.enabled", "false")) {
 		g_string_append(out, "  - name: http\n");
 		add_pair(out, "    ", "address", address);
-		if (!g_str_has_prefix(address, "127."))
+		if (!g_str_has_prefix(address, "127.") && !g_str_has_prefix(address, "[::1]"))
 			g_string_append(out,
 			                "    # At this address, /metrics needs a token, and health "
 			                "checks do not: vibemq-http(7).\n"
+			                "    # Write the output of \"openssl rand -base64 32\" "
+			                "into this file.\n"
 			                "    token_file: " FOLDER "http.token\n");
 	}
 	start = out->len;

@@ -269,6 +269,7 @@ def toml_keeps_its_defaults_for_persistence_metrics_and_the_cluster(folder):
         '- name: persist - name: http address: "0.0.0.0:9090" token_file: /etc/vibemq/http.token '
         "- name: cluster enabled: false node_id: a")
     assert translate(folder, "[persistence]\nenabled = false\n[metrics]\n")[0] == ""
+    assert "token_file" not in translate(folder, "[metrics]\nenabled = true\nbind = '[::1]:9090'\n")[0]
 
 
 @test
@@ -277,6 +278,7 @@ def defaults_of_toml_that_admit_more_or_keep_less_are_only_named(folder):
     assert "allow_anonymous: false" in plugins and "clean_session" not in plugins, plugins
     assert {"auth.allow_anonymous", "clean_start", "limits.max_queued_messages"} <= named, named
     assert not named & {"client_id", "dead_node_grace_period"}, named
+    assert "rights of acl.default" in check(folder, "[acl]\nenabled = true\ndefault.publish = ['#']\n", EX_CONFIG)
 
 
 @test
