@@ -398,7 +398,8 @@ check_session(Remote *remote, bool is_present)
 	    remote->accepted_at != (int) remote->current)
 		vmq_warn("bridge",
 		         "%s: %s lacks the session from %s, so messages that waited there do not "
-		         "arrive; all addresses must be nodes of one broker",
+		         "arrive; the broker has lost it, or the addresses are not nodes of one "
+		         "broker",
 		         settings->name, get_address(remote)->url,
 		         settings->addresses[remote->accepted_at].url);
 	remote->accepted_at = (int) remote->current;
