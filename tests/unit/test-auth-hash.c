@@ -142,9 +142,61 @@ START_TEST(the_cost_follows_from_the_parameters)
 }
 END_TEST
 
+/* Made with Python's hashlib. */
+static const char *const salted[] = {
+	"$emqx$sha$prefix$73616c74$619a8b7fb0e2b3f5d24ab3bc0b53ce167a50f893",
+	"$emqx$md5$suffix$73616c74$0f8ace3b2b97fc3820def0a5a79cf93a",
+	"$emqx$sha256$10$73616c74$d943bc67c5ba8c930ed167892a5b768d99d76d94",
+};
+
+START_TEST(an_imported_hash_needs_its_password_and_its_length)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(salted); i++) {
+		g_autofree char *cut = g_strdup(salted[i]);
+
+		ck_assert_msg(hash_verify(salted[i], "correct horse"), "%s", salted[i]);
+		ck_assert_msg(!hash_verify(salted[i], "correct hors"), "%s", salted[i]);
+		strrchr(cut, '$')[3] = '\0'; /* one byte is left */
+		ck_assert_msg(!hash_is_known(cut) && !hash_verify(cut, "correct horse"), "%s", cut);
+	}
+}
+END_TEST
+
+START_TEST(the_end_of_a_digest_is_compared_too)
+{
+	const struct {
+		const char *hash, *password;
+		size_t      from_end; /* of the character that is changed */
+	} cases[] = {
+		{hashes[0], "correct horse", 4},
+		{hashes[6], "correct horse", 1},
+		{salted[0], "correct horse", 1},
+		{salted[2], "correct horse", 1},
+		{"$argon2id$v=19$m=256,t=2,p=2$c29tZXNhbHQ"
+	         "$bQk8UB/VmZZF4Oo79iDXuL5/0ttZwg2f/5U52iv1cDc",
+	         "password", 2},
+		{"$scram-sha-256$i=4096$W22ZaJ0SNY7soEsUEjb6gQ=="
+	         "$WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY="
+	         "$wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=",
+	         "pencil", 48},
+	};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+		g_autofree char *hash = g_strdup(cases[i].hash);
+		char            *at = hash + strlen(hash) - cases[i].from_end;
+
+		ck_assert_msg(hash_verify(hash, cases[i].password), "%s", hash);
+		*at = *at == 'a' ? 'b' : 'a';
+		ck_assert_msg(hash_is_known(hash) && !hash_verify(hash, cases[i].password), "%s",
+		              hash);
+	}
+}
+END_TEST
+
 UNIT_MAIN("auth-hash", the_cost_follows_from_the_parameters,
           the_right_password_is_accepted_for_every_kind_of_hash,
           a_password_can_be_checked_against_a_scram_verifier,
           a_wrong_password_is_refused_for_every_kind_of_hash,
           a_password_may_contain_non_ascii_characters, a_damaged_hash_accepts_no_password,
-          text_that_is_not_a_hash_is_refused, the_iteration_count_is_limited)
+          text_that_is_not_a_hash_is_refused, the_iteration_count_is_limited,
+          an_imported_hash_needs_its_password_and_its_length, the_end_of_a_digest_is_compared_too)

@@ -479,6 +479,11 @@ START_TEST(a_token_for_somebody_else_or_with_invalid_rights_is_refused)
 		{"{\"sub\":\"a\",\"aud\":\"mqtt\"}", "issuer"},
 		{"{\"sub\":\"a\",\"iss\":\"https://issuer\",\"aud\":[\"web\",7]}", "audience"},
 		{"{\"sub\":\"a\",\"iss\":\"https://issuer\"}", "audience"},
+		{"{\"sub\":\"a\",\"iss\":\"https://issuer.test\",\"aud\":\"mqtt\"}", "issuer"},
+		{"{\"sub\":\"a\",\"iss\":\"https://\",\"aud\":\"mqtt\"}", "issuer"},
+		{"{\"sub\":\"a\",\"iss\":\"https://issuer\",\"aud\":\"mqtt2\"}", "audience"},
+		{"{\"sub\":\"a\",\"iss\":\"https://issuer\",\"aud\":[\"mqtt2\",\"\"]}", "audience"},
+		{"{\"sub\":\"a\",\"iss\":\"https://issuer\",\"aud\":[]}", "audience"},
 		{"{" FOR_US "\"sub\":\"\"}", "no user name"},
 		{"{" FOR_US "\"sub\":7}", "no user name"},
 		{"{" FOR_US "\"sub\":\"a\",\"acl\":[]}", "rights in the token are not valid"},
@@ -496,6 +501,86 @@ START_TEST(a_token_for_somebody_else_or_with_invalid_rights_is_refused)
 }
 END_TEST
 
+/* ---- signatures ---- */
+
+/* The right bytes follow a shortened signature in memory, so only its length can refuse it. */
+START_TEST(only_the_whole_signature_counts)
+{
+	EVP_PKEY *const   keys[] = {NULL, ec_key()};
+	const char *const algorithms[] = {"HS256", "ES256"};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(keys); i++) {
+		g_autoptr(Keys) loaded = load_key(keys[i]);
+		g_autoptr(GBytes) right = sign("text", keys[i], SECRET);
+		size_t      whole = g_bytes_get_size(right);
+		uint8_t     bytes[80] = {0};
+		const char *why;
+
+		memcpy(bytes, g_bytes_get_data(right, NULL), whole);
+		for (size_t size = 0; size <= sizeof(bytes); size++) {
+			bool is_accepted =
+				keys_verify(loaded, algorithms[i], NULL, vmq_bytes("text"),
+			                    (VmqBytes){bytes, size}, &why);
+
+			ck_assert_msg(is_accepted == (size == whole), "%s with %zu bytes",
+			              algorithms[i], size);
+		}
+	}
+}
+END_TEST
+
+START_TEST(a_token_that_is_cut_anywhere_is_refused)
+{
+	g_autoptr(Keys) keys = load_key(NULL);
+	g_autofree char *token = make_token("{\"alg\":\"HS256\"}", ALICE, NULL, SECRET);
+
+	ck_assert_str_eq(try_token(keys, token), "");
+	while (*token != '\0') {
+		token[strlen(token) - 1] = '\0';
+		ck_assert_msg(*try_token(keys, token) != '\0', "%s", token);
+	}
+}
+END_TEST
+
+START_TEST(spaces_do_not_make_a_short_secret_long_enough)
+{
+	g_autofree char *padded = g_strdup_printf("%-40s", "short");
+	g_autoptr(Keys) keys = load(padded, true, NULL);
+	g_autofree char *token = make_token("{\"alg\":\"HS256\"}", ALICE, NULL, "short");
+
+	assert_refused(keys, token, "signature of the token is wrong");
+}
+END_TEST
+
+START_TEST(a_key_that_is_meant_for_something_else_verifies_nothing)
+{
+	static const char *const purposes[] = {"\"use\":\"enc\"", "\"key_ops\":[\"encrypt\"]"};
+	g_autofree char         *jwk = jwk_of_ec(ec_key(), "one");
+	g_autoptr(Keys) usable = load(jwk, false, NULL);
+
+	ck_assert_ptr_nonnull(usable);
+	ck_assert_ptr_null(load(jwk, true, NULL)); /* a public key is no secret */
+	for (unsigned i = 0; i < G_N_ELEMENTS(purposes); i++) {
+		g_autofree char *other = g_strdup_printf("{%s,%s", purposes[i], jwk + 1);
+
+		ck_assert_msg(load(other, false, NULL) == NULL, "%s", other);
+	}
+}
+END_TEST
+
+/* With that exponent, the padded digest would be its own signature. */
+START_TEST(an_rsa_key_with_the_exponent_1_is_refused)
+{
+	g_autofree char *modulus = g_strnfill(344, '_');
+	g_autofree char *jwk =
+		g_strdup_printf("{\"kty\":\"RSA\",\"e\":\"AQ\",\"n\":\"%s\"}", modulus);
+	g_autoptr(GError) error = NULL;
+
+	ck_assert_ptr_null(load(jwk, false, &error));
+	ck_assert_ptr_nonnull(strstr(error->message, "its numbers are not a public key"));
+}
+END_TEST
+
 UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           the_algorithm_is_that_of_the_key, forged_headers_are_refused,
           a_token_with_one_changed_character_is_refused, forged_signatures_are_refused,
@@ -503,4 +588,8 @@ UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           a_token_has_a_largest_size, a_header_may_carry_certificates,
           the_kid_chooses_a_key_of_a_set, unusable_files_of_keys_are_errors,
           claims_tell_the_user_and_its_rights, a_token_without_rights_gives_none,
-          a_token_for_somebody_else_or_with_invalid_rights_is_refused)
+          a_token_for_somebody_else_or_with_invalid_rights_is_refused,
+          only_the_whole_signature_counts, a_token_that_is_cut_anywhere_is_refused,
+          spaces_do_not_make_a_short_secret_long_enough,
+          a_key_that_is_meant_for_something_else_verifies_nothing,
+          an_rsa_key_with_the_exponent_1_is_refused)

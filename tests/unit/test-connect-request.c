@@ -2,6 +2,7 @@
 #include "core/core.h"
 #include "core_fixture.h"
 #include "net/connect_request.h"
+#include "net/mount.h"
 #include "unit.h"
 
 static ListenerOptions options = {
@@ -187,8 +188,21 @@ START_TEST(a_listener_can_require_client_ids)
 }
 END_TEST
 
+START_TEST(a_topic_outside_the_mount_point_has_no_name_inside)
+{
+	static const char *const topics[] = {"ann/door", "bob/door", "anna/door", "ann/", "an"};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(topics); i++) {
+		VmqBytes topic = vmq_bytes(topics[i]);
+
+		ck_assert_msg(mount_strip("ann/", &topic) == (i == 0), "%s", topics[i]);
+	}
+}
+END_TEST
+
 UNIT_MAIN("connect_request", a_connect_request_is_a_copy_of_the_packet,
           an_empty_client_id_is_replaced_if_the_version_allows_it,
           client_ids_longer_than_mqtt_3_1_allows_are_accepted,
           the_default_session_expiry_depends_on_the_version, a_will_is_stored_with_the_mount_point,
-          a_will_that_the_broker_does_not_support_is_refused, a_listener_can_require_client_ids)
+          a_will_that_the_broker_does_not_support_is_refused, a_listener_can_require_client_ids,
+          a_topic_outside_the_mount_point_has_no_name_inside)

@@ -187,9 +187,30 @@ START_TEST(random_bytes_keep_their_key)
 }
 END_TEST
 
+START_TEST(each_key_depends_on_the_whole_line)
+{
+	Secret secret;
+
+	ck_assert(parse(FIRST "1\n" FIRST "2", &secret, NULL));
+	ck_assert_mem_ne(secret.keys[0].gossip, secret.keys[1].gossip, SECRET_KEY_BYTES);
+	ck_assert_mem_ne(secret.keys[0].link, secret.keys[1].link, SECRET_KEY_BYTES);
+}
+END_TEST
+
+START_TEST(a_comment_that_is_long_enough_for_a_key_is_none)
+{
+	Secret secret, alone;
+
+	ck_assert(parse("# " SECOND "\n" FIRST, &secret, NULL));
+	ck_assert(parse(FIRST, &alone, NULL));
+	ck_assert(secret_equal(&secret, &alone));
+}
+END_TEST
+
 UNIT_MAIN("secret", files_with_and_without_a_mark_keep_their_keys_and_accept_each_other,
           a_comment_behind_a_mark_is_no_key, utf16_is_text_unless_its_bytes_have_been_a_key,
           random_bytes_keep_their_key, each_line_but_comments_is_a_key,
-          keys_for_different_purposes_differ,
-          keys_are_derived_by_hkdf, a_wrong_file_is_refused_with_its_line_and_a_remedy,
-          only_a_regular_file_of_reasonable_size_is_read)
+          keys_for_different_purposes_differ, keys_are_derived_by_hkdf,
+          a_wrong_file_is_refused_with_its_line_and_a_remedy,
+          only_a_regular_file_of_reasonable_size_is_read, each_key_depends_on_the_whole_line,
+          a_comment_that_is_long_enough_for_a_key_is_none)

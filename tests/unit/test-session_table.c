@@ -7,6 +7,7 @@
 #include "unit.h"
 
 #include <internal/workers.h>
+#include <vibemq/move.h>
 
 static const SessionTerms long_lived = {.expiry_s = 100, .receive_maximum = UINT16_MAX};
 
@@ -219,6 +220,26 @@ START_TEST(a_client_stays_known_if_its_counter_overflows)
 }
 END_TEST
 
+START_TEST(a_clean_start_at_another_node_ends_only_the_session_of_its_user)
+{
+	VmqSessionOwner ann = {"c", NULL, "ann"}, eve = {"c", NULL, "eve"};
+	FakeOutlet      outlet = {0};
+	VmqStamp        newer = 0;
+	bool            present;
+
+	fixture_start(1);
+	Session *session = session_claim(&(SessionOwner){"c", NULL, "ann"}, false, &present);
+
+	fake_outlet_attach(&outlet, session, &long_lived);
+	fake_outlet_detach(&outlet, WILL_DROPPED);
+	ck_assert_int_eq(vmq_session_end(&eve), VMQ_LEAVE_OTHER_USER);
+	ck_assert_int_eq(vmq_session_end_before(&eve, UINT64_MAX, &newer), VMQ_LEAVE_OTHER_USER);
+	ck_assert_int_eq(vmq_session_end_before(&ann, UINT64_MAX, &newer), VMQ_LEAVE_DONE);
+	fixture_stop();
+	g_string_free(outlet.sent, TRUE);
+}
+END_TEST
+
 UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memory_is_short,
           a_client_gets_its_session_again, a_clean_start_ends_the_older_session,
           an_older_connection_is_closed_and_its_session_is_taken_over,
@@ -226,4 +247,5 @@ UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memo
           another_user_name_or_mount_point_does_not_get_the_session,
           the_client_id_determines_the_worker,
           a_client_is_known_until_a_turn_after_the_end_of_its_session,
-          a_client_stays_known_if_its_counter_overflows)
+          a_client_stays_known_if_its_counter_overflows,
+          a_clean_start_at_another_node_ends_only_the_session_of_its_user)
