@@ -23,6 +23,7 @@ http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = libjson.la libsurvey.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.py tests/plugins/http_rights.py
+dist_check_SCRIPTS += tests/plugins/http_access.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/docs/picture.py tests/lib/browser.py tests/lib/console.py tests/lib/viewer.py tests/lib/web.py

@@ -138,6 +138,17 @@ def a_change_of_the_user_or_a_logout_ends_the_login_and_its_running_answers(brok
 
 
 @test
+def the_key_that_signs_logins_is_random(broker):
+    """The proof depends only on the key and the name, and this broker has no journal that would keep the key."""
+    add_operator(broker, "anna")
+    first = attempt(broker, "anna")[1]["proof"]
+    assert attempt(broker, "anna")[1]["proof"] == first
+    broker.stop()
+    add_operator(broker.start(), "anna")
+    assert attempt(broker, "anna")[1]["proof"] != first
+
+
+@test
 def a_login_expires(broker):
     add_operator(broker, "anna")
     lasting = log_in(broker, "anna")

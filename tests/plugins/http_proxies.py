@@ -89,27 +89,6 @@ def behind_auth_basic_the_token_has_a_field_of_its_own():
 
 
 @test
-def other_proxies_are_recognized_by_their_fields():
-    with daemon() as broker:
-        for field in ("X-Forwarded-For: 192.0.2.1", "forwarded: for=192.0.2.1", "Via: 1.1 caddy", "X-Real-IP: ::1"):
-            assert status(broker, "GET /api/clients HTTP/1.1\r\nHost: localhost\r\n" + field) == 403, field
-        for head in ("1.0", "1.0\r\nHost: localhost", "1.1\r\nHost: localhost\r\nConnection: close"):
-            code, fields, _ = ask(("127.0.0.1", port(broker)), "GET /api/clients HTTP/" + head)
-            assert code == 200 and fields["X-Accel-Buffering"] == "no", head
-
-
-@test
-def a_target_may_be_a_whole_url_whose_host_counts():
-    with daemon() as broker:
-        for line, host, expected in (
-                ("GET http://localhost/api/clients?x", "localhost", 400), ("GET HTTP://[::1]:80/metrics", "a", 200),
-                ("GET http://localhost", "localhost", 200), ("\r\nGET /metrics", "localhost", 200),
-                ("GET http://example.org/metrics", "localhost", 403), ("GET http:///metrics", "localhost", 400),
-                ("GET http://localhost:1@example.org/metrics", "localhost", 400)):
-            assert status(broker, "%s HTTP/1.1\r\nHost: %s" % (line, host)) == expected, line
-
-
-@test
 def tokens_are_read_however_they_were_saved():
     for data in (TOKEN.encode("utf-8-sig"), ("# ours\r\n\r\n %s \r\n" % TOKEN).encode("utf-16")):
         with daemon(data) as broker:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""http_requests.py - the plugin http: metrics, health checks, commands over HTTP, and who may use them"""
+"""http_requests.py - the plugin http: metrics, health checks, and commands over HTTP"""
 import json
 import os
 import re
@@ -9,10 +9,9 @@ import shutil
 import socket
 import subprocess
 
-from lib import packet as p
 from lib.tap import config, run, skip, test
 from lib.wait import wait_until
-from lib.web import OTHER_TOKEN, TOKEN, Broker
+from lib.web import TOKEN, Broker
 
 
 def given(one):
@@ -143,14 +142,6 @@ def commands_are_answered_with_their_lines(broker):
 
 
 @test
-def without_a_token_file_nothing_can_be_changed(broker):
-    client = broker.client("a")
-    assert broker.ask("/api/kick?client=a", "POST")[0] == 403
-    assert "not allowed" in broker.lines("kick", client="a")[0]["error"]
-    client.published("a", b"", 1)
-
-
-@test
 def a_long_answer_waits_until_it_is_read(broker):
     wanted = set()
     for i in range(50):
@@ -168,64 +159,6 @@ def a_long_answer_waits_until_it_is_read(broker):
         assert {line.get("filter") for line in lines} == wanted | {None}
         connection.close()
     assert broker.peak_kib() - before < 30000, broker.peak_kib() - before
-
-
-# ---- who may ask ----
-
-@test
-@config(has_token=True)
-def with_a_token_file_a_token_is_needed(broker):
-    client = broker.client("a")
-    for token in (None, "", TOKEN[:-1], TOKEN + "x", OTHER_TOKEN):
-        for path in ("/metrics", "/api/clients", "/api/kick?client=a"):
-            assert broker.ask(path, "POST" if "kick" in path else "GET", token)[0] == 401, (path, token)
-    for path in ("/", "/health/live", "/health/ready"):
-        assert broker.ask(path, Host="broker.example.org")[0] == 200
-    assert broker.ask("/metrics", token=TOKEN)[0] == 200
-    assert "not allowed" in broker.lines("kick", token=TOKEN, client="a")[0]["error"]
-    assert broker.lines("kick", "POST", TOKEN, client="a")[0]["client"] == "a"
-    assert client.expect(p.DISCONNECT).reason == 0x98
-    assert broker.logged("can read .*tokens: chmod o-r it")
-
-
-@test
-@config(has_token=True)
-def a_reload_replaces_tokens_and_does_not_open_the_door_without_them(broker):
-    broker.write_tokens(OTHER_TOKEN, TOKEN)
-    broker.reload()
-    assert broker.ask("/metrics", token=OTHER_TOKEN)[0] == broker.ask("/metrics", token=TOKEN)[0] == 200
-    broker.write_tokens(OTHER_TOKEN)
-    broker.reload()
-    assert broker.ask("/metrics", token=TOKEN)[0] == 401
-    del broker.options["token_file"]
-    broker.reload()
-    assert broker.ask("/metrics")[0] == broker.ask("/metrics", token=OTHER_TOKEN)[0] == 401
-    assert broker.logged("no token is left")
-
-
-@test
-def pages_of_other_hosts_are_not_answered(broker):
-    for host in ("evil.example.org", "127.0.0.1.example.org", "192.0.2.1:9883", "[2001:db8::1]", ""):
-        assert broker.ask("/api/clients", Host=host)[0] == 403, host
-    for host in ("localhost", "LOCALHOST:80", "127.0.0.1:9883", "127.9.9.9", "[::1]", "[::1]:80"):
-        assert broker.ask("/api/clients", Host=host)[0] == 200, host
-
-
-@test
-def mistakes_in_the_configuration_are_named_with_their_place(broker):
-    broker.stop()
-    for changes, error in (
-            ({"address": "0.0.0.0:0"}, r"vibemqd.yaml:\d+:\d+: address: .*or a token_file"),
-            ({"token_file": "/none"}, r"vibemqd.yaml:\d+:\d+: token_file: .*/none"),
-            ({"token_file": broker.token_file}, r"vibemqd.yaml:\d+:\d+: token_file: .*tokens:3: .*32 characters"),
-            ({"address": "127.0.0.1:%d" % broker.addresses[0][1]}, "in use")):
-        broker.write_tokens("short")
-        broker.settings["plugins"] = [dict(broker.options, **changes)]
-        broker.settings["listeners"] = [{"address": "127.0.0.1:%d" % broker.addresses[0][1]}]
-        assert broker.spawn().wait_exit() != 0
-        assert broker.logged(error), broker.log()
-    broker.settings["plugins"] = [broker.options]
-    broker.start()
 
 
 # ---- HTTP ----
@@ -311,27 +244,6 @@ def whoever_leaves_in_the_middle_of_an_answer_leaves_nothing_behind(broker):
         connection.getresponse().read(10)
         connection.close()
     wait_until(lambda: broker.descriptors() <= before)
-
-
-@test
-@config(has_token=True)
-def the_console_needs_nothing_from_elsewhere(broker):
-    connection = broker.connect()
-    connection.request("GET", "/")
-    answer = connection.getresponse()
-    text = answer.read().decode()
-    connection.close()
-    assert "default-src 'none'" in answer.getheader("Content-Security-Policy")
-    seen, waiting = set(), set(re.findall(r'"console/([\w.]+)"', text))
-    while waiting:
-        seen.add(name := waiting.pop())
-        status, content = broker.ask("/console/" + name)
-        assert status == 200, name
-        waiting |= set(re.findall(r"from '\./([\w.]+)'", content)) - seen
-        text += content
-    assert seen | {"index.html"} == set(os.listdir(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "plugins/http/console")))
-    assert set(re.findall(r"https?://[\w.]+", text)) <= {"http://www.w3.org"}
-    assert [broker.ask("/console/" + name)[0] for name in ("", "index.html", "../http.c", "main.js/")] == [404] * 4
 
 
 run(given)
