@@ -11,6 +11,7 @@ dist_check_SCRIPTS += tests/plugins/hooks.py
 dist_check_SCRIPTS += tests/plugins/http_requests.py
 dist_check_SCRIPTS += tests/plugins/loading.py
 dist_check_SCRIPTS += tests/plugins/sparkplug.py
+dist_check_SCRIPTS += tests/plugins/untrusted_servers.py
 
 check_LTLIBRARIES += tests/plugins/bare.la
 check_LTLIBRARIES += tests/plugins/busy.la
