@@ -77,6 +77,7 @@ dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
 dist_check_SCRIPTS += tests/wire/password_change.py
+dist_check_SCRIPTS += tests/wire/certified.py tests/wire/strangers.py tests/cluster/plain_links.py
 EXTRA_DIST += include/internal/logins.h
 
 # The broker's functions are not linked into the tests, which use small fakes instead.
@@ -136,6 +137,10 @@ tests_unit_test_auth_saslprep_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_scram_SOURCES = tests/unit/test-auth-scram.c
 tests_unit_test_auth_scram_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_scram_CFLAGS = $(AUTH_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-challenge
+tests_unit_test_challenge_SOURCES = tests/unit/test-challenge.c
+tests_unit_test_challenge_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_challenge_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-acl tests/fuzz/fuzz-jwt tests/fuzz/fuzz-passwd tests/fuzz/fuzz-scram

@@ -148,9 +148,18 @@ def a_reload_with_a_wrong_secret_changes_nothing(nodes):
     cluster.await_mesh(nodes.nodes)
 
 
+def connections_to(nodes):
+    """The pairs of addresses of all open connections to the nodes' ports for peers, which include those of agents."""
+    hosts = "|".join(socket.inet_aton(cluster.address(node.i))[::-1].hex().upper() for node in nodes.nodes)
+    with open("/proc/net/tcp", encoding="utf-8") as file:
+        return set(re.findall(r": ((?:%s):%04X \S+) 01 " % (hosts, cluster.PEER_PORT), file.read()))
+
+
 def assert_cut_off(nodes):
     """The secret of node2 was changed, and node1 has not got it."""
+    before = wait_until(lambda: connections_to(nodes), 20)[0]
     nodes[2].reload()
+    wait_until(lambda: not before & connections_to(nodes), 20, "the end of all connections between the nodes")
     for node in nodes.nodes:
         wait_until(lambda: not node.peers(), 20, "the end of the links of " + node.name)
     client = nodes[1].client("")
@@ -422,6 +431,24 @@ def walk(nodes):
                 if answer and not re.fullmatch(rb"\x15\x03.\0\x02..", answer, re.S):
                     answers.append((kind, probe, answer))
     return answers
+
+
+@test
+@config(n=1, join_timeout="300ms")
+def a_reload_does_not_open_a_node_with_a_cluster_map(nodes):
+    give(nodes[1], OLD, mode="accept")
+    nodes[1].reload()
+    assert b"node1" not in ask_tcp((cluster.address(1), cluster.PEER_PORT), hello())
+    assert nodes[1].logged("so these stay as they are") and not nodes[1].logged("secret_mode is accept")
+
+
+@test
+@config(n=1, keys=(), settings={"workers": 1}, join_timeout="100ms")
+def only_gossip_with_the_very_cluster_id_learns_the_name_of_a_node(nodes):
+    for cluster_id in "vibemx", "vibe", "", "vibemq2", "vibemq":
+        syn = wire.gossip(wire.SYN, digest_={}, cluster_id=cluster_id) + bytes(1200)
+        answer = ask_udp(nodes[1], (cluster.address(1), cluster.GOSSIP_PORT), syn)
+        assert (b"node1" in answer) == (cluster_id == "vibemq"), (cluster_id, answer)
 
 
 @test

@@ -14,8 +14,8 @@ CAPS = "1 bigframe props subs2 retsync pushed"      # the capabilities of a vibe
 class FakePeer:
     """A link to a node, opened under any name. A vibemqd node sends capabilities and its process number."""
 
-    def __init__(self, node, name, caps=None, process=None):
-        self.socket = socket.create_connection((cluster.address(node.i), cluster.PEER_PORT), 20 * PATIENCE)
+    def __init__(self, node, name, caps=None, process=None, connection=None):
+        self.socket = connection or socket.create_connection((cluster.address(node.i), cluster.PEER_PORT), 20 * PATIENCE)
         trailer = b"MX\x01\x01" + wire.bstr(caps) if caps is not None else b""
         if process is not None:
             trailer += b"\x07" + wire.bbytes(process)

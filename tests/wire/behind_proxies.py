@@ -76,6 +76,14 @@ def malformed_headers_are_refused():
 
 
 @test
+def only_proxies_may_name_another_address():
+    for proxies in ["198.51.100.0/24"], []:
+        with daemon(proxy_protocol=True, **{"from": proxies}) as broker:
+            conversation(broker).expect_end()
+            assert broker.logged(r'refused 127.0.0.1:\d+: its address is not in "from"'), broker.log()
+
+
+@test
 def the_last_address_that_is_no_trusted_proxy_is_the_client():
     with daemon(websocket={"trusted_proxies": ["127.0.0.1", "10.0.0.0/8"]}) as broker:
         for values, address in ((["192.0.2.1"], "192.0.2.1:0"), (["192.0.2.1:77"], "192.0.2.1:77"),
@@ -167,11 +175,11 @@ def proxies_that_name_users_must_be_listed():
 
 @test
 def a_wrong_network_is_an_error():
-    broker = daemon(websocket={"trusted_proxies": ["nginx"]})
+    broker = daemon(websocket={"trusted_proxies": ["balancer"]})
     done = subprocess.run([broker.binary, "--check-config", "-c", broker.write_settings()], capture_output=True,
                           text=True, check=False)
     broker.close()
-    assert re.search(r'yaml:\d+:\d+: .*"nginx" is not a network', done.stderr), done.stderr
+    assert re.search(r'yaml:\d+:\d+: .*"balancer" is not a network', done.stderr), done.stderr
 
 
 @test

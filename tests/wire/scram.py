@@ -191,6 +191,14 @@ def without_a_verifier_in_the_password_file_the_method_is_refused(broker):
 
 
 @test
+def another_method_is_refused(broker):
+    conversation = broker.open()
+    conversation.connect("c", properties=dict(properties(Scram("alice", "secret").first()),
+                                              authentication_method=METHOD + "-PLUS"))
+    conversation.expect(p.CONNACK, reason=0x8C)
+
+
+@test
 def a_client_that_requires_channel_binding_is_refused(broker):
     conversation = broker.open()
     conversation.connect("c", properties=properties(Scram("alice", "secret", "p=tls-exporter,,").first()))

@@ -10,7 +10,6 @@ from lib.daemon import Daemon
 from lib.layers import brokers, certified, conversation, refused, tls
 from lib.secure import Authority
 from lib.tap import PATIENCE, run, test
-from lib.wait import wait_until
 
 KEY = "00112233445566778899aabbccddeeff"
 
@@ -93,19 +92,6 @@ def no_list_of_ciphers_admits_a_client_without_a_key():
     with Authority() as authority, daemon(psk_file=keys(authority), ciphers="HIGH:@SECLEVEL=0") as broker:
         assert not handshake(broker, ANONYMOUS)
         assert "PSK" in handshake(broker, "-tls1_2 -cipher ALL:@SECLEVEL=0 -psk_identity lamp -psk " + KEY)
-
-
-@test
-def the_ciphers_of_the_system_admit_no_client_without_a_key():
-    with Authority() as authority:
-        system = pathlib.Path(authority.path("openssl.cnf"))
-        system.write_text("openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n"
-                          "[c]\nCipherString = ALL:@SECLEVEL=0\n", encoding="ascii")
-        os.environ["OPENSSL_CONF"] = str(system)
-        with daemon(psk_file=keys(authority)) as broker:
-            del os.environ["OPENSSL_CONF"]
-            handshake(broker, ANONYMOUS)
-            wait_until(lambda: broker.logged("an anonymous cipher"), 10, broker.log)
 
 
 @test

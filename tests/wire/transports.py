@@ -47,17 +47,6 @@ def clients_connect_with_tls_1_2_and_1_3():
 
 
 @test
-def a_minimum_version_refuses_older_ones():
-    with brokers(tls=lambda a: certified(a, min_version="1.3")) as (broker, authority):
-        conversation(broker, tls(authority.context())).connected("c")
-        try:
-            conversation(broker, tls(authority.context(version=ssl.TLSVersion.TLSv1_2)))
-            raise AssertionError("TLS 1.2 was accepted")
-        except ssl.SSLError:
-            pass
-
-
-@test
 def the_name_in_a_certificate_is_the_user_name():
     def settings(identity):
         return lambda a: certified(a, client_ca=a.path("ca.pem"), require_client_cert=True, identity=identity)
@@ -314,19 +303,6 @@ def the_address_behind_a_proxy_is_that_of_the_client():
         broker.client("c")
         assert broker.logged("taken over: client=c.*192.0.2.77:40000"), broker.log()
         refused(broker, "it sent no header of the PROXY protocol", p.connect(5, "d"))
-
-
-@test
-def only_proxies_may_name_another_address():
-    with brokers(proxy_protocol=True, **{"from": ["198.51.100.0/24"]}) as (broker, _):
-        conversation(broker).expect_end()
-        assert broker.logged("refused 127.0.0.1:\\d+: its address is not in \"from\"")
-
-
-@test
-def an_empty_list_of_proxies_allows_none():
-    with brokers(proxy_protocol=True, **{"from": []}) as (broker, _):
-        conversation(broker).expect_end()
 
 
 @test
