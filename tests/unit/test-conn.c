@@ -200,7 +200,7 @@ START_TEST(keep_alive_stands_still_while_a_long_subscribe_is_processed)
 	add_long_subscribe();
 	send_packets();
 	ck_assert_uint_eq(receive(), 0);
-	while (receive() == 0 && n_offline == 0) {
+	for (TurnWait wait = {0}; receive() == 0 && n_offline == 0; TURN_COUNT(&wait)) {
 		fake_clock_advance(1600);
 		turn_once();
 	}
@@ -252,7 +252,7 @@ START_TEST(few_bytes_are_read_from_a_client_before_it_is_connected)
 	ck_assert_uint_gt(stream_get_incomplete(stream), 0);
 	ck_assert_uint_le(stream_get_incomplete(stream), 1024);
 	vmq_ticket_answer(last_ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
-	while (received < 2 * PINGS) { /* and CONNACK */
+	for (TurnWait wait = {0}; received < 2 * PINGS; TURN_COUNT(&wait)) { /* and CONNACK */
 		turn_once();
 		received += receive();
 	}

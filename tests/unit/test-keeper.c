@@ -380,8 +380,7 @@ START_TEST(a_save_is_repeated_and_syncs_fail_until_the_own_journal_is_noted)
 	keeper_set_own(keeper, A);
 	ck_assert(!syncs(A) && !is_saved);
 	saves_fail = false;
-	while (!is_saved)
-		g_main_context_iteration(NULL, TRUE);
+	TURN_UNTIL(is_saved);
 	ck_assert(syncs(A));
 	restart();
 	ck_assert_uint_eq(keeper_get_own(keeper), A);

@@ -279,7 +279,7 @@ START_TEST(bytes_travel_in_frames_of_any_size)
 	memcpy(large, (uint8_t[]){0x30, 0xec, 0xa2, 0x04}, 4); /* a PUBLISH of this size */
 	for (unsigned i = 0; i < 10; i++)
 		vmq_stream_write(stream, (VmqBytes){(const uint8_t *) large, sizeof(large)});
-	while (heard->len < 10 * sizeof(large)) {
+	for (TurnWait wait = {0}; heard->len < 10 * sizeof(large); TURN_COUNT(&wait)) {
 		g_autoptr(GString) some = hear();
 
 		g_string_append_len(heard, some->str, (gssize) some->len);
@@ -434,7 +434,7 @@ connect_tls(SSL_CTX *context)
 	int  status;
 
 	SSL_set_fd(ssl, client);
-	while ((status = SSL_connect(ssl)) != 1) {
+	for (TurnWait wait = {0}; (status = SSL_connect(ssl)) != 1; TURN_COUNT(&wait)) {
 		ck_assert_int_eq(SSL_get_error(ssl, status), SSL_ERROR_WANT_READ);
 		turn_once();
 	}
@@ -461,7 +461,7 @@ START_TEST(what_is_encrypted_arrives_whole_in_both_directions)
 		size_t sent = 0, heard = 0, n;
 
 		ck_assert_int_eq(SSL_version(ssl), version);
-		while (sent < sizeof(large)) {
+		for (TurnWait wait = {0}; sent < sizeof(large); TURN_COUNT(&wait)) {
 			if (SSL_write_ex(ssl, large + sent, sizeof(large) - sent, &n) == 1)
 				sent += n;
 			turn_once();
@@ -472,7 +472,7 @@ START_TEST(what_is_encrypted_arrives_whole_in_both_directions)
 		char *back = g_malloc(sizeof(large));
 
 		vmq_stream_write(stream, (VmqBytes){(const uint8_t *) large, sizeof(large)});
-		while (heard < sizeof(large)) {
+		for (TurnWait wait = {0}; heard < sizeof(large); TURN_COUNT(&wait)) {
 			turn_once();
 			if (SSL_read_ex(ssl, back + heard, sizeof(large) - heard, &n) == 1)
 				heard += n;
@@ -536,7 +536,7 @@ START_TEST(updates_of_keys_are_answered_only_as_long_as_the_answers_are_read)
 
 	SSL *ssl = connect_tls(context);
 
-	while (why_closed == NULL) {
+	for (TurnWait wait = {0}; why_closed == NULL; TURN_COUNT(&wait)) {
 		if (SSL_key_update(ssl, SSL_KEY_UPDATE_REQUESTED) == 1)
 			SSL_do_handshake(ssl);
 		turn_once();
@@ -603,7 +603,7 @@ START_TEST(each_turn_serves_connected_clients_and_only_some_of_many_handshakes)
 		ends[i] = (struct pollfd){.fd = pair[1], .events = POLLIN};
 		ck_assert_int_eq(write(pair[1], flight->str, flight->len), (ssize_t) flight->len);
 	}
-	while (n_answered < FLOOD) {
+	for (TurnWait wait = {0}; n_answered < FLOOD; TURN_COUNT(&wait)) {
 		unsigned n_before = n_answered;
 
 		ck_assert_int_eq(write(client, "x", 1), 1);
@@ -750,7 +750,7 @@ START_TEST(all_three_stand_on_each_other)
 	ck_assert_int_eq(write(client, v2_tcp4, sizeof(v2_tcp4) - 1), sizeof(v2_tcp4) - 1);
 	ssl = SSL_new(context);
 	SSL_set_fd(ssl, client);
-	while (SSL_connect(ssl) != 1)
+	for (TurnWait wait = {0}; SSL_connect(ssl) != 1; TURN_COUNT(&wait))
 		turn_once();
 	ck_assert_int_eq(SSL_write_ex(ssl, request, sizeof(request) - 1, &n), 1);
 
