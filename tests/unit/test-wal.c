@@ -383,7 +383,51 @@ END_TEST
 
 /* ---- */
 
-UNIT_MAIN("wal", units_keep_their_order_and_their_numbers, a_unit_of_any_size_is_returned,
+/* Whether an unsynced name survives a power cut depends on the seed. */
+static void
+check_name_of_free_file(bool vanishes)
+{
+	for (uint32_t seed = 0; seed < 16; seed++) {
+		Disk *disk = fake_disk_new(seed);
+		Seen  seen = {0};
+
+		wal_close(open_log(disk, &seen));
+		ck_assert(disk->remove(disk, "00000002.wal", NULL));
+
+		DiskFile *left = disk->open(disk, "00000002.wal", true, NULL);
+
+		ck_assert(disk->allocate(left, FIRST_FILE_BYTES, NULL));
+		disk->close(left);
+
+		Wal *wal = open_log(disk, &seen);
+
+		ck_assert(!vanishes || disk->remove(disk, "00000002.wal", NULL));
+		for (unsigned i = 0; i < FIRST_FILE_BYTES / BLOCK; i++)
+			commit(wal, "a");
+		wal_close(wal);
+		fake_disk_restart(disk, true);
+		wal_close(open_log(disk, &seen));
+		ck_assert_str_eq(seen.units->str, "a a a a a a a a ");
+		g_string_free(seen.units, TRUE);
+		disk->free(disk);
+	}
+}
+
+START_TEST(the_name_of_a_file_that_a_killed_program_has_left_is_synced)
+{
+	check_name_of_free_file(false);
+}
+END_TEST
+
+START_TEST(the_name_of_a_file_that_is_created_again_is_synced)
+{
+	check_name_of_free_file(true);
+}
+END_TEST
+
+UNIT_MAIN("wal", the_name_of_a_file_that_a_killed_program_has_left_is_synced,
+          the_name_of_a_file_that_is_created_again_is_synced,
+          units_keep_their_order_and_their_numbers, a_unit_of_any_size_is_returned,
           a_damaged_byte_costs_its_commit_and_nothing_else,
           an_unreadable_block_costs_its_commit_and_nothing_else,
           a_unit_that_has_lost_a_part_is_lost_as_a_whole,
