@@ -391,6 +391,8 @@ attach_session(Conn *conn)
 		return;
 	}
 
+	if (conn->request->ends_durable)
+		session_await_journal(conn->session);
 	if (present)
 		present = end_forbidden(conn, &owner);
 
@@ -474,6 +476,7 @@ claim_session(Conn *conn)
 		          "the disk is full, and its session may have to come from another node");
 		return;
 	}
+	conn->request->ends_durable = conn->request->clean_start && session_has_durable(&owner);
 	claim = conn->claim = g_new0(ClaimTicket, 1);
 	claim->addr = slots_add(worker_slots(worker_here()), conn, &claim_kind);
 	claim->claim = (VmqClaim){.client = &conn->client,

@@ -35,6 +35,8 @@ typedef struct {
 	bool wants_problem_info;
 	bool wants_response_info;
 
+	bool ends_durable; /* its Clean Start found a session that is in the journal */
+
 	const char *added_mount; /* of vmq_client_add_mount(), interned; NULL: none */
 } ConnectRequest;
 

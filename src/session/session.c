@@ -459,6 +459,20 @@ session_get_last_stamp(const SessionOwner *owner)
 	return session->used;
 }
 
+bool
+session_has_durable(const SessionOwner *owner)
+{
+	const Session *session = session_find(owner);
+
+	return session != NULL && session->is_durable;
+}
+
+void
+session_await_journal(Session *session)
+{
+	session->unit = session->promised = vmq_journal_mark();
+}
+
 Session *
 session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 {

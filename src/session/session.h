@@ -91,6 +91,13 @@ bool session_needs_disk(const SessionOwner *owner, bool clean_start, uint32_t ex
 Session *session_claim(const SessionOwner *owner, bool clean_start, bool *is_present);
 
 /*
+ * A plugin's claim may end the old session before session_claim() sees it. If that one was durable,
+ * session_await_journal() makes the new one's CONNACK wait for all that this worker has written.
+ */
+bool session_has_durable(const SessionOwner *owner);
+void session_await_journal(Session *session);
+
+/*
  * The filter of a subscription that the client may not have; NULL: it may have all. Other listeners can have
  * other rules, so the plugins are asked if the session was used at another one before.
  */
