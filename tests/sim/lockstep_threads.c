@@ -263,6 +263,8 @@ REPLACED(int, poll, struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 		await_event(NULL, timeout_ms < 0 ? NEVER : lockstep_now_ms() + timeout_ms);
 		stall_sometimes();
 		hang_one_worker();
+		if (running != threads)
+			hang("LOCKSTEP_WORKERS_HANG");
 	}
 	return real_poll()(fds, n_fds, 0);
 }
@@ -336,12 +338,57 @@ await_slow_disk(int64_t n_bytes)
 	}
 }
 
+static char *
+get_path(int fd)
+{
+	g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", fd);
+
+	return g_file_read_link(link, NULL);
+}
+
+/* Returns "ACTION PATTERN" as Node.set_syncs() has written it, if it is for this file; else NULL. */
+static char *
+find_sync_rule(int fd)
+{
+	const char      *rule_path = g_getenv("LOCKSTEP_SYNCS");
+	g_autofree char *rule = NULL;
+
+	if (rule_path == NULL || access(rule_path, F_OK) != 0 ||
+	    !g_file_get_contents(rule_path, &rule, NULL, NULL))
+		return NULL;
+
+	g_autofree char *path = get_path(fd);
+
+	return g_pattern_match_simple(strchr(rule, ' ') + 1, path) ? g_steal_pointer(&rule) : NULL;
+}
+
+/* Returns false if the sync is to fail. Any other rule holds it until the rule changes. */
+static bool
+follow_sync_rule(int fd)
+{
+	g_autofree char *rule = find_sync_rule(fd);
+
+	while (rule != NULL && !g_str_has_prefix(rule, "fail ")) {
+		await_event(NULL, lockstep_now_ms() + HANG_MS);
+
+		g_autofree char *latest = find_sync_rule(fd);
+
+		if (g_strcmp0(rule, latest) != 0)
+			return true;
+	}
+	return rule == NULL;
+}
+
 /* The disk takes some time, and loses nothing that was written. */
 REPLACED(int, fdatasync, int fd)
 {
 	int64_t n_bytes = unsynced_bytes[fd % MAX_FDS];
 
 	unsynced_bytes[fd % MAX_FDS] = 0;
+	if (!follow_sync_rule(fd)) {
+		errno = EIO;
+		return -1;
+	}
 	await_slow_disk(n_bytes);
 	await_event(NULL, lockstep_now_ms() + g_random_int_range(0, MAX_SYNC_MS + 1));
 	stall_sometimes();
@@ -351,8 +398,7 @@ REPLACED(int, fdatasync, int fd)
 static bool
 is_of_segments(int fd)
 {
-	g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", fd);
-	g_autofree char *path = g_file_read_link(link, NULL);
+	g_autofree char *path = get_path(fd);
 
 	return path != NULL && strstr(path, "/segments") != NULL;
 }

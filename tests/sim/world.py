@@ -100,6 +100,7 @@ class Node:
         self.path = os.path.join(world.folder, self.name)
         self.pid, self.processes, self.alarms = None, [], set()
         self.state = "down"     # or "up", "frozen", "stopping"
+        self.expected_end = "stopping", 0   # the state in which it may end by itself, and its exit status
         cluster = {"name": "cluster", "node_id": self.name, "secret_file": world.secret,
                    "gossip_addr": address_of(host, GOSSIP_PORT), "peer_addr": address_of(host, PEER_PORT),
                    "seeds": [address_of(seed, GOSSIP_PORT) for seed in (1, 2, 3)], **options}
@@ -130,7 +131,8 @@ class Node:
         self.write_settings()
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         environment = dict(self.world.environment, LOCKSTEP_DISK_HANGS=self.path + ".disk",
-                           LOCKSTEP_DISK_SPEED=self.path + ".speed",
+                           LOCKSTEP_DISK_SPEED=self.path + ".speed", LOCKSTEP_SYNCS=self.path + ".syncs",
+                           LOCKSTEP_WORKERS_HANG=self.path + ".workers",
                            LOCKSTEP_WORKER_HANGS=self.path + ".worker", LOCKSTEP_TURN_HANGS=self.path + ".turn")
         with theirs:
             self.pid = os.posix_spawn(
@@ -154,7 +156,8 @@ class Node:
 
     @contextlib.contextmanager
     def hanging(self, part):
-        """The "disk" writes nothing meanwhile, one "worker" does nothing, or workers stop within a "turn"."""
+        """The "disk" writes nothing meanwhile, one "worker" or all "workers" but the first do nothing, or workers stop
+        within a "turn"."""
         self.world.note("%s: a %s hangs", self.name, part)
         os.mkdir(self.path + "." + part)
         yield
@@ -165,6 +168,12 @@ class Node:
         self.world.note("%s: a sync takes %d ms, at %s MB/s", self.name, sync, mb_per_s or "any")
         with open(self.path + ".speed", "w", encoding="ascii") as file:
             file.write("%d %d" % (sync, mb_per_s * 1000))
+
+    def set_syncs(self, pattern="", action="hold"):
+        """Syncs of the files in its folder that match the pattern "fail", or are held until the next call."""
+        self.world.note("%s: syncs of '%s': %s", self.name, pattern, action)
+        with open(self.path + ".syncs", "w", encoding="ascii") as file:
+            file.write("%s */%s/%s" % (action if action == "fail" else next(self.world.order), self.name, pattern))
 
     def wake(self, time=0):
         time = max(time, self.world.now)
@@ -183,7 +192,7 @@ class Node:
             else:
                 state, status = self.state, os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
                 self.change(state, "down")
-                assert (state, status) == ("stopping", 0), "%s ended with %d: %s" % (
+                assert (state, status) == self.expected_end, "%s ended with %d: %s" % (
                     self.name, status, self.log()[-3000:])
         self.world.network.collect()
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "relay/spool.h"
 
-#include "messages.h"
+#include "journal/journal.h"
 #include "link/move_message.h"
+#include "messages.h"
+#include "turn.h"
 #include "unit.h"
 
 static unsigned
@@ -327,8 +329,36 @@ START_TEST(qos_0_pushes_no_acknowledged_message_out)
 }
 END_TEST
 
-UNIT_MAIN("spool", qos_0_pushes_no_acknowledged_message_out,
-          messages_can_be_listed_before_they_are_dropped,
+static bool
+on_commit(G_GNUC_UNUSED void *store, G_GNUC_UNUSED const VmqBytes *units, G_GNUC_UNUSED size_t *n)
+{
+	return true;
+}
+
+START_TEST(a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe)
+{
+	static const VmqJournalOps ops = {.commit = on_commit};
+	Spool                     *spool = spool_new(100, 100000);
+	VmqMsg                    *msg = message_of("a", "restored", 2);
+	uint64_t                   number = 0;
+
+	workers_start(1);
+	ck_assert(vmq_journal_open(NULL, &ops, NULL, 0));
+	spool_keep(spool, VMQ_ADDR_NONE, 1000);
+	spool_restore(spool, msg, 17);
+	ck_assert_ptr_null(spool_send(spool, &number));
+	TURN_UNTIL(spool_send(spool, &number) != NULL);
+	ck_assert_uint_eq(number, 17);
+	spool_free(spool);
+	vmq_msg_unref(msg);
+	journal_stop();
+	journal_close();
+	workers_stop();
+}
+END_TEST
+
+UNIT_MAIN("spool", a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe,
+          qos_0_pushes_no_acknowledged_message_out, messages_can_be_listed_before_they_are_dropped,
           after_a_restart_the_peer_may_know_later_numbers_than_the_journal,
           what_follows_the_present_messages_does_not_wait_for_later_ones,
           a_message_that_is_not_sent_needs_no_acknowledgement,

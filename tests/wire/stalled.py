@@ -181,6 +181,20 @@ def what_would_change_a_session_is_refused_and_changes_nothing(broker):
 
 
 @test
+def the_end_of_a_subscription_or_session_is_not_confirmed_if_it_finds_no_space(broker):
+    leave_session(broker, "cleaner", "a")
+    subscriber, cleaner = broker.client("subscriber", **session()), broker.open()
+    subscriber.subscribed("a")
+    with stalling(broker):
+        subscriber.unsubscribe("a")
+        subscriber.pinged()
+        cleaner.connect("cleaner", clean=True)
+        broker.await_idle()
+    subscriber.expect_closed(QUOTA_EXCEEDED)
+    cleaner.expect_refused(QUOTA_EXCEEDED, UNAVAILABLE)
+
+
+@test
 def a_client_whose_request_is_half_done_is_refused_until_that_is_safe(broker):
     leave_session(broker, "away", "once", qos=2)
     subscriber, publisher = broker.client("subscriber", **session()), broker.client("publisher", **session())
