@@ -24,12 +24,15 @@ SLOW_SHARE = 0.002
 NAMES_OTHER_PROGRAM = (r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|nodejs|postgres|promtool|victoria-metrics)"|'
                        r'[{[]"etcd",')
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
-                                 r"Victoria|\w*Kafka|Etcd|Browser|Machine|behind_nginx|check_alerts)\(")
+                                 r"Victoria|Kafka|Etcd|Browser|Machine|behind_nginx|check_alerts)\(")
 
 # They run in `main` however long they take: the scenarios of a cluster, alone and beside VibeMQ, and each other plugin.
 ESSENTIAL = (
     "tests/cluster/scenarios.py", "tests/interop/with_python.py", "tests/wire/passwords.py", "tests/wire/persist.py",
     *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "sparkplug")),
+    # Without these, `main` would pass although acknowledged data can be lost, or a stranger gets in.
+    "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py", "tests/sim/acknowledgements.py",
+    "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/shelf.py", "tests/wire/tls.py",
 )
 
 # They read files, run scripts, or measure what a sanitizer would change.
