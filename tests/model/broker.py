@@ -183,6 +183,8 @@ class Session:
                 return None
             flight = self.flights[packet.id] = Flight(delivery, packet.qos, self)
             assert len(self.flights) <= self.max_inflight, "more are in flight than max_inflight"
+        if flight.delivery.message.retain and not flight.delivery.group:
+            self.allow_repetition(flight.delivery.message)
         flight.connection, flight.counts = self.connection, True
         n = sum(f.counts for f in self.flights.values()) if self.most < 100 else 0
         assert n <= self.most, "%d in flight, more than may be" % n         # [MQTT-3.3.4-9]
@@ -210,13 +212,11 @@ class Session:
         # The broker may have sent it on an earlier connection, which broke before it arrived.
         assert not packet.dup or delivery.number < self.connection, "a first delivery with DUP"
         self.withdraw(delivery)
-        if packet.qos and delivery.message.retain and not delivery.group:
-            self.allow_repetition(delivery.message)
         self.newest_stamp = max(self.newest_stamp, delivery.message.stamp)
         return delivery
 
     def allow_repetition(self, came):
-        """Excuse.STORED_VALUE in excuses.py: the stored message may have overtaken this one, with QoS 0."""
+        """Excuse.STORED_VALUE in excuses.py: the stored message came first, with QoS 0 or before a reconnect."""
         stored = self.broker.stored.get(came.topic, came)
         own = [one for filter, one in self.filters.items() if matches(filter, came.topic) and not one.no_local]
         if came.stamp < stored.stamp <= self.newest_stamp and stored.qos == 1 and any(one.qos for one in own):
