@@ -70,6 +70,7 @@ dist_check_SCRIPTS += tests/plugins/export_clock.py
 dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
+dist_check_SCRIPTS += tests/plugins/export_receipts.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
 dist_check_SCRIPTS += tests/plugins/export_timestamps.py
 dist_check_SCRIPTS += tests/plugins/export_values.py

@@ -19,12 +19,12 @@ from runner.schedule import Rank
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 # A program is slow if it has taken more than this share of all programs' CPU time, or if its source uses a server,
-# a browser, Node.js or cargo, which `./dev test` does not install, or machines with networks of their own.
+# a browser, Node.js or cargo, which `./dev test` does not install, or networks or disks of its own.
 SLOW_SHARE = 0.002
 NAMES_OTHER_PROGRAM = (r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|nodejs|postgres|promtool|victoria-metrics)"|'
                        r'[{[]"etcd",')
 USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
-                                 r"Victoria|Kafka|Etcd|Browser|Machine|behind_nginx|check_alerts)\(")
+                                 r"Victoria|Kafka|Etcd|Browser|Machine|behind_nginx|check_alerts|cut_power)\(")
 
 # They run in `main` however long they take: the scenarios of a cluster, alone and beside VibeMQ, and each other plugin.
 ESSENTIAL = (
@@ -32,7 +32,8 @@ ESSENTIAL = (
     *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "sparkplug")),
     # Without these, `main` would pass although acknowledged data can be lost, or a stranger gets in.
     "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py", "tests/sim/acknowledgements.py",
-    "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/shelf.py", "tests/wire/tls.py",
+    "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/scram.py", "tests/wire/service_habits.py",
+    "tests/wire/shelf.py", "tests/wire/tls.py",
 )
 
 # They read files, run scripts, or measure what a sanitizer would change.

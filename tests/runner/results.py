@@ -27,6 +27,8 @@ ALLOWED_SKIPS = (
     (r"only root |needs root|needs a mount namespace", lambda kind: os.geteuid() != 0 and not is_ci()),
     # A user's machine may lack what CI must have.
     ("|".join(machine.REASONS), lambda kind: not is_ci()),
+    # Even a privileged container may have no loop devices.
+    (r"cannot mount loop devices", lambda kind: True),
     # A sanitizer has clocks of its own, and must be the first library. The release build runs these tests.
     (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
     # Its shadow memory exceeds any limit on the address space. The release build runs these tests, too.
