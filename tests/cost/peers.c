@@ -207,13 +207,13 @@ start_linked_node(unsigned n)
 static void
 stop_node(void)
 {
-	commands_free(cluster.commands);
 	health_stop();
 	control_stop();
 	traffic_stop();
 	contacts_free(contacts);
 	members_stop();
 	g_hash_table_unref(cluster.peers);
+	commands_free(cluster.commands);
 	groups_free(cluster.groups);
 	interest_free(cluster.interest);
 	observers_free(cluster.observers);
