@@ -8,7 +8,7 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "route/tree.h"
-#include "run/brlock.h"
+#include "run/scanlock.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
@@ -20,7 +20,7 @@ typedef struct {
 } Tombstone;
 
 struct Retained {
-	Brlock   *lock;
+	ScanLock  lock;
 	TreeNode *root;         /* values are VmqMsg */
 	unsigned  n;            /* messages, without tombstones */
 	atomic_uint max_messages; /* and as many tombstones; 0: no limit */
@@ -47,11 +47,11 @@ unref_msg(void *msg)
 static void on_sweep(TurnTask *task);
 
 Retained *
-retained_new(unsigned n_workers, unsigned max_messages)
+retained_new(unsigned max_messages)
 {
 	Retained *store = g_new0(Retained, 1);
 
-	store->lock = brlock_new(n_workers);
+	store->lock = (ScanLock) SCANLOCK_INIT;
 	store->root = tree_new();
 	store->max_messages = max_messages;
 	store->tombstone_of = g_hash_table_new_full(NULL, NULL, NULL, g_free);
@@ -67,7 +67,6 @@ retained_free(Retained *store)
 	tree_free(store->root, unref_msg);
 	g_hash_table_unref(store->tombstone_of);
 	retained_cursor_free(store->sweep_cursor);
-	brlock_free(store->lock);
 	g_free(store->sums.slices);
 	g_free(store);
 }
@@ -349,10 +348,10 @@ set(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest)
 	                                                             : vmq_msg_ref(msg);
 
 	TREE_PATH(path, msg_topic(msg));
-	brlock_write(store->lock);
+	scanlock_write(&store->lock);
 	RetainedResult result = replace(store, kept, kind, newest, path, &old);
 
-	brlock_write_done(store->lock);
+	scanlock_done(&store->lock);
 	if (kept != msg) { /* only then: other threads may already read a stored `msg` */
 		msg->stamp = kept->stamp;
 		msg->repeat = kept->repeat;
@@ -381,7 +380,7 @@ remove_if_current(Retained *store, const VmqMsg *msg, VmqMsg *tombstone)
 	VmqMsg *old = NULL;
 
 	TREE_PATH(path, msg_topic(msg));
-	brlock_write(store->lock);
+	scanlock_write(&store->lock);
 	TreeNode *node = tree_find(store->root, path);
 	uint64_t  number = number_of(msg);
 
@@ -395,7 +394,7 @@ remove_if_current(Retained *store, const VmqMsg *msg, VmqMsg *tombstone)
 			tree_prune(node);
 		}
 	}
-	brlock_write_done(store->lock);
+	scanlock_done(&store->lock);
 	vmq_msg_unref(old);
 }
 
@@ -427,12 +426,10 @@ retained_restore(Retained *store, VmqMsg *msg)
 uint64_t
 retained_newest(Retained *store)
 {
-	unsigned worker = vmq_worker_here();
-
-	brlock_read(store->lock, worker);
+	scanlock_read(&store->lock);
 	uint64_t newest = store->newest;
 
-	brlock_read_done(store->lock, worker);
+	scanlock_done(&store->lock);
 	return newest;
 }
 
@@ -450,16 +447,15 @@ retained_is_current(const VmqMsg *msg)
 
 /* ---- finding ---- */
 
-/* The lock of any one worker keeps writers out. */
 VmqMsg *
 retained_find(Retained *store, VmqBytes topic)
 {
 	TREE_PATH(path, topic);
-	brlock_read(store->lock, 0);
+	scanlock_read(&store->lock);
 	const TreeNode *node = tree_find(store->root, path);
 	VmqMsg         *msg = node != NULL && node->value != NULL ? vmq_msg_ref(node->value) : NULL;
 
-	brlock_read_done(store->lock, 0);
+	scanlock_done(&store->lock);
 	return msg;
 }
 
@@ -630,14 +626,14 @@ find_place(const Retained *store, const RetainedCursor *cursor, Place *place)
 unsigned
 retained_cursor_go_on(Retained *store, RetainedCursor *cursor, unsigned most, GPtrArray *found)
 {
-	unsigned worker = vmq_worker_here(), n = 0;
+	unsigned n = 0;
 	size_t   n_bytes = 0;
 	int64_t  now_ms = clock_monotonic_ms();
 	Place    place;
 
 	if (cursor->is_over)
 		return 0;
-	brlock_read(store->lock, worker);
+	scanlock_scan(&store->lock);
 	cursor->is_over = !find_place(store, cursor, &place);
 	cursor->is_repeated = false;
 	while (!cursor->is_over) {
@@ -649,7 +645,7 @@ retained_cursor_go_on(Retained *store, RetainedCursor *cursor, unsigned most, GP
 	}
 	g_free(cursor->last);
 	cursor->last = cursor->is_over ? NULL : tree_text(place.node);
-	brlock_read_done(store->lock, worker);
+	scanlock_scan_done(&store->lock);
 	return MAX(n, 1);
 }
 
@@ -674,15 +670,13 @@ retained_collect(Retained *store, const char *filter, uint64_t newest)
 static int64_t
 dead_since(Retained *store, const VmqMsg *msg)
 {
-	unsigned worker = vmq_worker_here();
-
 	if (!is_tombstone(msg))
 		return msg->expires_ms != 0 ? msg->expires_ms : INT64_MAX;
-	brlock_read(store->lock, worker);
+	scanlock_read(&store->lock);
 	const Tombstone *tombstone = g_hash_table_lookup(store->tombstone_of, msg);
 	int64_t          since_ms = tombstone != NULL ? tombstone->since_ms : INT64_MAX;
 
-	brlock_read_done(store->lock, worker);
+	scanlock_done(&store->lock);
 	return since_ms;
 }
 
@@ -738,12 +732,10 @@ retained_sweep(Retained *store, int64_t ttl_ms)
 unsigned
 retained_count(Retained *store)
 {
-	unsigned worker = vmq_worker_here();
-
-	brlock_read(store->lock, worker);
+	scanlock_read(&store->lock);
 	unsigned n = store->n;
 
-	brlock_read_done(store->lock, worker);
+	scanlock_done(&store->lock);
 	return n;
 }
 
@@ -755,7 +747,7 @@ retained_set_origin(Retained *store, const char *origin)
 	RetainedCursor *all = retained_cursor_new(NULL, RETAINED_ALL);
 	Place           place = {store->root, 0};
 
-	brlock_write(store->lock);
+	scanlock_write(&store->lock);
 	store->origin = g_intern_string(origin);
 	g_free(store->sums.slices);
 	store->sums = (RetainedSums){
@@ -766,18 +758,16 @@ retained_set_origin(Retained *store, const char *origin)
 		if (msg != NULL)
 			retained_sums_count(&store->sums, msg, origin_of(store, msg), 1);
 	}
-	brlock_write_done(store->lock);
+	scanlock_done(&store->lock);
 	retained_cursor_free(all);
 }
 
 static void
 copy_sums(Retained *store, uint64_t *to, const uint64_t *from, size_t n)
 {
-	unsigned worker = vmq_worker_here();
-
-	brlock_read(store->lock, worker);
+	scanlock_read(&store->lock);
 	memcpy(to, from, n * sizeof(*to));
-	brlock_read_done(store->lock, worker);
+	scanlock_done(&store->lock);
 }
 
 void

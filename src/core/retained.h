@@ -13,8 +13,7 @@
  * Stored messages are numbered in ascending order. So a new subscription can tell the messages that
  * were stored before it from later ones.
  *
- * Threads: any worker. A reader takes the lock of its own worker, a writer those of all workers
- *          (run/brlock.h).
+ * Threads: any worker. Cursors run in parallel (run/scanlock.h).
  * Memory:  the store holds a reference to each message.
  */
 #pragma once
@@ -29,7 +28,7 @@ typedef struct Retained Retained;
 /* VmqMsg.round of a retained message for which the journal had no room. Rounds have none for it either. */
 #define ROUND_UNWRITTEN (UINT32_MAX - 1)
 
-Retained *retained_new(unsigned n_workers, unsigned max_messages); /* 0: no limit */
+Retained *retained_new(unsigned max_messages); /* 0: no limit */
 
 /* Another limit for new topics. Messages that are stored already stay. */
 void      retained_set_max(Retained *store, unsigned max_messages);

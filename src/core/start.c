@@ -21,7 +21,7 @@ core_start(unsigned n_workers, const Limits *limits, unsigned max_retained)
 		"vibemq_delivery_seconds", "The time from when a message comes until it is sent to "
 					   "a client that is connected");
 	core.router = router_new(n_workers);
-	core.retained = retained_new(n_workers, max_retained);
+	core.retained = retained_new(max_retained);
 	registry_start(n_workers);
 	presence_start(n_workers, limits->memory_limit);
 	core.limits = g_memdup2(limits, sizeof(*limits));

@@ -1,7 +1,7 @@
 # src/run: threads, event loops and timers; does not know MQTT; only here are threads and locks used
 noinst_LTLIBRARIES += librun.la
 librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/barrier.c src/run/barrier.h \
-	src/run/brlock.c src/run/brlock.h src/run/lock.h \
+	src/run/brlock.c src/run/brlock.h src/run/lock.h src/run/scanlock.h \
 	src/run/commit.c src/run/commit.h src/run/delay_budget.c src/run/delay_budget.h \
 	src/run/group_commit.c src/run/group_commit.h \
 	src/run/loop.c src/run/mailbox.c src/run/mailbox.h src/run/offload.c src/run/offload.h \
@@ -56,3 +56,8 @@ tests_unit_test_worker_SOURCES = tests/unit/test-worker.c tests/unit/turn.h
 tests_unit_test_worker_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_worker_CFLAGS = $(UNIT_CFLAGS)
 endif
+
+check_PROGRAMS += tests/unit/test-scanlock
+tests_unit_test_scanlock_SOURCES = tests/unit/test-scanlock.c
+tests_unit_test_scanlock_LDADD = $(RUN_TEST_LIBS)
+tests_unit_test_scanlock_CFLAGS = $(UNIT_CFLAGS)

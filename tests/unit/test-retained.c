@@ -15,7 +15,7 @@ setup(unsigned max_messages)
 {
 	workers_start(1);
 	core.node_id = g_intern_static_string("node2");
-	store = retained_new(2, max_messages);
+	store = retained_new(max_messages);
 }
 
 static void
