@@ -139,7 +139,7 @@ vmq_sink_close(VmqAddr addr)
 	while (g_hash_table_iter_next(&iter, &filter, NULL))
 		withdraw(addr, filter);
 	bulk_free(self->bulk);
-	router_want_retained(core.router, addr, false);
+	vmq_sink_want_retained(addr, false);
 	vmq_sink_want_all(addr, false);
 	put(self, (Record){.type = RECORD_SESSION_END});
 	slots_remove(worker_slots(worker_here()), addr);
@@ -228,8 +228,10 @@ vmq_group_set_node(VmqAddr addr, const char *group, VmqMembers members, const ch
 void
 vmq_sink_want_retained(VmqAddr addr, bool wanted)
 {
-	if (find(addr) != NULL)
-		router_want_retained(core.router, addr, wanted);
+	const PluginSink *self = find(addr);
+
+	if (self != NULL)
+		router_want_retained(core.router, addr, self->name != NULL, wanted);
 }
 
 void

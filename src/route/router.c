@@ -427,9 +427,9 @@ set_wanted(Router *router, GrantList *list, VmqAddr sink, uint8_t flags, bool is
 }
 
 void
-router_want_retained(Router *router, VmqAddr sink, bool is_wanted)
+router_want_retained(Router *router, VmqAddr sink, bool is_durable, bool is_wanted)
 {
-	set_wanted(router, &router->retained, sink, 0, is_wanted);
+	set_wanted(router, &router->retained, sink, is_durable ? MATCH_DURABLE : 0, is_wanted);
 }
 
 bool

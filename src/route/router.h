@@ -85,7 +85,7 @@ uint32_t router_find_group(Router *router, const char *filter);
 char    *router_name_group(Router *router, uint32_t number);
 
 /* `sink` gets every retained message that is published on this node, whatever its filters. */
-void router_want_retained(Router *router, VmqAddr sink, bool is_wanted);
+void router_want_retained(Router *router, VmqAddr sink, bool is_durable, bool is_wanted);
 
 /* The same for every message, also if its topic begins with $. Returns whether that is a change. */
 bool router_want_all(Router *router, VmqAddr sink, bool is_durable, bool is_wanted);

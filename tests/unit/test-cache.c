@@ -89,7 +89,7 @@ START_TEST(each_combination_of_flags_has_its_own_result)
 	setup();
 	add("a", 2, 1, VMQ_GRANT_RELAY, 0);
 	add("a", 4, 1, 0, 0);
-	router_want_retained(router, sink(6), true);
+	router_want_retained(router, sink(6), false, true);
 	for (unsigned i = 0; i < 12; i++)
 		expect_as_router("a", i % 4);
 	teardown();

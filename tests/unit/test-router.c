@@ -159,14 +159,14 @@ END_TEST
 START_TEST(a_sink_that_wants_all_retained_messages_gets_each_once)
 {
 	setup();
-	router_want_retained(router, sink(2), true);
-	router_want_retained(router, sink(2), true);
+	router_want_retained(router, sink(2), false, true);
+	router_want_retained(router, sink(2), false, true);
 	add("a", 2, 1, VMQ_GRANT_RELAY, 0);
 	expect("a", 0, "2/1r");
 	expect("a", ROUTE_RETAINED, "2/2pr");
 	expect("b", ROUTE_RETAINED, "2/2pr");
 	expect("b", ROUTE_RETAINED | ROUTE_LOCAL_ONLY, "");
-	router_want_retained(router, sink(2), false);
+	router_want_retained(router, sink(2), false, false);
 	expect("b", ROUTE_RETAINED, "");
 	teardown();
 }
@@ -520,7 +520,7 @@ START_TEST(every_change_changes_the_generation)
 	take("a", 2);
 	ck_assert_uint_ne(after = router_generation(router), before);
 	before = after;
-	router_want_retained(router, sink(2), true);
+	router_want_retained(router, sink(2), false, true);
 	ck_assert_uint_ne(after = router_generation(router), before);
 	before = after;
 	expect("a", 0, "");
