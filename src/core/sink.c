@@ -10,10 +10,21 @@
 #include "route/router.h"
 #include "run/worker.h"
 
+#include <stdatomic.h>
+
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
 #include <vibemq/sink.h>
+
+/* A call of deliver() with a message that the journal already has for the sink. */
+typedef struct {
+	const VmqMsg   *msg;
+	const VmqGrant *grant;
+	bool            is_accepted; /* the sink keeps that record */
+} Offer;
+
+static _Thread_local Offer offer; /* the innermost one */
 
 typedef struct {
 	const VmqSinkOps *ops;
@@ -24,14 +35,15 @@ typedef struct {
 	GStrv             outline; /* what the journal has in place of those; never NULL */
 	char             *name;    /* in the journal; NULL: that does not keep the sink */
 	GBytes           *note;    /* NULL: none */
-	const VmqMsg     *accepted; /* the delivery that is under way has kept its record */
+	uint64_t latest[WORKER_MAX]; /* the latest accepted name, by the worker of the publisher */
 	void (*write_queue)(void *sink); /* see sink_keep_queue(); NULL: it is no queue */
 } PluginSink;
 
 bool
 sink_is_written(const VmqMsg *msg, const VmqGrant *grant)
 {
-	return grant != NULL && grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0;
+	return grant != NULL && grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0 &&
+	       msg->name != 0;
 }
 
 static void
@@ -44,13 +56,17 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 		self->ops->deliver(self->sink, msg, grant);
 		return;
 	}
-	self->accepted = NULL;
+
+	Offer outer = offer;
+
+	offer = (Offer){msg, grant, false};
 	self->ops->deliver(self->sink, msg, grant);
 
 	const Slot *slot = slots_find(worker_slots(worker_here()), addr);
 
-	if (slot != NULL && self->accepted != msg)
+	if (slot != NULL && !offer.is_accepted)
 		durable_drop(addr, msg, grant->group);
+	offer = outer;
 }
 
 static const VmqSinkOps plugin_sink_ops = {.deliver = on_deliver};
@@ -459,6 +475,21 @@ find_keeper(VmqAddr addr, const VmqMsg *msg)
 	                                                                               : NULL;
 }
 
+/*
+ * The sink keeps a job as a copy that names its group. That copy needs no records of its own, unless:
+ * - a round would write another content under the same name, as it lacks the origin, and the stamp and
+ *   publisher of a retained message;
+ * - a restart, which sorts by name, would put it before an earlier message of its publisher.
+ */
+static void
+inherit_name(VmqMsg *copy, const VmqMsg *job, uint64_t latest)
+{
+	if (job->retain || msg_origin(job) != NULL || job->name < latest)
+		return;
+	atomic_store_explicit(&copy->name, job->name, memory_order_relaxed);
+	copy->expires_ms = job->expires_ms;
+}
+
 void
 vmq_sink_accept(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 {
@@ -466,10 +497,16 @@ vmq_sink_accept(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 
 	if (self == NULL)
 		return;
-	if (sink_is_written(msg, grant))
-		self->accepted = msg;
-	else
+
+	uint64_t *latest = &self->latest[msg->publisher.worker % WORKER_MAX];
+
+	if (grant != NULL && grant == offer.grant && msg->has_group && msg->name == 0)
+		inherit_name(msg, offer.msg, *latest);
+	if (!sink_is_written(msg, grant))
 		write_accepted(self, msg);
+	else if (offer.msg != NULL && msg->name == offer.msg->name)
+		offer.is_accepted = true;
+	*latest = MAX(*latest, msg->name);
 }
 
 void

@@ -570,9 +570,8 @@ should_wait(const Outbox *outbox, const VmqMsg *msg)
 	        link_get_unsent(outbox->link) >= outbox->cluster->max_unsent_bytes);
 }
 
-/* `grant` is that of spool_add(). */
-static void
-send_now_or_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
+void
+outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
@@ -583,12 +582,6 @@ send_now_or_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 	}
 	send_later(outbox, msg, grant);
 	outbox_send_spool(outbox);
-}
-
-void
-outbox_send(Outbox *outbox, VmqMsg *msg)
-{
-	send_now_or_later(outbox, msg, NULL);
 }
 
 static void
@@ -602,9 +595,9 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *granted)
 		return;
 	}
 	if (granted->group != 0)
-		outbox->to_group(outbox->peer, msg, granted->group);
+		outbox->to_group(outbox->peer, msg, granted);
 	else if (outbox->feed == FEED_FILTERS) /* else early.c passes it on */
-		send_now_or_later(outbox, msg, granted);
+		outbox_send(outbox, msg, granted);
 }
 
 static VmqMsg *

@@ -30,8 +30,8 @@ typedef enum {
 	KEEPING_IN_DOUBT, /* it has refused connections since its last link */
 } Keeping;
 
-/* The broker has chosen the peer for a message to the group with this number. */
-typedef void (*OutboxGroupFunc)(Peer *peer, const VmqMsg *msg, uint32_t number);
+/* The broker has chosen the peer for a message to the group of this grant. */
+typedef void (*OutboxGroupFunc)(Peer *peer, const VmqMsg *msg, const VmqGrant *grant);
 
 /* It borrows `received` for its notes. `on_sent` follows each attempt to send from the spool. */
 Outbox *outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group,
@@ -78,7 +78,8 @@ bool outbox_can_send(const Outbox *outbox); /* from then on */
 
 uint64_t outbox_get_process(const Outbox *outbox); /* that gets the messages; 0: a VibeMQ node */
 
-void outbox_send(Outbox *outbox, VmqMsg *msg); /* now, or when the link allows it */
+/* Sends now, or when the link allows it. `grant` is that of spool_add(). */
+void outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant);
 void outbox_send_spool(Outbox *outbox);        /* until the link has enough */
 void outbox_on_drained(Outbox *outbox);
 bool outbox_repeat(Outbox *outbox, const VmqMsg *retained); /* now; false: it is too large */

@@ -142,7 +142,7 @@ forward(Peer *peer, Peer *successor)
 		g_autoptr(VmqMsg) wrapped = is_needed(msg) ? wrap(peer, msg) : NULL;
 
 		if (wrapped != NULL)
-			outbox_send(successor->outbox, wrapped);
+			outbox_send(successor->outbox, wrapped, NULL);
 		spool_acknowledge(peer_get_spool(peer), number);
 	}
 }
@@ -219,6 +219,6 @@ peer_take_forward(const Peer *sender, VmqBytes payload)
 
 	if (!peer_has_sink(peer))
 		begin_keeping(peer, message.flags & MOVE_RETURNS);
-	outbox_send(peer->outbox, msg);
+	outbox_send(peer->outbox, msg, NULL);
 	return true;
 }

@@ -241,16 +241,16 @@ peers_take_bounds(VmqGroupBounds *state, void *data)
 /* ---- messages ---- */
 
 void
-peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
+peer_send_to_group(Peer *peer, const VmqMsg *msg, const VmqGrant *grant)
 {
-	g_autofree char *group = vmq_group_name(peer->cluster->host, number);
+	g_autofree char *group = vmq_group_name(peer->cluster->host, grant->group);
 
 	if (group == NULL)
 		return; /* no node has a member any more */
 
 	g_autoptr(VmqMsg) copy = groups_copy(msg, group, vmq_msg_get_refusals(msg));
 
-	outbox_send(peer->outbox, copy);
+	outbox_send(peer->outbox, copy, grant);
 	credits_note_sent(peer->credits, copy);
 }
 
@@ -264,7 +264,7 @@ refuse(Peer *peer, VmqDraft *draft, uint64_t returns)
 	g_autoptr(VmqMsg) msg = vmq_msg_new(draft);
 
 	vmq_group_set_returns(draft->group, msg, returns);
-	outbox_send(peer->outbox, msg);
+	outbox_send(peer->outbox, msg, NULL);
 }
 
 VmqReason

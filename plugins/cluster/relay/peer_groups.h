@@ -33,8 +33,8 @@ void peer_forget_groups(Peer *peer);
 /* Tells the peer about all groups of this node. */
 void peer_send_groups(Peer *peer);
 
-/* The broker has chosen the peer for a message to the group with this number. */
-void peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number);
+/* The broker has chosen the peer for a message to the group of this grant. */
+void peer_send_to_group(Peer *peer, const VmqMsg *msg, const VmqGrant *grant);
 
 /* Publishes a message that the peer has sent for one member of a group, or returns it. */
 VmqReason peer_publish_to_group(Peer *peer, VmqDraft *draft, uint64_t returns);
