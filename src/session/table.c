@@ -107,10 +107,14 @@ session_worker_for(const char *client_id)
 {
 	uint32_t hash = g_str_hash(client_id);
 
-	/* Dead letters are kept by the worker that gives them up, which for exports is control. */
-	if (client_workers_first() == 0 || g_str_has_prefix(client_id, DEAD_LETTERS_PREFIX))
+	/*
+	 * Numbered clients take turns at a few workers. Dead letters are kept by the worker that
+	 * gives them up, which for exports is control.
+	 */
+	if (vmq_workers() < WORKERS_TO_SPARE_CONTROL ||
+	    g_str_has_prefix(client_id, DEAD_LETTERS_PREFIX))
 		return hash % vmq_workers();
-	/* The hash multiplies by 33, so modulo 3 or 11 little but the last character would count. */
+	/* The hash multiplies by 33, so modulo 11 only the last digit would count, modulo 32 their sum. */
 	return client_workers_first() +
 	       (hash * UINT32_C(0x9e3779b1) >> 16) % client_workers_count();
 }

@@ -48,7 +48,7 @@ def counted(daemon):
 
 
 def worker_of(client_id):
-    """The worker that serves a client id. The broker uses GLib's g_str_hash()."""
+    """The worker that serves a client id. With up to three, the broker uses GLib's g_str_hash()."""
     value = 5381
     for char in client_id.encode():
         value = (value * 33 + char) & 0xFFFFFFFF

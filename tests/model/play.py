@@ -34,11 +34,11 @@ class Failure(Exception):
 
 
 def worker_of(client_id, n):
-    """As clients_worker_for() has it: g_str_hash()."""
+    """As session_worker_for() has it for a single broker."""
     value = 5381
     for byte in client_id.encode():
         value = (value * 33 + byte) & 0xFFFFFFFF
-    return value % n
+    return (value if n < 4 else (value * 0x9e3779b1 & 0xFFFFFFFF) >> 16) % n
 
 
 class Witnesses:

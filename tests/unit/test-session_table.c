@@ -135,6 +135,22 @@ START_TEST(the_client_id_determines_the_worker)
 }
 END_TEST
 
+START_TEST(numbered_devices_are_spread_over_many_workers)
+{
+	unsigned counts[32] = {0};
+
+	fixture_start(32);
+	for (unsigned i = 0; i < 10000; i++) {
+		g_autofree char *id = g_strdup_printf("device-%07u", i);
+
+		counts[session_worker_for(id)]++;
+	}
+	for (unsigned i = 0; i < 32; i++)
+		ck_assert_uint_lt(counts[i], 10000 / 28);
+	fixture_stop();
+}
+END_TEST
+
 /* Adds a client with a will of `size` bytes. It stays connected if `outlet` is not NULL. */
 static void
 add_with_will(const char *id, size_t size, FakeOutlet *outlet)
@@ -246,6 +262,7 @@ UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memo
           a_session_that_ends_with_its_connection_is_not_taken_over,
           another_user_name_or_mount_point_does_not_get_the_session,
           the_client_id_determines_the_worker,
+          numbered_devices_are_spread_over_many_workers,
           a_client_is_known_until_a_turn_after_the_end_of_its_session,
           a_client_stays_known_if_its_counter_overflows,
           a_clean_start_at_another_node_ends_only_the_session_of_its_user)
