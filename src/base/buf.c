@@ -21,6 +21,11 @@ buf_grow(Buf *buf, size_t more)
 
 	while (room - size < more)
 		room *= 2;
+	if (buf->start == 0 && size > 0) { /* it may grow in place */
+		buf->data = g_realloc(buf->data, room);
+		buf->room = room;
+		return;
+	}
 
 	uint8_t *data = g_malloc(room);
 

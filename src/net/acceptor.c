@@ -3,6 +3,7 @@
 #include "net/acceptor.h"
 
 #include "base/container.h"
+#include "core/memory.h"
 #include "net/stream_priv.h"
 #include "net/tcp.h"
 #include "net/unix_socket.h"
@@ -351,6 +352,7 @@ void
 vmq_stream_set_bulk(VmqStream *stream)
 {
 	stream->is_bulk = true;
+	memory_keep_blocks(WORKER_SCRATCH_BYTES);
 }
 
 const char *

@@ -255,6 +255,9 @@ tls_context_succeed(VmqTls *next, VmqTls *present, uint64_t memory_limit)
 	return next;
 }
 
+/* Links between nodes have such keys. They read several records at once; malloc() maps larger blocks. */
+#define LINK_READ_BYTES ((size_t) 100 * 1024)
+
 VmqTls *
 vmq_tls_new_with_keys(const VmqTlsKey *keys, unsigned n_keys)
 {
@@ -264,6 +267,7 @@ vmq_tls_new_with_keys(const VmqTlsKey *keys, unsigned n_keys)
 	g_assert(n_keys > 0);
 	g_ptr_array_add(context->ssl, ssl);
 	forbid_tickets(ssl);
+	SSL_CTX_set_default_read_buffer_len(ssl, LINK_READ_BYTES);
 	/* OpenSSL uses such keys with SHA-256 only. */
 	SSL_CTX_set_ciphersuites(ssl, "TLS_AES_128_GCM_SHA256");
 	set_groups(ssl, "X25519:P-256");
