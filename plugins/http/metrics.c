@@ -4,7 +4,10 @@
 
 #include <vibemq/control.h>
 #include <vibemq/hash.h>
+#include <vibemq/loop.h>
 #include <vibemq/metrics.h>
+
+#include <time.h>
 
 const char *const metrics_commands[] = {"status",       "listeners",   "peers",   "bridges",
                                         "groups",       "queues-here", "exports", "health-here",
@@ -336,6 +339,19 @@ put_histogram(const VmqHistogram *histogram, void *data)
 	                       histogram->name, n, histogram->name, number, histogram->name, n);
 }
 
+static void
+put_cpu_time(GString *out)
+{
+	const char     *name = "vibemq_control_cpu_seconds_total";
+	struct timespec used = {0};
+
+	g_assert(vmq_worker_here() == 0);
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+	put_head(out, name, "CPU time of the thread that serves all links between nodes",
+	         "counter");
+	g_string_append_printf(out, "%s %ld.%09ld\n", name, (long) used.tv_sec, used.tv_nsec);
+}
+
 char *
 metrics_print(JsonArray *lines)
 {
@@ -349,6 +365,7 @@ metrics_print(JsonArray *lines)
 		put_total(out, &total_series[i], lines);
 	for (unsigned i = 0; i < G_N_ELEMENTS(queue_series); i++)
 		put_queue_series(out, &queue_series[i], lines);
+	put_cpu_time(out);
 	put_hold(out, lines);
 	put_health(out, json_array_get_object_element(lines, 0));
 	put_problems(out, lines);

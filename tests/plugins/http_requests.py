@@ -36,6 +36,20 @@ def metrics_have_every_counter_and_the_connections_of_each_listener(broker):
     assert checked.returncode == 0 and not checked.stderr, checked
 
 
+@test
+def metrics_have_the_cpu_time_of_the_first_thread(broker):
+    def ask_kernel():
+        with open("/proc/{0}/task/{0}/stat".format(broker.process.pid), encoding="utf-8") as file:
+            return sum(map(int, file.read().rpartition(")")[2].split()[11:13]))
+
+    def ask_broker():
+        seconds = re.search(r"^vibemq_control_cpu_seconds_total (\S+)$", broker.ask("/metrics")[1], re.M)[1]
+        return float(seconds) * os.sysconf("SC_CLK_TCK")
+
+    # The kernel rounds user and system time down to whole ticks.
+    assert ask_kernel() <= ask_broker() < ask_broker() <= ask_kernel() + 3
+
+
 def read_histogram(broker, name):
     """Returns how many times there were, as each of the three kinds of lines says, and their sum in seconds."""
     text = broker.ask("/metrics")[1]
