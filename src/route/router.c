@@ -2,7 +2,6 @@
 /* router.c - finds the subscribers of a topic */
 #include "route/router.h"
 
-#include "base/hash.h"
 #include "route/router_priv.h"
 #include "run/worker.h"
 
@@ -10,6 +9,7 @@
 #include <string.h>
 
 #include <vibemq/broker.h>
+#include <vibemq/hash.h>
 
 static bool
 is_local(const Match *grant)
@@ -19,35 +19,17 @@ is_local(const Match *grant)
 
 /* ---- shared groups ---- */
 
-static guint
-hash_group(gconstpointer data)
-{
-	const GroupKey *key = data;
-
-	return (guint) (hash_fold(hash_bytes(key->name) ^ (uintptr_t) key->filter, hash_key[1]) >>
-	                32);
-}
-
-static gboolean
-is_same_group(gconstpointer a, gconstpointer b)
-{
-	const GroupKey *x = a, *y = b;
-
-	return x->filter == y->filter && x->name.size == y->name.size &&
-	       memcmp(x->name.data, y->name.data, x->name.size) == 0;
-}
-
 static Group *
-find_group(const Router *router, const Filter *filter, VmqBytes name)
+find_group(const Router *router, const char *text)
 {
-	return g_hash_table_lookup(router->groups_by_name, &(GroupKey){filter, name});
+	return g_hash_table_lookup(router->groups_by_name, text);
 }
 
-/* Returns the group of `filter` with this name, and makes it if there is none. */
+/* Returns the group "$share/NAME/FILTER", and adds it to `filter` if there is none. */
 static Group *
-add_group(Router *router, Filter *filter, const char *text, VmqBytes name)
+add_group(Router *router, Filter *filter, const char *text)
 {
-	Group *group = find_group(router, filter, name);
+	Group *group = find_group(router, text);
 
 	if (group != NULL)
 		return group;
@@ -57,11 +39,8 @@ add_group(Router *router, Filter *filter, const char *text, VmqBytes name)
 	while (group->number == 0 || group->number == ROUTER_GONE_GROUP ||
 	       g_hash_table_contains(router->groups, GUINT_TO_POINTER(group->number)));
 	memcpy(group->text, text, strlen(text) + 1);
-	group->key = (GroupKey){
-		filter,
-		{(const uint8_t *) group->text + (name.data - (const uint8_t *) text), name.size}};
 	g_hash_table_insert(router->groups, GUINT_TO_POINTER(group->number), group);
-	g_hash_table_insert(router->groups_by_name, &group->key, group);
+	g_hash_table_insert(router->groups_by_name, group->text, group);
 	group->next = filter->groups;
 	if (group->next != NULL)
 		group->next->prev = group;
@@ -88,7 +67,7 @@ remove_group(Router *router, Filter *filter, Group *group)
 	if (group->next != NULL)
 		group->next->prev = group->prev;
 	g_hash_table_remove(router->groups, GUINT_TO_POINTER(group->number));
-	g_hash_table_remove(router->groups_by_name, &group->key);
+	g_hash_table_remove(router->groups_by_name, group->text);
 	if (router->all.n > 0)
 		pasts_add(&router->pasts, group->text, group->number, ++router->last_group);
 	group_free(group);
@@ -176,7 +155,7 @@ router_add(Router *router, const char *filter, VmqAddr sink, const VmqGrant *gra
 	Group     *group = NULL;
 
 	if (name.group.size > 0) {
-		group = add_group(router, subscribed, filter, name.group);
+		group = add_group(router, subscribed, filter);
 		list = grant->flags & MATCH_KEEPER ? &group->members.keeper
 		                                   : members_find(&group->members, sink);
 	}
@@ -200,13 +179,13 @@ router_add(Router *router, const char *filter, VmqAddr sink, const VmqGrant *gra
 }
 
 static bool
-remove_grant(Router *router, Filter *filter, VmqBytes group_name, VmqAddr sink)
+remove_grant(Router *router, Filter *filter, const char *group_name, VmqAddr sink)
 {
 	Group     *group = NULL;
 	GrantList *list = &filter->grants;
 
-	if (group_name.size > 0) {
-		group = find_group(router, filter, group_name);
+	if (group_name != NULL) {
+		group = find_group(router, group_name);
 		if (group == NULL)
 			return false;
 		list = members_find(&group->members, sink);
@@ -243,7 +222,8 @@ router_remove(Router *router, const char *filter, VmqAddr sink)
 	if (node != NULL && node->value != NULL) {
 		Filter *subscribed = node->value;
 
-		has_ended = remove_grant(router, subscribed, name.group, sink);
+		has_ended =
+			remove_grant(router, subscribed, name.group.size > 0 ? filter : NULL, sink);
 		if (subscribed->grants.n == 0 && subscribed->groups == NULL) {
 			g_clear_pointer(&node->value, g_free);
 			tree_prune(node);
@@ -256,28 +236,14 @@ router_remove(Router *router, const char *filter, VmqAddr sink)
 void
 router_set_connected(Router *router, const char *filter, VmqAddr sink, bool is_connected)
 {
-	FilterName name = parse(filter);
-
-	TREE_PATH(path, name.plain);
 	begin_change(router);
-	const TreeNode *node = tree_find(router->root, path);
-	Group          *group = node != NULL ? find_group(router, node->value, name.group) : NULL;
+	Group *group = find_group(router, filter);
 
 	if (group != NULL) {
 		members_set_connected(&group->members, sink, is_connected);
 		dispatch_note_change(router, group, sink, NULL);
 	}
 	end_change(router);
-}
-
-static Group *
-find_group_of(const Router *router, const FilterName *name)
-{
-	TREE_PATH(path, name->plain);
-	const TreeNode *node = tree_find(router->root, path);
-
-	return node != NULL && node->value != NULL ? find_group(router, node->value, name->group)
-	                                           : NULL;
 }
 
 void
@@ -287,9 +253,8 @@ router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_s
 
 	TREE_PATH(path, name.plain);
 	begin_change(router);
-	Group *group = is_suspended
-	                       ? add_group(router, add_filter(router, path), filter, name.group)
-	                       : find_group_of(router, &name);
+	Group *group = is_suspended ? add_group(router, add_filter(router, path), filter)
+	                            : find_group(router, filter);
 
 	if (group != NULL &&
 	    is_suspended != (grants_find(&group->members.suspended, sink) != NULL)) {
@@ -313,11 +278,10 @@ router_prune_group(Router *router, const char *filter)
 bool
 router_has_members(Router *router, const char *filter)
 {
-	FilterName name = parse(filter);
-	unsigned   worker = vmq_worker_here();
+	unsigned worker = vmq_worker_here();
 
 	brlock_read(router->lock, worker);
-	const Group *group = find_group_of(router, &name);
+	const Group *group = find_group(router, filter);
 	bool         has_members =
 		group != NULL && group->members.connected.n + group->members.disconnected.n > 0;
 
@@ -328,12 +292,11 @@ router_has_members(Router *router, const char *filter)
 VmqMembers
 router_count_members(Router *router, const char *filter)
 {
-	FilterName name = parse(filter);
 	unsigned   worker = vmq_worker_here();
 	VmqMembers members = {0};
 
 	brlock_read(router->lock, worker);
-	const Group *group = find_group_of(router, &name);
+	const Group *group = find_group(router, filter);
 
 	if (group != NULL)
 		members = members_count(&group->members);
@@ -344,11 +307,10 @@ router_count_members(Router *router, const char *filter)
 uint64_t
 router_count_connected_elsewhere(Router *router, const char *filter)
 {
-	FilterName name = parse(filter);
-	unsigned   worker = vmq_worker_here();
+	unsigned worker = vmq_worker_here();
 
 	brlock_read(router->lock, worker);
-	const Group *group = find_group_of(router, &name);
+	const Group *group = find_group(router, filter);
 	uint64_t     n = group != NULL ? members_count_elsewhere(&group->members, true) : 0;
 
 	brlock_read_done(router->lock, worker);
@@ -367,7 +329,7 @@ router_set_node(Router *router, const char *filter, VmqAddr sink, VmqMembers mem
 	}
 	TREE_PATH(path, name.plain);
 	begin_change(router);
-	Group *group = add_group(router, add_filter(router, path), filter, name.group);
+	Group *group = add_group(router, add_filter(router, path), filter);
 	bool   is_new = members_set_node(&group->members, sink, members, is_durable);
 
 	dispatch_note_change(router, group, sink, node);
@@ -382,11 +344,10 @@ router_set_node(Router *router, const char *filter, VmqAddr sink, VmqMembers mem
 uint32_t
 router_find_group(Router *router, const char *filter)
 {
-	FilterName name = parse(filter);
-	unsigned   worker = vmq_worker_here();
+	unsigned worker = vmq_worker_here();
 
 	brlock_read(router->lock, worker);
-	const Group *group = find_group_of(router, &name);
+	const Group *group = find_group(router, filter);
 	uint32_t     number = group != NULL ? group->number : 0;
 
 	brlock_read_done(router->lock, worker);
@@ -699,7 +660,7 @@ router_new(unsigned n_workers)
 	router->root = tree_new();
 	router->hashed = g_array_new(FALSE, FALSE, sizeof(HashedGrants));
 	router->groups = g_hash_table_new(NULL, NULL);
-	router->groups_by_name = g_hash_table_new(hash_group, is_same_group);
+	router->groups_by_name = g_hash_table_new(vmq_str_hash, g_str_equal);
 	router->capacities = dispatch_new_set();
 	router->pool_members = dispatch_new_set();
 	return router;

@@ -14,11 +14,6 @@
 
 typedef struct Filter Filter;
 
-typedef struct {
-	const Filter *filter;
-	VmqBytes      name;
-} GroupKey;
-
 typedef enum {
 	GROUP_NO_MEMBER,
 	GROUP_HAS_MEMBERS,
@@ -40,7 +35,6 @@ typedef struct {
 /* A shared group. Groups with one name on different filters have nothing to do with each other. */
 typedef struct Group Group;
 struct Group {
-	GroupKey      key;
 	uint32_t      number;
 	Group        *next, *prev; /* of the same filter */
 	Members       members;
@@ -90,7 +84,7 @@ struct Router {
 	GArray     *hashed;   /* of HashedGrants */
 	unsigned    n_grants;
 	GHashTable *groups;         /* by number */
-	GHashTable *groups_by_name; /* GroupKey -> Group */
+	GHashTable *groups_by_name; /* Group.text -> Group */
 	Pasts       pasts;          /* only while `all` has a sink */
 	atomic_bool is_closing;     /* see router_close_members() */
 	atomic_bool is_closed;      /* see dispatch_close() */
