@@ -54,6 +54,10 @@ hash_bytes_with(const uint64_t key[2], VmqBytes bytes)
 		memcpy(&word, data, 8);
 		hash = hash_fold(hash ^ GUINT64_FROM_LE(word), key[1]);
 	}
+	if (left > 0 && bytes.size > 8) { /* the rest is the upper part of the last eight bytes */
+		memcpy(&word, data + left - 8, 8);
+		return hash_fold(hash ^ GUINT64_FROM_LE(word) >> (64 - 8 * left), key[1]);
+	}
 	word = 0;
 	for (; left > 0; left--)
 		word = word << 8 | data[left - 1];
