@@ -8,25 +8,28 @@
 /* The highest bit of each of eight bytes, which no ASCII character has. */
 #define HIGH_BITS UINT64_C(0x8080808080808080)
 
-static VmqBytes
-skip_ascii(VmqBytes text)
+/* The last word overlaps the one before it. */
+static bool
+is_ascii(VmqBytes text)
 {
-	for (uint64_t word; text.size >= 8; text.data += 8, text.size -= 8) {
-		memcpy(&word, text.data, 8);
-		if ((word & HIGH_BITS) != 0)
-			break;
+	uint64_t all = 0, word;
+
+	if (text.size >= 8)
+		memcpy(&all, text.data + text.size - 8, 8);
+	else
+		for (size_t i = 0; i < text.size; i++)
+			all |= text.data[i];
+	for (size_t i = 0; i + 8 < text.size; i += 8) {
+		memcpy(&word, text.data + i, 8);
+		all |= word;
 	}
-	while (text.size > 0 && text.data[0] < 0x80) {
-		text.data++;
-		text.size--;
-	}
-	return text;
+	return (all & HIGH_BITS) == 0;
 }
 
-VmqBytes
-reader_check_utf8(Reader *in, VmqBytes text)
+static G_GNUC_NO_INLINE VmqBytes
+check_pieces(Reader *in, VmqBytes text)
 {
-	VmqBytes rest = skip_ascii(text);
+	VmqBytes rest = text;
 
 	/* GLib refuses NUL, so it is asked about the pieces in between. */
 	while (rest.size > 0) {
@@ -42,4 +45,10 @@ reader_check_utf8(Reader *in, VmqBytes text)
 		rest.size -= size;
 	}
 	return text;
+}
+
+VmqBytes
+reader_check_utf8(Reader *in, VmqBytes text)
+{
+	return is_ascii(text) ? text : check_pieces(in, text);
 }

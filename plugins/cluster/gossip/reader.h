@@ -9,6 +9,8 @@
 
 #include <vibemq/types.h>
 
+#include <string.h>
+
 typedef struct {
 	VmqBytes    rest;
 	const char *why;             /* NULL: no failure so far */
@@ -46,9 +48,9 @@ reader_take_le(Reader *in, size_t size)
 	VmqBytes bytes = reader_take(in, size);
 	uint64_t value = 0;
 
-	for (size_t i = bytes.size; i-- > 0;)
-		value = value << 8 | bytes.data[i];
-	return value;
+	if (bytes.size > 0)
+		memcpy(&value, bytes.data, size);
+	return GUINT64_FROM_LE(value);
 }
 
 /* Returns `text` if it is valid UTF-8, and refuses it otherwise. U+0000 is allowed. */

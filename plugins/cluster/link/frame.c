@@ -8,16 +8,12 @@
 
 /* ---- decoding of values ---- */
 
-/* A number of at most `width` bytes. */
 static uint64_t
-take_number(Reader *in, size_t width)
+take_marked_number(Reader *in, uint8_t mark, size_t width)
 {
-	uint8_t  mark = (uint8_t) reader_take_le(in, 1);
 	size_t   size = mark == MARK_U16 ? 2 : mark == MARK_U32 ? 4 : 8;
 	uint64_t value;
 
-	if (mark < MARK_U16)
-		return mark;
 	if (mark > MARK_U64 || size > width) {
 		reader_refuse(in, "a number that is too large");
 		return 0;
@@ -25,6 +21,15 @@ take_number(Reader *in, size_t width)
 	value = reader_take_le(in, size);
 	in->has_long_number |= value <= (size == 2 ? 250 : size == 4 ? UINT16_MAX : UINT32_MAX);
 	return value;
+}
+
+/* A number of at most `width` bytes. */
+static inline uint64_t
+take_number(Reader *in, size_t width)
+{
+	uint8_t mark = (uint8_t) reader_take_le(in, 1);
+
+	return mark < MARK_U16 ? mark : take_marked_number(in, mark, width);
 }
 
 static bool
@@ -37,7 +42,7 @@ take_bool(Reader *in)
 	return value == 1;
 }
 
-static VmqBytes
+static inline VmqBytes
 take_bytes(Reader *in)
 {
 	return reader_take(in, take_number(in, 8));

@@ -24,8 +24,7 @@ put_u8(uint8_t *at, uint8_t value)
 static uint8_t *
 put_le(uint8_t *at, uint64_t value, size_t size)
 {
-	for (size_t i = 0; i < size; i++)
-		at[i] = (uint8_t) (value >> 8 * i);
+	memcpy(at, &(uint64_t){GUINT64_TO_LE(value)}, size);
 	return at + size;
 }
 
@@ -161,7 +160,7 @@ end(GByteArray *out, guint start, const uint8_t *at)
 	uint32_t size = GUINT32_TO_BE(used - FRAME_HEAD_BYTES);
 
 	memcpy(out->data + start, &size, FRAME_HEAD_BYTES);
-	g_byte_array_set_size(out, start + used);
+	out->len = start + used;
 }
 
 void

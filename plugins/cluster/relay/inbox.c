@@ -8,6 +8,8 @@
 #include "relay/peer_names.h"
 #include "relay/taking.h"
 
+#include <string.h>
+
 #include <internal/replicas.h>
 #include <internal/sealing.h>
 #include <internal/tap.h>
@@ -69,6 +71,7 @@ struct Inbox {
 	GQueue       awaited;
 	bool         was_pushed;
 	size_t       repeated_bytes; /* since the last pause */
+	GString     *origin, *group; /* of the last message */
 
 	AckState  ack;
 	uint64_t  ack_number, ack_mark;
@@ -512,14 +515,24 @@ pauses_for_journal(Inbox *inbox, const Frame *frame, const Trailer *trailer)
 	return false;
 }
 
+/* Consecutive messages mostly have the same origin and group, so the last copy is kept. */
+static const char *
+to_string(GString *last, VmqBytes text)
+{
+	if (last->len != text.size ||
+	    (text.size > 0 && memcmp(last->str, text.data, text.size) != 0))
+		g_string_append_len(g_string_truncate(last, 0), (const char *) text.data,
+		                    (gssize) text.size);
+	return last->str;
+}
+
 void
 inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 {
-	g_autofree char *origin = g_strndup((const char *) frame->origin.data, frame->origin.size);
-	g_autofree char *group = NULL;
-	VmqDraft         draft = VMQ_DRAFT_INIT;
-	VmqReason        reason = VMQ_REASON_TOPIC_NAME_INVALID;
-	Trailer          trailer;
+	const char *origin = to_string(inbox->origin, frame->origin);
+	VmqDraft    draft = VMQ_DRAFT_INIT;
+	VmqReason   reason = VMQ_REASON_TOPIC_NAME_INVALID;
+	Trailer     trailer;
 
 	trailer_decode(frame->trailer, &trailer);
 	if ((inbox->state == INBOX_SKIPPING || inbox->cluster->is_drained) && trailer.number != 0)
@@ -548,8 +561,7 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 	inbox_read_draft(frame, &trailer, &draft);
 	draft.origin = *origin != '\0' ? peer_to_key(inbox->peer, origin) : inbox->peer->key;
 	if (trailer.group.data != NULL)
-		group = g_strndup((const char *) trailer.group.data, trailer.group.size);
-	draft.group = group;
+		draft.group = to_string(inbox->group, trailer.group);
 	if (trailer.flags & TRAILER_REPEATED)
 		draft.repeat = choose_repeat(inbox->cluster, draft.origin);
 	if (draft.is_will)
@@ -654,6 +666,8 @@ inbox_new(Peer *peer)
 
 	*inbox = (Inbox){peer, peer->cluster, .ack_timer = vmq_timer_new(on_ack_timer, inbox),
 	                 .room_timer = vmq_timer_new(on_room_timer, inbox)};
+	inbox->origin = g_string_new(NULL);
+	inbox->group = g_string_new(NULL);
 	return inbox;
 }
 
@@ -664,6 +678,8 @@ inbox_free(Inbox *inbox)
 
 	vmq_timer_free(inbox->ack_timer);
 	vmq_timer_free(inbox->room_timer);
+	g_string_free(inbox->origin, TRUE);
+	g_string_free(inbox->group, TRUE);
 	while ((awaited = g_queue_pop_head(&inbox->awaited)) != NULL) {
 		g_free(awaited->data);
 		g_free(awaited);

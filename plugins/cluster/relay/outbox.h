@@ -80,7 +80,7 @@ uint64_t outbox_get_process(const Outbox *outbox); /* that gets the messages; 0:
 
 /* Sends now, or when the link allows it. `grant` is that of spool_add(). */
 void outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant);
-void outbox_send_spool(Outbox *outbox);        /* until the link has enough */
+void outbox_send_spool(Outbox *outbox); /* until the link has enough */
 void outbox_on_drained(Outbox *outbox);
 bool outbox_repeat(Outbox *outbox, const VmqMsg *retained); /* now; false: it is too large */
 

@@ -15,6 +15,7 @@ typedef struct {
 	VmqMsg  *msg;
 	uint64_t number;
 	uint64_t mark;        /* it may be sent when this is safe: see vmq_journal_mark() */
+	uint32_t size;        /* size_of() */
 	bool     is_recorded; /* the journal has its number */
 	bool     is_skipped;  /* it was not sent, but would have been */
 	bool     is_move;     /* the limits do not count it: see move_message_must_arrive() */
@@ -97,17 +98,15 @@ is_expendable(const Entry *entry)
 static bool
 is_of_type(const VmqMsg *msg, MoveType type)
 {
-	VmqBytes payload = vmq_msg_get_payload(msg);
-
-	return move_message_is(vmq_msg_get_topic(msg)) && payload.size > 0 &&
-	       payload.data[0] == type;
+	return move_message_is(vmq_msg_get_topic(msg)) && vmq_msg_get_payload(msg).size > 0 &&
+	       vmq_msg_get_payload(msg).data[0] == type;
 }
 
 /* `step` is 1 or -1. */
 static void
 count(Spool *spool, const Entry *entry, int step)
 {
-	size_t bytes = step > 0 ? size_of(entry->msg) : -size_of(entry->msg);
+	size_t bytes = step > 0 ? entry->size : -(size_t) entry->size;
 
 	spool->bytes += bytes;
 	if (entry->is_move) {
@@ -115,10 +114,10 @@ count(Spool *spool, const Entry *entry, int step)
 		spool->move_bytes += bytes;
 		g_atomic_int_set(&spool->load->n_here, (gint) (spool->move_bytes / 1024));
 	}
-	if (is_of_type(entry->msg, MOVE_MARK))
+	if (entry->is_move && is_of_type(entry->msg, MOVE_MARK))
 		spool->n_marks += (unsigned) step;
-	if (step < 0 && is_of_type(entry->msg, MOVE_MESSAGE))
-		spool->passed_bytes -= MIN(spool->passed_bytes, size_of(entry->msg));
+	if (step < 0 && spool->passed_bytes > 0 && is_of_type(entry->msg, MOVE_MESSAGE))
+		spool->passed_bytes -= MIN(spool->passed_bytes, entry->size);
 	if (is_expendable(entry))
 		spool->n_expendable += (unsigned) step;
 	if (entry->is_fetched) {
@@ -143,7 +142,7 @@ release(Spool *spool, unsigned i)
 
 	count(spool, &entry, -1);
 	if (is_unsent)
-		spool->unsent_bytes -= size_of(entry.msg);
+		spool->unsent_bytes -= entry.size;
 	else
 		spool->n_sent--;
 	if (is_kept(spool))
@@ -225,9 +224,10 @@ append(Spool *spool, VmqMsg *msg, uint64_t number)
 
 	*entry = (Entry){.msg = vmq_msg_ref(msg),
 	                 .number = number,
+	                 .size = (uint32_t) size_of(msg),
 	                 .is_move = move_message_must_arrive(msg)};
 	count(spool, entry, 1);
-	spool->unsent_bytes += size_of(msg);
+	spool->unsent_bytes += entry->size;
 	spool->next_number = number + 1;
 	return entry;
 }
@@ -320,7 +320,7 @@ spool_can_pass(const Spool *spool, const VmqMsg *msg)
 static void
 count_as_sent(Spool *spool)
 {
-	spool->unsent_bytes -= size_of(entry_at(spool, spool->n_sent)->msg);
+	spool->unsent_bytes -= entry_at(spool, spool->n_sent)->size;
 	spool->n_sent++;
 }
 
@@ -429,8 +429,9 @@ fetch(Spool *spool)
 		vmq_sink_accept(spool->sink, entry.msg, NULL);
 		vmq_sink_number(spool->sink, entry.msg, entry.number);
 		entry.mark = needs_record(spool, entry.msg) ? vmq_journal_mark() : 0;
+		entry.size = (uint32_t) size_of(entry.msg);
 		count(spool, &entry, 1);
-		spool->unsent_bytes += size_of(entry.msg);
+		spool->unsent_bytes += entry.size;
 		if (fetched == NULL)
 			fetched = g_array_new(FALSE, FALSE, sizeof(Entry));
 		g_array_append_val(fetched, entry);
@@ -488,7 +489,7 @@ acknowledge(Spool *spool, uint64_t number)
 {
 	while (spool->n > 0 && entry_at(spool, 0)->number <= number) {
 		if (spool->n_marks == 0)
-			spool->debt -= MIN(spool->debt, size_of(entry_at(spool, 0)->msg) / 2);
+			spool->debt -= MIN(spool->debt, entry_at(spool, 0)->size / 2);
 		drop_first(spool);
 		spool->n_acknowledged++;
 	}
