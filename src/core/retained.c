@@ -20,7 +20,7 @@ typedef struct {
 } Tombstone;
 
 struct Retained {
-	ScanLock  lock;
+	ScanLock    lock;
 	TreeNode *root;         /* values are VmqMsg */
 	unsigned  n;            /* messages, without tombstones */
 	atomic_uint max_messages; /* and as many tombstones; 0: no limit */

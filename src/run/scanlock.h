@@ -19,7 +19,10 @@ typedef struct {
 	bool             was_scanned; /* since the last write */
 } ScanLock;
 
-#define SCANLOCK_INIT {LOCK_INIT, PTHREAD_RWLOCK_INITIALIZER, false}
+#define SCANLOCK_INIT                                        \
+	{                                                    \
+		LOCK_INIT, PTHREAD_RWLOCK_INITIALIZER, false \
+	}
 
 static inline void
 scanlock_read(ScanLock *lock)

@@ -261,8 +261,7 @@ UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memo
           an_older_connection_is_closed_and_its_session_is_taken_over,
           a_session_that_ends_with_its_connection_is_not_taken_over,
           another_user_name_or_mount_point_does_not_get_the_session,
-          the_client_id_determines_the_worker,
-          numbered_devices_are_spread_over_many_workers,
+          the_client_id_determines_the_worker, numbered_devices_are_spread_over_many_workers,
           a_client_is_known_until_a_turn_after_the_end_of_its_session,
           a_client_stays_known_if_its_counter_overflows,
           a_clean_start_at_another_node_ends_only_the_session_of_its_user)

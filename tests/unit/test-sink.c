@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "core/deliver.h"
+#include "core/durable.h"
 #include "core_fixture.h"
 #include "journal/image.h"
 #include "journal/journal.h"
@@ -189,9 +191,127 @@ START_TEST(a_delivered_message_stays_if_another_one_is_accepted_after_it)
 }
 END_TEST
 
+/* ---- a sink that relays to another node ---- */
+
+#define GROUP "$share/g/a"
+
+static struct {
+	VmqAddr addr;
+	Buf     unit;
+} relay;
+
+static void
+accept_as_relay(G_GNUC_UNUSED void *sink, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqDraft draft = draft_of("a", "", 1);
+
+	draft.payload = msg_payload(msg);
+	draft.group = GROUP;
+
+	g_autoptr(VmqMsg) copy = vmq_msg_new_copy(&draft, msg);
+
+	vmq_sink_accept(relay.addr, grant->group != 0 ? copy : msg, grant);
+}
+
+static void
+start_relay(void)
+{
+	static const VmqSinkOps relay_ops = {accept_as_relay, get_no_message};
+
+	fixture_start(1);
+	relay.addr = vmq_sink_open(&relay_ops, NULL);
+	journal_open_ = true;
+	journal_copy_to(&relay.unit);
+	journal_write(&(Record){.type = RECORD_START, .flags = RECORD_FIRST});
+	vmq_sink_keep(relay.addr, "test/relay");
+	vmq_group_set_members(relay.addr, GROUP, (VmqMembers){.n_away = 1});
+}
+
+static VmqMsg *
+make_job(VmqDraft draft)
+{
+	VmqMsg *job = vmq_msg_new(&draft);
+
+	durable_name(job);
+	return job;
+}
+
+static void
+give_job(VmqMsg *job)
+{
+	Matches matches = {0};
+
+	matches_add_member(&matches, &(Match){.addr = relay.addr, .qos = 2, .flags = MATCH_DURABLE},
+	                   router_find_group(core.router, GROUP), WAY_UNCOUNTED);
+	deliver_send(job, &matches);
+	matches_free(&matches);
+	vmq_msg_unref(job);
+}
+
+/* `payloads` has a character for each message that a restart would give the sink. */
+static void
+stop_relay(const char *payloads, unsigned n_contents)
+{
+	Image   *image = image_new();
+	uint64_t key = record_addr(relay.addr);
+	Record   record;
+
+	journal_copy_to(NULL);
+	journal_open_ = false;
+	ck_assert(image_apply(image, buf_bytes(&relay.unit)));
+
+	const ImageSession *stored = g_hash_table_lookup(image->by_addr, &key);
+
+	image_finish(image);
+	ck_assert_uint_eq(stored->waiting.length, strlen(payloads));
+	for (const GList *link = stored->waiting.head; link != NULL; link = link->next) {
+		record = image_read(((const ImageDelivery *) link->data)->message->record);
+		ck_assert_int_eq(record.payload.data[0], *payloads++);
+	}
+	buf_consume(&relay.unit, 1);
+	for (VmqBytes rest = buf_bytes(&relay.unit);
+	     rest.size > 0 && record_decode(&rest, &record);)
+		n_contents -= record.type == RECORD_MESSAGE;
+	ck_assert_uint_eq(n_contents, 0);
+	image_free(image);
+	buf_free(&relay.unit);
+	vmq_sink_close(relay.addr);
+	fixture_stop();
+}
+
+START_TEST(the_copy_of_a_job_is_not_written_again)
+{
+	start_relay();
+	give_job(make_job(draft_of("a", "1", 1)));
+	give_job(make_job(draft_of("a", "2", 1)));
+	stop_relay("12", 2);
+}
+END_TEST
+
+START_TEST(a_copy_that_differs_is_written_and_later_jobs_stay_behind_it)
+{
+	VmqDraft drafts[] = {draft_of("a", "1", 1), draft_of("a", "1", 1)};
+
+	drafts[0].retain = true;
+	drafts[1].origin = "other";
+	for (size_t i = 0; i < G_N_ELEMENTS(drafts); i++) {
+		start_relay();
+
+		VmqMsg *first = make_job(drafts[i]), *second = make_job(draft_of("a", "2", 1));
+
+		give_job(first);
+		give_job(second);
+		give_job(make_job(draft_of("a", "3", 1)));
+		stop_relay("123", 5);
+	}
+}
+END_TEST
+
 UNIT_MAIN("sink", a_sink_gets_messages_until_it_unsubscribes,
           closing_a_sink_removes_its_subscriptions, the_address_of_a_closed_sink_has_no_effect,
           a_closed_sink_cannot_ask_for_retained_messages,
           plugins_are_told_when_local_interest_begins_and_ends,
+          the_copy_of_a_job_is_not_written_again,
+          a_copy_that_differs_is_written_and_later_jobs_stay_behind_it,
           a_message_that_is_accepted_without_its_grant_is_kept_once,
           a_delivered_message_stays_if_another_one_is_accepted_after_it)
