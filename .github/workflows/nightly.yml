@@ -1,4 +1,5 @@
-# All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the packages; the fuzz targets.
+# All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the packages; the fuzz targets;
+# random clients and simulated clusters, with new seeds.
 name: nightly
 
 on:
@@ -20,12 +21,56 @@ jobs:
       VMQ_CI: 1
     steps:
       - uses: actions/checkout@v4
-      - run: ./dev test all
+      # The parts of ./dev test all, without tsan.
+      - run: ./dev test --strict release asan lto lint armhf distcheck
       - uses: actions/upload-artifact@v4
         if: ${{ failure() }}
         with:
           name: logs-all
           path: build-test/logs
+
+  tsan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: debian:12
+      options: --privileged --init --tmpfs /dev/shm:exec,size=4g
+    env:
+      VMQ_CI: 1
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev test --strict tsan
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: logs-tsan
+          path: build-test/logs
+
+  # This job and the next print the script or seed that fails.
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init --tmpfs /dev/shm:exec,size=4g
+    env:
+      TMPDIR: /dev/shm
+      VMQ_PATIENCE: 5 # as in ./dev test, because the machine may be busy
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev soak 20 asan
+
+  simulate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init --tmpfs /dev/shm:exec,size=4g
+    env:
+      TMPDIR: /dev/shm
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev simulate 600
 
   container:
     runs-on: ubuntu-24.04
