@@ -19,7 +19,6 @@ dist_manual_DATA += docs/sizing.md
 dist_manual_DATA += docs/switching.md
 dist_manual_DATA += docs/troubleshooting.md
 dist_manual_DATA += docs/tutorial.md
-dist_manual_DATA += docs/upgrading-to-0.1.md
 dist_manual_DATA += docs/users-and-tls.md
 
 # For those who change the code; not installed.

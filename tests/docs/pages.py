@@ -100,7 +100,7 @@ def an_anchor_has_no_punctuation_and_a_comment_in_a_listing_is_no_heading():
 @test
 def each_page_is_in_the_tarball_and_in_an_index():
     missing = [(page.name, indexes) for page in TOP.glob("docs/**/*.md")
-               for indexes in (["README.md", "ARCHITECTURE.md", "NEWS"], ["docs/local.mk"])
+               for indexes in (["README.md", "ARCHITECTURE.md"], ["docs/local.mk"])
                if not any(str(page.relative_to(TOP)) in read(index) for index in indexes)]
     assert not missing, missing
 
