@@ -6,7 +6,7 @@ libbase_la_SOURCES = src/base/blocks.c src/base/blocks.h \
 	src/base/hash.c src/base/hash.h src/base/json.c \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
 	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h src/base/text.c src/base/text.h \
-	src/base/denial.c
+	src/base/denial.c src/base/rate.h
 libbase_la_LIBADD = $(GLIB_LIBS)
 
 # For programs and tests that link the code of a plugin, which otherwise finds the reader in the daemon.
@@ -61,3 +61,8 @@ tests_unit_test_text_SOURCES = tests/unit/test-text.c
 tests_unit_test_text_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_text_CFLAGS = $(UNIT_CFLAGS)
 endif
+
+check_PROGRAMS += tests/unit/test-rate
+tests_unit_test_rate_SOURCES = tests/unit/test-rate.c
+tests_unit_test_rate_LDADD = $(UNIT_LIBS)
+tests_unit_test_rate_CFLAGS = $(UNIT_CFLAGS)

@@ -3,6 +3,7 @@
 #include "control/history.h"
 
 #include "base/clock.h"
+#include "base/rate.h"
 #include "control/aside.h"
 #include "control/damage.h"
 #include "control/past_file.h"
@@ -218,7 +219,7 @@ get_value(unsigned i, const Sample *before, const Sample *sample)
 		return sample->values[i];
 	if (values[i].kind == VALUE_ADDED)
 		return added;
-	return added * 1000 / MAX(1, sample->at_ms - before->at_ms);
+	return rate_per_second(added, sample->at_ms - before->at_ms);
 }
 
 static void

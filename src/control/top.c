@@ -2,6 +2,7 @@
 /* top.c - the command top: how busy this node is, and which clients keep it so */
 #include "control/top.h"
 
+#include "base/rate.h"
 #include "control/clients.h"
 #include "core/sys.h"
 #include "session/inspect.h"
@@ -34,7 +35,7 @@ put_rates(VmqAnswer *answer)
 		int64_t now = sys_get_value(totals[i]);
 
 		if (passed_ms >= LEAST_MS) {
-			rates[i] = (now - last[i]) * 1000 / passed_ms;
+			rates[i] = rate_per_second(now - last[i], passed_ms);
 			last[i] = now;
 		}
 		vmq_answer_number(answer, members[i], rates[i]);

@@ -2,6 +2,7 @@
 /* traffic.c - the last message and the rate of each topic, while an operator watches */
 #include "core/traffic.h"
 
+#include "base/rate.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "run/worker.h"
@@ -46,7 +47,7 @@ traffic_per_minute(const Traffic *traffic, TrafficRate rate, int64_t now_ms)
 	int64_t     n_by_span =
 		(int64_t) now.n_now * SPAN_MS + now.n_before * (SPAN_MS - passed_ms % SPAN_MS);
 
-	return n_by_span * 60000 / SPAN_MS / CLAMP(passed_ms, 1000, SPAN_MS);
+	return rate_per_second(n_by_span * 60, SPAN_MS * CLAMP(passed_ms, 1000, SPAN_MS));
 }
 
 /* ---- topics that are followed ---- */

@@ -2,6 +2,7 @@
 /* inspect.c - what operators see of sessions, and can do to them */
 #include "session/inspect.h"
 
+#include "base/rate.h"
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/session_priv.h"
@@ -67,9 +68,10 @@ session_measure_rate(Session *session)
 
 	if (passed_ms < RATE_LEAST_MS)
 		return meter->per_s;
-	meter->per_s.messages =
-		(total.messages - meter->total.messages) * 1000 / (uint64_t) passed_ms;
-	meter->per_s.bytes = (total.bytes - meter->total.bytes) * 1000 / (uint64_t) passed_ms;
+	meter->per_s.messages = (uint64_t) rate_per_second(
+		(int64_t) (total.messages - meter->total.messages), passed_ms);
+	meter->per_s.bytes =
+		(uint64_t) rate_per_second((int64_t) (total.bytes - meter->total.bytes), passed_ms);
 	meter->total = total;
 	meter->since_ms = vmq_now_ms();
 	return meter->per_s;

@@ -2,6 +2,7 @@
 /* waiting.c - a whole queue, in memory and in segments, as operators see it */
 #include "session/waiting.h"
 
+#include "base/rate.h"
 #include "route/dispatch.h"
 #include "session/consumer.h"
 #include "session/room.h"
@@ -89,8 +90,8 @@ compare(const QueueMeter *before, const QueueMeter *now, QueueSize most)
 	int64_t by_size_s = get_full_in_s(before->bytes, now->bytes, most.bytes, passed_ms);
 
 	return (QueueRates){
-		.in_per_s = (n_in * 1000 + passed_ms / 2) / passed_ms,
-		.out_per_s = ((n_in - growth) * 1000 + passed_ms / 2) / passed_ms,
+		.in_per_s = rate_per_second(n_in, passed_ms),
+		.out_per_s = rate_per_second(n_in - growth, passed_ms),
 		.full_in_s = by_count_s < 0 || by_size_s < 0 ? MAX(by_count_s, by_size_s)
 	                                                     : MIN(by_count_s, by_size_s),
 		.empty_in_s = growth < 0 ? get_time_s(now->n, (uint64_t) -growth, passed_ms) : -1};
