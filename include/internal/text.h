@@ -28,3 +28,9 @@ char *text_doubt_argument(const char *argument, const char *kind, const char *va
  * what to do. The caller frees it. The errors of vmq_text_load() already have it.
  */
 VMQ_EXPORT char *vmq_text_explain_denial(const char *path);
+
+/*
+ * The one of `words`, terminated by NULL, that was probably meant by a misspelled word. NULL if
+ * none is similar enough.
+ */
+const char *text_find_nearest(const char *word, const char *const *words);

@@ -6,6 +6,7 @@
 #include "conf/value.h"
 #include "conf/yaml.h"
 
+#include <internal/text.h>
 #include <string.h>
 
 /* ---- tables ---- */
@@ -68,7 +69,7 @@ set_unknown_key(const NodeEntry *entry, const VmqOption *options, bool is_plugin
 		g_ptr_array_add(keys, (char *) option->key);
 	g_ptr_array_add(keys, NULL);
 
-	const char      *nearest = value_nearest(entry->key, (const char *const *) keys->pdata);
+	const char      *nearest = text_find_nearest(entry->key, (const char *const *) keys->pdata);
 	g_autofree char *all = g_strjoinv(", ", (char **) keys->pdata);
 
 	if (doubt_lacks_space(entry->key))
@@ -129,7 +130,7 @@ check_choice(VmqConf *node, const VmqOption *option, GError **error)
 	}
 
 	g_autofree char *choices = g_strjoinv(", ", (char **) option->choices);
-	const char      *nearest = value_nearest(node->text, option->choices);
+	const char      *nearest = text_find_nearest(node->text, option->choices);
 
 	if (nearest != NULL)
 		node_set_error(node->place, error,

@@ -2,7 +2,6 @@
 /* load.c - loads the configuration from files, the folder conf.d and the environment */
 #include "conf/conf.h"
 #include "conf/foreign.h"
-#include "conf/value.h"
 #include "conf/yaml.h"
 
 #include <internal/text.h>
@@ -236,7 +235,7 @@ find_item(VmqConf *list, const char *name, NodePlace place, GError **error)
 	}
 	g_ptr_array_add(names, NULL);
 
-	const char *nearest = value_nearest(name, (const char *const *) names->pdata);
+	const char *nearest = text_find_nearest(name, (const char *const *) names->pdata);
 
 	if (nearest != NULL) {
 		node_set_error(place, error, "there is no \"%s\", did you mean \"%s\"?", name,

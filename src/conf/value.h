@@ -15,9 +15,3 @@ bool value_is_address(const char *text);
 
 /* The shortest text for a value: 90000 of a VMQ_OPTION_DURATION is "90s". The caller frees it. */
 char *value_format(VmqOptionType type, int64_t value);
-
-/*
- * The one of `words`, terminated by NULL, that was probably meant by a misspelled word. NULL if
- * none is similar enough.
- */
-const char *value_nearest(const char *word, const char *const *words);

@@ -2,6 +2,8 @@
 #include "conf/value.h"
 #include "unit.h"
 
+#include <internal/text.h>
+
 typedef struct {
 	const char *text;
 	int64_t     value;
@@ -208,15 +210,15 @@ START_TEST(a_misspelled_word_is_recognized)
 	};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(mistakes); i++)
-		ck_assert_pstr_eq(value_nearest(mistakes[i].word, keys), mistakes[i].meant);
+		ck_assert_pstr_eq(text_find_nearest(mistakes[i].word, keys), mistakes[i].meant);
 }
 END_TEST
 
 START_TEST(a_word_unlike_all_others_has_no_nearest)
 {
-	ck_assert_pstr_eq(value_nearest("tls", keys), NULL);
-	ck_assert_pstr_eq(value_nearest("persistence", keys), NULL);
-	ck_assert_pstr_eq(value_nearest("", keys), NULL);
+	ck_assert_pstr_eq(text_find_nearest("tls", keys), NULL);
+	ck_assert_pstr_eq(text_find_nearest("persistence", keys), NULL);
+	ck_assert_pstr_eq(text_find_nearest("", keys), NULL);
 }
 END_TEST
 
@@ -224,8 +226,8 @@ START_TEST(the_nearest_of_several_wins)
 {
 	static const char *const words[] = {"gossip_adr", "gossip_address", "gossip_addr", NULL};
 
-	ck_assert_pstr_eq(value_nearest("gossip_addrs", words), "gossip_addr");
-	ck_assert_pstr_eq(value_nearest("gossip_adress", words), "gossip_address");
+	ck_assert_pstr_eq(text_find_nearest("gossip_addrs", words), "gossip_addr");
+	ck_assert_pstr_eq(text_find_nearest("gossip_adress", words), "gossip_address");
 }
 END_TEST
 
@@ -235,8 +237,8 @@ START_TEST(long_words_are_not_compared)
 	g_autofree char  *longer = g_strnfill(65, 'x');
 	const char *const words[] = {longer, longest, NULL};
 
-	ck_assert_ptr_eq(value_nearest(longest, words), longest);
-	ck_assert_ptr_null(value_nearest(longer, words));
+	ck_assert_ptr_eq(text_find_nearest(longest, words), longest);
+	ck_assert_ptr_null(text_find_nearest(longer, words));
 }
 END_TEST
 
@@ -244,7 +246,7 @@ START_TEST(without_words_there_is_no_nearest)
 {
 	static const char *const none[] = {NULL};
 
-	ck_assert_ptr_null(value_nearest("x", none));
+	ck_assert_ptr_null(text_find_nearest("x", none));
 }
 END_TEST
 
