@@ -716,6 +716,7 @@ cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 		.skipped = cluster->counters.dropped_large,
 		.max_silent_ms = 5 * MAX(vmq_conf_get_int(conf, "ack_timeout"), LINK_HEARTBEAT_MS),
 	};
+	vmq_options_derive(host, check_derive_option);
 	cluster->move_sessions = is_stand_in || check_moves_sessions(conf);
 	cluster->has_map = is_stand_in || check_has_map(conf);
 	cluster->join_timeout_ms = (unsigned) vmq_conf_get_int(conf, "join_timeout");

@@ -166,6 +166,18 @@ check_takes_over(const VmqConf *conf)
 	       is_on(conf, "takeover", check_moves_sessions(conf) && check_makes_copies(conf));
 }
 
+const char *
+check_derive_option(const VmqConf *conf, const char *key)
+{
+	if (g_str_equal(key, "move_sessions"))
+		return check_moves_sessions(conf) ? "true" : "false";
+	if (g_str_equal(key, "copy"))
+		return check_has_map(conf) ? "true" : "false";
+	if (g_str_equal(key, "takeover"))
+		return check_has_map(conf) && check_takes_over(conf) ? "true" : "false";
+	return NULL;
+}
+
 bool
 check_allows_reload(const VmqConf *conf, bool has_map)
 {

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include <vibemq/conf.h>
+#include <internal/options.h>
 
 extern const VmqOption cluster_options[];
 
@@ -20,6 +20,9 @@ bool check_conf(const VmqConf *conf, GError **error);
 bool check_moves_sessions(const VmqConf *conf);
 bool check_has_map(const VmqConf *conf);
 bool check_takes_over(const VmqConf *conf);
+
+/* Tells the command "config" these three results; see vmq_options_derive(). */
+const char *check_derive_option(const VmqConf *conf, const char *key);
 
 /* Whether a reload may change the secret and its mode. Logs what needs a restart. */
 bool check_allows_reload(const VmqConf *conf, bool has_map);

@@ -242,6 +242,19 @@ add_listeners(Listing *listing, const VmqOption *option)
 	}
 }
 
+/* Replaces the value of an option that was just added, unless `text` is NULL. Its source stays. */
+static void
+replace_text(Listing *listing, const char *prefix, const char *key, const char *text)
+{
+	g_autofree char *name = g_strconcat(prefix, key, NULL);
+	Row             *row = g_hash_table_lookup(listing->row_of_name, name);
+
+	if (text == NULL)
+		return;
+	g_free(row->values[listing->view].text);
+	row->values[listing->view].text = g_strdup(text);
+}
+
 static void
 add_plugins(Listing *listing, const VmqConf *root)
 {
@@ -267,6 +280,9 @@ add_plugins(Listing *listing, const VmqConf *root)
 			if (listing->view == IN_FORCE)
 				section.conf = plugin.in_force[k];
 			add_option(listing, &section, &plugin.options[k]);
+			if (plugin.derive != NULL)
+				replace_text(listing, name, plugin.options[k].key,
+				             plugin.derive(section.conf, plugin.options[k].key));
 		}
 	}
 }

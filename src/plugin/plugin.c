@@ -23,6 +23,7 @@ struct VmqHost {
 	Abi3Plugin       abi3;        /* used if the plugin has that version */
 	VmqConf         *section;     /* at the start; the daemon keeps that configuration */
 	GPtrArray       *in_force;    /* for each option, the section from which it has its value */
+	VmqDeriveFunc    derive;      /* vmq_options_derive() */
 	void            *state;       /* NULL before init() and after exit() */
 	const char      *waiting_for; /* vmq_set_waiting() */
 	bool             delays_stop; /* vmq_stop_hold() */
@@ -457,6 +458,12 @@ vmq_option_keep(const char *key)
 	g_hash_table_add(kept_keys, (char *) key);
 }
 
+void
+vmq_options_derive(VmqHost *host, VmqDeriveFunc derive)
+{
+	host->derive = derive;
+}
+
 static void
 reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section)
 {
@@ -530,6 +537,7 @@ plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
 	*info = (PluginInfo){.name = host->name,
 	                     .kind = host->plugin->name != NULL ? host->plugin->name : "",
 	                     .options = host->options,
+	                     .derive = host->derive,
 	                     .in_force = (const VmqConf *const *) host->in_force->pdata,
 	                     .section = find_section(host, conf)};
 	return true;

@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include <internal/options.h>
 #include <vibemq/plugin.h>
 
 /*
@@ -65,6 +66,7 @@ typedef struct {
 
 	/* For each option, the section from which it has its value. */
 	const VmqConf *const *in_force;
+	VmqDeriveFunc         derive; /* may be NULL */
 } PluginInfo;
 
 /* Describes the running plugin with the number `i`, counted from 0. False: there are no more. */
