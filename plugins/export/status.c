@@ -147,7 +147,7 @@ check_health(void *state, VmqHealth *health)
 
 static const VmqCommand commands[] = {
 	{.name = "exports",
-         .help = "lists the exports, their backlogs and their last errors",
+         .help = "lists the exports to other systems, their backlogs and their last errors",
          .run = run_exports},
 	{.name = NULL},
 };

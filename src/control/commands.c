@@ -81,7 +81,7 @@ run_commands(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 const VmqCommand commands_list[] = {
 	{.name = "commands",
-         .help = "lists the commands and their arguments",
+         .help = "lists all commands and their arguments, for programs",
          .flags = VMQ_COMMAND_ONE_NODE,
          .run = run_commands},
 	{.name = NULL},

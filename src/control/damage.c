@@ -202,7 +202,7 @@ run_confirm(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 
 static const VmqCommand commands[] = {
 	{.name = "confirm-damage",
-         .help = "takes the damage to stored data that was found so far out of the verdict",
+         .help = "stops reporting known damage to stored data as a problem; repairs nothing",
          .flags = VMQ_COMMAND_CHANGES,
          .run = run_confirm},
 	{.name = NULL},

@@ -222,7 +222,7 @@ static const VmqArgument arguments[] = {
 
 const VmqCommand find_commands[] = {
 	{.name = "find",
-         .help = "searches and sorts clients; each worker answers with one page",
+         .help = "searches clients by identifier, user, address or state, and sorts them",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_find},

@@ -281,7 +281,7 @@ static const VmqArgument arguments[] = {
 
 const VmqCommand groups_commands[] = {
 	{.name = "groups",
-         .help = "lists shared groups, their backlogs, and the shares of their members",
+         .help = "lists the groups of shared subscriptions, their backlogs and members",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_groups},

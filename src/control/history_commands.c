@@ -600,7 +600,7 @@ static const VmqArgument of_charts[] = {
 };
 
 const VmqCommand history_commands[] = {
-	{"timeline", "lists what has happened: verdicts, nodes, failovers, losses and changes",
+	{"timeline", "lists past events: changes of health, restarts, failovers and losses",
          of_timeline, VMQ_COMMAND_ONE_NODE, run_timeline, NULL},
 	{"charts", "lists how many clients and messages there were in the last day or week",
          of_charts + 1, VMQ_COMMAND_ONE_NODE, run_charts, NULL},

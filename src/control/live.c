@@ -252,13 +252,13 @@ static const VmqArgument arguments[] = {
 
 static const VmqCommand commands[] = {
 	{.name = "traffic",
-         .help = "records topics for a minute, and lists one level of what was recorded so far",
+         .help = "lists active topics with their rates; the first call starts to record",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_traffic,
          .end = end_traffic},
 	{.name = "recent",
-         .help = "records a topic for a minute, and lists its last messages so far",
+         .help = "lists the last messages of a topic; the first call starts to record",
          .arguments = arguments_of_recent,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_recent,

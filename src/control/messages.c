@@ -105,7 +105,7 @@ messages_read_qos(const VmqRequest *request, VmqAnswer *answer, int fallback)
 
 const VmqCommand messages_commands[] = {
 	{.name = "retained",
-         .help = "lists retained messages",
+         .help = "lists retained messages, or clears them",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_DURABLE,
          .run = run_retained},

@@ -261,8 +261,7 @@ static const VmqArgument arguments_of_shed[] = {
 
 const VmqCommand rebalance_commands[] = {
 	{.name = "rebalance",
-         .help = "disconnects clients of full nodes a few at a time, until all nodes have about as "
-                 "many",
+         .help = "spreads the clients evenly over the nodes, by disconnecting some",
          .arguments = arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_LIVE,
          .run = run_rebalance},

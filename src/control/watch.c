@@ -92,7 +92,7 @@ static const VmqArgument arguments[] = {
 
 const VmqCommand watch_commands[] = {
 	{.name = "trace",
-         .help = "shows packets and decisions as they happen, or messages with payloads",
+         .help = "watches topics or clients live: their packets, or messages with payloads",
          .arguments = arguments,
          .flags = VMQ_COMMAND_LIVE | VMQ_COMMAND_STREAMS_VALUES,
          .run = run_trace},
