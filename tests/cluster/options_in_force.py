@@ -50,6 +50,30 @@ def a_secret_mode_that_the_node_refuses_is_not_in_force(nodes):
 
 
 @test
+def options_that_follow_from_others_have_their_values(nodes):
+    def values():
+        return [(line.get("value"), line.get("after_restart")) for key in ("move_sessions", "copy", "takeover")
+                for line in ask(nodes[1], "config", node="node2", option=key)]
+    assert values() == [("true", None)] * 3
+    nodes[2].options["copy"] = False
+    nodes[2].reload()
+    assert values() == [("true", None), ("true", "false"), ("true", "false")]
+
+
+@test
+def written_leaves_out_the_defaults_but_not_what_waits_for_a_restart(nodes):
+    def written(key):
+        output = call(nodes[1], "--json", "config", key, "--written")[0]
+        return [json.loads(line)["node"] for line in output.splitlines()]
+    nodes[2].reload(limits={"max_qos": 2})
+    nodes[3].options["zone"] = "west"
+    nodes[3].reload()
+    assert (written("max_qos"), written("zone"), written("takeover")) == (["node2"], ["node3"], [])
+    table = vibemqctl(nodes[1], "config", "--written")
+    assert table.count("secret_file") == 3 and "max_packet_size" not in table, table
+
+
+@test
 def reload_all_stops_at_a_failure_and_skips_a_draining_node(nodes):
     nodes[3].settings["workers"] = 3
     nodes[3].write_settings()

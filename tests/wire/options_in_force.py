@@ -142,9 +142,9 @@ def over_http_config_needs_the_right_to_change(broker):
 def help_lists_the_commands_and_explains_each(broker):
     restart(broker, {"name": "auth"})
     listed = vibemqctl(broker)
-    assert vibemqctl(broker, "help").endswith(listed) and "--socket" in vibemqctl(broker, "help")
+    assert "--socket" in vibemqctl(broker, "help")
     for line in listed.splitlines():
-        assert line in vibemqctl(broker, "help", *line[:23].split()), line
+        assert line in vibemqctl(broker, "help") and line[23:] in vibemqctl(broker, "help", *line[:23].split()), line
     for words in ["reload"], ["user", "add"], ["user", "import"], ["restore"]:
         assert vibemqctl(broker, *words, "--help") in vibemqctl(broker, "help", *words)
     assert "--all" in vibemqctl(broker, "help", "reload")
@@ -155,7 +155,8 @@ def help_lists_the_commands_and_explains_each(broker):
 @test
 def help_without_a_broker_says_what_it_can(broker):
     broker.stop()
-    for words, status, text in ([], 0, "--socket"), (["backup"], 0, "FILE"), (["status"], 1, "only a running broker"):
+    for words, status, text in (([], 0, "--socket"), ([], 0, "vibemqctl(1)"), (["backup"], 0, "FILE"),
+                                (["status"], 1, "only a running broker"), (["status"], 1, "vibemqctl(1)")):
         with start_vibemqctl(broker, "help", *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
             assert text in process.communicate()[0] and process.returncode == status
 
@@ -171,6 +172,7 @@ def a_plugin_that_has_a_command_named_config_keeps_it(broker):
     restart(broker, {"name": "own_config", "file": tiny.path("own_config")})
     assert [line["type"] for line in ask(broker, "config")] == ["own"]
     assert vibemqctl(broker).count("  config ") == 1 and ask(broker, "limits")
+    assert "no such argument" in vibemqctl(broker, "config", "--written", status=2)
 
 
 run(lambda _: with_control(Broker()))

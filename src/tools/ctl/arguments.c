@@ -2,8 +2,12 @@
 /* arguments.c - reads the arguments of a command that has a FILE and runs in this program */
 #include "tools/ctl/arguments.h"
 
-#include <stdio.h>
+#include "tools/ctl/help.h"
+
 #include <stdlib.h>
+#include <unistd.h>
+
+char *arguments_for_help[] = {(char *) "--help", NULL};
 
 int
 arguments_refuse(const char *command, const char *why)
@@ -12,30 +16,37 @@ arguments_refuse(const char *command, const char *why)
 	return EXIT_USAGE;
 }
 
-/* As for the commands of the broker; completion reads this. */
-static void
-print_help(const GOptionEntry *entries)
+/* Describes the arguments as the broker describes those of its commands. */
+static JsonArray *
+describe(const GOptionEntry *entries)
 {
-	printf("  %-22s %s\n", "FILE", "the path of the file; - stands for a pipe");
-	for (const GOptionEntry *at = entries; at->long_name != NULL; at++) {
-		const char      *value = at->arg_description != NULL ? at->arg_description : "";
-		g_autofree char *text = g_strdup_printf("--%s %s", at->long_name, value);
+	JsonArray  *arguments = json_array_new();
+	JsonObject *file = help_add_argument(arguments, "file", "FILE",
+	                                     "the path of the file; - stands for a pipe");
 
-		printf("  %-22s %s\n", text, at->description);
-	}
+	json_object_set_boolean_member(file, "first", TRUE);
+	json_object_set_boolean_member(file, "required", TRUE);
+	for (const GOptionEntry *at = entries; at->long_name != NULL; at++)
+		help_add_argument(arguments, at->long_name, at->arg_description, at->description);
+	return arguments;
 }
 
 char *
-arguments_read(const char *command, char **words, const GOptionEntry *entries, int *status)
+arguments_read(const char *command, const char *description, char **words,
+               const GOptionEntry *entries, int *status)
 {
 	g_autoptr(GOptionContext) context = g_option_context_new(NULL);
 	g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
 	g_autoptr(GError) error = NULL;
 	g_auto(GStrv) all = NULL;
+	g_autoptr(JsonArray) arguments = describe(entries);
 
 	*status = EXIT_SUCCESS;
 	if (g_strv_contains((const char *const *) words, "--help")) {
-		print_help(entries);
+		if (words == arguments_for_help || isatty(STDOUT_FILENO))
+			help_print_command(command, description, arguments);
+		else
+			help_print_arguments(arguments);
 		return NULL;
 	}
 	g_strv_builder_add(builder, command);
@@ -47,5 +58,7 @@ arguments_read(const char *command, char **words, const GOptionEntry *entries, i
 		*status = arguments_refuse(command, error->message);
 	else if (g_strv_length(all) != 2 || *all[1] == '\0')
 		*status = arguments_refuse(command, "name one FILE");
+	if (*status != EXIT_SUCCESS)
+		help_print_usage(stderr, command, arguments);
 	return *status == EXIT_SUCCESS ? g_strdup(all[1]) : NULL;
 }

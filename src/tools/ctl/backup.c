@@ -406,7 +406,7 @@ backup_run(const BackupOptions *options, char **words)
 		{NULL},
 	};
 	int              status;
-	g_autofree char *path = arguments_read("backup", words, entries, &status);
+	g_autofree char *path = arguments_read("backup", BACKUP_HELP, words, entries, &status);
 	g_autoptr(GError) error = NULL;
 
 	if (path == NULL)

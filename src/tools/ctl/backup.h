@@ -16,7 +16,7 @@ typedef struct {
 } BackupOptions;
 
 #define BACKUP_HELP  "writes retained messages, sessions, users and bans into a file"
-#define RESTORE_HELP "loads such a file"
+#define RESTORE_HELP "loads retained messages, sessions, users and bans from a backup"
 
 /* `words` are those behind the command. Both print their errors, and return the exit status. */
 int backup_run(const BackupOptions *options, char **words);

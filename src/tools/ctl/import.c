@@ -303,7 +303,7 @@ import_run(const ImportOptions *options, char **words)
 	};
 	g_autoptr(GError) error = NULL;
 	int              status;
-	g_autofree char *path = arguments_read(COMMAND, words, entries, &status);
+	g_autofree char *path = arguments_read(COMMAND, IMPORT_HELP, words, entries, &status);
 	const char      *mistake = user_rows_check_hashing(&import.hashing);
 
 	if (import.replaces && import.superuser_roles != NULL && import.roles == NULL)

@@ -8,6 +8,7 @@ vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/c
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
 	src/tools/ctl/report.h src/tools/ctl/restore.c
 vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl/line.h
+vibemqctl_SOURCES += src/tools/ctl/help.c src/tools/ctl/help.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
 vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
@@ -16,7 +17,7 @@ vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_R
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 
-dist_check_SCRIPTS += tests/cluster/backup.py tests/wire/backup.py
+dist_check_SCRIPTS += tests/cluster/backup.py tests/cluster/help.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
 
 check_PROGRAMS += tests/fuzz/fuzz-backup

@@ -4,12 +4,13 @@
  *
  * The broker tells which commands there are, so plugins can add some, and this program need not know them. Only
  * the answer of "top" is shown in a way of its own, and "backup", "restore", "user import", "reload --all"
- * and "help" run here.
+ * and "help" run here. So does the filter of "config --written", which thus works for nodes of any version.
  */
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/backup.h"
 #include "tools/ctl/connection.h"
 #include "tools/ctl/groups.h"
+#include "tools/ctl/help.h"
 #include "tools/ctl/history.h"
 #include "tools/ctl/import.h"
 #include "tools/ctl/line.h"
@@ -26,19 +27,20 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define DEFAULT_SOCKET "/run/vibemq/control.sock"
 
-#define HELP_HELP "lists the commands, or explains the one that follows"
+#define HELP_HELP    "lists the commands by subject; \"help COMMAND\" explains one"
+#define WRITTEN_HELP "only the options that the configuration sets, without the defaults"
 
 static struct {
 	char    *socket, *node, *sort;
 	gboolean is_json, is_version, is_help;
 
 	const char *topic; /* after "help": the name of a command, or ""; otherwise NULL */
+	const char *usage; /* of this program, with these options */
 } options;
-
-static char *only_help[] = {(char *) "--help", NULL};
 
 static const GOptionEntry entries[] = {
 	{"socket", 's', 0, G_OPTION_ARG_FILENAME, &options.socket,
@@ -60,32 +62,61 @@ typedef struct {
 	bool        is_found, is_record, is_live;
 	JsonArray  *arguments;
 	GString    *verbs; /* with the name "user": "add, list" for user-add and user-list */
-	bool        is_explained; /* "help" prints its line of the list, and those of its verbs */
+	JsonObject *known; /* the names of all commands, with their descriptions */
+	JsonObject *written;        /* the argument --written, if this program has added it */
+	bool        hides_defaults; /* that argument was given */
+	bool        is_misused;     /* the line of usage follows the error */
 } Command;
 
 /* ---- the command line ---- */
 
-/* Lists a command, or notes that it is one of the group that was named. */
+/* Notes a command, and whether it is one of the group that was named. The bare "vibemqctl" lists it. */
 static void
 note_command(Command *command, const char *name, const char *help)
 {
-	g_autofree char *words = g_strdup(name);
+	g_autofree char *words = help_get_words(name);
 	g_autofree char *group = g_strconcat(command->name != NULL ? command->name : "", " ", NULL);
 
-	/* This hyphen is part of a word; the others stand before verbs. */
-	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
-
-	bool is_verb = command->name != NULL && g_str_has_prefix(words, group);
-
-	if (command->name == NULL ||
-	    (command->is_explained && (is_verb || g_str_equal(name, command->name))))
-		printf("  %-20s %s\n", words, help);
-	if (is_verb)
+	if (!json_object_has_member(command->known, name))
+		json_object_set_string_member(command->known, name, help);
+	if (command->name == NULL && options.topic == NULL)
+		help_print_row(name, help);
+	if (command->name != NULL && g_str_has_prefix(words, group))
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
 }
 
-/* Asks for all commands, and prints them if the command is NULL. */
+/* The argument with this name, or the one that needs none if `name` is NULL. */
+static JsonObject *
+find_argument(const Command *command, const char *name)
+{
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
+		JsonObject *argument = json_array_get_object_element(command->arguments, i);
+
+		if (name == NULL ? line_switch(argument, "first")
+		                 : g_str_equal(line_text(argument, "argument"), name))
+			return argument;
+	}
+	return NULL;
+}
+
+/* Adds the commands and arguments that this program handles itself. */
+static void
+note_own(Command *command)
+{
+	note_command(command, "backup", BACKUP_HELP);
+	note_command(command, "restore", RESTORE_HELP);
+	note_command(command, "help", HELP_HELP);
+	if (g_strcmp0(command->name, "reload") == 0)
+		help_add_argument(command->arguments, "all", NULL, RELOAD_ALL_HELP);
+	/* A plugin may have a "config" of its own, with other arguments. */
+	if (g_strcmp0(command->name, "config") == 0 && find_argument(command, "option") != NULL &&
+	    find_argument(command, "written") == NULL)
+		command->written =
+			help_add_argument(command->arguments, "written", NULL, WRITTEN_HELP);
+}
+
+/* Asks the broker for all commands. */
 static bool
 learn_command(Connection *connection, Command *command, GError **error)
 {
@@ -93,6 +124,7 @@ learn_command(Connection *connection, Command *command, GError **error)
 	GError     *problem = NULL;
 	JsonObject *line;
 
+	g_string_truncate(command->verbs, 0);
 	json_object_set_string_member(request, "command", "commands");
 	if (!connection_ask(connection, request, error))
 		return false;
@@ -114,43 +146,9 @@ learn_command(Connection *connection, Command *command, GError **error)
 	}
 	if (problem != NULL)
 		g_propagate_error(error, problem);
-	else if (command->name == NULL)
-		printf("  %-20s %s\n  %-20s %s\n  %-20s %s\n", "backup", BACKUP_HELP, "restore",
-		       RESTORE_HELP, "help", HELP_HELP);
+	else
+		note_own(command);
 	return problem == NULL;
-}
-
-static void
-print_arguments(const Command *command)
-{
-	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
-		JsonObject      *argument = json_array_get_object_element(command->arguments, i);
-		const char      *value = line_text(argument, "value");
-		g_autofree char *name =
-			g_strdelimit(g_strdup(line_text(argument, "argument")), "_", '-');
-		g_autofree char *text = line_switch(argument, "first") ? g_strdup(value)
-		                        : g_str_equal(value, PASSWORD_VALUE)
-		                                ? g_strdup("(password)")
-		                                : g_strdup_printf("--%s %s", name, value);
-
-		printf("  %-22s %s\n", text, line_text(argument, "help"));
-	}
-	if (g_str_equal(command->name, "reload"))
-		printf("  %-22s %s\n", "--all", RELOAD_ALL_HELP);
-}
-
-/* The argument with this name, or the one that needs none if `name` is NULL. */
-static JsonObject *
-find_argument(const Command *command, const char *name)
-{
-	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
-		JsonObject *argument = json_array_get_object_element(command->arguments, i);
-
-		if (name == NULL ? line_switch(argument, "first")
-		                 : g_str_equal(line_text(argument, "argument"), name))
-			return argument;
-	}
-	return NULL;
 }
 
 static bool
@@ -169,7 +167,10 @@ set_value(JsonObject *request, JsonObject *argument, const char *value, GError *
 	bool             is_again = json_object_has_member(request, name);
 
 	if (is_again && !g_str_has_suffix(line_text(argument, "value"), ",..."))
-		return fail(error, name, "is given twice; \"--help\" lists the arguments");
+		return fail(error, name,
+		            line_switch(argument, "first")
+		                    ? "is given twice; other values need the name of their argument"
+		                    : "is given twice");
 	json_object_set_string_member(request, name, is_again ? list : value);
 	return true;
 }
@@ -205,7 +206,34 @@ take_word(const Command *command, char ***words, JsonObject *request, GError **e
 	return set_value(request, argument, has_name ? *(*words)++ : word, error);
 }
 
+static bool
+lacks_argument(const Command *command, JsonObject *request)
+{
+	/* These need one of several arguments, which VmqArgument cannot express. */
+	static const char *const need_one[] = {"trace", "kick", "ban", "unban", NULL};
+
+	bool has_any = false;
+
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
+		JsonObject *argument = json_array_get_object_element(command->arguments, i);
+
+		if (json_object_has_member(request, line_text(argument, "argument")))
+			has_any = true;
+		else if (line_switch(argument, "required"))
+			return true;
+	}
+	return !has_any && g_strv_contains(need_one, command->name);
+}
+
 /* ---- answers ---- */
+
+/* An option that was written since the start, and waits for a restart, still has the source "default". */
+static bool
+is_default(JsonObject *line)
+{
+	return g_str_equal(line_text(line, "source"), "default") &&
+	       !json_object_has_member(line, "after_restart");
+}
 
 static bool
 asks_for_client(const Command *command)
@@ -305,6 +333,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 	while ((line = connection_read(connection, &text, &problem)) != NULL) {
 		const char *type = line_text(line, "type");
 
+		if (command->hides_defaults && is_default(line))
+			continue;
 		if (options.is_json)
 			n += fputs(text, stdout) > 0;
 		if (g_str_equal(type, "health"))
@@ -392,16 +422,32 @@ learn_history(Connection *connection, Command *command, char ***words, GError **
 	return learn_command(connection, command, error);
 }
 
+/* `verb` is the word that follows the name of the command, or NULL. */
 static int
-refuse_unknown(const Command *command, GError **error)
+refuse_unknown(const Command *command, const char *verb, GError **error)
 {
-	g_autofree char *verbs = g_strconcat("add one of these: ", command->verbs->str, NULL);
+	g_auto(GStrv) verbs = g_strsplit(command->verbs->str, ", ", -1);
+	const char *meant =
+		verb != NULL ? text_find_nearest(verb, (const char *const *) verbs) : NULL;
+	g_autofree char *typed = g_strjoin(" ", command->name, *verbs != NULL ? verb : NULL, NULL);
+	g_autofree char *nearest = help_find_nearest(command->known, command->name);
+	g_autoptr(GString) why = g_string_new(command->is_found ? "the command has no such argument"
+	                                                        : "there is no such command");
 
-	fail(error, command->name,
-	     command->verbs->len > 0 ? verbs
-	     : g_str_equal(command->name, "user") || g_str_equal(command->name, "role")
-	             ? "there is no such command without the plugin auth"
-	             : "there is no such command; \"vibemqctl\" lists them");
+	if (meant != NULL)
+		g_string_append_printf(why, "; did you mean \"%s %s\"?", command->name, meant);
+	else if (*verbs != NULL && verb != NULL)
+		g_string_append_printf(why, "; try one of these: %s", command->verbs->str);
+	else if (*verbs != NULL)
+		g_string_printf(why, "add one of these: %s", command->verbs->str);
+	else if (g_regex_match_simple("^(user|role)s?(-|$)", command->name, 0, 0) &&
+	         !json_object_has_member(command->known, "user-list"))
+		g_string_append(why, " without the plugin auth");
+	else if (nearest != NULL)
+		g_string_append_printf(why, "; did you mean \"%s\"?", nearest);
+	else
+		g_string_append(why, "; \"vibemqctl help\" lists them");
+	fail(error, typed, why->str);
 	return EXIT_USAGE;
 }
 
@@ -414,19 +460,35 @@ run_reload_all(Connection *connection, char **words, GError **error)
 	return EXIT_USAGE;
 }
 
-/* Prints what the command does and its arguments, or the commands that begin with this word. */
+/* Prints the help of the command, and lists the commands that begin with its name. */
 static int
-explain(Connection *connection, Command *command, GError **error)
+explain(const Command *command, GError **error)
 {
-	command->is_explained = true;
-	if (!learn_command(connection, command, error))
-		return EXIT_FAILURE;
+	g_auto(GStrv) verbs = g_strsplit(command->verbs->str, ", ", -1);
+
 	if (g_str_equal(command->name, "user-import"))
-		return import_run(&(ImportOptions){.connection = connection}, only_help);
-	if (!command->is_found && command->verbs->len == 0)
-		return refuse_unknown(command, error);
-	print_arguments(command);
+		return import_run(&(ImportOptions){0}, arguments_for_help);
+	if (!command->is_found && *verbs == NULL)
+		return refuse_unknown(command, NULL, error);
+	if (command->is_found)
+		help_print_command(command->name, line_text(command->known, command->name),
+		                   command->arguments);
+	if (*verbs != NULL)
+		puts(command->is_found ? "\nRelated commands:" : "Commands:");
+	for (char **verb = verbs; *verb != NULL; verb++) {
+		g_autofree char *name =
+			g_strconcat(command->name, "-", g_strdelimit(*verb, " ", '-'), NULL);
+
+		help_print_row(name, line_text(command->known, name));
+	}
 	return EXIT_SUCCESS;
+}
+
+/* Elsewhere than on a terminal, programs read the answer to "--help". */
+static bool
+asks_for_whole_help(const char *word)
+{
+	return g_strcmp0(word, "--help") == 0 && isatty(STDOUT_FILENO);
 }
 
 static int
@@ -441,10 +503,14 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	if (g_str_equal(command->name, "user-import"))
 		return import_run(&(ImportOptions){connection, options.node, options.is_json},
 		                  words);
-	if (!command->is_found)
-		return refuse_unknown(command, error);
-	if (*words != NULL && g_str_equal(*words, "--help")) {
-		print_arguments(command);
+
+	const char *verb = *words != NULL && **words != '-' ? *words : NULL;
+
+	if (!command->is_found ||
+	    (verb != NULL && command->verbs->len > 0 && find_argument(command, NULL) == NULL))
+		return refuse_unknown(command, verb, error);
+	if (g_strcmp0(*words, "--help") == 0 && !asks_for_whole_help(*words)) {
+		help_print_arguments(command->arguments);
 		return EXIT_SUCCESS;
 	}
 	if (g_str_equal(command->name, "reload") && g_strcmp0(*words, "--all") == 0)
@@ -454,11 +520,19 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	json_object_set_string_member(request, "command", command->name);
 	if (options.node != NULL)
 		json_object_set_string_member(request, "node", options.node);
-	while (*words != NULL)
-		if (!take_word(command, &words, request, error))
+	while (*words != NULL) {
+		if (asks_for_whole_help(*words))
+			return explain(command, error);
+		command->is_misused = !take_word(command, &words, request, error);
+		if (command->is_misused)
 			return EXIT_USAGE;
+	}
+	command->hides_defaults = command->written != NULL && line_switch(request, "written");
+	if (command->hides_defaults)
+		json_object_remove_member(request, "written");
 	if (!password_add(command->arguments, request, error))
 		return EXIT_FAILURE;
+	command->is_misused = lacks_argument(command, request); /* the broker says which one */
 	return connection_ask(connection, request, error)
 	               ? print_answer(connection, command, request, error)
 	               : EXIT_FAILURE;
@@ -470,22 +544,26 @@ run_help(const char *path, Command *command, GError **error)
 {
 	bool is_backup = g_str_equal(options.topic, "backup");
 
-	if (is_backup || g_str_equal(options.topic, "restore")) {
-		printf("  %-20s %s\n", options.topic, is_backup ? BACKUP_HELP : RESTORE_HELP);
+	if (is_backup || g_str_equal(options.topic, "restore"))
 		return (is_backup ? backup_run : restore_run)(&(BackupOptions){path, NULL, false},
-		                                              only_help);
-	}
+		                                              arguments_for_help);
 
 	Connection *connection = connection_open(path, error);
 	int         status = *options.topic == '\0' ? EXIT_SUCCESS : EXIT_FAILURE;
 
 	command->name = *options.topic != '\0' ? options.topic : NULL;
 	if (connection == NULL)
-		g_prefix_error(error, "only a running broker can tell its commands: ");
-	else if (command->name != NULL)
-		status = explain(connection, command, error);
-	else if (puts("Commands:") < 0 || !learn_command(connection, command, error))
+		g_prefix_error(error,
+		               "only a running broker can tell its commands; the manual page "
+		               "vibemqctl(1) has them, too: \"man vibemqctl\"\nvibemqctl: ");
+	else if (!learn_command(connection, command, error))
 		status = EXIT_FAILURE;
+	else if (command->name != NULL)
+		status = explain(command, error);
+	else
+		help_print_groups(command->known);
+	if (command->name == NULL)
+		fputs(options.usage, stdout);
 	connection_close(connection);
 	return status;
 }
@@ -496,10 +574,10 @@ parse(int *argc, char ***argv, GError **error)
 {
 	g_autoptr(GOptionContext) context = g_option_context_new("[COMMAND [ARGUMENT…]]");
 
-	g_option_context_set_summary(context,
-	                             "Looks into a broker that is running, and gives it commands. "
-	                             "Without a command, it lists them; \"help COMMAND\" "
-	                             "explains one.");
+	g_option_context_set_summary(
+		context, "Looks into a broker that is running, and gives it commands.\n"
+			 "\"vibemqctl help\" lists them, and \"vibemqctl help COMMAND\" "
+			 "explains one.");
 	g_option_context_add_main_entries(context, entries, NULL);
 	g_option_context_set_ignore_unknown_options(context, TRUE);
 	g_option_context_set_help_enabled(context, FALSE); /* a command has a help of its own */
@@ -512,12 +590,13 @@ parse(int *argc, char ***argv, GError **error)
 		bool is_general = *name == '\0' || *name == '-' || g_str_equal(name, "help");
 
 		options.topic = g_intern_string(is_general ? "" : name);
+	} else if (*argc == 3 && asks_for_whole_help((*argv)[2])) {
+		options.topic = (*argv)[1];
 	}
-	if (options.is_help || g_strcmp0(options.topic, "") == 0) {
-		g_autofree char *help = g_option_context_get_help(context, TRUE, NULL);
 
-		fputs(help, stdout);
-	}
+	g_autofree char *usage = g_option_context_get_help(context, TRUE, NULL);
+
+	options.usage = g_intern_string(usage);
 	return true;
 }
 
@@ -535,8 +614,10 @@ main(int argc, char **argv)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
 		return EXIT_USAGE;
 	}
-	if (options.is_help)
+	if (options.is_help) {
+		fputs(options.usage, stdout);
 		return EXIT_SUCCESS;
+	}
 	if (options.is_version) {
 		printf("vibemqctl %s\n", PACKAGE_VERSION);
 		return EXIT_SUCCESS;
@@ -555,6 +636,7 @@ main(int argc, char **argv)
 
 	command.name = argv[1];
 	command.arguments = json_array_new();
+	command.known = json_object_new();
 	command.verbs = g_string_new(NULL);
 	if (options.topic != NULL)
 		status = run_help(path, &command, &error);
@@ -568,6 +650,8 @@ main(int argc, char **argv)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
 	else if (command.hint != NULL && fflush(stdout) == 0)
 		fprintf(stderr, "vibemqctl: %s\n", command.hint);
+	if (command.is_misused)
+		help_print_usage(stderr, command.name, command.arguments);
 	/* The answer may have had the only copy of a generated password. */
 	if (status == EXIT_SUCCESS && (fflush(stdout) != 0 || ferror(stdout))) {
 		fputs("vibemqctl: the command has run, but its output cannot be written\n", stderr);
@@ -575,6 +659,7 @@ main(int argc, char **argv)
 	}
 	connection_close(connection);
 	json_array_unref(command.arguments);
+	json_object_unref(command.known);
 	g_string_free(command.verbs, TRUE);
 	return status;
 }

@@ -547,7 +547,7 @@ restore_run(const BackupOptions *options, char **words)
 		{NULL},
 	};
 	int              status;
-	g_autofree char *path = arguments_read("restore", words, entries, &status);
+	g_autofree char *path = arguments_read("restore", RESTORE_HELP, words, entries, &status);
 	Restore restore = {.parts = read_parts(only), .patterns = patterns, .merges = merges};
 	g_autoptr(GError) error = NULL;
 

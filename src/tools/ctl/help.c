@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * help.c - explains commands to people: their groups, usage, arguments and examples
+ *
+ * The broker describes its commands and their arguments. The groups and the examples are here,
+ * because VmqCommand is a released struct that has no room for them.
+ */
+#include "tools/ctl/help.h"
+
+#include "tools/ctl/line.h"
+#include "tools/ctl/password.h"
+
+#include <internal/text.h>
+
+#define USAGE_COLUMNS 80
+
+/* clang-format off */
+/* Between the first and the last group, the order is that of the console's menu. */
+static const struct {
+	const char *title, *names;
+} groups[] = {
+	{"Start here", "status health clients publish trace"},
+	{"Overview, cluster and history",
+	 "top listeners counters cluster peers cluster-remove cluster-freeze cluster-found "
+	 "cluster-restore timeline history charts"},
+	{"Clients, queues and topics",
+	 "client find kick subscriptions groups queues queue-show queue-purge retained topics traffic "
+	 "recent bulk-publish"},
+	{"Troubleshooting", "why may-publish may-subscribe refused denials flapping log"},
+	{"Users and roles (with the plugin auth), and bans",
+	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
+	 "role-set role-remove bans ban unban"},
+	{"Bridges, exports and dead letters",
+	 "bridges exports dead-letters dead-letters-show dead-letters-resend dead-letters-discard"},
+	{"Configuration and maintenance",
+	 "config limits reload drain rebalance backup restore confirm-damage commands help"},
+};
+
+/* tests/cluster/help.py runs each of them. */
+static const struct {
+	const char *name, *arguments, *purpose;
+} examples[] = {
+	{"clients", "'sensor*'", "List the clients whose identifier begins with \"sensor\""},
+	{"client", "sensor12", "Show the subscriptions and the last connections of a client"},
+	{"find", "--state connected", "List only the clients that are connected now"},
+	{"kick", "sensor12", "Disconnect a client, which keeps its session and may return"},
+	{"publish", "alarms/door --payload open --qos 1 --retain", "Publish a retained message"},
+	{"trace", "--topic 'alarms/#' --values", "Watch the messages of some topics, until Ctrl-C"},
+	{"why", "alarms/door --to sensor12", "Check whether a topic would reach a client"},
+	{"retained", "'alarms/#' --values", "List retained messages with their payloads"},
+	{"retained", "alarms/door --clear", "Delete the retained message of a topic"},
+	{"queues", "--by messages --count 5", "List the five longest queues"},
+	{"queue-show", "sensor12 --values", "Show the messages that wait for a client"},
+	{"role-set", "sensors --publish 'alarms/#'", "Make a role that may publish to some topics"},
+	{"user-add", "ann --roles sensors", "Make a user with a role of \"role set\"; asks for the password"},
+	{"ban", "sensor12 --for 30m", "Keep a client out for half an hour"},
+	{"config", "--written", "List only the options that the configuration sets"},
+	{"reload", "--all", "Apply the changed configuration on all nodes"},
+	{"drain", "--node node2", "Empty a node before you stop it; \"reload\" there ends the drain"},
+	{"backup", "vibemq.backup", "Save the data of all nodes"},
+	{"restore", "vibemq.backup --only retained", "Put back only the retained messages"},
+};
+/* clang-format on */
+
+char *
+help_get_words(const char *name)
+{
+	char *words = g_strdup(name);
+
+	/* This hyphen is part of a word; the others stand before verbs. */
+	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
+	return words;
+}
+
+/* ---- all commands ---- */
+
+void
+help_print_row(const char *name, const char *description)
+{
+	g_autofree char *words = help_get_words(name);
+
+	printf("  %-20s %s\n", words, description);
+}
+
+void
+help_print_groups(JsonObject *known)
+{
+	g_autoptr(GList) left = json_object_get_members(known);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(groups); i++) {
+		g_auto(GStrv) names = g_strsplit(groups[i].names, " ", -1);
+
+		printf("%s%s:\n", i > 0 ? "\n" : "", groups[i].title);
+		for (char **name = names; *name != NULL; name++) {
+			GList *found = g_list_find_custom(left, *name, (GCompareFunc) g_strcmp0);
+
+			if (found == NULL)
+				continue;
+			help_print_row(*name, line_text(known, *name));
+			left = g_list_delete_link(left, found);
+		}
+	}
+	if (left != NULL)
+		puts("\nCommands of other plugins:");
+	for (const GList *at = left; at != NULL; at = at->next)
+		help_print_row(at->data, line_text(known, at->data));
+	putchar('\n');
+}
+
+char *
+help_find_nearest(JsonObject *known, const char *typed)
+{
+	g_autoptr(GList) names = json_object_get_members(known);
+	g_autoptr(GPtrArray) choices = g_ptr_array_new_with_free_func(g_free);
+
+	for (const GList *at = names; at != NULL; at = at->next) {
+		char *words = help_get_words(at->data);
+
+		g_ptr_array_add(choices, words);
+		g_ptr_array_add(choices, g_strndup(words, strcspn(words, " ")));
+	}
+	g_ptr_array_add(choices, NULL);
+	return g_strdup(text_find_nearest(typed, (const char *const *) choices->pdata));
+}
+
+/* ---- one command ---- */
+
+JsonObject *
+help_add_argument(JsonArray *arguments, const char *argument, const char *value,
+                  const char *description)
+{
+	JsonObject *line = json_object_new();
+
+	json_object_set_string_member(line, "argument", argument);
+	if (value != NULL)
+		json_object_set_string_member(line, "value", value);
+	json_object_set_string_member(line, "help", description);
+	json_array_add_object_element(arguments, line);
+	return line;
+}
+
+/* Returns the argument as it is typed, or NULL for a password, which is asked for. */
+static char *
+format_argument(JsonObject *argument)
+{
+	const char      *value = line_text(argument, "value");
+	g_autofree char *name = g_strdelimit(g_strdup(line_text(argument, "argument")), "_", '-');
+
+	if (line_switch(argument, "first"))
+		return g_strdup(value);
+	if (g_str_equal(value, PASSWORD_VALUE))
+		return NULL;
+	return g_strdup_printf("--%s %s", name, value);
+}
+
+void
+help_print_arguments(JsonArray *arguments)
+{
+	for (unsigned i = 0; i < json_array_get_length(arguments); i++) {
+		JsonObject      *argument = json_array_get_object_element(arguments, i);
+		g_autofree char *text = format_argument(argument);
+
+		printf("  %-22s %s\n", text != NULL ? text : "(password)",
+		       line_text(argument, "help"));
+	}
+}
+
+void
+help_print_usage(FILE *out, const char *name, JsonArray *arguments)
+{
+	g_autofree char *words = help_get_words(name);
+	/* Only one verb can be typed as a word of its own. */
+	bool             has_more_verbs = strchr(words, ' ') != strrchr(words, ' ');
+	int column = fprintf(out, "Usage: vibemqctl %s", has_more_verbs ? name : words);
+
+	for (unsigned i = 0; i < json_array_get_length(arguments); i++) {
+		JsonObject      *argument = json_array_get_object_element(arguments, i);
+		g_autofree char *text = format_argument(argument);
+
+		if (text == NULL)
+			continue;
+		if (column + (int) (strlen(g_strchomp(text)) + strlen(" []")) > USAGE_COLUMNS)
+			column = fprintf(out, "\n        ") - 1;
+		column += fprintf(out, line_switch(argument, "required") ? " %s" : " [%s]", text);
+	}
+	fputc('\n', out);
+}
+
+void
+help_print_command(const char *name, const char *description, JsonArray *arguments)
+{
+	g_autofree char *words = help_get_words(name);
+
+	printf("%s - %s\n\n", words, description);
+	help_print_usage(stdout, name, arguments);
+	if (json_array_get_length(arguments) > 0)
+		puts("\nArguments:");
+	help_print_arguments(arguments);
+	for (size_t i = 0; i < G_N_ELEMENTS(examples); i++)
+		if (g_str_equal(examples[i].name, name))
+			printf("\nExample:\n  # %s.\n  vibemqctl %s %s\n", examples[i].purpose,
+			       words, examples[i].arguments);
+}
