@@ -11,6 +11,7 @@ dist_man_MANS += \
 	man/vibemq-bridge.7 \
 	man/vibemq-cluster.7 \
 	man/vibemq-control.7 \
+	man/vibemq-counters.7 \
 	man/vibemq-export.7 \
 	man/vibemq-http.7 \
 	man/vibemq-persist.7 \
