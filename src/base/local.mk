@@ -60,9 +60,9 @@ tests_unit_test_metrics_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_text_SOURCES = tests/unit/test-text.c
 tests_unit_test_text_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_text_CFLAGS = $(UNIT_CFLAGS)
-endif
 
 check_PROGRAMS += tests/unit/test-rate
 tests_unit_test_rate_SOURCES = tests/unit/test-rate.c
 tests_unit_test_rate_LDADD = $(UNIT_LIBS)
 tests_unit_test_rate_CFLAGS = $(UNIT_CFLAGS)
+endif

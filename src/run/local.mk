@@ -55,9 +55,9 @@ tests_unit_test_timer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_worker_SOURCES = tests/unit/test-worker.c tests/unit/turn.h
 tests_unit_test_worker_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_worker_CFLAGS = $(UNIT_CFLAGS)
-endif
 
 check_PROGRAMS += tests/unit/test-scanlock
 tests_unit_test_scanlock_SOURCES = tests/unit/test-scanlock.c
 tests_unit_test_scanlock_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_scanlock_CFLAGS = $(UNIT_CFLAGS)
+endif
