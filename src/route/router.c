@@ -99,17 +99,16 @@ router_generation(const Router *router)
 /* "$share/group/filter" or "filter". */
 typedef struct {
 	VmqBytes plain;
-	VmqBytes group; /* empty: it is not shared */
+	const char *group; /* the whole text; NULL: it is not shared */
 } FilterName;
 
 static FilterName
 parse(const char *filter)
 {
-	FilterName  name = {.group.data = (const uint8_t *) filter + strlen("$share/")};
-	const char *plain = vmq_filter_strip_share(filter, &name.group.size);
+	size_t      name_size;
+	const char *plain = vmq_filter_strip_share(filter, &name_size);
 
-	name.plain = vmq_bytes(plain);
-	return name;
+	return (FilterName){vmq_bytes(plain), name_size > 0 ? filter : NULL};
 }
 
 /*
@@ -154,7 +153,7 @@ router_add(Router *router, const char *filter, VmqAddr sink, const VmqGrant *gra
 	GrantList *list = &subscribed->grants;
 	Group     *group = NULL;
 
-	if (name.group.size > 0) {
+	if (name.group != NULL) {
 		group = add_group(router, subscribed, filter);
 		list = grant->flags & MATCH_KEEPER ? &group->members.keeper
 		                                   : members_find(&group->members, sink);
@@ -222,8 +221,7 @@ router_remove(Router *router, const char *filter, VmqAddr sink)
 	if (node != NULL && node->value != NULL) {
 		Filter *subscribed = node->value;
 
-		has_ended =
-			remove_grant(router, subscribed, name.group.size > 0 ? filter : NULL, sink);
+		has_ended = remove_grant(router, subscribed, name.group, sink);
 		if (subscribed->grants.n == 0 && subscribed->groups == NULL) {
 			g_clear_pointer(&node->value, g_free);
 			tree_prune(node);
