@@ -280,9 +280,10 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                        "Messages that a bridge could not forward"),
 		.failures = vmq_counter_register("vibemq_bridge_failures_total",
 	                                         "Connections of bridges that were lost or failed"),
-		.undeferred = vmq_counter_register(
-			"vibemq_bridge_undeferred_total",
-			"Retained messages that could not wait for the end of a second list"),
+		.undeferred =
+			vmq_counter_register("vibemq_bridge_undeferred_total",
+	                                     "Retained messages that a bridge had no room to hold "
+	                                     "back while it fetched the remote ones again"),
 		.adapted = vmq_counter_register(
 			"vibemq_bridge_adapted_total",
 			"Messages whose retain flag or expiry was changed for a service"),

@@ -14,8 +14,9 @@ unfit_register_counters(void)
 {
 	values = vmq_counter_register("vibemq_export_unfit_values_total",
 	                              "Values that did not fit their column, tag or field.");
-	times = vmq_counter_register("vibemq_export_unfit_times_total",
-	                             "Messages without a usable time in their time_member.");
+	times = vmq_counter_register(
+		"vibemq_export_unfit_times_total",
+		"Messages whose time_member had no time that the target could use");
 }
 
 void

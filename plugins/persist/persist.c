@@ -666,7 +666,7 @@ register_counters(void)
 		.bytes = vmq_counter_register("vibemq_persist_written_bytes_total",
 	                                      "Bytes written to the journal"),
 		.rounds = vmq_counter_register("vibemq_persist_cleaned_total",
-	                                       "Times that the journal was cleaned"),
+	                                       "Times that the journal was compacted"),
 		.file_bytes = vmq_counter_register("vibemq_persist_file_bytes",
 	                                           "Bytes of all files of the journal"),
 		.damages = vmq_counter_register("vibemq_persist_damages_total",

@@ -318,7 +318,7 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 		vmq_counter_register("vibemq_cluster_segments_short",
 	                             "Segments in the cluster that wait for another copy");
 	backlogs->n_away = vmq_counter_register("vibemq_cluster_segments_away",
-	                                        "Segments that no node has which answers");
+	                                        "Segments of which no reachable node has a copy");
 	backlogs->n_repaired = vmq_counter_register(
 		"vibemq_cluster_segments_repaired_total",
 		"Segments that this node has copied to another because copies were missing");

@@ -302,7 +302,7 @@ register_counters(Protection *protection)
 	protection->repeated = vmq_counter_register("vibemq_cluster_datagrams_repeated_total",
 		"Encrypted gossip that was ignored because it had arrived before, or came too late");
 	protection->forgotten = vmq_counter_register("vibemq_cluster_senders_forgotten_total",
-		"Starts of nodes that were forgotten because there had been too many");
+		"Earlier starts of nodes that the check for replayed gossip had no room for");
 }
 /* clang-format on */
 

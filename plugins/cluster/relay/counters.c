@@ -22,7 +22,7 @@ cluster_register_counters(ClusterCounters *counters)
 		.link_downs = vmq_counter_register("vibemq_cluster_link_downs_total",
 			"Links to peers that broke"),
 		.catch_up_timeouts = vmq_counter_register("vibemq_cluster_catch_up_timeouts_total",
-			"Times that messages which a peer had kept no longer waited for slow subscribers"),
+			"Times that a peer's backlog stopped waiting for slow subscribers (catch_up_timeout)"),
 		.dropped_full = vmq_counter_register("vibemq_cluster_dropped_full_total",
 			"Messages lost to a slow or absent peer"),
 		.dropped_large = vmq_counter_register("vibemq_cluster_dropped_large_total",
@@ -36,7 +36,7 @@ cluster_register_counters(ClusterCounters *counters)
 		.too_many_filters = vmq_counter_register("vibemq_cluster_too_many_filters_total",
 			"Peers that are sent every message because their filters took too much memory"),
 		.spool_narrowed = vmq_counter_register("vibemq_cluster_spool_narrowed_total",
-			"Spools that had no more room for subscriptions which their peer had not told"),
+			"Times that a peer's spool was so full that it kept only messages for known subscriptions"),
 		.refused_topics = vmq_counter_register("vibemq_cluster_refused_topics_total",
 			"Relayed messages with an invalid topic, origin or properties"),
 	};
