@@ -94,7 +94,7 @@ read_terms(const VmqRequest *request, Ban *ban, GError **error)
 	    (!vmq_parse_duration(duration, &for_ms) || for_ms <= 0 || for_ms > MAX_FOR_MS))
 		return refuse(error,
 		              "for: write a duration with its unit, such as 90s, 30m, 12h or "
-		              "7d; without one, the ban lasts until unban");
+		              "7d; a ban without a duration lasts until unban");
 	if (reason != NULL && (strlen(reason) > MAX_REASON || strpbrk(reason, "\r\n") != NULL))
 		return refuse(error, "reason: write one line of at most 500 bytes");
 	ban->until_ms = duration != NULL ? clock_wall_ms() + for_ms : 0;

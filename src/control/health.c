@@ -139,17 +139,20 @@ is_draining(void)
 static void
 check_service(VmqHealth *health)
 {
-	const char *text, *hold = hold_get(&text);
+	const char      *text, *hold = hold_get(&text);
+	/* The operator may read this at another node. */
+	g_autofree char *end_drain = g_strdup_printf(
+		"stop it, or let clients in again with `vibemqctl reload%s%s`",
+		core.node_id != NULL ? " --node " : "", core.node_id != NULL ? core.node_id : "");
 
 	if (text != NULL)
 		vmq_health_report(health, hold_explain() != NULL ? VMQ_NOT_SERVING : VMQ_DEGRADED,
 		                  hold, NULL, "%s", text);
 	if (hold_explain() == NULL && !health_is_ready())
-		vmq_health_report(
-			health, VMQ_NOT_SERVING, "not_ready",
-			is_draining() ? "stop it, or let clients in again with `vibemqctl reload`"
-				      : "wait, and read its log if this lasts",
-			"this node is %s", name_state());
+		vmq_health_report(health, VMQ_NOT_SERVING, "not_ready",
+		                  is_draining() ? end_drain
+		                                : "wait, and read its log if this lasts",
+		                  "this node is %s", name_state());
 	if (hold_explain() == NULL && is_draining())
 		vmq_health_set_planned(health, true);
 }

@@ -118,6 +118,7 @@ def each_example_does_what_it_says(nodes):
         assert process.returncode == 0 and text in output, (name, output)
 
     connect(node, "sensor12").subscribed("alarms/#", qos=1)
+    expect("subscriptions", "alarms/#")
     for name, text in (("clients", "sensor12"), ("find", "sensor12"), ("client", "alarms/#"), ("why", "good"),
                        ("kick", "sensor12"), ("publish", "alarms/door"), ("retained", "open"), ("queues", "sensor12"),
                        ("queue show", "open"), ("role set", "sensors"), ("user add", "ann"), ("backup", "Saved"),
@@ -137,6 +138,10 @@ def each_example_does_what_it_says(nodes):
         expect(name, text)
     assert ask(node, "status", node="node2")[0]["code"] == "draining"
     assert not examples, examples
+
+    remedy = wait_until(lambda: re.search("`vibemqctl (reload.*?)`", str(ask(node, "health"))))
+    vibemqctl(node, *remedy[1].split())
+    wait_until(lambda: ask(node, "status", node="node2")[0]["code"] != "draining")
 
 
 run(for_test)

@@ -43,6 +43,7 @@ static const struct {
 	{"clients", "'sensor*'", "List the clients whose identifier begins with \"sensor\""},
 	{"client", "sensor12", "Show the subscriptions and the last connections of a client"},
 	{"find", "--state connected", "List only the clients that are connected now"},
+	{"subscriptions", "--client sensor12", "List the subscriptions of a client"},
 	{"kick", "sensor12", "Disconnect a client, which keeps its session and may return"},
 	{"publish", "alarms/door --payload open --qos 1 --retain", "Publish a retained message"},
 	{"trace", "--topic 'alarms/#' --values", "Watch the messages of some topics, until Ctrl-C"},
@@ -56,7 +57,7 @@ static const struct {
 	{"ban", "sensor12 --for 30m", "Keep a client out for half an hour"},
 	{"config", "--written", "List only the options that the configuration sets"},
 	{"reload", "--all", "Apply the changed configuration on all nodes"},
-	{"drain", "--node node2", "Empty a node before you stop it; \"reload\" there ends the drain"},
+	{"drain", "--node node2", "Empty a node before you stop it; \"reload --node node2\" undoes that"},
 	{"backup", "vibemq.backup", "Save the data of all nodes"},
 	{"restore", "vibemq.backup --only retained", "Put back only the retained messages"},
 };

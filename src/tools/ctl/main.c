@@ -442,7 +442,7 @@ refuse_unknown(const Command *command, const char *verb, GError **error)
 		g_string_printf(why, "add one of these: %s", command->verbs->str);
 	else if (g_regex_match_simple("^(user|role)s?(-|$)", command->name, 0, 0) &&
 	         !json_object_has_member(command->known, "user-list"))
-		g_string_append(why, " without the plugin auth");
+		g_string_append(why, " without the plugin auth; see vibemq-auth(7)");
 	else if (nearest != NULL)
 		g_string_append_printf(why, "; did you mean \"%s\"?", nearest);
 	else
