@@ -127,10 +127,11 @@ class Client:
 
     # -- what the story makes it do; nothing while it is offline
 
-    def publish(self, topic, size=0, expiry=None):
+    def publish(self, topic, size=0, expiry=None, retain=False):
         if self.is_online and len(self.in_flight) < WINDOW:
             id = next(self.ids)
             self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now, size, expiry)
+            self.in_flight[id].retain = retain
             self.transmit(id)
 
     def transmit(self, id):
@@ -141,7 +142,7 @@ class Client:
         self.note("sends message %d to %s, id %d", message.number, message.topic, id)
         properties = message.expiry and {"message_expiry_interval": message.expiry // 1000}
         self.connection.write(p.publish(5, message.topic, message.payload(), self.qos, id, dup=bool(message.ways),
-                                        properties=properties))
+                                        retain=message.retain, properties=properties))
         message.ways.append((self.connection.far_host, self.connection))
 
     def spell(self, filter):

@@ -23,6 +23,7 @@ class Message:
     expiry: int | None
     ways: list = field(default_factory=list)        # (host, connection) of each PUBLISH
     acknowledged: float = math.inf
+    retain: bool = False
 
     def payload(self):
         word = b"%d " % self.number

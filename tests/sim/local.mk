@@ -1,6 +1,7 @@
 # tests/sim: whole brokers in lock step. The simulator of the failover agent is in plugins/cluster/store/local.mk.
 dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queues.py
 dist_check_SCRIPTS += tests/sim/acknowledgements.py
+dist_check_SCRIPTS += tests/sim/compactions.py
 dist_check_SCRIPTS += tests/sim/firmware.py
 dist_check_SCRIPTS += tests/sim/recovery.py
 dist_check_SCRIPTS += tests/sim/slow_disks.py
