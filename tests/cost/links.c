@@ -38,21 +38,28 @@ links_answer(Link *link, const char *node_id, const char *caps)
 }
 
 bool
+links_take_frame(VmqBytes *rest, Frame *frame)
+{
+	const char *why;
+	VmqBytes    body;
+	size_t      used;
+
+	if (rest->size == 0)
+		return false;
+	if (frame_cut(*rest, rest->size, &body, &used) != FRAME_WHOLE)
+		g_assert_not_reached();
+	*rest = (VmqBytes){rest->data + used, rest->size - used};
+	if (!frame_decode(body, frame, &why))
+		g_error("%s", why);
+	return true;
+}
+
+bool
 links_next_frame(VmqBytes *rest, FrameType type, Frame *frame)
 {
-	while (rest->size > 0) {
-		const char *why;
-		VmqBytes    body;
-		size_t      used;
-
-		if (frame_cut(*rest, rest->size, &body, &used) != FRAME_WHOLE)
-			g_assert_not_reached();
-		*rest = (VmqBytes){rest->data + used, rest->size - used};
-		if (!frame_decode(body, frame, &why))
-			g_error("%s", why);
+	while (links_take_frame(rest, frame))
 		if (frame->type == type)
 			return true;
-	}
 	return false;
 }
 

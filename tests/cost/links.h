@@ -24,5 +24,8 @@ Link *links_new(const char *node_id, const char *caps);
 /* The other node answers a link from link_dial(). */
 void links_answer(Link *link, const char *node_id, const char *caps);
 
-/* Decodes the next frame of this type in `rest`, a part of what was sent. False: there is none. */
+/* Decodes the next frame in `rest`, a part of what was sent. False: there is none. */
+bool links_take_frame(VmqBytes *rest, Frame *frame);
+
+/* Like links_take_frame(), but skips frames of other types. */
 bool links_next_frame(VmqBytes *rest, FrameType type, Frame *frame);

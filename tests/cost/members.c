@@ -77,7 +77,7 @@ members_draft(unsigned n)
 		member->disk = journal->writer_disk = DISK(i);
 		member->process = journal->writer = PROCESS(i);
 		member->has_disk = true;
-		member->votes = i >= n - VOTERS_MAX;
+		member->votes = i + VOTERS_MAX >= n;
 		journal->in_sync = (MapCopies){2, {DISK(i), DISK((i + 1) % n)}};
 	}
 	return draft;

@@ -2,239 +2,31 @@
 /* peers.c - a node with many peers: its ticks, its directory, its commands, and a new link */
 #include "cost/cost.h"
 
-#include "commands.h"
 #include "control/commands.h"
-#include "control/control.h"
-#include "control/health.h"
-#include "core/traffic.h"
-#include "cost/links.h"
+#include "cost/linked_node.h"
 #include "cost/members.h"
-#include "failover/member.h"
-#include "failover/roll.h"
-#include "gossip_setup.h"
-#include "map_commands.h"
-#include "relay/directory.h"
 #include "relay/groups.h"
-#include "relay/interest.h"
-#include "relay/peer.h"
-
-#define HEX "%" G_GINT64_MODIFIER "x"
 
 /* Without "ack" and "sums" a node sends without waiting for the other one. */
 #define CAPS "1 bigframe props subs2 retsync pushed groups commands parts map"
 
-static Cluster   cluster;
-static Contacts *contacts;
-
-/* ---- these replace member.c, keeper.c and the daemon, which need disks and processes ---- */
-
-struct Member {
-	RollStatus status;
-};
-
-static Member self;
-
-Agent *
-member_get_agent(G_GNUC_UNUSED const Member *member)
-{
-	return members.agent;
-}
-
-const char *
-member_get_old_node(G_GNUC_UNUSED const Member *member)
-{
-	return NULL;
-}
-
-const char *
-member_get_read_error(G_GNUC_UNUSED const Member *member, G_GNUC_UNUSED uint64_t journal)
-{
-	return NULL;
-}
-
-ReplicatorStatus
-member_get_segments(G_GNUC_UNUSED const Member *member)
-{
-	return (ReplicatorStatus){0};
-}
-
-bool
-member_has_replica(G_GNUC_UNUSED const Member *member, G_GNUC_UNUSED uint64_t journal)
-{
-	return false;
-}
-
-bool
-keeper_has_replica(G_GNUC_UNUSED const Keeper *keeper, G_GNUC_UNUSED uint64_t journal)
-{
-	return false;
-}
-
-void
-vmq_set_cut_off(G_GNUC_UNUSED bool is_cut_off)
-{
-	g_assert_not_reached();
-}
-
-/* ---- the node ---- */
-
-static void
-tell_group(const Cluster *own, const GByteArray *frame, G_GNUC_UNUSED const char *joined)
-{
-	peers_send_group_change(own, frame);
-}
-
-static const char *
-get_state(void)
-{
-	return "ready";
-}
-
-static void
-on_peer_changed(G_GNUC_UNUSED Cluster *changed)
-{
-}
-
-static void
-on_stream(VmqStream *stream, G_GNUC_UNUSED void *data)
-{
-	vmq_stream_free(stream);
-}
-
-static void
-on_contact_up(G_GNUC_UNUSED void *data, G_GNUC_UNUSED uint64_t process)
-{
-}
-
-static bool
-send_to_contact(uint64_t process, VmqBytes message)
-{
-	return contacts_send(contacts, process, message, false);
-}
-
-static void
-accept_contact(unsigned i)
-{
-	g_autofree char *caps = g_strdup_printf("agent=" HEX " at=192.0.2.%u:7947", PROCESS(i), i);
-	Link            *link = links_new(agent_get_map(members.agent)->members[i].name, caps);
-
-	contacts_accept(contacts, link);
-	link->events->on_up(link, link->data);
-}
-
-static Peer *
-get_peer(unsigned i)
-{
-	return g_hash_table_lookup(cluster.peers,
-	                           g_array_index(cluster.directory, DirectoryEntry, i).key);
-}
-
-static void
-link_peer(unsigned i)
-{
-	g_autofree char *caps = g_strdup_printf(CAPS " id=" HEX " disk=" HEX, JOURNAL(i), DISK(i));
-	Peer            *peer = get_peer(i);
-
-	links_answer(dialler_get_link(peer->dialler), peer->name, caps);
-	peer_accept_link(peer, links_new(peer->name, caps));
-}
-
-/* It has dialled its peers, which have not answered yet. */
-static void
-start_node(Map *draft)
-{
-	static const ContactsEvents events = {.on_up = on_contact_up};
-	static ClusterCounters      counters;
-	static char                 name[] = "node000";
-	static bool                 has_counters;
-	GossipConfig                config = default_gossip_config;
-
-	if (!has_counters) {
-		cluster_register_counters(&counters);
-		cluster_register_map_counters(&counters);
-		self.status.survives_gauge = vmq_counter_register("vibemq_cluster_survives", "");
-		self.status.get_survives = map_commands_get_survives;
-		has_counters = true;
-	}
-	config.self = (NodeId){name, 1, {4, {192, 0, 2, 0}, 7946}};
-	cluster = (Cluster){.node_id = name,
-	                    .has_map = true,
-	                    .link.caps = CAPS,
-	                    .max_unsent_bytes = 1 << 30,
-	                    .max_spool_messages = 1 << 20,
-	                    .max_spool_bytes = 1 << 30,
-	                    .max_filter_bytes = 1 << 30,
-	                    .coordinator = "builtin",
-	                    .gossip = gossip_new(&config, &ignored_gossip_events, NULL),
-	                    .observers = observers_new(),
-	                    .interest = interest_new(NULL),
-	                    .member = &self,
-	                    .acceptor = vmq_acceptor_new("127.0.0.1:0", on_stream, NULL, NULL),
-	                    .peer_address.address = config.self.address,
-	                    .peers = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
-	                                                   (GDestroyNotify) peer_free),
-	                    .counters = counters,
-	                    .on_peer_changed = on_peer_changed};
-	directory_set_own(&cluster, JOURNAL(0), DISK(0), cluster.node_id);
-	cluster.stage = CLUSTER_STARTED;
-	cluster.groups = groups_new(&cluster, tell_group, peers_have_told_members);
-	control_start();
-	health_start(get_state);
-	cluster.commands = commands_new(&cluster);
-	map_commands_add(&cluster);
-
-	/* The table of commands outlives the broker, so it has the state of the first run. */
-	((Command *) commands_find("peers"))->state = cluster.commands;
-	members_start(draft);
-	contacts = contacts_new(&cluster, PROCESS(0), 3600 * 1000, &events, NULL);
-	for (unsigned i = 1; i < members.n; i++)
-		accept_contact(i);
-	members.send = send_to_contact;
-	roll_publish(&cluster, members.agent, contacts);
-	for (unsigned i = 1; i < members.n; i++)
-		while (dialler_get_link(get_peer(i)->dialler) == NULL)
-			cost_turn();
-}
-
 static void
 start_linked_node(unsigned n)
 {
-	start_node(members_draft(n));
+	start_node(n, CAPS);
 	for (unsigned i = 1; i < n; i++)
 		link_peer(i);
 }
 
-static void
-stop_node(void)
-{
-	health_stop();
-	control_stop();
-	traffic_stop();
-	contacts_free(contacts);
-	members_stop();
-	g_hash_table_unref(cluster.peers);
-	commands_free(cluster.commands);
-	groups_free(cluster.groups);
-	interest_free(cluster.interest);
-	observers_free(cluster.observers);
-	vmq_acceptor_free(cluster.acceptor);
-	gossip_free(cluster.gossip);
-	g_array_unref(cluster.directory);
-}
-
 /* ---- the map ---- */
 
-/* The steps of on_timer() in member.c that look at all members. */
 static void
 tick(unsigned n)
 {
 	start_linked_node(n);
 	members.now_ms += MEMBERS_ACK_TIMEOUT_MS / 2;
 	cost_start();
-	contacts_tick(contacts);
-	agent_tick(members.agent, members.now_ms);
-	g_assert_false(roll_publish(&cluster, members.agent, contacts));
-	roll_tell_status(&cluster, members.agent, NULL, &self.status, 1);
+	tick_node();
 	cost_stop();
 	g_assert_cmpuint(members.n_sent, ==, n - 1);
 	stop_node();
@@ -253,7 +45,7 @@ apply_version(unsigned n)
 
 	members_receive(1, message);
 	cost_start();
-	roll_publish(&cluster, members.agent, contacts);
+	apply_map();
 	cost_stop();
 	g_assert_cmpuint(cluster.map_version, ==, 2);
 	g_assert_cmpuint(g_hash_table_size(cluster.peers), ==, n - 2);
@@ -412,7 +204,7 @@ static void
 link_with_filters(unsigned n)
 {
 	cost_leave_sessions(n);
-	start_node(members_draft(NEW_LINK_MEMBERS));
+	start_node(NEW_LINK_MEMBERS, CAPS);
 
 	const Link *link = peer_get_accepted(measure_link());
 
@@ -425,7 +217,7 @@ static void
 link_with_retained(unsigned n)
 {
 	cost_retain(n);
-	start_node(members_draft(NEW_LINK_MEMBERS));
+	start_node(NEW_LINK_MEMBERS, CAPS);
 	g_assert_cmpuint(count_frames(peer_get_dialled(measure_link()), FRAME_PUBLISH), ==, n);
 	stop_node();
 }
@@ -440,7 +232,7 @@ link_with_groups(unsigned n)
 	client_login(&client, &(Login){.client_id = "member"});
 	packet_subscribe(&packets, groups, 0, 0);
 	client_send(&client, &packets);
-	start_node(members_draft(NEW_LINK_MEMBERS));
+	start_node(NEW_LINK_MEMBERS, CAPS);
 	for (unsigned i = 0; i < n; i++)
 		groups_update(cluster.groups, groups->pdata[i]);
 	g_assert_cmpuint(peer_get_dialled(measure_link())->sent->len, >,
@@ -453,7 +245,7 @@ link_with_groups(unsigned n)
 static void
 link_with_backlog(unsigned n)
 {
-	start_node(members_draft(NEW_LINK_MEMBERS));
+	start_node(NEW_LINK_MEMBERS, CAPS);
 	cost_leave_sessions(n);
 	g_assert_cmpuint(spool_get_length(peer_get_spool(get_peer(1))), ==, n);
 	g_assert_cmpuint(count_frames(peer_get_dialled(measure_link()), FRAME_PUBLISH), ==, n);

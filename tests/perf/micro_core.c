@@ -4,7 +4,7 @@
 
 #include "core/retained.h"
 #include "core_fixture.h"
-#include "mqtt/packet.h"
+#include "micro_client.h"
 #include "mqtt/topic.h"
 #include "route/router.h"
 
@@ -22,101 +22,6 @@
 
 #define FAN_OUT 10
 #define N_NAMES 100
-
-/* ---- clients: instead of a connection, functions that count ---- */
-
-typedef struct {
-	Session *session;
-	uint64_t n_published, n_bytes, n_released;
-	uint16_t packet_id; /* of the last message */
-} Client;
-
-static OutletResult
-on_publish(void *conn, const Delivery *delivery, uint16_t packet_id, bool dup)
-{
-	Client *client = conn;
-
-	(void) dup;
-	client->n_published++;
-	client->n_bytes += delivery->msg->payload_size;
-	client->packet_id = packet_id;
-	return OUTLET_SENT;
-}
-
-static void
-on_pubrel(void *conn, uint16_t packet_id)
-{
-	(void) conn;
-	(void) packet_id;
-}
-
-static bool
-on_has_room(void *conn)
-{
-	(void) conn;
-	return true;
-}
-
-static void
-on_set_throttled(void *conn, bool is_throttled)
-{
-	(void) conn;
-	(void) is_throttled;
-}
-
-static void
-on_close(void *conn, VmqReason reason, const char *why)
-{
-	(void) why;
-	(void) conn;
-	(void) reason;
-	g_assert_not_reached();
-}
-
-static void
-on_evict(void *conn)
-{
-	(void) conn;
-	g_assert_not_reached();
-}
-
-static const SessionOutlet outlet = {
-	.publish = on_publish,
-	.pubrel = on_pubrel,
-	.has_room = on_has_room,
-	.set_throttled = on_set_throttled,
-	.close = on_close,
-	.evict = on_evict,
-};
-
-static void
-connect_client(Client *client, const char *id)
-{
-	static const VmqClient known = {"client", NULL, "192.0.2.1:49152", MQTT_V5, false};
-	SessionTerms           terms = {.client = &known, .receive_maximum = UINT16_MAX};
-	bool                   present;
-
-	*client = (Client){.session = session_claim(&(SessionOwner){id}, true, &present)};
-	session_attach(client->session, client, &outlet, &terms);
-	session_resume(client->session);
-}
-
-/* Returns whether the session has ended with the connection, as it should. */
-static bool
-disconnect_client(Client *client)
-{
-	return session_detach(client->session, WILL_DROPPED, UINT64_MAX);
-}
-
-static bool
-subscribe(Client *client, const char *filter, uint8_t qos)
-{
-	SubscribeRequest request = {.filter = filter, .qos = qos};
-	VmqReason        reason = session_subscribe(client->session, &request);
-
-	session_pump(client->session);
-	return reason == (VmqReason) qos;
-}
 
 /* Returns whether the message had a subscriber. */
 static bool
