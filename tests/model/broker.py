@@ -45,6 +45,7 @@ class Message:
     def __init__(self, publisher, topic, payload, qos=0, retain=0, expiry=0):
         self.expiry = expiry            # in seconds; 0: never
         self.until = math.inf           # when it expires
+        self.is_expired = False         # the broker has certainly seen that time pass
         self.publisher, self.topic, self.payload, self.qos, self.retain = publisher, topic, payload, qos, retain
         self.is_outdated = False        # a will whose client has published again in a cluster
         self.stamp = 0                  # orders retained messages
@@ -226,7 +227,7 @@ class Session:
 
     def find(self, packet):
         """The delivery that it is. If several look the same, the one with which the others can still be right."""
-        same = self.waiting.by_payload.get(packet.payload, ())
+        same = [d for d in self.waiting.by_payload.get(packet.payload, ()) if not d.message.is_expired]
         alike = [d for d in same if d.is_like(self, packet)]
         if not alike and self.was_v3:       # when an identifier did not tell which of two had come
             alike = [d for d in same if d.is_like(self, packet, False)]
@@ -593,13 +594,16 @@ class Broker:
         return wanted
 
     def expire(self, message):
-        """What was not sent yet is not sent any more [MQTT-3.3.2-5]."""
+        """What was not sent yet is not sent any more [MQTT-3.3.2-5], but it may take room until its turn comes."""
+        message.is_expired = True
         if self.retained.get(message.topic) is message:
             self.expired.add(message.topic)
             del self.retained[message.topic]
         for session in self.sessions.values():
-            for delivery in [d for d in session.waiting if d.message is message]:
-                session.withdraw(delivery)
+            for delivery in [d for d in session.waiting.by_payload.get(message.payload, ()) if d.message is message]:
+                delivery.must = False
+                if delivery.filter is not None:     # a retained copy is not in the queue
+                    session.withdraw(delivery)
 
     @staticmethod
     def terms(message, subscriptions):
@@ -652,6 +656,6 @@ class Broker:
         if not delivery.terms and (self.is_cluster or delivery.may_linger):
             self.deserted.setdefault(filter, []).append(delivery)
         delivery.is_ordered = False
-        delivery.must &= not self.may_drop_will(delivery)
+        delivery.must &= not self.may_drop_will(delivery) and not delivery.message.is_expired
         delivery.must &= bool(members) and ends == self.ends[filter]
         delivery.must &= all(qos == 1 for qos, _, _ in delivery.terms.values())
