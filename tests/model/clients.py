@@ -12,8 +12,9 @@ import glob
 import os
 import sys
 import time
+import traceback
 
-from lib.tap import PATIENCE, Test, diagnose, figure, run, test, tests, within
+from lib.tap import PATIENCE, Test, TimedOut, alarm, diagnose, figure, run, test, tests, within
 from model.generate import Generator
 from model.play import Failure, Play
 from model.script import parse
@@ -21,6 +22,7 @@ from model.shrink import shrink
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 STEPS_OF_A_SCRIPT = 300
+SECONDS_OF_A_SEED = 600     # then a soak gives it up
 N_STEPS = int(os.environ.get("VMQ_STEPS", "15000" if PATIENCE == 1 else "6000"))
 FIRST_SEED = int(os.environ.get("VMQ_SEED", "1"))
 
@@ -71,7 +73,12 @@ def soak(minutes):
     started = told = time.monotonic()
     n, n_bad, seed = 0, 0, int(os.environ.get("VMQ_SEED", time.time_ns() // 1000 % 10**9))
     while time.monotonic() < started + 60 * minutes:
-        played, is_good = play_seed(seed)
+        try:
+            with alarm(SECONDS_OF_A_SEED * PATIENCE):
+                played, is_good = play_seed(seed)
+        except (Exception, TimedOut):
+            diagnose("VMQ_SEED=%d fails:\n%s" % (seed, traceback.format_exc()))
+            played, is_good = 0, False
         n, n_bad, seed, now = n + played, n_bad + (not is_good), seed + 1, time.monotonic()
         if now > told + 60 or now > started + 60 * minutes:
             print("%d steps, %.0f a second, %d scripts failed" % (n, n / (now - started), n_bad), flush=True)

@@ -305,7 +305,8 @@ class Play:
         while any(session.flights or session.waiting for session in self.model.sessions.values()):
             before = self.model.counted
             for client in self.clients.values():
-                self.answer(client, self.answerable(client), False)
+                if flights := self.answerable(client):
+                    self.answer(client, flights, False)
             self.settle()
             assert self.model.counted > before, "never sent: %s" % [
                 one for s in self.model.sessions.values() for one in [*s.waiting, *s.flights.values()]]

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """shrink.py - makes a script that fails as short as it can be (delta debugging)"""
 import re
+import time
 
 from model.play import Failure, Play
 from model.script import Script, Step
+
+MOST_SECONDS = 240      # no attempt begins later
 
 
 def kind(failure):
@@ -56,9 +59,11 @@ def simplify_steps(steps, fails):
 
 def shrink(script, failure, attempts=1):
     """The shortest script found, and its failure; the same script if it does not fail again."""
-    wanted, last = kind(failure), [failure]
+    wanted, last, deadline = kind(failure), [failure], time.monotonic() + MOST_SECONDS
 
     def fails(steps):
+        if time.monotonic() > deadline:
+            return False
         again = try_again(Script(script.settings, steps), wanted, attempts)
         last[0] = again or last[0]
         return again is not None
