@@ -239,7 +239,7 @@ class Play:
     def play(self, step):
         self.note("== %s", step)
         self.n_played += 1
-        self.pass_time(0.4)
+        self.pass_time()
         getattr(self, "do_" + step.verb)(step)
         if step.verb in ("connect", "subscribe"):
             self.witnesses.scouts.sync()
@@ -255,7 +255,7 @@ class Play:
 
     # -- time
 
-    def pass_time(self, seconds):
+    def pass_time(self, seconds=0.4):
         """What is due within so many seconds happens now, so that it does not happen in the middle of a step."""
         timers, gap = self.model.timers, 0.2 * PATIENCE
         while timers and min(timers)[0] < time.monotonic() + seconds:
@@ -298,10 +298,11 @@ class Play:
     def finish(self):
         """Every client comes back and takes what is still there for it."""
         self.note("== the end")
-        for session in list(self.model.sessions.values()):
-            if not session.connection:
-                self.connect(session.name, 5, False, NEVER, session.user)
-                self.settle()
+        self.pass_time()
+        while away := [session for session in self.model.sessions.values() if not session.connection]:
+            self.connect(away[0].name, 5, False, NEVER, away[0].user)
+            self.settle()
+            self.pass_time()
         while any(session.flights or session.waiting for session in self.model.sessions.values()):
             before = self.model.counted
             for client in self.clients.values():
@@ -310,6 +311,7 @@ class Play:
             self.settle()
             assert self.model.counted > before, "never sent: %s" % [
                 one for s in self.model.sessions.values() for one in [*s.waiting, *s.flights.values()]]
+            self.pass_time()
         self.do_reload(Step("broker", "reload"))
 
     # -- connections
