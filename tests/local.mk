@@ -63,6 +63,7 @@ EXTRA_DIST += tests/model/scripts/no-local-in-a-new-session.script
 EXTRA_DIST += tests/model/scripts/other-user-takes-session.script
 EXTRA_DIST += tests/model/scripts/outdated-will-in-a-group.script
 EXTRA_DIST += tests/model/scripts/qos-0-keeps-its-order.script
+EXTRA_DIST += tests/model/scripts/repeated-value-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/rest-of-a-backlog-awaits-only-one-member.script
 EXTRA_DIST += tests/model/scripts/rest-of-a-backlog-for-the-next-member.script
 EXTRA_DIST += tests/model/scripts/shared-member-comes-and-goes.script

@@ -152,6 +152,7 @@ class Session:
         self.scanned = set()            # filters whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
         self.newest_stamp = 0           # of the retained messages that came
+        self.repetitions = {}           # by stored message: its last repetition; one waits at a time
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
         self.was_v3 = False
@@ -223,6 +224,11 @@ class Session:
         if came.stamp < stored.stamp <= self.newest_stamp and stored.qos == 1 and any(one.qos for one in own):
             repetition = Delivery(stored, {self: self.broker.terms(stored, own)}, False, self.broker.count())
             repetition.is_ordered = False
+            earlier = self.repetitions.get(stored)
+            if earlier in self.waiting.all and earlier.terms == repetition.terms:
+                return
+            self.repetitions[stored] = repetition
+            self.broker.has_room(self)      # it counts among those that push the oldest out
             self.waiting.add(repetition)
 
     def find(self, packet):
