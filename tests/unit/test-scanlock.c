@@ -2,6 +2,7 @@
 #include "run/scanlock.h"
 #include "unit.h"
 
+#include <glib.h>
 #include <sched.h>
 #include <stdatomic.h>
 
