@@ -139,8 +139,11 @@ def each_example_does_what_it_says(nodes):
     assert ask(node, "status", node="node2")[0]["code"] == "draining"
     assert not examples, examples
 
-    remedy = wait_until(lambda: re.search("`vibemqctl (reload.*?)`", str(ask(node, "health"))))
-    vibemqctl(node, *remedy[1].split())
+    def find_remedy():
+        return re.search("`vibemqctl (reload.*?)`", str(ask(node, "health")))
+
+    wait_until(find_remedy)
+    vibemqctl(node, *find_remedy()[1].split())
     wait_until(lambda: ask(node, "status", node="node2")[0]["code"] != "draining")
 
 
