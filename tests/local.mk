@@ -58,6 +58,7 @@ EXTRA_DIST += tests/model/scripts/expired-message-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/expiry-at-the-end.script
 EXTRA_DIST += tests/model/scripts/jobs-leave-the-node-of-a-busy-member.script
 EXTRA_DIST += tests/model/scripts/jobs-of-a-clean-member-after-a-crash.script
+EXTRA_DIST += tests/model/scripts/jobs-on-their-way-before-a-scan.script
 EXTRA_DIST += tests/model/scripts/last-member-leaves-a-remote-backlog.script
 EXTRA_DIST += tests/model/scripts/no-local-in-a-new-session.script
 EXTRA_DIST += tests/model/scripts/other-user-takes-session.script

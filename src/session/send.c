@@ -239,15 +239,18 @@ enqueue(Session *session, Delivery delivery)
 /*
  * Whether older messages have to be sent before a new one. Messages with one topic and QoS keep
  * their order [MQTT-4.6.0-5].
+ *
+ * A member offers no room while it is sent retained messages, so a job that needed room was on its way
+ * before them. It passes them: with QoS 0, more jobs can be on their way than the queue holds.
  */
 static bool
-has_to_wait(const Session *session, uint8_t qos)
+has_to_wait(const Session *session, uint8_t qos, bool had_room)
 {
 	if (session->hold != HOLD_NONE || session->rights.state == RIGHTS_REVOKED ||
 	    waits_for_disk(session, qos) ||
 	    (!queue_is_empty(&session->queue) && (qos > 0 || queue_has_qos0(&session->queue))))
 		return true;
-	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
+	return ((session->scans != NULL && !had_room) || !window_is_all_sent(&session->window)) &&
 	       !room_is_half_full(session) && !(qos == 0 && is_jammed(session));
 }
 
@@ -315,7 +318,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	if (G_UNLIKELY(msg->retain) && qos == 0 && last_value_leaves_out(session, msg, grant))
 		return;
 	limit_hold(session, msg);
-	if (qos == 0 && session->outlet != NULL && !has_to_wait(session, qos)) {
+	if (qos == 0 && session->outlet != NULL &&
+	    !has_to_wait(session, qos, grant->group != 0 && msg->qos > 0)) {
 		/* Borrows the message, so that its reference count need not change. */
 		Delivery delivery = {.msg = msg, .n_ids = grant->n_ids, .retain = retain};
 
@@ -340,7 +344,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 		session->is_known = true;
 	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
 		failure_prepare(session, &delivery);
-	if (session->outlet != NULL && !has_to_wait(session, qos) && has_room_for_new(session))
+	if (session->outlet != NULL && !has_to_wait(session, qos, false) &&
+	    has_room_for_new(session))
 		send_new(session, delivery, true);
 	else
 		enqueue_routed(session, delivery);
@@ -353,8 +358,8 @@ session_receive(Session *session, Delivery delivery)
 
 	bool is_withheld =
 		session->outlet != NULL && !rights_may_take(session, msg_topic(delivery.msg));
-	bool may_send =
-		session->outlet != NULL && !is_withheld && !has_to_wait(session, delivery.qos);
+	bool may_send = session->outlet != NULL && !is_withheld &&
+	                !has_to_wait(session, delivery.qos, false);
 
 	if (is_withheld && !withhold_keeps(session, &delivery)) {
 		withhold_waiting(session, delivery);
