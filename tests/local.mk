@@ -52,6 +52,7 @@ EXTRA_DIST += tests/model/script.py
 EXTRA_DIST += tests/model/scripts/a-retained-copy-and-a-queued-one.script
 EXTRA_DIST += tests/model/scripts/absent-member-with-qos-0.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
+EXTRA_DIST += tests/model/scripts/backlog-joins-the-end-of-a-queue.script
 EXTRA_DIST += tests/model/scripts/expired-job-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/expired-job-returns.script
 EXTRA_DIST += tests/model/scripts/expired-message-in-a-full-queue.script

@@ -122,6 +122,13 @@ class Waiting:
         if not alike:
             del self.by_payload[delivery.message.payload]
 
+    def put_last(self, backlog, most):
+        """As much of a group's backlog as may fit joins the end of a queue, whose first messages may be gone."""
+        own = (d for d in self.all if d not in backlog and d.filter is None)
+        room = most - len(list(itertools.dropwhile(lambda d: not d.must, own)))
+        for job in list(backlog)[max(len(backlog) - room, 0):]:
+            self.all[job] = self.all.pop(job)
+
     def from_end(self, n):
         """The oldest of the last n that were published since the session subscribed; None: there are not as many."""
         return next(itertools.islice((d for d in reversed(self.all) if d.filter is None), n - 1, None), None)
@@ -517,7 +524,9 @@ class Broker:
         self.note_end(filter)
         if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
             lacks_room = len(session.waiting) > self.limits["max_queued_messages"]      # Excuse.LARGE_BACKLOG
-            for job in (one for one in session.waiting if one.group and one.group[0] == filter):
+            jobs = {one: True for one in session.waiting if one.group and one.group[0] == filter}
+            session.waiting.put_last(jobs, self.limits["max_queued_messages"])
+            for job in jobs:
                 job.may_linger = lacks_room
                 job.must &= not lacks_room and self.nodes_of(job) == {session.node}
         return was_there
