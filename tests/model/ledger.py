@@ -177,7 +177,8 @@ class Ledger:
     @staticmethod
     def excuse_failure(debts):
         excuse([debt for debt in debts if debt.qos == 0], Excuse.QOS_0_IN_FAILURE)
-        excuse([debt for debt in debts if debt.qos == 1], Excuse.QOS_1_IN_FAILURE)
+        # What was published with QoS 1 may also come twice with a granted QoS 0 [MQTT-3.8.4-8].
+        excuse([debt for debt in debts if 1 in (debt.qos, debt.message.qos)], Excuse.QOS_1_IN_FAILURE)
 
     def note_end_of(self, node):
         """Its queues move, and the delayed wills of its sessions will be published at other nodes."""
