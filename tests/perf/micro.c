@@ -14,6 +14,8 @@
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 /* More than one, since the first operations may differ from those that follow. */
 #define TEST_OPERATIONS 20
@@ -57,20 +59,37 @@ count(const Micro *micro)
 	n_tests++;
 }
 
-static void
-test(const Micro *micro)
+static int
+check(const Micro *micro)
 {
-	static unsigned number;
-	unsigned        n = MIN(micro->n_operations, TEST_OPERATIONS);
-	uint64_t        expected = (uint64_t) n * micro->results, results = micro->run(n);
+	unsigned n = MIN(micro->n_operations, TEST_OPERATIONS);
+	uint64_t expected = (uint64_t) n * micro->results, results = micro->run(n);
 
-	n_failed += results != expected;
-	printf("%s %u - %s\n", results == expected ? "ok" : "not ok", ++number, micro->name);
 	if (results != expected)
 		printf("# %" G_GUINT64_FORMAT " results of %u operations, not %" G_GUINT64_FORMAT
 		       "\n",
 		       results, n, expected);
+	return results == expected ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* Each scenario has its own process, as when it is counted: control_start() is made for one call. */
+static void
+test(const Micro *micro)
+{
+	static unsigned number;
+	int             status = -1;
+
 	fflush(stdout);
+
+	pid_t child = fork();
+
+	if (child == 0)
+		exit(check(micro));
+
+	bool is_good = child > 0 && waitpid(child, &status, 0) == child && status == 0;
+
+	n_failed += !is_good;
+	printf("%s %u - %s\n", is_good ? "ok" : "not ok", ++number, micro->name);
 }
 
 static int
