@@ -207,8 +207,9 @@ def top_finds_a_client_that_sends_few_but_large_messages(broker):
     sender, receiver = (ask(broker, "client", client=name)[0] for name in ("camera", "viewer"))
     assert sender["payload_in_bytes"] == receiver["payload_out_bytes"] == 100000 * sender["received"], sender
     with start_vibemqctl(broker, "top", stdout=subprocess.PIPE) as process:
-        while process.stdout.readline() != "Most bytes\n" or process.stdout.readline() == "-\n":
-            camera.published("nobody", b"x" * 100000)
+        for _ in range(2):      # The first screen may cover only a time in which the camera sent nothing.
+            while process.stdout.readline() != "Most bytes\n" or process.stdout.readline() == "-\n":
+                camera.published("nobody", b"x" * 100000)
         assert re.search(r"(iB|bytes) .* (camera|viewer) ", process.stdout.readline())
         process.terminate()
 
