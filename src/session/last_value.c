@@ -79,20 +79,6 @@ note_stamp(Session *session, const VmqMsg *msg)
 	       (session->move != NULL || !retained_is_current(msg));
 }
 
-bool
-last_value_leaves_out(Session *session, const VmqMsg *msg, const VmqGrant *grant)
-{
-	if (grant->group != 0 || !note_stamp(session, msg) || msg->qos > 0)
-		return false;
-
-	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
-
-	return !is_followed_by(msg, stored) &&
-	       is_overtaken(&(Sent){msg->stamp, session->newest_value, hash_content(msg)},
-	                    stored) &&
-	       !session_has_no_local_match(session, msg_topic(msg));
-}
-
 /* A late message needs no repetition if `next` follows it, because that is checked when it is sent. */
 static void
 forget_topic(LateValues *late, const Delivery *next)

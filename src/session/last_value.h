@@ -14,9 +14,6 @@
 #include "queue/delivery.h"
 #include "session/session.h"
 
-/* For a retained message that is routed to the session with QoS 0: whether the client does not get it. */
-bool last_value_leaves_out(Session *session, const VmqMsg *msg, const VmqGrant *grant);
-
 /* A retained message is sent with QoS 1 or 2. If it is late, session_pump() runs at the end of the turn. */
 void last_value_note_sent(Session *session, const Delivery *delivery);
 

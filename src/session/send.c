@@ -315,8 +315,6 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 		withhold_new(session, delivery);
 		return;
 	}
-	if (G_UNLIKELY(msg->retain) && qos == 0 && last_value_leaves_out(session, msg, grant))
-		return;
 	limit_hold(session, msg);
 	if (qos == 0 && session->outlet != NULL &&
 	    !has_to_wait(session, qos, grant->group != 0 && msg->qos > 0)) {

@@ -83,16 +83,15 @@ def resume(node):
 
 @test
 @config(**ONE_NODE)
-def only_qos_1_is_repeated_and_only_qos_0_is_left_out(nodes):
+def a_late_message_is_always_delivered_and_only_qos_1_is_repeated(nodes):
     apps, spools = [subscriber(nodes[1], "app%d" % qos, options=qos) for qos in range(3)], Spools(nodes[1])
     values = ((b"new", b"old"), (b"", b"old"), (b"new", b""))
     for i, (new_qos, old_qos, (new, old)) in enumerate(itertools.product(range(3), range(3), values)):
         spools.send("b", 2, new, new_qos, "lamp/%d" % i, properties=CONTENT_TYPE)
         spools.send("a", 1, old, old_qos, "lamp/%d" % i)
         for qos, app in enumerate(apps):
-            wanted = [(new, min(qos, new_qos))]
-            if old_qos > 0:
-                wanted += [(old, min(qos, old_qos))] + [(new, 1)] * (new_qos == 1 and qos > 0)
+            wanted = [(new, min(qos, new_qos)), (old, min(qos, old_qos))]
+            wanted += [(new, 1)] * (new_qos == 1 and qos > 0 and old_qos > 0)
             assert [(message.payload, message.qos) for message in read(app)] == wanted, (new_qos, old_qos, qos, new)
 
 
