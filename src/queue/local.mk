@@ -27,3 +27,4 @@ tests_unit_test_queue_model_SOURCES = tests/unit/test-queue_model.c tests/unit/q
 tests_unit_test_queue_model_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) libqueue.la $(UNIT_LIBS)
 tests_unit_test_queue_model_CFLAGS = $(UNIT_CFLAGS)
 endif
+dist_check_SCRIPTS += tests/wire/expired_messages.py

@@ -438,6 +438,73 @@ queue_drop(Queue *queue, QueueVictim victim, DropReason reason)
 	return (QueueSize){before.n - queue_size(queue).n, before.bytes - queue_size(queue).bytes};
 }
 
+/* ---- expiry ---- */
+
+/* After a search, the next one waits a millisecond for so many deliveries, but at most a second. */
+#define SEARCHED_PER_MS     256
+#define MAX_SEARCH_PAUSE_MS 1000
+
+bool
+queue_may_have_expired(const Queue *queue)
+{
+	int64_t first_ms = get_state(queue)->resident.first_expiry_ms;
+
+	return first_ms != 0 && first_ms <= vmq_now_ms();
+}
+
+/* Returns whether delivery number `i` in memory was dropped. */
+static bool
+drop_if_expired(Queue *queue, uint32_t i)
+{
+	const Resident *resident = &queue->state->resident;
+
+	if (!msg_is_expired(resident_at(resident, i)->msg, vmq_now_ms()))
+		return false;
+	drop_one(queue, i < resident_count_before_tail(resident) ? i : i + get_sealed(queue)->n,
+	         true, DROP_EXPIRED);
+	return true;
+}
+
+static bool
+finish_expiry(Queue *queue, uint32_t n_before)
+{
+	if (queue->state->resident.n == n_before)
+		return false;
+	finish_change(queue);
+	return true;
+}
+
+bool
+queue_drop_expired_front(Queue *queue)
+{
+	if (!queue_may_have_expired(queue))
+		return false;
+
+	uint32_t n_before = queue->state->resident.n;
+
+	while (queue->state->resident.n > 0 && drop_if_expired(queue, 0))
+		continue;
+	return finish_expiry(queue, n_before);
+}
+
+bool
+queue_drop_expired(Queue *queue)
+{
+	if (!queue_may_have_expired(queue) || vmq_now_ms() < queue->state->next_search_ms)
+		return queue_drop_expired_front(queue);
+
+	Resident *resident = &queue->state->resident;
+	uint32_t  n_before = resident->n;
+
+	resident->first_expiry_ms = 0;
+	for (uint32_t i = 0; i < resident->n;)
+		if (!drop_if_expired(queue, i))
+			resident_note_expiry(resident, resident_at(resident, i++)->msg);
+	queue->state->next_search_ms =
+		vmq_now_ms() + MIN(resident->n / SEARCHED_PER_MS, MAX_SEARCH_PAUSE_MS);
+	return finish_expiry(queue, n_before);
+}
+
 /* ---- segments ---- */
 
 bool

@@ -189,6 +189,21 @@ QueueSize queue_drop(Queue *queue, QueueVictim victim, DropReason reason);
 /* Drops the delivery at `place`, which must be in memory, and reports the loss. */
 void queue_drop_at(Queue *queue, uint64_t place, DropReason reason);
 
+/* If this is false, no delivery in memory has expired. It needs no search. */
+bool queue_may_have_expired(const Queue *queue);
+
+/*
+ * Drops the expired deliveries in memory up to the first live one, and returns whether there were any.
+ * Segments need no call: a timer drops each one when all its messages have expired.
+ */
+bool queue_drop_expired_front(Queue *queue);
+
+/*
+ * The same for all deliveries in memory. It searches only if one of them may have expired, and a long
+ * queue only after a pause, so it may be called for each new message.
+ */
+bool queue_drop_expired(Queue *queue);
+
 /* Frees a delivery that is not in the queue, and reports it as a loss of this queue. */
 void queue_refuse(Queue *queue, Delivery delivery, DropReason reason);
 

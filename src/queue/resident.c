@@ -152,6 +152,7 @@ resident_push(Resident *resident, Part part, const Delivery *delivery)
 
 	count(resident, delivery, 1);
 	*item = *delivery;
+	resident_note_expiry(resident, delivery->msg);
 	if (delivery->n_ids <= 1 && delivery->queued_s == 0)
 		item->queued_s = (uint32_t) (vmq_now_ms() / 1000);
 	if (part != PART_TAIL)

@@ -32,12 +32,21 @@ typedef struct {
 	Ring     parts[N_PARTS];
 	uint32_t n, n_by_qos[3], n_unchecked;
 	uint64_t bytes;
+	int64_t  first_expiry_ms; /* No delivery expires before this time. 0: none expires. */
 } Resident;
 
 static inline uint32_t
 resident_count_before_tail(const Resident *resident)
 {
 	return resident->n - resident->parts[PART_TAIL].n;
+}
+
+static inline void
+resident_note_expiry(Resident *resident, const VmqMsg *msg)
+{
+	if (G_UNLIKELY(msg->expires_ms != 0) &&
+	    (resident->first_expiry_ms == 0 || msg->expires_ms < resident->first_expiry_ms))
+		resident->first_expiry_ms = msg->expires_ms;
 }
 
 Delivery *resident_at(const Resident *resident, uint32_t i);

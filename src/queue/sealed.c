@@ -216,27 +216,27 @@ remove_link(Sealed *sealed, GList *link)
 		g_clear_pointer(&items.pool, pool_free);
 }
 
-static void
-on_expiry(Timer *timer)
+/* When all its messages have expired, as vmq_now_ms(). */
+static int64_t
+get_expiry_ms(const Segment *segment)
 {
-	QueueState *state = container_of(timer, Sealed, expiry)->state;
-
-	sealed_drop(state, true, UINT32_MAX, DROP_EXPIRED);
-	state->finish_change(state->queue);
+	return segment->expires_ms != 0
+	               ? segment->expires_ms + segment->shift_ms - steady_ahead_ms()
+	               : INT64_MAX;
 }
 
+/* The timer stays when its segment is read or dropped. It then finds nothing, and is set again. */
 static void
-watch_first(Sealed *sealed)
+watch_expiry(Sealed *sealed, const Segment *segment)
 {
-	const Segment *first = sealed->segments.head->data;
+	int64_t at_ms = get_expiry_ms(segment);
 
-	g_clear_pointer(&sealed->stuck, stuck_remove);
-	if (first->expires_ms == 0 || state_get_owner(sealed->state).has_left)
-		worker_stop_timer(worker_here(), &sealed->expiry);
-	else
-		worker_set_timer(worker_here(), &sealed->expiry,
-		                 first->expires_ms + first->shift_ms - steady_ahead_ms());
+	if (at_ms < (sealed->expiry.place != 0 ? sealed->expiry.at_ms : INT64_MAX) &&
+	    !state_get_owner(sealed->state).has_left)
+		worker_set_timer(worker_here(), &sealed->expiry, at_ms);
 }
+
+static void on_expiry(Timer *timer);
 
 /* `sign` is 1 or -1. */
 static void
@@ -279,8 +279,7 @@ sealed_add(QueueState *state, const Segment *segment, bool is_written)
 	count(sealed, own, 1);
 	sharing_hold(&own->name);
 	segment_use(&own->name);
-	if (sealed->segments.length == 1)
-		watch_first(sealed);
+	watch_expiry(sealed, own);
 	if (!is_written)
 		write_segment(state, own);
 }
@@ -329,7 +328,7 @@ shrink(QueueState *state, GList *link, const Segment *rest)
 	if (sealed->segments.length == 0)
 		sealed_free(state);
 	else if (is_first)
-		watch_first(sealed);
+		g_clear_pointer(&sealed->stuck, stuck_remove);
 }
 
 void
@@ -356,6 +355,31 @@ sealed_drop(QueueState *state, bool is_oldest, uint32_t most, DropReason reason)
 	queue_report_loss(state->queue, loss);
 }
 
+static void
+on_expiry(Timer *timer)
+{
+	QueueState *state = container_of(timer, Sealed, expiry)->state;
+	uint64_t    n_before = 0; /* in the segments that stay */
+
+	for (GList *link = state->sealed->segments.head, *next; link != NULL; link = next) {
+		Segment   rest = *(const Segment *) link->data;
+		QueueLoss loss = {DROP_EXPIRED, rest.n,
+		                  resident_count_before_tail(&state->resident) + n_before, NULL};
+
+		next = link->next;
+		if (get_expiry_ms(&rest) > vmq_now_ms()) {
+			n_before += rest.n;
+			watch_expiry(state->sealed, &rest);
+			continue;
+		}
+		rest.n = 0;
+		rest.bytes = 0;
+		shrink(state, link, &rest);
+		queue_report_loss(state->queue, loss);
+	}
+	state->finish_change(state->queue);
+}
+
 void
 sealed_end(QueueState *state)
 {
@@ -370,7 +394,8 @@ sealed_end(QueueState *state)
 void
 sealed_leave(QueueState *state)
 {
-	watch_first(state->sealed);
+	g_clear_pointer(&state->sealed->stuck, stuck_remove);
+	worker_stop_timer(worker_here(), &state->sealed->expiry);
 	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next)
 		((Segment *) link->data)->is_private = false;
 }

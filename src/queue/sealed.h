@@ -81,7 +81,7 @@ typedef struct Sealed {
 	uint32_t    n_with_qos0; /* This many segments contain messages with QoS 0. */
 	uint32_t    n_small;     /* This many segments are small and not shared. */
 	StuckQueue *stuck;       /* This is NULL unless reading the first segment has failed. */
-	Timer       expiry;      /* This timer drops the first segment when it has expired. */
+	Timer       expiry;      /* This timer drops the segments that have expired. */
 } Sealed;
 
 static inline const Segment *

@@ -27,6 +27,8 @@ typedef struct QueueState {
 	 */
 	void (*finish_change)(Queue *queue);
 
+	int64_t next_search_ms; /* See queue_drop_expired(). */
+
 	bool     is_sorted; /* See sorted.h, also for the horizon. */
 	VmqStamp horizon;
 } QueueState;

@@ -271,6 +271,7 @@ pass_free(void *data)
 static void
 weigh_for(EvictionPass *pass, Session *session)
 {
+	queue_drop_expired(&session->queue);
 	if ((pass->bills[BUDGET_DISK].loads != NULL || pass->bills[BUDGET_INODES].loads != NULL) &&
 	    uses_disk(session))
 		pass->broadcast_bytes += queue_measure_broadcasts(&session->queue, &pass->n_steps);

@@ -6,6 +6,7 @@
 #include "core/tap.h"
 #include "journal/steady.h"
 #include "session/dead_queue.h"
+#include "session/room.h"
 #include "session/session_priv.h"
 
 #include <internal/timeline.h>
@@ -135,8 +136,10 @@ excuse_device(const Session *session, ConsumerWait *wait)
 ConsumerWait
 consumer_sample_wait(Session *session, int64_t passed_ms)
 {
-	if ((session->window.n_in_flight == 0 && queue_is_empty(&session->queue)) ||
-	    !(session->is_member || counts_now(session)))
+	if (!(session->is_member || counts_now(session)))
+		return (ConsumerWait){0};
+	room_drop_expired(session);
+	if (session->window.n_in_flight == 0 && queue_is_empty(&session->queue))
 		return (ConsumerWait){0};
 
 	Unacknowledged oldest = consumer_measure(session, 0);

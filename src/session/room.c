@@ -291,6 +291,28 @@ room_set_unlimited(bool is_unlimited)
 	are_limits_off = is_unlimited;
 }
 
+DropReason
+room_clear_expired(Session *session, const Delivery *delivery)
+{
+	DropReason limit = room_find_exceeded(session, delivery);
+
+	if (limit.name != NULL && queue_drop_expired_front(&session->queue))
+		limit = room_find_exceeded(session, delivery);
+	if (limit.name != NULL && queue_drop_expired(&session->queue))
+		limit = room_find_exceeded(session, delivery);
+	return limit;
+}
+
+void
+room_drop_expired(Session *session)
+{
+	if (queue_is_empty(&session->queue) || session->move != NULL || session->note != NULL)
+		return;
+	queue_drop_expired_front(&session->queue);
+	if (is_above_half(queue_size(&session->queue), room_get_capacity(session)))
+		queue_drop_expired(&session->queue);
+}
+
 /*
  * Drops older messages if the policy allows it, unless the delivery would not even fit into an empty queue.
  * Returns the limit that the delivery still exceeds.
@@ -302,6 +324,8 @@ make_way(Session *session, const Delivery *delivery)
 	size_t     size = delivery_bytes(delivery);
 	DropReason limit;
 
+	if (G_UNLIKELY(queue_may_have_expired(&session->queue)))
+		room_clear_expired(session, delivery);
 	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
 		if (!drops_oldest || size - 1 > get_capacity(session, delivery).bytes - 1 ||
 		    drops_evict(session, QUEUE_OLDEST, limit) == 0)

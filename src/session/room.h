@@ -9,8 +9,8 @@
 #include "session/session_priv.h"
 
 /*
- * Precedes queue_add(). If a limit is exceeded, limits.drop_policy chooses what to drop. Returns false if
- * that was `delivery`, which is then counted and freed.
+ * Precedes queue_add(). If a limit is exceeded, expired messages are dropped first, and then limits.drop_policy
+ * chooses what to drop. Returns false if that was `delivery`, which is then counted and freed.
  */
 bool room_make(Session *session, const Delivery *delivery);
 
@@ -22,6 +22,12 @@ void room_note_progress(Session *session);
 
 /* The limit that the delivery would exceed; with NULL, one that is reached. `.name` is NULL if there is room. */
 DropReason room_find_exceeded(const Session *session, const Delivery *delivery);
+
+/* The same, after dropping expired messages if the queue is full. */
+DropReason room_clear_expired(Session *session, const Delivery *delivery);
+
+/* Drops the expired messages that would make the queue look late or nearly full. */
+void room_drop_expired(Session *session);
 
 static inline bool
 room_suffices(const Session *session, const Delivery *delivery)

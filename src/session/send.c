@@ -378,7 +378,7 @@ session_receive(Session *session, Delivery delivery)
 void
 session_offer(Session *session, Delivery delivery)
 {
-	DropReason limit = room_find_exceeded(session, &delivery);
+	DropReason limit = room_clear_expired(session, &delivery);
 
 	if (limit.name == NULL)
 		session_receive(session, delivery);

@@ -18,6 +18,7 @@
 
 typedef struct {
 	unsigned number;
+	int64_t  expires_ms; /* 0: never */
 	bool     needs_check;
 	bool     has_passed; /* others, which a restart may undo */
 } Item;
@@ -37,6 +38,7 @@ static struct {
 
 static struct {
 	unsigned sealed, returned_ahead, restored_ahead, lost_sealed, failed, unchecked, checked;
+	unsigned expired_in_memory, expired_behind_segment;
 } seen;
 
 static void
@@ -103,9 +105,17 @@ on_change(Queue *queue)
 
 /* The list loses only what is reported, so a silent loss makes the two differ. */
 static void
-on_lost(G_GNUC_UNUSED Queue *queue, const QueueLoss *loss)
+on_lost(Queue *queue, const QueueLoss *loss)
 {
 	EXPECT(loss->msg == NULL || number_of(loss->msg) == item(loss->place)->number);
+	if (loss->reason.counter == core.counters.dropped_expired) {
+		EXPECT(loss->place + loss->n <= run.list->len);
+		for (uint64_t i = loss->place; i < loss->place + loss->n; i++)
+			EXPECT(item(i)->expires_ms != 0 && item(i)->expires_ms <= vmq_now_ms() + 1);
+		seen.expired_in_memory += loss->msg != NULL;
+		seen.expired_behind_segment += loss->msg == NULL && loss->place > 0 &&
+		                               queue_peek(queue, loss->place - 1) == NULL;
+	}
 	remove_items(loss->place, loss->n);
 	run.n_lost += loss->n;
 	run.last_lost_at = loss->place;
@@ -132,9 +142,11 @@ add(void)
 			g_strdup_printf("%-*u", (int) (20 + roll(26000)), number);
 		g_autoptr(VmqMsg) msg = message_of("a", payload, 2);
 
+		if (number / 30 % 3 == 1) /* enough in a row for whole segments */
+			msg->expires_ms = vmq_now_ms() + 1000 * (int64_t) (1 + roll(15));
 		queue_add(&run.queue, delivery_new(msg, &(VmqGrant){0}, qos_of(number), false),
 		          QUEUE_BACK);
-		g_array_append_val(run.list, ((Item){.number = number}));
+		g_array_append_val(run.list, ((Item){number, msg->expires_ms}));
 	}
 }
 
@@ -171,8 +183,9 @@ give_back(void)
 		run.n_first = 0;
 	}
 	g_array_remove_index(run.taken, i);
-	g_array_insert_val(run.list, run.n_first++,
-	                   ((Item){number_of(delivery.msg), .has_passed = true}));
+	g_array_insert_val(
+		run.list, run.n_first++,
+		((Item){number_of(delivery.msg), delivery.msg->expires_ms, .has_passed = true}));
 	if (roll(2) == 0) /* as the worker that returns it does */
 		delivery_write(&run.queue, &delivery);
 	queue_add(&run.queue, delivery, QUEUE_RETURNED);
@@ -232,7 +245,7 @@ put_first(void)
 		if (run.had_segments || queue_peek(&run.queue, i)->is_ahead)
 			return;
 	for (guint i = 0; i < run.list->len; i++) {
-		Item passing = {item(i)->number, item(i)->needs_check, true};
+		Item passing = {item(i)->number, item(i)->expires_ms, item(i)->needs_check, true};
 
 		if (qos_of(passing.number) == 2)
 			continue;
@@ -272,6 +285,19 @@ drop(void)
 }
 
 static void
+expire(void)
+{
+	bool  searches = roll(2);
+	guint n_before = run.list->len;
+	bool  has_dropped = (searches ? queue_drop_expired : queue_drop_expired_front)(&run.queue);
+	uint64_t n = queue_size_in_memory(&run.queue).n;
+
+	EXPECT(has_dropped == (run.list->len < n_before));
+	for (uint32_t i = 0; i < (searches ? n : MIN(n, 1)); i++)
+		EXPECT(!msg_is_expired(queue_peek_in_memory(&run.queue, i)->msg, vmq_now_ms()));
+}
+
+static void
 recheck(void)
 {
 	queue_recheck_all(&run.queue);
@@ -308,7 +334,8 @@ read_numbers(uint64_t most)
 	for (ReadResult result; (result = queue_reader_next(reader, &delivery)) != READ_ENDED;) {
 		EXPECT(result != READ_FAILED);
 		if (result == READ_WAITS) {
-			answer(VMQ_SEGMENT_OK);
+			TURN_UNTIL(answer_at_once(VMQ_SEGMENT_OK) > 0); /* no time passes */
+			turn_once();
 			continue;
 		}
 		g_array_append_val(numbers, (unsigned){number_of(delivery.msg)});
@@ -323,11 +350,13 @@ static void
 read_some(void)
 {
 	unsigned most = roll(2 * run.list->len + 1);
+	g_autoptr(GArray) before = g_array_copy(run.list); /* a new segment may expire at once */
 	g_autoptr(GArray) numbers = read_numbers(most);
 
-	EXPECT(numbers->len == MIN(most, run.list->len));
+	EXPECT(numbers->len == MIN(most, before->len));
 	for (guint i = 0; i < numbers->len; i++)
-		EXPECT(g_array_index(numbers, unsigned, i) == item(i)->number);
+		EXPECT(g_array_index(numbers, unsigned, i) ==
+		       g_array_index(before, Item, i).number);
 }
 
 /* The journal begins anew, as after a compaction. */
@@ -436,6 +465,7 @@ compare(void)
 	EXPECT(size.n == queue_get_totals().n && size.bytes == queue_get_totals().bytes);
 	EXPECT((int64_t) run.n_lost ==
 	       vmq_counter_read(core.counters.dropped_queue_full) +
+	               vmq_counter_read(core.counters.dropped_expired) +
 	               vmq_counter_read(core.counters.dropped_with_segment));
 }
 
@@ -450,8 +480,8 @@ play(unsigned seed)
 {
 	static void (*const usual[])(void) = {add,  take,         give_back,
 	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,    drop,
-	                                     recheck,    read_some, restart,   pin_tail};
+	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,     drop,
+	                                     recheck,    read_some, restart,   pin_tail, expire};
 
 	run.seed = seed;
 	run.dice = g_rand_new_with_seed(seed);
@@ -488,6 +518,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	ck_assert(seen.sealed > 0 && seen.returned_ahead > 0 && seen.restored_ahead > 0);
 	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
 	          seen.unchecked > 0);
+	ck_assert(seen.expired_in_memory > 0 && seen.expired_behind_segment > 0);
 	queue_fixture_stop();
 }
 END_TEST
