@@ -196,6 +196,11 @@
 #  max_journal_bytes: 64MiB
   # Bytes kept in memory for a connection whose client does not read them: 64KiB to 16GiB.
 #  max_unsent_bytes: 4MiB
+  # Memory that all subscribers share when a burst exceeds the defaults of max_unsent_bytes, max_queued_bytes
+  # or max_queued_messages. It is at most an eighth of memory_limit. 0: none.
+#  max_burst_bytes: 256MiB
+  # How long a subscriber may use that memory before it has to catch up: 1s to 24h.
+#  max_burst_time: 1m
   # Memory for the live values of topics, while somebody watches them. 0: no limit. The default is
   # at most an eighth of memory_limit.
 #  max_traffic_bytes: 64MiB

@@ -18,5 +18,3 @@ limits:
   hide_outages: true
   # Zigbee2MQTT describes all its devices in one message.
   max_packet_size: 16MiB
-  # When Home Assistant starts, all devices describe themselves at once, and it is too busy to read.
-  max_unsent_bytes: 64MiB

@@ -449,7 +449,8 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 {
 	uint8_t qos = MIN(question->qos, question->published_qos);
 	bool    is_away = info->client == NULL;
-	bool    loses_qos0 = is_away ? !core_limits()->queue_qos0 : !info->is_reading;
+	bool    loses_qos0 =
+                is_away ? !core_limits()->queue_qos0 : !info->is_reading && !info->defers_qos0;
 	bool    is_full = session_get_window_limit(session) != NULL;
 
 	if (qos == 0 && loses_qos0)
@@ -457,7 +458,9 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 			GRADE_BAD,
 			is_away ? "lost: messages with QoS 0 are not kept for a client that is "
 				  "away"
-				: "lost: the client does not read, and the QoS is 0"};
+				: "lost: the client is too far behind, and the QoS is 0"};
+	if (!is_away && !info->is_reading && qos == 0)
+		return (Outcome){GRADE_GOOD, "sent after the messages that wait for the client"};
 	if (!is_away && info->is_reading && info->n_queued == 0 && (qos == 0 || !is_full))
 		return (Outcome){GRADE_GOOD, "sent at once"};
 

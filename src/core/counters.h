@@ -100,7 +100,7 @@
 	COUNTER(dropped_memory, "vibemq_dropped_memory_total", \
 	        "Messages dropped because memory_limit was reached") \
 	COUNTER(dropped_unsent, "vibemq_dropped_unsent_total", \
-	        "QoS 0 messages dropped because their client did not read") \
+	        "QoS 0 messages dropped because their client was too far behind") \
 	COUNTER(dropped_expired, "vibemq_dropped_expired_total", \
 	        "Messages that expired before they could be sent") \
 	COUNTER(dropped_too_large, "vibemq_dropped_too_large_total", \
@@ -133,6 +133,8 @@
 	COUNTER(message_bytes, "vibemq_message_payload_bytes", "Bytes of payload in memory") \
 	COUNTER(sealed, "vibemq_sealed_messages", "Queued messages in segments") \
 	COUNTER(sealed_bytes, "vibemq_sealed_bytes", "Bytes of queues in segments, before compression") \
+	COUNTER(burst_bytes, "vibemq_burst_bytes", \
+	        "Memory of messages that wait for subscribers beyond their default limits") \
 	COUNTER(queue_memory, "vibemq_queue_memory_bytes", "Memory of queues that can go to disk") \
 	COUNTER(queue_memory_throttled, "vibemq_queue_memory_throttled_total", \
 	        "Times that a publisher was throttled until queues had gone to disk") \

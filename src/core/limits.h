@@ -109,6 +109,10 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "bytes that wait to be written to the journal, from which publishers are throttled") \
 	NUMBER(uint64_t, max_unsent_bytes, SIZE, "4MiB", 64 * KIB, 16 * GIB, \
 	       "bytes kept for a connection whose client does not read them") \
+	NUMBER(uint64_t, max_burst_bytes, SIZE, "256MiB", 0, 1024 * GIB, \
+	       "memory for all subscribers that a burst takes beyond their default limits; 0: none") \
+	TIME(uint32_t, max_burst_time, ms, "1m", 1000, 86400000, \
+	     "how long a subscriber may use max_burst_bytes before it has to catch up") \
 	NUMBER(uint64_t, max_traffic_bytes, SIZE, "64MiB", 0, 1024 * GIB, \
 	       "memory for the live values of topics while an operator watches; 0: no limit") \
 	NUMBER(uint32_t, max_viewers, INT, "16", 0, 1000, \
@@ -171,6 +175,7 @@ typedef struct {
 	bool     needs_senders;    /* a group has GROUP_BY_PUBLISHER */
 	bool     has_ack_timeout;  /* for any group */
 	bool     has_publish_rate; /* for any client */
+	bool     is_unsent_default; /* max_unsent_bytes was not set */
 	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
 
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)

@@ -53,12 +53,13 @@ static atomic_uint      n_admitted;     /* since then */
 /* See vmq_memory_set_scratch(). The second is the resident set before that memory was taken. */
 static _Atomic uint64_t scratch_bytes, before_scratch;
 
+static _Atomic uint64_t installed_bytes; /* of the control group or machine; 0: not read yet */
+
 static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
 static VmqTimer    *timer, *spare_timer;
 static int64_t      next_trim_ms, next_early_trim_ms;
 static bool         is_trimming;
 static uint64_t     most_seen;
-static uint64_t     installed_bytes; /* of the control group or machine; 0: not read yet */
 static int          block_bytes; /* see return_blocks_from(); 0: glibc decides */
 static MemoryRelief relieve;
 
@@ -477,17 +478,30 @@ vmq_memory_get_limit(void)
 	return MAX(core_limits()->memory_limit, core_limits()->node_memory_limit);
 }
 
-uint64_t
-vmq_memory_measure_free(void)
+static uint64_t
+get_installed(void)
 {
-	if (installed_bytes == 0) {
+	uint64_t bytes = installed_bytes;
+
+	if (bytes == 0) {
 		uint64_t group = control_group_memory("/");
 		uint64_t pages = (uint64_t) sysconf(_SC_PHYS_PAGES);
 
-		installed_bytes = MIN(group, pages * (uint64_t) sysconf(_SC_PAGESIZE));
+		installed_bytes = bytes = MIN(group, pages * (uint64_t) sysconf(_SC_PAGESIZE));
 	}
+	return bytes;
+}
 
-	uint64_t most = installed_bytes / 100 * 80, used = measure_with_scratch() + children_bytes;
+uint64_t
+memory_get_size(void)
+{
+	return vmq_memory_get_limit() != 0 ? vmq_memory_get_limit() : get_installed();
+}
+
+uint64_t
+vmq_memory_measure_free(void)
+{
+	uint64_t most = get_installed() / 100 * 80, used = measure_with_scratch() + children_bytes;
 
 	if (core_limits()->memory_limit != 0)
 		most = MIN(most, core_limits()->memory_limit / 100 * PRESSED_PERCENT);

@@ -82,5 +82,8 @@ memory_allocated(size_t bytes)
 uint64_t memory_now(void);  /* the resident set in bytes, with that of child processes */
 uint64_t memory_most(void); /* its maximum */
 
+/* The memory limit, or without one the memory of the control group or machine. Any worker. */
+uint64_t memory_get_size(void);
+
 /* What may wait in memory for the disk: limits.max_journal_bytes, or a part of the memory limit. Any worker. */
 uint64_t memory_get_max_unsafe_bytes(void);

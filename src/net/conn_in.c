@@ -482,7 +482,8 @@ on_drained(void *data)
 	if (conn->state != CONN_ACTIVE)
 		return;
 	conn_resume(conn, PAUSE_UNREAD);
-	session_pump(conn->session);
+	if (stream_is_open(conn->stream)) /* otherwise the messages would be lost without a count */
+		session_pump(conn->session);
 }
 
 /* A proxy has told the address of the client. */

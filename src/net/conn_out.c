@@ -449,3 +449,9 @@ conn_has_room(void *data)
 	stream_want_drained(conn->stream); /* then the session continues */
 	return false;
 }
+
+uint64_t
+conn_get_unread(void *conn)
+{
+	return stream_get_undelivered(((const Conn *) conn)->stream);
+}

@@ -97,6 +97,9 @@ bool stream_ends_within(const VmqStream *stream, size_t bytes);
 /* For how long the other side has shown no sign of life, also while the owner does not read. 0: unknown. */
 int64_t stream_get_silence_ms(const VmqStream *stream);
 
+/* The bytes that are unsent, or that the kernel has and the other side has not taken yet. */
+uint64_t stream_get_undelivered(const VmqStream *stream);
+
 /* Whether a transport, such as TLS, ended the connection; on_closed() was told why. */
 bool stream_was_refused(const VmqStream *stream);
 

@@ -51,12 +51,18 @@ stream_get_silence_ms(const VmqStream *stream)
 	                                 : 0;
 }
 
-static bool
-has_backlog(const VmqStream *stream)
+static unsigned
+get_kernel_output(const VmqStream *stream)
 {
 	int n = 0;
 
-	return ioctl(stream->watch.fd, SIOCOUTQ, &n) == 0 && n >= BACKLOG_BYTES;
+	return ioctl(stream->watch.fd, SIOCOUTQ, &n) == 0 ? (unsigned) n : 0;
+}
+
+uint64_t
+stream_get_undelivered(const VmqStream *stream)
+{
+	return vmq_stream_get_unsent(stream) + get_kernel_output(stream);
 }
 
 /*
@@ -78,7 +84,7 @@ vmq_stream_update_progress(const VmqStream *stream, VmqProgress *progress, bool 
 		sample.in.n_bytes = info.tcpi_bytes_received;
 		sample.in.moved_ms = now_ms - info.tcpi_last_data_recv;
 		sample.out = (ProgressFlow){info.tcpi_bytes_acked, now_ms - out_idle_ms};
-		sample.has_backlog = counts_output && has_backlog(stream);
+		sample.has_backlog = counts_output && get_kernel_output(stream) >= BACKLOG_BYTES;
 	} else { /* For a Unix socket, only the size of the incomplete packet is known. */
 		sample.in = (ProgressFlow){buf_size(&stream->in), now_ms};
 		if (progress->alive_ms > progress->moved_ms) /* so this is another packet */

@@ -24,6 +24,7 @@ typedef struct {
 	bool             is_moving;  /* between nodes */
 	bool is_throttled; /* nothing is read from the client, because a receiver is slow */
 	bool is_reading;   /* it takes what it is sent */
+	bool defers_qos0;  /* if it does not, a message with QoS 0 can wait: see burst.h */
 } SessionInfo;
 
 const VmqClient *session_find_client(const SessionOwner *owner); /* NULL: it is not connected */

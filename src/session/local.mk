@@ -1,6 +1,7 @@
 # src/session: the state of each client; does no input or output
 noinst_LTLIBRARIES += libsession.la
 libsession_la_SOURCES = \
+	src/session/burst.c src/session/burst.h src/session/burst_memory.c src/session/burst_memory.h \
 	src/session/failure.c \
 	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
 	src/session/events.h src/session/filters.c \
@@ -86,3 +87,4 @@ tests_unit_test_window_SOURCES = tests/unit/test-window.c
 tests_unit_test_window_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_window_CFLAGS = $(UNIT_CFLAGS)
 endif
+dist_check_SCRIPTS += tests/wire/burst_room.py

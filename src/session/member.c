@@ -23,7 +23,7 @@ find_room(const Session *session)
 	const Window *window = &session->window;
 
 	if (session->outlet == NULL || session->hold != HOLD_NONE ||
-	    !journal_is_safe(session->rare->joined_in) || !session->outlet->has_room(session->conn))
+	    !journal_is_safe(session->rare->joined_in) || !session_has_output_room(session))
 		return (VmqGroupRoom){0};
 
 	const ClientLimits *limits = session_limits_fast(session);

@@ -12,6 +12,7 @@
 #include "route/dispatch.h"
 #include "segment/store.h"
 #include "session/budget.h"
+#include "session/burst.h"
 #include "session/inspect.h"
 
 #include <vibemq/log.h>
@@ -212,13 +213,33 @@ find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 	return (DropReason){0};
 }
 
+/* Whether the queue may exceed its limits in a burst: it is in memory, is being read, and no such limit was written. */
+static bool
+may_burst(const Session *session, const Delivery *delivery, size_t size)
+{
+	const ClientLimits *limits = get_limits(session);
+	QueueSize           used = queue_size(&session->queue);
+	QueueSize           most =
+                delivery != NULL ? get_capacity(session, delivery) : room_get_capacity(session);
+	uint32_t group = session_get_group(session);
+
+	return (limits->is_queue_default || used.n <= most.n - 1) &&
+	       (limits->is_queue_bytes_default || used.bytes + size - 1 <= most.bytes - 1) &&
+	       !is_bounded_by_disk(session) &&
+	       (group != 0 ? dispatch_take_census(core.router, group).has_connected
+	                   : session->outlet != NULL);
+}
+
 DropReason
 room_find_exceeded(const Session *session, const Delivery *delivery)
 {
 	size_t     size = delivery != NULL ? delivery_bytes(delivery) : 0;
 	DropReason limit = find_own_limit(session, delivery, size);
 
-	return limit.name != NULL ? limit : budget_get_limit(budget_find_exceeded(session, size));
+	if (limit.name != NULL &&
+	    !(may_burst(session, delivery, size) && burst_has_room(session, size)))
+		return limit;
+	return budget_get_limit(budget_find_exceeded(session, size));
 }
 
 const char *
@@ -326,7 +347,8 @@ make_way(Session *session, const Delivery *delivery)
 
 	if (G_UNLIKELY(queue_may_have_expired(&session->queue)))
 		room_clear_expired(session, delivery);
-	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
+	while ((limit = find_own_limit(session, delivery, size)).name != NULL &&
+	       !(may_burst(session, delivery, size) && burst_cover(session, delivery)))
 		if (!drops_oldest || size - 1 > get_capacity(session, delivery).bytes - 1 ||
 		    drops_evict(session, QUEUE_OLDEST, limit) == 0)
 			return limit;
@@ -335,7 +357,7 @@ make_way(Session *session, const Delivery *delivery)
 
 	if (G_LIKELY(budget == BUDGET_NONE)) {
 		budget_charge(session, delivery);
-		return limit;
+		return (DropReason){0};
 	}
 	limit = budget_get_limit(budget);
 	if (!drops_oldest || (budget == BUDGET_MEMORY &&
@@ -401,6 +423,8 @@ room_note_push(Session *session, const Delivery *delivery)
 void
 room_note_progress(Session *session)
 {
+	if (G_UNLIKELY(session->rare->burst != NULL))
+		burst_note_shorter(session);
 	slow_consumers_update(session->addr, is_slow_consumer(session));
 	drops_log_if_over(session);
 	if (G_UNLIKELY(reserve_level >= RESERVE_FULL))

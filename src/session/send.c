@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
+#include "session/burst.h"
 #include "session/drops.h"
 #include "session/last_value.h"
 #include "session/rights.h"
@@ -27,7 +28,7 @@ has_room(const Session *session)
 	return session->window.n_quota < session->client_receive_maximum &&
 	       session->window.n_quota <
 	               session_max_inflight(session, session_limits_fast(session)) &&
-	       session->outlet->has_room(session->conn);
+	       session_has_output_room(session);
 }
 
 /*
@@ -45,7 +46,7 @@ has_room_for_new(const Session *session)
 	       (session->window.n_in_flight < limits->max_inflight ||
 	        session->window.n_in_flight < session_max_inflight(session, limits)) &&
 	       (max_bytes == 0 || session->window.bytes < max_bytes) &&
-	       session->outlet->has_room(session->conn);
+	       session_has_output_room(session);
 }
 
 /*
@@ -68,29 +69,9 @@ is_jammed(const Session *session)
 
 static const char too_large[] = "larger than the client accepts";
 
-static G_GNUC_NO_INLINE void
-drop_unread(Session *session, VmqMsg *msg)
-{
-	bool is_short = memory_is_short();
-
-	vmq_counter_add(is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
-	drops_note(session, 1, msg,
-	           is_short ? "limits.memory_limit was reached"
-	                    : "QoS 0, and the client did not read",
-	           true);
-	vmq_warn_limited(10000, "session",
-	                 "QoS 0 messages dropped: client=%s at %s does not read (limits.%s)",
-	                 session->owner.client_id, session->client->address,
-	                 is_short ? "memory_limit" : "max_unsent_bytes");
-}
-
 static inline void
-send_qos0(Session *session, const Delivery *delivery)
+write_qos0(Session *session, const Delivery *delivery)
 {
-	if (!session->outlet->has_room(session->conn)) {
-		drop_unread(session, delivery->msg);
-		return;
-	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
 		drops_note(session, 1, delivery->msg, too_large,
 		           !session_rules(session)->has_user || consumer_is_important(session));
@@ -98,6 +79,15 @@ send_qos0(Session *session, const Delivery *delivery)
 		shares_count(session, delivery->group);
 		member_update(session);
 	}
+}
+
+static inline void
+send_qos0(Session *session, const Delivery *delivery)
+{
+	if (G_LIKELY(session_has_output_room(session)))
+		write_qos0(session, delivery);
+	else
+		burst_defer(session, delivery);
 }
 
 void
@@ -581,7 +571,7 @@ find_sendable(Session *session)
 		return !is_queue_stuck(session);
 	}
 	if (queue_count_qos(queue, 0) == 0 || queue_has_segments(queue) || !is_jammed(session) ||
-	    !session->outlet->has_room(session->conn))
+	    !session_has_output_room(session))
 		return false;
 	if (queue_peek(queue, 0)->qos > 0)
 		let_pass(session, 0);
@@ -589,6 +579,30 @@ find_sendable(Session *session)
 }
 
 /* ---- all that waits ---- */
+
+static void
+send_deferred(Session *session)
+{
+	while (session->has_deferred && session->outlet->has_room(session->conn)) {
+		if (worker_steps_left(worker_here()) == 0) {
+			worker_at_turn_end(worker_here(), TURN_WORK,
+			                   &session_change_rare(session)->continue_scans);
+			return;
+		}
+		worker_take_steps(worker_here(), 1);
+
+		Delivery delivery = burst_take_deferred(session);
+
+		if (msg_is_expired(delivery.msg, vmq_now_ms())) {
+			queue_refuse(&session->queue, delivery, DROP_EXPIRED);
+		} else if (!session_is_trusted(session) && !may_read(session, delivery.msg)) {
+			withhold_waiting(session, delivery);
+		} else {
+			write_qos0(session, &delivery);
+			delivery_clear(&delivery);
+		}
+	}
+}
 
 /* Returns whether it has sent something. */
 static bool
@@ -659,6 +673,8 @@ session_pump(Session *session)
 {
 	if (session->outlet == NULL || session_is_revoked(session) || session->hold != HOLD_NONE)
 		return;
+	if (G_UNLIKELY(session->has_deferred))
+		send_deferred(session);
 	for (InFlight *flight; !window_is_all_sent(&session->window) && has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
 		if (!send_again(session, flight))

@@ -9,6 +9,7 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/burst.h"
 #include "session/dead_queue.h"
 
 #include <vibemq/broker.h>
@@ -123,6 +124,7 @@ session_free(Session *session)
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
+	burst_end(session);
 	queue_free(&session->queue);
 	slots_remove(worker_slots(worker_here()), session->addr);
 	window_clear(&session->window);
@@ -612,6 +614,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 	session->conn = NULL;
 	session->client = NULL;
 	session->left_ms = (uint64_t) steady_now_ms();
+	burst_drop_deferred(session);
 	if (session->will != NULL)
 		will_set_newest(session->will, newest);
 

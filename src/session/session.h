@@ -39,6 +39,9 @@ typedef struct {
 	/* False: too many bytes are unsent. session_pump() is called when they have been sent. */
 	bool (*has_room)(void *conn);
 
+	/* The bytes that have not reached the client yet, with those that the kernel has. */
+	uint64_t (*get_unread)(void *conn);
+
 	/* Stops or resumes reading from the client. */
 	void (*set_throttled)(void *conn, bool is_throttled);
 

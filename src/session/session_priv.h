@@ -105,6 +105,8 @@ typedef struct {
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
+	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
+
 	struct LateValues
 		*late_values; /* private to last_value.c; NULL: no repetition is pending */
 
@@ -158,6 +160,7 @@ struct Session {
 	bool has_queued_retained : 1; /* beyond half of its limits: see enqueue_retained() */
 	bool lacks_last_id       : 1; /* since a round, the journal does not know Window.last_id */
 	bool is_member           : 1; /* it has had a shared subscription */
+	bool has_deferred        : 1; /* messages with QoS 0: see burst.h */
 
 	uint8_t  hold;         /* SessionHold */
 	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */
@@ -195,6 +198,13 @@ static inline const SessionRules *
 session_rules(const Session *session)
 {
 	return &session_kind_rules[session->kind];
+}
+
+/* Whether the connection takes one more message now. */
+static inline bool
+session_has_output_room(const Session *session)
+{
+	return !session->has_deferred && session->outlet->has_room(session->conn);
 }
 
 /* The number of the group whose queue it is; 0: none. */

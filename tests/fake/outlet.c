@@ -48,6 +48,12 @@ on_has_room(void *conn)
 	return ((FakeOutlet *) conn)->room > 0;
 }
 
+static uint64_t
+on_get_unread(G_GNUC_UNUSED void *conn)
+{
+	return 0;
+}
+
 static void
 on_set_throttled(void *conn, bool is_throttled)
 {
@@ -81,6 +87,7 @@ static const SessionOutlet fake_outlet = {
 	.publish = on_publish,
 	.pubrel = on_pubrel,
 	.has_room = on_has_room,
+	.get_unread = on_get_unread,
 	.set_throttled = on_set_throttled,
 	.close = on_close,
 	.evict = on_evict,

@@ -287,6 +287,7 @@ def packets_that_arrive_together_are_processed_in_order(broker, version):
 
 
 @test
+@config(limits={"max_unsent_bytes": "4MiB"})
 def a_client_that_does_not_read_affects_no_other_client(broker):
     deaf = broker.client("deaf")
     deaf.subscribed("flood")
@@ -299,7 +300,7 @@ def a_client_that_does_not_read_affects_no_other_client(broker):
         publisher.published("flood", payload, 1)
         other.taken("flood", payload)
     assert broker.resident_kib() - before < 30000, "of 40 MB, only 4 MiB may wait"
-    assert broker.logged("does not read")
+    wait_until(lambda: broker.logged("client=deaf .* does not read"), 30)
 
 
 run(given=daemon.for_test)

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * burst_memory.h - how much memory the bursts of all subscribers take together (burst.h)
+ *
+ * A large message counts once, however many subscribers wait for it.
+ *
+ * Threads: any worker.
+ */
+#pragma once
+
+#include "queue/delivery.h"
+
+/* What a subscriber needs to remember one delivery. */
+#define BURST_ENTRY_BYTES 64
+
+/* limits.max_burst_bytes, or less on a node with little memory. */
+uint64_t burst_memory_get_limit(void);
+uint64_t burst_memory_get_used(void);
+
+/* What the delivery takes if no other subscriber waits for its message. */
+uint64_t burst_memory_weigh(const Delivery *delivery);
+
+/* Returns false, and takes nothing, if the limit would be exceeded. The caller keeps the message alive. */
+bool burst_memory_take(const Delivery *delivery);
+void burst_memory_give_back(const Delivery *delivery);
