@@ -146,6 +146,7 @@ on_step(void *data)
 	Session *session;
 
 	while ((session = sessions_next_with_groups(&sweep->position)) != NULL) {
+		waiting_drop_expired(session);
 		look_at(sweep, session);
 		if (++n == LOOK_AT_ONCE) {
 			vmq_invoke(worker, on_step, sweep, free_sweep);

@@ -28,14 +28,8 @@ void burst_defer(Session *session, const Delivery *delivery);
 /* Takes the oldest deferred message. The session must have one. */
 Delivery burst_take_deferred(Session *session);
 
-/* The connection has ended. */
-void burst_drop_deferred(Session *session);
-
 /* Precedes queue_add() of a delivery that exceeds a limit. Returns false if there is no room. */
 bool burst_cover(Session *session, const Delivery *delivery);
 
 /* Messages have left the queue of a session that has a `burst`. */
 void burst_note_shorter(Session *session);
-
-/* The session ends. Its connection must have ended before. */
-void burst_end(Session *session);

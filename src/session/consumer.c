@@ -6,7 +6,6 @@
 #include "core/tap.h"
 #include "journal/steady.h"
 #include "session/dead_queue.h"
-#include "session/room.h"
 #include "session/session_priv.h"
 
 #include <internal/timeline.h>
@@ -50,6 +49,12 @@ counts_now(const Session *session)
 {
 	return session_rules(session)->is_service || consumer_is_important(session) ||
 	       (session->outlet != NULL && (session->expiry_s != 0 || session->is_member));
+}
+
+bool
+consumer_is_watched(const Session *session)
+{
+	return session->is_member || counts_now(session);
 }
 
 void
@@ -136,10 +141,8 @@ excuse_device(const Session *session, ConsumerWait *wait)
 ConsumerWait
 consumer_sample_wait(Session *session, int64_t passed_ms)
 {
-	if (!(session->is_member || counts_now(session)))
-		return (ConsumerWait){0};
-	room_drop_expired(session);
-	if (session->window.n_in_flight == 0 && queue_is_empty(&session->queue))
+	if ((session->window.n_in_flight == 0 && queue_is_empty(&session->queue)) ||
+	    !consumer_is_watched(session))
 		return (ConsumerWait){0};
 
 	Unacknowledged oldest = consumer_measure(session, 0);

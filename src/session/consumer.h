@@ -17,6 +17,9 @@
 VmqConsumer consumer_of(const Session *session);
 VmqConsumer consumer_of_service(const char *queue); /* such as "$export/db" */
 
+/* Whether its late messages change the health status. */
+bool consumer_is_watched(const Session *session);
+
 typedef struct {
 	uint32_t n_in_flight;
 	int64_t  oldest_s; /* queued or in flight; 0: there is none */

@@ -324,16 +324,6 @@ room_clear_expired(Session *session, const Delivery *delivery)
 	return limit;
 }
 
-void
-room_drop_expired(Session *session)
-{
-	if (queue_is_empty(&session->queue) || session->move != NULL || session->note != NULL)
-		return;
-	queue_drop_expired_front(&session->queue);
-	if (is_above_half(queue_size(&session->queue), room_get_capacity(session)))
-		queue_drop_expired(&session->queue);
-}
-
 /*
  * Drops older messages if the policy allows it, unless the delivery would not even fit into an empty queue.
  * Returns the limit that the delivery still exceeds.

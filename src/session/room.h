@@ -26,9 +26,6 @@ DropReason room_find_exceeded(const Session *session, const Delivery *delivery);
 /* The same, after dropping expired messages if the queue is full. */
 DropReason room_clear_expired(Session *session, const Delivery *delivery);
 
-/* Drops the expired messages that would make the queue look late or nearly full. */
-void room_drop_expired(Session *session);
-
 static inline bool
 room_suffices(const Session *session, const Delivery *delivery)
 {

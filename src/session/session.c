@@ -9,7 +9,6 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"
-#include "session/burst.h"
 #include "session/dead_queue.h"
 
 #include <vibemq/broker.h>

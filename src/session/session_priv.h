@@ -254,6 +254,11 @@ bool session_has_no_local_match(const Session *session, VmqBytes topic);
 SubscribeRequest session_read_filter(GTreeNode *entry);
 gpointer         session_pack_options(const SubscribeRequest *request);
 
+/* ---- burst.c ---- */
+
+void burst_drop_deferred(Session *session); /* the connection has ended */
+void burst_end(Session *session);           /* and now the session */
+
 /* ---- consumer.c ---- */
 
 /* `is_failure`: a limit or a fault is the reason, not a choice of the publisher or the client. */

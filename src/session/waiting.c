@@ -115,7 +115,18 @@ waiting_measure(Session *session)
 	return meter->has_rates ? &meter->rates : NULL;
 }
 
-/* ---- purging ---- */
+/* ---- dropping ---- */
+
+void
+waiting_drop_expired(Session *session)
+{
+	if (!queue_may_have_expired(&session->queue) || !consumer_is_watched(session) ||
+	    session->move != NULL || session->note != NULL)
+		return;
+	queue_drop_expired_front(&session->queue);
+	if (waiting_inspect(session).percent >= core_limits()->health_queue_percent)
+		queue_drop_expired(&session->queue);
+}
 
 bool
 waiting_purge(Session *session)

@@ -50,3 +50,6 @@ const QueueRates *waiting_measure(Session *session);
 
 /* Empties the queue, and counts that. False: the session is moving, and nothing was done. */
 bool waiting_purge(Session *session);
+
+/* Drops the expired messages that would make the health check call the consumer late or nearly full. */
+void waiting_drop_expired(Session *session);

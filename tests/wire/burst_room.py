@@ -6,6 +6,7 @@ import socket
 import time
 
 from lib import packet as p
+from lib.backlogs import pile_up
 from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.shelves import counter
@@ -81,6 +82,15 @@ def a_subscriber_with_qos_0_gets_100_megabytes(broker):
 @within(90)
 def a_clean_session_with_qos_1_gets_100_megabytes(broker):
     gets_burst(broker, viewer(broker, qos=1, properties=WINDOW))
+
+
+@test
+@within(120)
+def a_burst_can_exceed_the_default_number_of_queued_messages(broker):
+    viewer(broker, topics="jobs/#", qos=1, properties=WINDOW)
+    pile_up(broker, range(100100), size=0)
+    broker.await_idle()
+    assert dropped(broker) == 0 and counter(broker, "burst_bytes") > 0
 
 
 @test

@@ -148,7 +148,7 @@ def the_oldest_messages_are_dropped_one_by_one_from_the_disk(broker):
 
 @test
 @within(120)
-@config(persist={})
+@config(limits={"max_burst_bytes": 0}, persist={})
 def without_set_limits_only_a_session_that_is_not_persistent_has_a_limit_of_messages(broker):
     leave(backend(broker))
     broker.client("passing", properties={"receive_maximum": 1}).subscribed("jobs/#", qos=1)
