@@ -22,18 +22,30 @@ vmq_presence_set_connection(VmqBytes name)
 	connection = connection_name_read(name);
 }
 
-VmqBytes
-vmq_msg_get_connection(const VmqMsg *msg)
+/* Returns where the name of a will's connection, or else the time, is stored. */
+static const uint8_t *
+find_last_field(const VmqMsg *msg)
 {
-	if (!msg->has_connection)
-		return (VmqBytes){0};
-
 	VmqBytes payload = msg_payload(msg);
 	size_t   group_size = msg->has_group ? 1 + strlen(msg_group(msg)) + 1 : 0;
 
-	return (VmqBytes){payload.data + payload.size + msg->source_size + msg->origin_size +
-	                          group_size,
-	                  sizeof(ConnectionName)};
+	return payload.data + payload.size + msg->source_size + msg->origin_size + group_size;
+}
+
+VmqBytes
+vmq_msg_get_connection(const VmqMsg *msg)
+{
+	return msg->has_connection ? (VmqBytes){find_last_field(msg), sizeof(ConnectionName)}
+	                           : (VmqBytes){0};
+}
+
+int64_t
+msg_made_ns(const VmqMsg *msg)
+{
+	int64_t made_ns;
+
+	memcpy(&made_ns, find_last_field(msg), sizeof(made_ns));
+	return made_ns;
 }
 
 static const char *
@@ -119,7 +131,8 @@ chooses_to_time(const VmqDraft *draft)
 {
 	static _Thread_local unsigned n;
 
-	return draft->group == NULL && n++ % TIMED_ONE_IN == 0;
+	/* A copy that this node makes for a group is younger than the message's arrival. */
+	return (draft->group == NULL || draft->origin != NULL) && n++ % TIMED_ONE_IN == 0;
 }
 
 G_STATIC_ASSERT(offsetof(VmqMsg, body) == sizeof(VmqMsg));
@@ -196,7 +209,7 @@ put_trailer(VmqMsg *msg, uint8_t *at, const VmqDraft *draft, const Trailer *trai
 	at = writer_put_bytes(at + trailer->source_size,
 	                      (VmqBytes){(const uint8_t *) draft->origin, trailer->origin_size});
 	if (trailer->is_timed)
-		memcpy(at, &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
+		memcpy(at + trailer->group_size, &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
 	if (trailer->group_size > 0) {
 		msg->is_stamped_job = draft->retain && draft->stamp != 0 && *draft->group != '\0';
 		*at = draft->n_refusals;

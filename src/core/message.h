@@ -56,7 +56,7 @@ struct VmqMsg {
 	 * The topic size (16 bits, big endian), the topic, the size of the properties (a varint),
 	 * the properties and the payload. Then, with a NUL after each: the client identifier,
 	 * listener and user name of the publisher, if the message is retained, the origin, and
-	 * the group, after a byte with the number of refusals. Or, if there is no group, the time.
+	 * the group, after a byte with the number of refusals. Last comes the time, if `is_timed`.
 	 * A will ends with the name of its connection, and has no time.
 	 */
 	uint8_t body[];
@@ -155,16 +155,7 @@ msg_group(const VmqMsg *msg)
 }
 
 /* When the message was made; only for those with `is_timed`. */
-static inline int64_t
-msg_made_ns(const VmqMsg *msg)
-{
-	VmqBytes payload = msg_payload(msg);
-	int64_t  made_ns;
-
-	memcpy(&made_ns, payload.data + payload.size + msg->source_size + msg->origin_size,
-	       sizeof(made_ns));
-	return made_ns;
-}
+int64_t msg_made_ns(const VmqMsg *msg);
 
 /* The size of the message in memory, for limits. */
 static inline size_t

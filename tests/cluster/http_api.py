@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """http_api.py - /api/v1 in a cluster: merged pages, and messages that are as safe as after a PUBACK"""
+import re
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from lib import packet as p
@@ -10,7 +12,7 @@ from lib.dead_nodes import SESSION, UNLIMITED, Nodes, try_session
 from lib.pair import Pair, await_filters
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
-from lib.web import add_http, call
+from lib.web import add_http, call, fetch
 
 
 def for_test(one):
@@ -111,6 +113,27 @@ def a_slow_link_makes_requests_wait_and_loses_nothing(nodes):
         link.cut()
         assert {request.result()[0] for request in waiting} == {200}
     receive(subscriber, 5000)
+
+
+@test
+@within(120)
+def deliveries_of_messages_from_another_node_are_timed(nodes):
+    def read(part):
+        return float(re.search(r"^vibemq_delivery_seconds_%s (\S+)$" % part, fetch(nodes[1], "/metrics")[1], re.M)[1])
+
+    publisher, began = nodes[2].client("publisher"), time.monotonic()
+    for topic, filter, qos in ("a", "a", 0), ("b", "b", 1), ("c", "$share/workers/c", 1):
+        reader, before = nodes[1].client(topic), read("count")
+        reader.subscribed(filter, qos=qos)
+        await_filters(nodes[1], nodes[2])
+        for _ in range(15):     # The broker times one message in about 60.
+            ids = [publisher.publish(topic, b"x", qos) for _ in range(20)]
+            for id in ids:
+                reader.taken(topic, b"x")
+                if qos:
+                    publisher.expect_ack(p.PUBACK, id)
+        assert before < read("count") < before + 30, filter
+    assert 0 < read("sum") < read("count") * (time.monotonic() - began)
 
 
 run(given=for_test)
