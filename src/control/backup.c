@@ -2,6 +2,7 @@
 /* backup.c - the commands with which vibemqctl reads a backup from a node */
 #include "control/backup.h"
 
+#include "base/clock.h"
 #include "control/answer.h"
 #include "control/commands.h"
 #include "core/client.h"
@@ -15,6 +16,7 @@
 #include <internal/operators.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
+#include <vibemq/metrics.h>
 #include <vibemq/registry.h>
 
 /* The most data in a line, and so in a part of the answer. */
@@ -43,6 +45,48 @@ end_watch(void *unused, uint64_t position)
 	(void) unused;
 	if (position != 0)
 		movers_unwatch();
+}
+
+/* ---- the time of the last complete backup ---- */
+
+/* As an entry of the registry, it survives restarts and reaches all nodes. Backups leave it out. */
+#define TIME_KEY "last-backup/"
+
+static VmqCounter last_time;
+
+static void *
+parse_time(G_GNUC_UNUSED const char *name, const char *value, GError **error)
+{
+	g_autofree char *text = vmq_registry_get_field(value, "time_s");
+	gint64           time_s;
+
+	if (!g_ascii_string_to_signed(text != NULL ? text : "", 10, 0, INT64_MAX, &time_s, error))
+		return NULL;
+	return g_memdup2(&time_s, sizeof(time_s));
+}
+
+static void
+on_time_changed(G_GNUC_UNUSED void *unused, const VmqEntry *entry, G_GNUC_UNUSED bool is_first)
+{
+	const int64_t *time_s = entry->object;
+
+	if (time_s != NULL)
+		vmq_counter_add(last_time, *time_s - vmq_counter_read(last_time));
+}
+
+static VmqAnswerState
+run_done(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         uint64_t *position)
+{
+	VmqSaving       *saving = vmq_request_get_state(request, sizeof(VmqSaving), NULL);
+	g_autofree char *value =
+		g_strdup_printf("time_s=%" G_GINT64_FORMAT "\n", clock_wall_ms() / 1000);
+	g_autoptr(GError) error = NULL;
+
+	if ((*position)++ > 0 || vmq_registry_add(TIME_KEY, value, 0, &error))
+		return vmq_registry_confirm(saving, answer, "backup", "time", "recorded");
+	vmq_answer_error(answer, "%s", error->message);
+	return VMQ_ANSWER_DONE;
 }
 
 /* ---- reading ---- */
@@ -80,7 +124,8 @@ read_setting(Reading *reading, VmqAnswer *answer)
 		return false;
 	g_free(reading->after);
 	reading->after = g_strdup(entry->key);
-	if (entry->value != NULL && !g_str_has_prefix(entry->key, VMQ_LOGIN_KEYS))
+	if (entry->value != NULL && !g_str_has_prefix(entry->key, VMQ_LOGIN_KEYS) &&
+	    !g_str_has_prefix(entry->key, TIME_KEY))
 		backup_put_setting(&reading->unsent,
 		                   &(BackupSetting){entry->key, entry->value, entry->forget_ms});
 	return true;
@@ -332,7 +377,7 @@ static const VmqArgument arguments_of_read[] = {
 	{.name = NULL},
 };
 
-const VmqCommand backup_commands[] = {
+static const VmqCommand commands[] = {
 	{.name = "backup-watch",
          .help = "notes which sessions move, until it is cancelled",
          .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_LIVE,
@@ -343,5 +388,21 @@ const VmqCommand backup_commands[] = {
          .arguments = arguments_of_read,
          .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
          .run = run_read},
+	{.name = "backup-done",
+         .help = "records that a complete backup was made",
+         .flags = VMQ_COMMAND_INTERNAL,
+         .run = run_done},
 	{.name = NULL},
 };
+
+void
+backup_start(void)
+{
+	static const VmqRegistryKind kind = {TIME_KEY, parse_time, g_free, on_time_changed};
+
+	last_time = vmq_counter_register(
+		"vibemq_last_backup_timestamp_seconds",
+		"When the last complete backup ended, in seconds since 1970; 0 if none is known");
+	vmq_registry_add_kind(&kind, NULL);
+	vmq_commands_add(NULL, commands, NULL);
+}

@@ -18,10 +18,11 @@
  *   keys       No entries, but a summary of what the node holds: a line "session" with the key
  *              of each session, and a line "retained" with counts of the retained messages.
  *
+ * "backup-done" records the present time as that of the last complete backup, for all nodes.
+ *
  * Threads: each worker.
  */
 #pragma once
 
-#include <vibemq/control.h>
-
-extern const VmqCommand backup_commands[];
+/* Adds the commands. Call it before the journal is read. */
+void backup_start(void);

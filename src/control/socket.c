@@ -166,7 +166,7 @@ control_start(void)
 	vmq_commands_add(NULL, why_commands, NULL);
 	vmq_commands_add(NULL, denials_commands, NULL);
 	vmq_commands_add(NULL, watch_commands, NULL);
-	vmq_commands_add(NULL, backup_commands, NULL);
+	backup_start();
 	vmq_commands_add(NULL, restore_commands, NULL);
 	vmq_commands_add(NULL, groups_commands, NULL);
 	vmq_commands_add(NULL, queues_commands, NULL);

@@ -134,6 +134,7 @@ def a_node_that_fails_meanwhile_makes_the_backup_fail(path):
             cluster[3].kill()
         assert process.returncode == 1 and "no backup was made" in process.said and "node3" in process.said
         assert "cut off" in vibemqctl(cluster[1], "restore", path, "--check", status=1)
+        assert backups.last_time(cluster[1]) == 0
         wait_until(lambda: sorted(line.get("state", "") for line in ask(cluster[1], "peers"))
                    == ["connected"] * 2 + ["dead; failed over"] * 2, 60)
         assert summary(cluster[1], "backup", path)["sessions"] == 2     # after the failover
@@ -162,6 +163,21 @@ def a_node_that_cannot_be_asked_is_left_out_only_on_request(path):
 def a_path(_):
     with tempfile.TemporaryDirectory(prefix="vibemq-") as folder:
         yield os.path.join(folder, "backup")
+
+
+@test
+@within(120)
+def all_nodes_know_the_time_of_a_backup_that_has_them_all(path):
+    with Secured(secured=True) as cluster:
+        summary(cluster[1], "backup", path, "--without", "node2")
+        summary(cluster[1], "-n", "node1", "backup", path)
+        assert [backups.last_time(node) for node in cluster.nodes] == [0, 0, 0]
+        summary(cluster[2], "backup", path)
+        ended = backups.last_time(cluster[2])
+        assert ended > 0
+        cluster[2].stop()
+        cluster[2].start()
+        wait_until(lambda: all(backups.last_time(node) == ended for node in cluster.nodes), 60)
 
 
 run(given=a_path)

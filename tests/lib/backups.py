@@ -42,6 +42,12 @@ def summary(node, *words):
     return line
 
 
+def last_time(node):
+    """The node's own value of the metric."""
+    lines = ask(node, "counters", counter="vibemq_last_backup_timestamp_seconds")
+    return next(line["value"] for line in lines if line.get("node", node.name) == node.name)
+
+
 def entry(kind, content):
     return struct.pack(">BI", kind, len(content)) + content
 

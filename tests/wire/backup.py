@@ -9,6 +9,7 @@ import resource
 import stat
 import struct
 import subprocess
+import time
 
 from lib import backups, packet as p
 from lib.accounts import LET_IN, add, change, try_login, users
@@ -16,6 +17,7 @@ from lib.backups import END_BYTES, START, entry, persistent, read, sealed, summa
 from lib.cluster import all_retained
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon, is_sanitized
+from lib.shelves import with_shelf
 from lib.tap import PATIENCE, config, run, skip, test, within
 from lib.wait import wait_until
 
@@ -369,6 +371,25 @@ def an_entry_that_does_not_fit_into_memory_is_an_error(broker):
                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (size, size))) as process:
         error = process.communicate()[1]
     assert process.returncode == 1 and "the entry at byte 18 cannot be used" in error, error
+
+
+@test
+def a_metric_has_the_time_of_the_last_complete_backup_also_after_a_crash(_):
+    with with_shelf(Daemon()) as broker, new_broker() as other:
+        assert backups.last_time(broker) == 0
+        vibemqctl(broker, "backup", "/nowhere/backup", status=1)
+        with open("/dev/full", "wb") as full, start_vibemqctl(broker, "backup", "-", stdout=full, stderr=full) as ctl:
+            assert ctl.wait() == 1
+        assert backups.last_time(broker) == 0
+        began = int(time.time())
+        saved(broker)
+        first = backups.last_time(broker)
+        assert began <= first <= time.time()
+        broker.kill()
+        assert backups.last_time(broker.start()) == first
+        wait_until(lambda: time.time() >= first + 1)
+        vibemqctl(other, "restore", saved(broker))
+        assert backups.last_time(broker) > first and backups.last_time(other) == 0
 
 
 run(given=lambda one: new_broker(**one.config))

@@ -6,6 +6,7 @@
  * 2. What the nodes had to send to each other by then has arrived.
  * 3. One node sends users, bans and retained messages, and then each node its sessions.
  * 4. Sessions that have moved, and are not in the file yet, are looked for on all nodes.
+ * 5. If the file is complete and has all nodes, one node records the time.
  */
 #include "tools/ctl/backup.h"
 
@@ -396,6 +397,20 @@ take(Backup *backup, const char *socket, GError **error)
 	       finish(backup, error);
 }
 
+/* The backup is good even if this fails, as it does at a node of 0.7.0 or with a full disk. */
+static void
+record_time(const Nodes *nodes)
+{
+	g_autoptr(GError) error = NULL;
+
+	if (!nodes_ask(nodes, nodes_request("backup-done", nodes->nearest->name), NULL, NULL,
+	               &error))
+		fprintf(stderr,
+		        "vibemqctl: the backup is complete, but "
+		        "vibemq_last_backup_timestamp_seconds may not show it: %s\n",
+		        error->message);
+}
+
 int
 backup_run(const BackupOptions *options, char **words)
 {
@@ -429,6 +444,8 @@ backup_run(const BackupOptions *options, char **words)
 		               &backup.summary, 0, options->is_json);
 	else
 		fprintf(stderr, "vibemqctl: no backup was made: %s\n", error->message);
+	if (status == EXIT_SUCCESS && without == NULL && options->node == NULL)
+		record_time(&backup.nodes);
 	archive_close(backup.writer);
 	connection_close(backup.watch);
 	connection_close(backup.nodes.connection);
