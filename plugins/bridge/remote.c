@@ -80,7 +80,8 @@ typedef struct {
 /* What the bridge has learned about one address. Failures at the others say nothing about it. */
 typedef struct {
 	Level    level;
-	unsigned n_attempts; /* chooses among the IP addresses of its host */
+	char    *last_ip;    /* the IP address and port of the last connection; NULL: none */
+	unsigned n_attempts; /* since then; chooses among the IP addresses of its host */
 	char    *last_why;   /* of the last failure, NULL: the bridge was connected since */
 } AddressState;
 
@@ -222,9 +223,13 @@ is_congested(const Remote *remote)
 static void
 on_connected(Remote *remote)
 {
+	AddressState *state = &remote->states[remote->current];
+
+	g_free(state->last_ip);
+	state->last_ip = g_strdup(vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
+	state->n_attempts = 0;
 	vmq_info("bridge", "%s: connected to %s at %s", remote->settings->name,
-	         get_address(remote)->url,
-	         vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
+	         get_address(remote)->url, state->last_ip);
 	forget_failures(remote);
 	set_stage(remote, STAGE_CONNECTED, CHECK_MS);
 	traffic_announce(remote->traffic, remote->will.retain, vmq_now_ms());
@@ -628,7 +633,13 @@ on_found(const GPtrArray *addresses, const char *why, void *data)
 		return;
 	}
 
-	unsigned turn = remote->states[remote->current].n_attempts++ % addresses->len;
+	AddressState *state = &remote->states[remote->current];
+	unsigned      turn = 0;
+
+	for (unsigned i = 0; i < addresses->len; i++)
+		if (g_strcmp0(addresses->pdata[i], state->last_ip) == 0)
+			turn = i;
+	turn = (turn + state->n_attempts++) % addresses->len;
 
 	end->stream = vmq_stream_connect(addresses->pdata[turn], &events, end, &error);
 	if (end->stream == NULL) {
@@ -800,6 +811,7 @@ replace(Remote *old, RemoteSettings *settings)
 	for (unsigned i = 0; i < settings->n_addresses && has_traffic(old); i++)
 		if (g_str_equal(settings->addresses[i].url, get_address(old)->url))
 			remote->current = i;
+	remote->states[remote->current].last_ip = g_strdup(old->states[old->current].last_ip);
 	close_ends(old, SIDE_LOCAL, BLAME_NONE);
 	if (g_str_equal(settings->route_checksum, old->settings->route_checksum))
 		sync_inherit(remote->traffic->sync, old->traffic->sync);
@@ -842,6 +854,8 @@ remote_free(Remote *remote)
 	traffic_free(remote->traffic);
 	relay_free(remote->relay);
 	forget_failures(remote);
+	for (unsigned i = 0; i < remote->settings->n_addresses; i++)
+		g_free(remote->states[i].last_ip);
 	g_free(remote->states);
 	remote_settings_free(remote->settings);
 	g_free(remote->last_error);

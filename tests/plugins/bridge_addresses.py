@@ -286,6 +286,32 @@ def no_message_is_lost_while_each_node_of_the_hub_is_killed_and_one_is_drained()
             assert site.bridge()["dropped"] == 0 and not site.logged("lacks the session")
 
 
+@test
+@within(120)
+def it_first_tries_the_ip_address_that_worked_last():
+    if not dns.is_in_namespace():
+        skip(NO_NAMESPACES)
+    names = {"hub.test": ["127.0.0.2", "127.0.0.1", "127.0.0.3"]}
+    with dns.Server(names), Cloud() as hub, Site(0, OUT, address="mqtt://hub.test:%d" % hub.port) as site:
+        def await_connection(n):
+            site.until(lambda: site.log().count(": connected to") == n)
+            return site.log().count("cannot connect")
+
+        n_failures = await_connection(1)
+        for n in 2, 3, 4:
+            names["hub.test"].append(names["hub.test"].pop(0))
+            hub.close_connections()
+            assert await_connection(n) == n_failures, site.log()
+        site.remote["username"] = "another"
+        site.reload()
+        assert await_connection(5) == n_failures, site.log()
+        with socket.create_server(("127.0.0.3", hub.port)) as moved:    # the others still get their turn
+            hub.listener.shutdown(socket.SHUT_RDWR)
+            hub.close_connections()
+            moved.settimeout(60)
+            moved.accept()[0].close()
+
+
 dns.in_namespace()
 if dns.is_in_namespace():
     dns.prepare()
