@@ -20,6 +20,9 @@
 /* Kafka 4 by default refuses records that are further ahead (message.timestamp.after.max.ms). */
 #define USUAL_AHEAD_MS 3600000
 
+/* How long the bounds of a TimeWindow last. Kafka logs an error for each request that it refuses. */
+#define REMEMBER_MS 60000
+
 /* The first margin of narrow_window() is the distance from now, divided by this. */
 #define FIRST_DIVISOR 8
 
@@ -31,11 +34,14 @@
 
 /*
  * A record has its payload's time if that lies between these bounds, and otherwise its time of arrival.
- * Each batch begins without bounds, so that a server that takes the time gets it.
+ * The bounds keep their distance from the present, as the server's limits do. They are dropped after
+ * REMEMBER_MS, so that a server that takes the time again gets it.
  */
 typedef struct {
 	int64_t after_ms, before_ms;
 	int     past_divisor, future_divisor; /* for the next margins */
+	int64_t moved_ms;                     /* the time to which the bounds belong */
+	int64_t refused_ms; /* of the last refusal; 0: the next batch has no bounds */
 } TimeWindow;
 
 typedef struct {
@@ -340,6 +346,7 @@ narrow_window(Kafka *kafka, const Settings *settings, Item **items, unsigned n)
 	}
 	if (latest_ms == 0)
 		return false;
+	window->refused_ms = now_ms;
 	if (latest_ms > now_ms) {
 		window->before_ms = latest_ms - (latest_ms - now_ms) / window->future_divisor;
 		window->future_divisor = MAX(window->future_divisor / 2, 1);
@@ -352,6 +359,20 @@ narrow_window(Kafka *kafka, const Settings *settings, Item **items, unsigned n)
 		window->future_divisor = FIRST_DIVISOR;
 	}
 	return true;
+}
+
+/* Prepares the window for a new batch. */
+static void
+move_window(TimeWindow *window, int64_t now_ms)
+{
+	if (now_ms < window->refused_ms || now_ms - window->refused_ms >= REMEMBER_MS)
+		*window = (TimeWindow){.after_ms = INT64_MIN, .before_ms = INT64_MAX};
+	if (window->after_ms != INT64_MIN)
+		window->after_ms += now_ms - window->moved_ms;
+	if (window->before_ms != INT64_MAX)
+		window->before_ms += now_ms - window->moved_ms;
+	window->moved_ms = now_ms;
+	window->past_divisor = window->future_divisor = FIRST_DIVISOR;
 }
 
 /* Sends the open items that fit into one set, and waits. Returns the index of the first that is left. */
@@ -382,11 +403,13 @@ send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 	SendResult result;
 
 	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
-	kafka->window = (TimeWindow){INT64_MIN, INT64_MAX, FIRST_DIVISOR, FIRST_DIVISOR};
+	move_window(&kafka->window, g_get_real_time() / 1000);
 	do {
 		n_given = send_set(kafka, attempt, items, n_given);
 		result = read_reports(kafka, attempt, items, MAX(n_given, 1));
 	} while (result == SEND_REFUSED && narrow_window(kafka, attempt->settings, items, n_given));
+	if (result != SEND_TAKEN) /* so the times may not have been to blame */
+		kafka->window.refused_ms = 0;
 	return result == SEND_TAKEN && n_given < n ? SEND_AGAIN : result;
 }
 

@@ -10,6 +10,7 @@ import threading
 import time
 from types import SimpleNamespace
 
+from lib.clock import set_clock, with_clock
 from lib.cloud import HOST, Server
 from lib.exports import Exporter
 from lib.tap import figure, run, test, within
@@ -96,8 +97,9 @@ class Log(Server):
 
 
 @contextlib.contextmanager
-def exporting(log, **options):
-    with log, Exporter(kafka="%s:%d" % (HOST, log.port), time_member="sent", partition_by="topic", **options) as broker:
+def exporting(log, prepare=lambda broker: broker, **options):
+    options.update(kafka="%s:%d" % (HOST, log.port), time_member="sent", partition_by="topic")
+    with log, prepare(Exporter(**options)) as broker:
         yield broker
 
 
@@ -178,15 +180,38 @@ def a_stream_of_bad_times_is_exported_in_batches():
 
 @test
 @within(150)
-def a_server_whose_limit_is_raised_gets_the_next_time():
-    log = Log()
-    with exporting(log) as broker:
-        send(broker, [2 * HOUR])
-        check(log, broker, [2 * HOUR])
+def a_refused_time_is_remembered_for_a_minute():
+    log = Log(behind=DAY)
+    log.is_open.set()
+    with exporting(log, with_clock) as broker:
+        def keeps_time(offset):
+            n = len(log.records)
+            send(broker, [offset])
+            broker.await_line(exported=n + 1)
+            return log.records[n].time_ms == log.records[n].sent
+
+        for _ in range(5):
+            assert list(map(keeps_time, (-3 * DAY, 2 * HOUR, 0, 55 * MINUTE))) == [False, False, True, True]
+        assert log.n_refusals == 2 and broker.n_unfit("times") == 10, log.n_refusals
         log.ahead = DAY
-        send(broker, [2 * HOUR])
+        assert not keeps_time(2 * HOUR)
+        set_clock(broker, 60)
+        assert keeps_time(2 * HOUR)
+
+
+@test
+@within(150)
+def a_remembered_limit_keeps_its_distance_from_the_present():
+    log = Log(ahead=10000)
+    log.is_open.set()
+    with exporting(log, with_clock) as broker:
+        send(broker, [40000])
+        broker.await_line(exported=1)
+        set_clock(broker, 45)
+        log.ahead += 45000      # the server's clock has advanced, too
+        send(broker, [45000])
         broker.await_line(exported=2)
-        assert log.records[1].time_ms == log.records[1].sent
+        assert [one.time_ms == one.sent for one in log.records] == [False, True]
 
 
 @test
