@@ -10,6 +10,7 @@
 
 #include <internal/certificates.h>
 #include <vibemq/broker.h>
+#include <vibemq/log.h>
 #include <vibemq/text.h>
 
 #define PORT     1883
@@ -143,11 +144,24 @@ read_address(RemoteSettings *settings, const VmqConf *conf, const char *key, con
 	 */
 	if (parsed == NULL || (settings->n_addresses > 1 &&
 	                       (*address->host == '\0' || strpbrk(address->host, ", ") != NULL))) {
-		vmq_conf_set_error(conf, error, key,
-		                   "\"%s\" is not like mqtt://broker.example.org:1883 or "
-		                   "mqtts://broker.example.org:8883",
-		                   address->url);
+		vmq_conf_set_error(
+			conf, error, key,
+			"\"%s\" is not like mqtt://broker.example.org:1883 or "
+			"mqtts://broker.example.org:8883%s",
+			address->url,
+			strchr(address->url, ',') != NULL
+				? "; write further addresses as a list in other_addresses"
+				: "");
 		return false;
+	}
+	if (strpbrk(address->host, ", ") != NULL) {
+		g_autoptr(GError) warning = NULL;
+
+		vmq_conf_set_error(
+			conf, &warning, key,
+			"the host name has a comma or a space, so the bridge cannot "
+			"connect; write one address here, and the rest in other_addresses");
+		vmq_warn("bridge", "%s", warning->message);
 	}
 	if (has_tls(address) != has_tls(&settings->addresses[0])) {
 		vmq_conf_set_error(conf, error, key,

@@ -207,8 +207,9 @@ warn_of_unknown_seeds(const VmqConf *conf, char *const *seeds)
 
 		if (seeds_resolve_now(*seeds, addresses))
 			continue;
-		vmq_conf_set_error(conf, &warning, "seeds",
-		                   "%s does not resolve on this machine now", *seeds);
+		vmq_conf_set_error(conf, &warning, "seeds", "%s does not resolve%s", *seeds,
+		                   strchr(*seeds, ',') != NULL ? ": " SEEDS_COMMA
+		                                               : " on this machine now");
 		vmq_warn("cluster", "%s", warning->message);
 	}
 }

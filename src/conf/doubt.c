@@ -44,6 +44,18 @@ doubt_lacks_space(const char *text)
 	       g_regex_match_simple("^[- ]*[a-z][a-z0-9_]*:(?!//)\\S", text, G_REGEX_RAW, 0);
 }
 
+/* Such a name never resolves. Commas are meant in the addresses of Kafka and PostgreSQL. */
+static void
+check_host(VmqConf *node, const VmqOption *option)
+{
+	if (g_regex_match_simple("^https?://[^/?#]*,[^/?#@]*([/?#]|$)", node->text,
+	                         G_REGEX_CASELESS | G_REGEX_RAW, 0))
+		warn(node, option, "the host name has a comma, so it names no host",
+		     "; a URL has only one");
+	if (g_str_equal(option->key, "server_reference") && strchr(node->text, ',') != NULL)
+		warn(node, option, "a host name has a comma", "; separate servers with spaces");
+}
+
 static bool
 check_text(VmqConf *node, const VmqOption *option, GError **error)
 {
@@ -58,6 +70,8 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 	odd = is_free_text ? vmq_text_find_artifact(text) : NULL;
 	if (odd != NULL && (option->type != VMQ_OPTION_LIST || strchr(text, '\n') == NULL))
 		warn(node, option, "a part of this value is ", odd);
+	if (option->type == VMQ_OPTION_STRING)
+		check_host(node, option);
 	if (option->type != VMQ_OPTION_LIST)
 		return true;
 	if (node->is_plain && node->as_list != NULL && strstr(text, ", ") != NULL) {
@@ -86,6 +100,7 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 	else if (node->is_plain && (strpbrk(text, ",; \t") != NULL || *text == '-'))
 		warn(node, option, "this counts as one value",
 		     "; write several as a list: [a, b], or put it into quotes and brackets");
+	check_host(node, option);
 	return true;
 }
 

@@ -233,6 +233,30 @@ def a_cluster_without_a_secret_causes_a_warning_unless_only_this_machine_can_rea
 
 
 @test
+def a_host_name_with_a_comma_causes_a_warning_that_names_the_option(broker):
+    bridge = 'plugins: [{name: bridge, remotes: [{address: "%s", topics: [{out: a}]}]}]'
+    export = 'plugins: [{name: export, to: [{name: x, topics: [a], %s}]}]'
+    for text, warning in (
+            (bridge % "mqtt://a.test,b.test", "address: .*comma.*other_addresses"),
+            (bridge % "mqtt://a.test, mqtt://b.test", "address: .*comma.*other_addresses"),
+            (bridge % "mqtt://ann:a,b@a.test", None),
+            (export % 'webhook: "https://a.test,https://b.test/in"', "webhook: .*comma"),
+            (export % 'influx: "http://ann:secret@a.test,b.test:8086/write"', "influx: .*comma"),
+            (export % 'webhook: "https://ann:a,b@a.test/c,d?e,f"', None),
+            (export % 'kafka: "a.test:9092,b.test:9092"', None),
+            (export % 'postgresql: "postgresql://a.test,b.test/db"', None),
+            (CLUSTER + 'seeds: ["a.test,b.test:7946"]', "seeds: .*comma"),
+            ('server_reference: "a.test:1883,b.test:1883"', "server_reference: .*comma")):
+        assert broker.run(LISTENER + text + "\n", "--check-config")[0] == 0, broker.output
+        found = re.findall(r"warn .*v\.yaml:\d+:\d+: (.*comma.*)", broker.output)
+        assert len(found) == bool(warning) and all(re.match(warning, one) for one in found), (text, broker.output)
+        assert "secret@" not in broker.output
+    assert "in other_addresses" in broker.run(LISTENER + bridge % "mqtt://a.test:1,b.test:2", "--check-config")[1]
+    broker.run(LISTENER + 'plugins: [{name: auth, sources: [{http: {url: "https://a,b"}}]}]', "--check-config")
+    assert "url: the host name has a comma" in broker.output, broker.output
+
+
+@test
 def a_plugin_can_refuse_its_section(broker):
     section = "plugins:\n  - name: a\n    file: %s\n    label: a\n    word: wrong\n" % tiny.path("on_check")
     broker.refuses(LISTENER + section, "v.yaml:7:11: word: it is wrong")

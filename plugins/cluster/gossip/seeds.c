@@ -55,6 +55,8 @@ resolve(const char *name, GArray *addresses)
 
 	if (!split(name, &host, &port))
 		return "not host:port";
+	if (strchr(host, ',') != NULL)
+		return SEEDS_COMMA;
 
 	int status = getaddrinfo(host, port, &hints, &found);
 

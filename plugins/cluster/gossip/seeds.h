@@ -16,6 +16,8 @@ typedef struct Seeds Seeds;
 
 #define SEEDS_RETRY_MS 1000
 
+#define SEEDS_COMMA "its host name has a comma; write several seeds as a list: [a:7946, b:7946]"
+
 /* Called each time that the names were resolved, with all addresses. */
 typedef void (*SeedsFunc)(const NodeAddress *addresses, unsigned n, void *data);
 
