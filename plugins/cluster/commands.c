@@ -103,12 +103,20 @@ get_link(const Commands *commands, const char *node)
 	return link != NULL && link_can(link, "commands") ? link : NULL;
 }
 
-static bool
-is_connected(const Commands *commands, const char *node)
+/* Says why get_link() has none. */
+static const char *
+explain_no_link(const Commands *commands, const char *node)
 {
 	const Peer *peer = find_peer(commands, node);
 
-	return peer != NULL && peer_get_dialled(peer) != NULL;
+	if (peer == NULL || peer_get_dialled(peer) == NULL)
+		return "this node is not connected";
+	if (link_get_key_name(peer_get_dialled(peer)) == NULL)
+		return "commands need an encrypted link to this node (secret_file)";
+	if (!peer_has_links(peer))
+		return "this node does not connect back: if this lasts, check the firewall "
+		       "and the peer_advertise_addr of the node that was asked";
+	return "this node takes no commands from other nodes: upgrade it";
 }
 
 static void
@@ -302,12 +310,9 @@ check(Commands *commands, unsigned i)
 	if (running->on_lines == NULL && is_lost)
 		g_ptr_array_remove_index_fast(commands->running, i);
 	else if (running->on_lines != NULL && (is_lost || is_late))
-		give_up(running,
-		        !is_lost   ? "this node does not answer"
-		        : has_link ? "the link to this node was interrupted"
-		        : is_connected(commands, running->node)
-		                ? "commands need an encrypted link to this node (secret_file)"
-		                : "this node is not connected");
+		give_up(running, !is_lost   ? "this node does not answer"
+		                 : has_link ? "the link to this node was interrupted"
+		                            : explain_no_link(commands, running->node));
 	else
 		return false;
 	return true;

@@ -225,6 +225,15 @@ on_changed(void *state, const VmqEntry *entry)
 	}
 }
 
+static const char *
+explain_no_link(const Peer *peer)
+{
+	if (peer_get_dialled(peer) != NULL && link_get_key_name(peer_get_dialled(peer)) == NULL)
+		return "it needs an encrypted link: set secret_file";
+	return peer_has_links(peer) ? "its version knows no users and bans"
+	                            : "a link is missing: if this lasts, check the firewall";
+}
+
 static void
 name_unreached(void *state, GString *names)
 {
@@ -233,8 +242,8 @@ name_unreached(void *state, GString *names)
 	FOR_EACH_PEER (peer, entries->cluster)
 		if ((peer->life == PEER_ALIVE || peer_get_dialled(peer) != NULL) &&
 		    get_link(peer) == NULL)
-			g_string_append_printf(names, "%s%s", names->len > 0 ? ", " : "",
-			                       peer->name);
+			g_string_append_printf(names, "%s%s (%s)", names->len > 0 ? ", " : "",
+			                       peer->name, explain_no_link(peer));
 }
 
 /* ---- receiving ---- */

@@ -3,6 +3,7 @@
 #include "health.h"
 
 #include "failover/member.h"
+#include "gossip/seeds.h"
 #include "relay/peer.h"
 
 #include <internal/control.h>
@@ -107,12 +108,15 @@ have_all_stopped(const Cluster *cluster, const Agent *agent, const GPtrArray *do
 	return true;
 }
 
-/* Returns `advice` with the ports of these nodes, as far as gossip has told them. */
+/* Returns `advice` with unresolved seeds, and the ports of these nodes as far as gossip has told them. */
 static char *
 advise_ports(const Cluster *cluster, const char *advice, const GPtrArray *names)
 {
 	GString *text = g_string_new(advice);
 
+	for (char *const *name = seeds_get_unknown(cluster->seeds); name != NULL && *name != NULL;
+	     name++)
+		g_string_append_printf(text, "; the seed %s does not resolve", *name);
 	g_string_append(text, "; a firewall must pass the UDP port of gossip");
 	for (unsigned i = 0; i < names->len; i++) {
 		const Node *node = state_find_name(gossip_state(cluster->gossip), names->pdata[i]);

@@ -81,8 +81,8 @@ on_join_timeout(void *data)
 	if (g_hash_table_size(readiness->cluster->peers) == 0)
 		vmq_warn("cluster",
 		         "no other node answered within join_timeout: this node serves its clients "
-		         "alone until one does. If a cluster is running, look for \"was refused\" "
-		         "in the log of a seed");
+		         "alone until one does. If a cluster is running, check the names of the "
+		         "seeds and the firewall, and look for \"was refused\" in a seed's log");
 	readiness->is_join_over = true;
 	if (g_hash_table_size(readiness->cluster->peers) > 0 && missing != NULL)
 		vmq_warn("cluster", "join_timeout is over: %s for %s",

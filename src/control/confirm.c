@@ -75,10 +75,8 @@ vmq_registry_confirm(VmqSaving *saving, VmqAnswer *answer, const char *what, con
 		                    "it survives a restart");
 
 	g_autofree char *nodes = registry_name_unreached();
-	g_autofree char *text = g_strconcat(
-		"the change is not in force yet on these nodes, which need an encrypted link "
-		"(secret_file) and a version that knows users and bans: ",
-		nodes, NULL);
+	g_autofree char *text =
+		g_strconcat("the change is not in force yet on these nodes: ", nodes, NULL);
 
 	if (nodes != NULL)
 		answer_warn(answer, "%s", text);

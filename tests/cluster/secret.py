@@ -214,6 +214,14 @@ def a_node_without_the_secret_learns_nothing_and_is_not_heard(nodes):
 
 
 @test
+@within(90)
+def a_link_that_falls_silent_is_not_blamed_on_the_secret(nodes):
+    with socket.create_connection((cluster.address(1), cluster.PEER_PORT)):
+        line = wait_until(lambda: nodes[1].logged("was refused: .*took too long.*"), 60, nodes[1].log)[0][0]
+    assert "firewall" in line and "secret" not in line, line
+
+
+@test
 def a_link_that_somebody_leads_to_another_node_is_refused(nodes):
     nodes[3].kill()
     with Proxy((cluster.address(3), cluster.PEER_PORT), (cluster.address(2), cluster.PEER_PORT)) as proxy:

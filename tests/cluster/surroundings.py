@@ -12,6 +12,7 @@ from pathlib import Path
 
 from lib import dns
 from lib.cluster import Node, await_interest, await_map, await_mesh, await_whole
+from lib.control import ask
 from lib.daemon import die_with_parent, libc
 from lib.machine import NO_NAMESPACES, need_ipv6
 from lib.tap import run, skip, test, within
@@ -276,6 +277,59 @@ def a_node_that_has_run_alone_names_its_silent_seeds(machines):
     client = nodes[1].client("")
     client.subscribed("lamp")
     client.expect_publish("lamp", b"on", retain=True)
+
+
+@test
+@within(120)
+def the_health_status_names_the_seeds_that_do_not_resolve(machines):
+    node, = machines(1, own=DEBIAN)
+    node.resolve([])
+    await_output(node.spawn(), "health", r"node2:7946 node3:7946 to resolve\s+remedy .* DNS or /etc/hosts, or run", 4)
+    Path(node.dir, "hosts").write_text("127.0.1.1 node1\n192.0.2.2 node2\n")
+    await_output(node, "health", "(?s)seeds node3:7946 to resolve.* an answer from 192.0.2.2:7946/udp", 4)
+
+
+@test
+@within(120)
+def so_it_does_at_a_member_that_starts_again(machines):
+    nodes = machines(own=DEBIAN)
+    await_whole([node.spawn() for node in nodes])
+    for node in nodes:
+        node.kill()
+    nodes[0].resolve([])
+    nodes[0].spawn()
+    wait_until(lambda: "the seed node2:7946 does not resolve" in str(nodes[0].answer("health-here")), 60, nodes[0].log)
+
+
+@test
+@within(120)
+def a_node_that_others_cannot_dial_does_not_blame_its_secret(machines):
+    """To the nodes, an address without a route is the same as a firewall."""
+    nodes = machines(1, peer_advertise_addr=PROXY % 1 + ":7947") + machines(2, 3)
+    for node in nodes:
+        node.spawn()
+    await_map(nodes[0], lambda map: map.is_served_by(nodes))
+
+    def errors():
+        return [line["error"] for line in ask(nodes[0], "status") if "error" in line]
+    wait_until(lambda: sum("check the firewall" in error for error in errors()) == 2, 60, errors)
+    for node in nodes:
+        wait_until(lambda: node.logged("broker: ready"), 60, node.log)
+        answer = str(ask(node, "ban", client="thief"))
+        assert "check the firewall" in answer and "secret_file" not in answer, answer
+
+
+@test
+@within(120)
+def a_node_advertises_its_stable_ipv6_address_and_not_a_temporary_one(machines):
+    nodes = machines(networks=[], own=DEBIAN)
+    for node in nodes:
+        node.resolve([IPV6])
+        node.sh("cd /proc/sys/net/ipv6/conf/eth0; echo 2 >use_tempaddr; echo 0 >accept_dad; "
+                "ip address add %s/64 dev eth0 nodad mngtmpaddr" % (IPV6 % node.i))
+        wait_until(lambda: "src %s " % (IPV6 % node.i) not in node.sh("ip route get " + IPV6 % 9), 30,
+                   "a temporary address")
+    expect_one_broker(nodes, IPV6)
 
 
 dns.in_namespace()

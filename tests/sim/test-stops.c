@@ -427,8 +427,24 @@ START_TEST(a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history)
 }
 END_TEST
 
-UNIT_MAIN("stops", a_stopped_node_returns_although_a_second_one_has_died,
-          a_new_node_is_no_tiebreaker,
+START_TEST(a_node_that_starts_during_its_failover_after_a_full_stop_claims_no_loss)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
+
+	sim_end(sim, NODE(0) | NODE(1) | NODE(2), SIM_STOP, FOREVER);
+	RUN(sim, 60 * SECONDS);
+	sim_start(sim, NODE(1) | NODE(2));
+	for (unsigned i = 0; i < 6000 && !sim_has_logged(sim, "node0 is down"); i++)
+		RUN(sim, 10);
+	sim_start(sim, NODE(0));
+	SETTLE(sim);
+	ck_assert(sim_has_logged(sim, "node0: node0 goes on with a new journal; node"));
+	ck_assert(!sim_has_logged(sim, "lost its journal"));
+}
+END_TEST
+
+UNIT_MAIN("stops", a_node_that_starts_during_its_failover_after_a_full_stop_claims_no_loss,
+          a_stopped_node_returns_although_a_second_one_has_died, a_new_node_is_no_tiebreaker,
           a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history,
           a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier,
           a_cluster_of_one_that_is_stopped_while_it_joins_another_leaves_no_vote_behind,

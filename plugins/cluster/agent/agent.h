@@ -266,10 +266,11 @@ void agent_continue(Agent *agent, uint64_t process);
 bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms);
 
 typedef struct {
-	const char *address; /* The seed's address and port, as shown to operators. */
-	uint64_t    process; /* The process that answers at the address, or 0 if none does. */
-	bool        is_old;  /* The node at the address runs without an agent and a map. */
-	bool        is_twin; /* The seed is another node, but advertises our own address. */
+	const char *address;       /* The seed's address and port, as shown to operators. */
+	uint64_t    process;       /* The process that answers at the address, or 0 if none does. */
+	bool        is_old;        /* The node at the address runs without an agent and a map. */
+	bool        is_twin;       /* The seed is another node, but advertises our own address. */
+	bool        is_unresolved; /* `address` is a name that does not resolve. */
 } AgentSeed;
 
 /*

@@ -23,7 +23,7 @@ log_takeover(const Agent *agent, const MapJournal *entry, const char *sessions)
 	bool             is_up = origin != NULL && agent_guess(agent, origin) == AGENT_MEMBER_UP;
 
 	agent_log(agent, AGENT_LOG_WARN, "%s %s; %s takes over its %s", entry->origin,
-	          is_up ? "has lost its journal" : "is down",
+	          is_up ? "goes on with a new journal" : "is down",
 	          agent_name_disk(agent->map, entry->writer_disk), sessions);
 }
 

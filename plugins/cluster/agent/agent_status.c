@@ -306,7 +306,7 @@ agent_update_status(Agent *agent)
 		set_phase(agent, AGENT_SERVING, "has its journal");
 	else if (agent->phase == AGENT_SERVING && !has_journal)
 		set_phase(agent, AGENT_JOINING,
-		          "was taken for dead and has lost its journal: it joins with a new one");
+		          "was taken for dead: it joins again with a new journal");
 	else if (agent->phase == AGENT_STOPPING || agent->phase == AGENT_LEAVING)
 		continue_stop(agent);
 	if (agent->has_applied && (has_journal || agent->self.awaits_room) && agent->map != NULL &&
@@ -340,21 +340,49 @@ agent_get_hold_name(AgentHold hold)
 	return names[hold];
 }
 
+/* Returns false, and adds nothing, if no name is known to fail. */
+static bool
+explain_unresolved_seeds(const Agent *agent, GString *text)
+{
+	size_t size = text->len;
+
+	for (unsigned i = 0; i < agent->seeds->len; i++) {
+		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
+
+		if (seed->is_unresolved)
+			g_string_append_printf(text, " %s", seed->address);
+	}
+	if (text->len == size)
+		return false;
+	g_string_insert(text, (gssize) size, " the names of its seeds");
+	g_string_append(text, " to resolve: check `seeds`, and DNS or /etc/hosts");
+	return true;
+}
+
 static void
 explain_silent_seeds(const Agent *agent, GString *text)
 {
 	const Roster *roster = &agent->roster;
 	bool          does_one_gossip = false;
+	bool          has_unresolved = explain_unresolved_seeds(agent, text);
+	size_t        size = text->len;
 
-	g_string_append(text, " an answer from its seeds");
 	for (unsigned i = 0; i < agent->seeds->len; i++) {
 		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
 
-		if (seed->is_old || roster_is_heard(roster, roster_find(roster, seed->process)))
+		if (seed->is_old || seed->is_unresolved ||
+		    roster_is_heard(roster, roster_find(roster, seed->process)))
 			continue;
 		g_string_append_printf(text, " %s", seed->address);
 		does_one_gossip |= seed->process != 0;
 	}
+	if (has_unresolved && text->len == size) {
+		g_string_append(text, ", or run `vibemqctl cluster found`");
+		return;
+	}
+	g_string_insert(text, (gssize) size,
+	                has_unresolved ? "; it also waits for an answer from"
+	                               : " an answer from its seeds");
 	/* A seed that answers gossip may found a cluster itself, so do not advise founding one. */
 	g_string_append(text, ": start them, open these ports in the firewall, and check ");
 	g_string_append(text, does_one_gossip
@@ -385,6 +413,8 @@ explain_founding(const Agent *agent, GString *text)
 	}
 	g_string_append(text, "this node knows no cluster, and waits for");
 	if (agent->founding == FOUNDING_WAITS_FOR_NAMES) {
+		if (explain_unresolved_seeds(agent, text))
+			return;
 		g_string_append(text, " the names of its seeds to resolve");
 	} else if (agent->founding == FOUNDING_WAITS_FOR_SEEDS) {
 		explain_silent_seeds(agent, text);

@@ -184,14 +184,14 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 		AgentSeed told = {texts->pdata[texts->len - 1],
 		                  node != NULL ? get_process(node) : 0,
 		                  node != NULL && is_old(node) && node->received_ms != 0,
-		                  seed->kind == SEED_TWIN};
+		                  seed->kind == SEED_TWIN, false};
 
 		g_array_append_val(seeds, told);
 	}
 
 	/* A host name that does not resolve yet counts as a seed that does not answer. */
 	for (char **name = introductions->unknown; name != NULL && *name != NULL; name++) {
-		AgentSeed told = {.address = *name};
+		AgentSeed told = {.address = *name, .is_unresolved = true};
 
 		g_array_append_val(seeds, told);
 	}

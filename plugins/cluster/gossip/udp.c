@@ -15,6 +15,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* It must follow <netinet/in.h>. */
+#include <linux/in6.h>
+
 /* Several nodes may send their largest datagrams at the same moment. */
 #define RECEIVE_BUFFER_BYTES (4 * 1024 * 1024)
 
@@ -96,11 +99,23 @@ udp_send(Udp *udp, VmqBytes datagram, const NodeAddress *address)
 	vmq_debug("gossip", "cannot send to %s: %s", text, g_strerror(errno));
 }
 
+/* With privacy extensions, the kernel would send from a temporary IPv6 address, which soon expires. */
+static int
+new_socket(int family)
+{
+	int fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd >= 0 && family == AF_INET6)
+		setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &(int){IPV6_PREFER_SRC_PUBLIC},
+		           sizeof(int));
+	return fd;
+}
+
 static int
 open_socket(const NodeAddress *address, int ipv6_only)
 {
 	SocketAddress at = to_socket(address);
-	int fd = socket(at.storage.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int           fd = new_socket(at.storage.ss_family);
 	int buffer_bytes = RECEIVE_BUFFER_BYTES;
 
 	if (fd < 0)
@@ -193,7 +208,7 @@ bool
 udp_route_address(const NodeAddress *to, NodeAddress *from)
 {
 	SocketAddress there = to_socket(to);
-	int fd = socket(there.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int           fd = new_socket(there.storage.ss_family);
 
 	if (fd < 0)
 		return false;

@@ -412,7 +412,7 @@ on_timer(void *data)
 	} else if (link->state == LINK_SETTLING) {
 		come_up(link);
 	} else if (link->state != LINK_UP) {
-		go_down(link, "the handshake took too long");
+		go_down(link, LINK_HANDSHAKE_TOO_LONG);
 	} else if (vmq_now_ms() - link->heard_ms >= LINK_SILENCE_MS) {
 		go_down(link, "nothing was heard for too long");
 	} else {

@@ -23,6 +23,9 @@
 
 typedef struct Link Link;
 
+/* The reason for on_down() after LINK_HANDSHAKE_MS. */
+#define LINK_HANDSHAKE_TOO_LONG "the handshake took too long"
+
 #define LINK_HANDSHAKE_MS 10000
 #define LINK_SETTLE_MS    500
 #define LINK_PING_MS      15000

@@ -264,10 +264,16 @@ protection_note_refused(Protection *protection, const Link *link, const char *wh
 		return;
 	}
 	vmq_counter_add(protection->refused, 1);
-	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
-	                 "a link from %s was refused: %s; if that repeats, check the network, and "
-	                 "secret_file and secret_mode of that node",
-	                 link_get_address(link), why);
+
+	/* A wrong secret fails at once, so it does not explain silence. */
+	bool is_silent = g_str_equal(why, LINK_HANDSHAKE_TOO_LONG) ||
+	                 g_str_equal(why, g_strerror(ETIMEDOUT));
+
+	vmq_warn_limited(
+		LOG_INTERVAL_MS, "cluster",
+		"a link from %s was refused: %s; if that repeats, check the network, and %s",
+		link_get_address(link), why,
+		is_silent ? "its firewalls and MTU" : "secret_file and secret_mode of that node");
 }
 
 /* ---- life ---- */
