@@ -29,6 +29,14 @@ typedef struct {
 	uint16_t epoch; /* of the rights that allowed a PUBLISH */
 } HeldHead;
 
+/* A publisher is slowed by the disk if it waits over so many times as long as it does not. */
+#define SLOWED_RATIO 4
+
+#define SLOWED_FOR_MS 10000 /* The warning comes after this much waiting beyond that ratio. */
+#define LEAST_WAIT_MS 3     /* A disk that answers sooner is not slow. */
+#define MOST_WAIT_MS  1000  /* One long wait counts no more, so it causes no warning. */
+#define WARN_EVERY_MS 3600000
+
 static const char no_space[] = "the disk is full";
 
 static bool
@@ -77,6 +85,34 @@ keep(Conn *conn, const HeldHead *head, VmqBytes packet)
 	buf_append(&conn->held, head, sizeof(*head));
 	buf_append_bytes(&conn->held, packet);
 	journal_wait(&conn->wait);
+	conn->held_ms = (uint16_t) vmq_now_ms();
+}
+
+/*
+ * Call this before a held answer to a publisher leaves. Only the time since the client's last request
+ * counts as waiting: a client that goes on publishing meanwhile is not slowed.
+ */
+static void
+note_wait(Conn *conn)
+{
+	uint32_t now_ms = (uint32_t) vmq_now_ms(), gap_ms = now_ms - conn->answered_ms;
+	uint32_t wait_ms = MIN((uint16_t) (now_ms - conn->held_ms), gap_ms);
+	int64_t  slowed_ms =
+		conn->slowed_ms - (int64_t) SLOWED_RATIO * (gap_ms - wait_ms) +
+		(wait_ms < LEAST_WAIT_MS ? -(int64_t) wait_ms : MIN(wait_ms, MOST_WAIT_MS));
+
+	conn->slowed_ms = (uint16_t) CLAMP(slowed_ms, 0, SLOWED_FOR_MS);
+
+	/* A node of a cluster also waits for its replicas, and has the cause disk_slow. */
+	if (slowed_ms > SLOWED_FOR_MS && wait_ms > 0 && core.node_id == NULL &&
+	    !journal_syncs_late())
+		vmq_warn_limited(
+			WARN_EVERY_MS, "conn",
+			"client=%s spends nearly all its time waiting for the disk, %u ms for "
+			"its last acknowledgement; use a faster disk, let the client have more "
+			"messages in flight, or set \"sync: 1s\" in the persist plugin if a "
+			"crash may lose the last second",
+			conn->client.id, wait_ms);
 }
 
 static void
@@ -227,6 +263,9 @@ conn_release_held(Conn *conn)
 	     left = buf_bytes(&conn->held)) {
 		if (!is_safe(conn, type_of(packet), head.unit))
 			return false;
+		if (type_of(packet) == MQTT_PUBACK || type_of(packet) == MQTT_PUBREC ||
+		    type_of(packet) == MQTT_PUBCOMP)
+			note_wait(conn);
 		release(conn, &head, packet);
 		buf_consume(&conn->held, sizeof(head) + head.size);
 	}

@@ -159,6 +159,8 @@ struct Conn {
 	int64_t         last_seen_ms;
 	int64_t         expires_ms; /* VmqConnect.valid_ms; 0: never */
 	uint32_t        answered_ms; /* when its last acknowledgement left; it wraps around */
+	uint16_t        held_ms;     /* when its last answer began to wait; it wraps around */
+	uint16_t        slowed_ms;   /* see note_wait() in conn_held.c */
 	uint16_t        keep_alive_s;
 	int16_t         asked;  /* the plugin that answered last; it gets the client's next AUTH */
 	PauseSet        paused;
