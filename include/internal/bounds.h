@@ -27,6 +27,7 @@ typedef struct {
 	VmqAddr  sink;
 	VmqStamp bound;
 	bool is_repeated; /* For it: send the bound even if it is unchanged, to show progress. */
+	bool is_blocked; /* The bound moves only as fast as a slow member takes the jobs before it. */
 
 	/* From it: `n_older` jobs here count against its credit, and memory allows `n_most`. */
 	uint32_t n_older, n_most;

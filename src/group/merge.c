@@ -29,13 +29,49 @@ charge(Merge *self, MergeSource *source, int64_t now_ms, int64_t due_ms)
 	return due_ms;
 }
 
+static bool
+is_limit_blocked(const Merge *self, const MergeSource *source)
+{
+	return source->state == SOURCE_AWAITED && source->heard.is_blocked &&
+	       source->heard.bound == self->limit;
+}
+
+/* Adds up the waits for slow members. Returns the time at which the order will be given up, or INT64_MAX. */
+static int64_t
+charge_slow_members(Merge *self, int64_t now_ms)
+{
+	const int64_t most = (int64_t) MERGE_SLOW_MS * MERGE_MEMORY;
+	int64_t       passed_ms = now_ms - self->charged_until_ms;
+	MergeSource  *blocked = NULL;
+
+	FOR_EACH_SOURCE (self)
+		if (self->delay == MERGE_DELAY_BY_BOUND && is_limit_blocked(self, source))
+			blocked = source;
+	if (blocked == NULL && (self->delay != MERGE_DELAY_BY_FLOOD || self->is_flooded)) {
+		self->slow_wait = MAX(self->slow_wait - passed_ms, 0);
+		return INT64_MAX;
+	}
+	self->slow_wait = MIN(self->slow_wait + passed_ms * MERGE_MEMORY, most);
+	if (self->slow_wait < most)
+		return now_ms + (most - self->slow_wait + MERGE_MEMORY - 1) / MERGE_MEMORY;
+	if (blocked != NULL)
+		*blocked = (MergeSource){blocked->heard, blocked->name, SOURCE_OVERDUE};
+	else
+		self->is_flooded = true;
+	self->delay = MERGE_NO_DELAY;
+	self->on_overdue(self,
+	                 blocked != NULL ? blocked : &(MergeSource){.heard.is_blocked = true});
+	return now_ms;
+}
+
 /* Charges all sources that members wait for. Returns when the first of them will be overdue. */
 static int64_t
 charge_until(Merge *self, int64_t now_ms)
 {
-	int64_t due_ms = INT64_MAX;
-
 	g_assert(now_ms >= self->charged_until_ms);
+
+	int64_t due_ms = charge_slow_members(self, now_ms);
+
 	if (self->wait == MERGE_AWAITS_QUEUE)
 		due_ms = charge(self, &self->own, now_ms, due_ms);
 	FOR_EACH_SOURCE (self)
@@ -70,7 +106,7 @@ merge_hear(Merge *self, const char *name, VmqNodeBound heard, int64_t now_ms)
 
 		source->charged_ms -= refund_ms;
 		self->earned_ms -= refund_ms;
-		if (heard.bound >= self->newest)
+		if (heard.bound >= self->newest && !heard.is_blocked)
 			source->state = SOURCE_AWAITED;
 	}
 }
@@ -94,6 +130,14 @@ merge_note_given(Merge *self, VmqStamp stamp, bool is_here)
 	self->newest = MAX(self->newest, is_here ? stamp : 0);
 	if (is_here && stamp <= self->limit) /* else it has gone ahead, as it was about to expire */
 		self->earned_ms = MIN(self->earned_ms + MERGE_STEP_MS, MERGE_PATIENCE_MS);
+}
+
+void
+merge_note_delay(Merge *self, MergeDelay delay, bool is_blocked)
+{
+	self->delay = delay;
+	if (!is_blocked && (self->limit >= self->newest || self->limit < VMQ_JOBS_OLDEST))
+		self->is_flooded = false;
 }
 
 int64_t

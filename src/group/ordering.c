@@ -16,6 +16,9 @@
 /* A queue may have this much in memory beyond limits.queue_memory, for what nodes send before they know their credit. */
 #define SPARE_BYTES (UINT64_C(8) << 20)
 
+/* While jobs are held and a member has room, a pass looks so often whether that member has run out of work. */
+#define HELD_POLL_MS 50
+
 /* ---- reports for the plugin, on the control thread ---- */
 
 static VmqBoundsFunc watcher;
@@ -55,6 +58,10 @@ list_bounds(const Ordering *self, bool has_given, GArray *told)
 {
 	const KeyIndex *keys = selection_get_keys(self->selection);
 
+	/* While an idle member here waits for another node, the skipped jobs may be its own. */
+	bool is_blocked =
+		selection_is_blocked(self->selection) && self->merge.delay == MERGE_NO_DELAY;
+
 	dispatch_list_nodes(core.router, self->group, told);
 	for (guint i = 0; i < told->len; i++) {
 		VmqNodeBound *node = &g_array_index(told, VmqNodeBound, i);
@@ -63,9 +70,20 @@ list_bounds(const Ordering *self, bool has_given, GArray *told)
 		node->bound = MAX(queue_get_lowest_stamp(self->queue, place), VMQ_JOBS_OLDEST);
 
 		/* Each job that leaves brings the pass nearer to those that it has not reached. */
-		node->is_repeated =
-			has_given && place == key_index_count(keys) && node->bound != VMQ_JOBS_NONE;
+		bool is_unreached = place == key_index_count(keys) && node->bound != VMQ_JOBS_NONE;
+
+		node->is_repeated = is_unreached && has_given;
+		node->is_blocked = is_unreached && is_blocked;
 	}
+}
+
+/* The number of jobs that a node may have sorted in before segments. */
+static uint32_t
+count_most_sorted_in(const Queue *queue)
+{
+	QueueSize size = queue_size_in_memory(queue);
+
+	return (uint32_t) (cache_get_threshold() / 2 * size.n / MAX(size.bytes, 1)) + 1;
 }
 
 /*
@@ -78,11 +96,10 @@ list_bounds(const Ordering *self, bool has_given, GArray *told)
 static void
 list_credits(const Ordering *self, GArray *heard)
 {
-	QueueSize size = queue_size_in_memory(self->queue);
-	uint32_t  n_most = (uint32_t) (cache_get_threshold() / 2 * size.n / MAX(size.bytes, 1)) + 1;
-	uint32_t  n_seen = (uint32_t) key_index_count(selection_get_keys(self->selection));
-	uint32_t  n_due = queue_count_older(self->queue, self->merge.limit);
-	uint32_t  n_skipped = self->merge.wait != MERGE_AWAITS_NOTHING ? MIN(n_seen, n_due) : 0;
+	uint32_t n_most = count_most_sorted_in(self->queue);
+	uint32_t n_seen = (uint32_t) key_index_count(selection_get_keys(self->selection));
+	uint32_t n_due = queue_count_older(self->queue, self->merge.limit);
+	uint32_t n_skipped = self->merge.wait != MERGE_AWAITS_NOTHING ? MIN(n_seen, n_due) : 0;
 
 	FOR_EACH_SOURCE (&self->merge) {
 		VmqNodeBound node = {source->heard.sink,
@@ -134,8 +151,13 @@ ordering_warn(const Ordering *self, const char *node, const char *why)
 static void
 on_overdue(const Merge *merge, const MergeSource *source)
 {
-	ordering_warn(container_of(merge, Ordering, merge), source->name,
-	              "is too slow. Look for a hung or slow member, or a failed node or disk");
+	ordering_warn(
+		container_of(merge, Ordering, merge), source->name,
+		source->heard.is_blocked
+			? "is blocked by the backlog of a hung or slow member, and other members "
+			  "have waited for it. Make that member faster, or spread its jobs over "
+			  "more keys"
+			: "is too slow. Look for a hung or slow member, or a failed node or disk");
 }
 
 void
@@ -167,7 +189,8 @@ update_sorting(Ordering *self, bool has_members_here)
 
 	if (n < self->crowded_from)
 		self->crowded_from = 0;
-	if (self->crowded_from > 0 || (n > 0 && self->merge.own.state == SOURCE_OVERDUE) ||
+	if (self->crowded_from > 0 ||
+	    (n > 0 && (self->merge.own.state == SOURCE_OVERDUE || self->merge.is_flooded)) ||
 	    (has_members_here && self->merge.limit == VMQ_JOBS_CROWDED)) {
 		queue_stop_sorting(queue);
 		return false;
@@ -204,6 +227,24 @@ ordering_begin_pass(Ordering *self)
 	selection_set_limit(self->selection, limit);
 }
 
+/*
+ * Skipped jobs that are older than the limit wait for busy members. They flood the queue if they are the greater part of
+ * what blocks it, or if they leave no memory for the next jobs of other nodes.
+ */
+static MergeDelay
+find_delay(const Ordering *self, uint64_t n_seen)
+{
+	if (queue_is_empty(self->queue) || !selection_has_held_for_idle(self->selection))
+		return MERGE_NO_DELAY;
+
+	uint64_t n_due = MIN(queue_count_older(self->queue, self->merge.limit), n_seen);
+
+	if ((selection_is_blocked(self->selection) && n_due > n_seen / 2) ||
+	    (queue_has_segments(self->queue) && n_due >= count_most_sorted_in(self->queue)))
+		return MERGE_DELAY_BY_FLOOD;
+	return MERGE_DELAY_BY_BOUND;
+}
+
 void
 ordering_end_pass(Ordering *self, bool has_run, bool has_given)
 {
@@ -218,9 +259,14 @@ ordering_end_pass(Ordering *self, bool has_run, bool has_given)
 	if (self->takes_part && has_run && is_settled &&
 	    dispatch_has_room(core.router, self->group, &(KeyOwner){KEY_OWNER_MEMBER}))
 		wait = has_held || n_seen >= n ? MERGE_AWAITS_BOUND : MERGE_AWAITS_QUEUE;
+	merge_note_delay(&self->merge,
+	                 wait != MERGE_AWAITS_NOTHING ? find_delay(self, n_seen) : MERGE_NO_DELAY,
+	                 selection_is_blocked(self->selection));
 
 	int64_t due_ms = merge_end_pass(&self->merge, wait, has_held);
 
+	if (has_held && wait != MERGE_AWAITS_NOTHING)
+		due_ms = MIN(due_ms, vmq_now_ms() + HELD_POLL_MS);
 	if (!is_settled || due_ms != INT64_MAX)
 		worker_set_timer(worker_here(), &self->due, is_settled ? due_ms : settled_ms);
 	self->sort_ms = n == 0 ? 1 : MAX(self->sort_ms, 1);

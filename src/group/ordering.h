@@ -5,9 +5,9 @@
  * Before each pass it sorts the queue, and sets the limit that merge.h has found. After the pass it reports the bounds
  * for other nodes, and their credit (include/internal/bounds.h).
  *
- * Order must not cost a job, so a queue *waives* it if the queue is filling up, is stuck, or lacks memory. A queue that
- * is not sorted appends all jobs, tells no bound, and waits for none. That still keeps the order of each publisher
- * that stays on its node. It is sorted again when the cause has ended, and it has no segments.
+ * Order must not cost a job, so a queue *waives* it if the queue is filling up, is stuck or flooded, or lacks memory.
+ * A queue that is not sorted appends all jobs, tells no bound, and waits for none. That still keeps the order of each
+ * publisher that stays on its node. It is sorted again when the cause has ended, and it has no segments.
  *
  * Owner:   the GroupScheduler of a keyed group in a cluster.   Threads: its worker.
  */

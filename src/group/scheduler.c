@@ -229,7 +229,7 @@ read_segment(GroupScheduler *self, uint64_t place)
 	     !memory_is_pressed()))
 		queue_fetch(self->queue);
 	else
-		selection_log_wait(self->selection, place);
+		selection_set_blocked(self->selection, place);
 }
 
 /* ---- members that return to a backlog: see ARRIVAL_MS ---- */
@@ -322,6 +322,7 @@ scheduler_accepts(GroupScheduler *self, const VmqMsg *msg)
 	bool has_had_reader = msg_origin(msg) != NULL && vmq_msg_get_refusals(msg) == 0;
 
 	update_selection(self);
+	selection_note_arrival(self->selection, msg);
 	return has_had_reader || selection_may_read(self->selection, msg, true);
 }
 

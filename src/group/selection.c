@@ -41,8 +41,13 @@ struct MemberSelection {
 	uint32_t  owners_version, rules_version; /* by which `keys` was made */
 	Retries  *retries;                       /* NULL: the queue has had no failing job */
 
-	VmqStamp limit;    /* see selection_set_limit() */
-	bool     has_held; /* a job, since the limit was set */
+	VmqStamp limit;      /* see selection_set_limit() */
+	bool     has_held;   /* a job, since the limit was set */
+	bool     is_blocked; /* in this pass */
+
+	/* A held job whose member had room when it was seen. The stamp is 0 if there is none. */
+	VmqStamp held_stamp;
+	VmqAddr  held_member;
 };
 
 #define FOR_EACH_CURSOR(selection_)                  \
@@ -351,6 +356,34 @@ assign(const MemberSelection *selection, VmqMsg *msg, const Job *job, Matches *m
 	return matches->n > 0;
 }
 
+bool
+selection_has_held_for_idle(const MemberSelection *selection)
+{
+	return selection->held_stamp != 0 &&
+	       dispatch_lacks_work(core.router, selection->group, selection->held_member);
+}
+
+static void
+note_held(MemberSelection *selection, const VmqMsg *msg, KeyOwner owner)
+{
+	if (owner.kind == KEY_OWNER_MEMBER && !selection_has_held_for_idle(selection) &&
+	    dispatch_has_room(core.router, selection->group, &owner)) {
+		selection->held_stamp = msg->stamp;
+		selection->held_member = owner.addr;
+	}
+}
+
+void
+selection_note_arrival(MemberSelection *selection, const VmqMsg *msg)
+{
+	if (!selection_is_keyed(selection) || msg->stamp <= selection->limit)
+		return;
+
+	Job job = deliver_describe(msg, JOB_QUEUED);
+
+	note_held(selection, msg, find_owner(selection, msg, &job));
+}
+
 static bool
 assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *matches)
 {
@@ -373,9 +406,14 @@ assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *
 
 	if (owner.kind != KEY_OWNER_NONE && !is_held &&
 	    key_index_find(selection->keys, owner) >= place &&
-	    assign(selection, msg, &job, matches))
+	    assign(selection, msg, &job, matches)) {
+		if (msg->stamp == selection->held_stamp) /* it was about to expire */
+			selection->held_stamp = 0;
 		return true;
+	}
 	selection->has_held |= is_held;
+	if (is_held)
+		note_held(selection, msg, owner);
 
 	/* Behind a job that is beyond the limit, only other nodes can get any. */
 	if (place < key_index_count(selection->keys) ||
@@ -385,8 +423,7 @@ assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *
 	} else if (place < MOST_SKIPPED) {
 		key_index_insert(selection->keys, place, owner);
 	} else {
-		if (!selection->has_held)
-			selection_log_wait(selection, place);
+		selection_set_blocked(selection, place);
 		selection_set_busy(selection, place);
 	}
 	return false;
@@ -413,6 +450,8 @@ selection_set_limit(MemberSelection *selection, VmqStamp limit)
 {
 	selection->limit = limit;
 	selection->has_held = false;
+	if (selection->held_stamp <= limit)
+		selection->held_stamp = 0;
 }
 
 bool
@@ -449,6 +488,7 @@ selection_begin_pass(MemberSelection *selection)
 {
 	FOR_EACH_CURSOR (selection)
 		cursor->is_busy = false;
+	selection->is_blocked = false;
 	if (selection_is_keyed(selection))
 		key_index_begin_pass(selection->keys);
 }
@@ -604,9 +644,18 @@ selection_is_keyed(const MemberSelection *selection)
 	return selection->keys != NULL;
 }
 
-void
-selection_log_wait(const MemberSelection *selection, uint64_t n_skipped)
+bool
+selection_is_blocked(const MemberSelection *selection)
 {
+	return selection->is_blocked;
+}
+
+void
+selection_set_blocked(MemberSelection *selection, uint64_t n_skipped)
+{
+	selection->is_blocked = true;
+	if (selection->has_held) /* members wait for another node, too */
+		return;
 	if (selection_count_postponed(selection).n > n_skipped / 2)
 		vmq_warn_limited(LOG_INTERVAL_MS, "session",
 		                 "members of group=%s wait behind %u postponed jobs. Mend the "

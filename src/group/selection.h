@@ -75,14 +75,21 @@ bool selection_is_denied_here(const MemberSelection *selection, uint64_t place, 
 bool selection_has_taker_behind(const MemberSelection *selection, uint64_t place,
                                 const VmqMsg *msg);
 
-/* Logs that members with room cannot skip more jobs than these. */
-void selection_log_wait(const MemberSelection *selection, uint64_t n_skipped);
+/* Notes for this pass, and logs, that members with room cannot skip more jobs than these. */
+void selection_set_blocked(MemberSelection *selection, uint64_t n_skipped);
+bool selection_is_blocked(const MemberSelection *selection);
 
 /* ---- only for a keyed group; see ordering.h ---- */
 
 /* Members on this node get no job with a later stamp, unless it is about to expire. Such a job is *held*. */
 void selection_set_limit(MemberSelection *selection, VmqStamp limit);
 bool selection_has_held(const MemberSelection *selection); /* since the limit was set */
+
+/* Whether a held job is known to belong to a member that lacks work (dispatch_lacks_work()). */
+bool selection_has_held_for_idle(const MemberSelection *selection);
+
+/* A pass may not reach a new job, so this looks whether it is held. */
+void selection_note_arrival(MemberSelection *selection, const VmqMsg *msg);
 
 const KeyIndex *selection_get_keys(const MemberSelection *selection); /* of the skipped jobs */
 

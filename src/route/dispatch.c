@@ -641,6 +641,21 @@ dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
 	return has_room;
 }
 
+bool
+dispatch_lacks_work(Router *router, uint32_t number, VmqAddr member)
+{
+	if (!dispatch_has_room(router, number, &(KeyOwner){KEY_OWNER_MEMBER, member}))
+		return false;
+	brlock_read(router->lock, vmq_worker_here());
+
+	const MemberCapacity *capacity = choice_find_capacity(router->capacities, member, 0);
+	bool lacks_work = capacity == NULL || 4 * (capacity->n_in_flight + capacity->n_coming) <=
+	                                              capacity->n_in_flight + capacity->n_free;
+
+	unlock(router);
+	return lacks_work;
+}
+
 void
 dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded)
 {

@@ -81,6 +81,9 @@ KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, 
  */
 bool dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner);
 
+/* Whether a member here has room, and uses at most a quarter of its window. A change of that wakes nobody. */
+bool dispatch_lacks_work(Router *router, uint32_t number, VmqAddr member);
+
 /* Closes the direct way of a keyed group while other nodes may have older jobs (group/merge.h); from any worker. */
 void dispatch_set_bounded(Router *router, uint32_t number, bool is_bounded);
 

@@ -48,6 +48,8 @@ find_room(const Session *session)
 void
 member_offer_room(Session *session)
 {
+	atomic_store_explicit(&session->rare->capacity->n_in_flight, session->window.n_in_flight,
+	                      memory_order_relaxed);
 	dispatch_offer(core.router, session->rare->capacity, find_room(session));
 	if (session->rare->watch.tick.place == 0)
 		failure_watch(session);

@@ -3,6 +3,7 @@ dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queue
 dist_check_SCRIPTS += tests/sim/acknowledgements.py
 dist_check_SCRIPTS += tests/sim/compactions.py
 dist_check_SCRIPTS += tests/sim/firmware.py
+dist_check_SCRIPTS += tests/sim/keyed_floods.py
 dist_check_SCRIPTS += tests/sim/recovery.py
 dist_check_SCRIPTS += tests/sim/slow_card.py tests/sim/slow_disks.py
 dist_check_SCRIPTS += tests/sim/spools.py

@@ -128,6 +128,86 @@ START_TEST(the_own_queue_is_overdue_until_it_gives_out_a_job)
 }
 END_TEST
 
+/* ---- slow members ---- */
+
+typedef struct {
+	Merge   merge;
+	int64_t now_ms;
+	bool is_blocked; /* the bounds of the nodes 1 and 2, which take turns in having the lowest */
+} Flood;
+
+/* Bounds come every 100 ms, and each releases a job, so the first rule never applies. Returns the waivers so far. */
+static unsigned
+go_on(Flood *flood, MergeDelay delay, int64_t ms)
+{
+	for (int64_t end_ms = flood->now_ms + ms; flood->now_ms < end_ms; flood->now_ms += 100) {
+		VmqNodeBound heard = {
+			{.generation = 1, .slot = 1 + (uint32_t) (flood->now_ms / 100 % 2)},
+			1000 + (VmqStamp) flood->now_ms,
+			.is_blocked = flood->is_blocked};
+
+		merge_hear(&flood->merge, "node", heard, flood->now_ms);
+		merge_begin_pass(&flood->merge, flood->now_ms);
+		merge_note_given(&flood->merge, 10, true);
+		merge_note_delay(&flood->merge, delay, delay == MERGE_DELAY_BY_FLOOD);
+		merge_end_pass(&flood->merge, MERGE_AWAITS_BOUND, true);
+	}
+	return n_overdue;
+}
+
+START_TEST(blocked_nodes_are_waited_for_three_seconds_in_all_and_again_when_they_have_caught_up)
+{
+	Flood flood = {{on_overdue}, .is_blocked = true};
+
+	n_overdue = 0;
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_BOUND, 2000), 0);
+	ck_assert_uint_eq(go_on(&flood, MERGE_NO_DELAY, 200), 0);
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_BOUND, 1000), 0);
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_BOUND, 400), 2);
+
+	/* Their bounds are beyond all given jobs, but the order does not flap while they are blocked. */
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_BOUND, 20000), 2);
+	ck_assert_uint_eq(flood.merge.limit, VMQ_JOBS_NONE);
+	flood.is_blocked = false;
+	go_on(&flood, MERGE_DELAY_BY_BOUND, 100);
+	ck_assert_uint_ne(flood.merge.limit, VMQ_JOBS_NONE);
+	merge_clear(&flood.merge);
+}
+END_TEST
+
+START_TEST(a_backlog_busy_members_and_rare_waits_keep_the_order)
+{
+	Flood flood = {{on_overdue}};
+
+	n_overdue = 0;
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_BOUND, 60000), 0);
+	flood.is_blocked = true;
+	ck_assert_uint_eq(go_on(&flood, MERGE_NO_DELAY, 60000), 0);
+	for (unsigned i = 0; i < 20; i++) {
+		go_on(&flood, MERGE_DELAY_BY_BOUND, 2000);
+		ck_assert_uint_eq(go_on(&flood, MERGE_NO_DELAY, 2000 * MERGE_MEMORY), 0);
+	}
+	merge_clear(&flood.merge);
+}
+END_TEST
+
+START_TEST(the_own_queue_is_flooded_until_it_is_not_blocked_and_the_others_have_caught_up)
+{
+	Flood flood = {{on_overdue}};
+
+	n_overdue = 0;
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_FLOOD, 3000), 0);
+	ck_assert_uint_eq(go_on(&flood, MERGE_DELAY_BY_FLOOD, 100), 1);
+	ck_assert(flood.merge.is_flooded);
+	merge_note_given(&flood.merge, 1000 + 10000, true);
+	go_on(&flood, MERGE_NO_DELAY, 6000);
+	ck_assert(flood.merge.is_flooded);
+	ck_assert_uint_eq(go_on(&flood, MERGE_NO_DELAY, 2000), 1);
+	ck_assert(!flood.merge.is_flooded);
+	merge_clear(&flood.merge);
+}
+END_TEST
+
 /* ---- a cluster, in which each node has a backlog and a member ---- */
 
 #define MOST_NODES 7
@@ -255,4 +335,7 @@ UNIT_MAIN("merge", the_limit_is_the_lowest_bound_of_any_number_of_nodes,
           a_distant_node_is_waited_for_but_not_one_that_crawls,
           a_node_that_serves_only_others_is_overdue_if_jobs_wait_for_it,
           the_own_queue_is_overdue_until_it_gives_out_a_job,
+          blocked_nodes_are_waited_for_three_seconds_in_all_and_again_when_they_have_caught_up,
+          a_backlog_busy_members_and_rare_waits_keep_the_order,
+          the_own_queue_is_flooded_until_it_is_not_blocked_and_the_others_have_caught_up,
           members_get_the_oldest_job_first_and_never_wait_for_ever)

@@ -224,6 +224,7 @@ typedef enum {
 	TRAILER_REPEATED = 1, /* a retained message that was published earlier */
 	TRAILER_WILL = 2,     /* as VmqDraft.is_will */
 	TRAILER_ASKS = 4,     /* for an acknowledgement: see CLUSTER_CAP_ASKS */
+	TRAILER_BLOCKED = 8,  /* of a BOUND frame: as VmqNodeBound.is_blocked */
 } TrailerFlags;
 
 typedef struct {
@@ -265,7 +266,7 @@ void frame_put_update(GByteArray *out, const GPtrArray *added, const GPtrArray *
 void frame_put_paused(GByteArray *out, bool is_first);
 void frame_put_portion(GByteArray *out, FramePortion portion);
 void frame_put_room(GByteArray *out, const FrameRoom *room);
-void frame_put_bound(GByteArray *out, const char *group, VmqStamp bound);
+void frame_put_bound(GByteArray *out, const char *group, VmqStamp bound, bool is_blocked);
 void frame_put_ack(GByteArray *out, uint64_t number, uint64_t backlog);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);

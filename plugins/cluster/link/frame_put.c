@@ -251,12 +251,15 @@ frame_put_room(GByteArray *out, const FrameRoom *room)
 }
 
 void
-frame_put_bound(GByteArray *out, const char *group, VmqStamp bound)
+frame_put_bound(GByteArray *out, const char *group, VmqStamp bound, bool is_blocked)
 {
+	Trailer  trailer = {.expiry_s = VMQ_NO_EXPIRY, .flags = TRAILER_BLOCKED};
+	size_t   max_size = 2 * NUMBER_BYTES + strlen(group) + max_trailer_size(&trailer);
 	guint    start;
-	uint8_t *at = begin(out, FRAME_BOUND, 2 * NUMBER_BYTES + strlen(group), &start);
+	uint8_t *at = begin(out, FRAME_BOUND, max_size, &start);
 
-	end(out, start, put_number(put_bytes(at, vmq_bytes(group)), bound));
+	at = put_number(put_bytes(at, vmq_bytes(group)), bound);
+	end(out, start, put_trailer(at, is_blocked ? &trailer : NULL));
 }
 
 void

@@ -11,6 +11,7 @@
 typedef struct {
 	uint64_t end; /* See spool_has_sent(). */
 	VmqStamp bound;
+	bool     is_blocked;
 	char     group[];
 } Waiting;
 
@@ -34,7 +35,7 @@ bounds_flush(Peer *peer)
 		g_autofree Waiting *first = g_queue_pop_head(&peer->bounds);
 		g_autoptr(GByteArray) frame = g_byte_array_new();
 
-		frame_put_bound(frame, first->group, first->bound);
+		frame_put_bound(frame, first->group, first->bound, first->is_blocked);
 		link_send(peer_get_dialled(peer), frame);
 		vmq_counter_add(peer->cluster->counters.bounds_out, 1);
 	}
@@ -53,14 +54,16 @@ bounds_tell(Peer *peer, const VmqGroupBounds *state, const VmqGroupBounds *forme
 {
 	const Link  *link = peer_get_dialled(peer);
 	VmqNodeBound told = get_told(state, peer);
-	VmqStamp     known = former != NULL ? get_told(former, peer).bound : VMQ_JOBS_NONE;
+	VmqNodeBound known =
+		former != NULL ? get_told(former, peer) : (VmqNodeBound){.bound = VMQ_JOBS_NONE};
+	bool is_news = told.bound != known.bound || told.is_blocked != known.is_blocked;
 
-	if ((told.bound == known && !told.is_repeated) || link == NULL || !link_can(link, "bounds"))
+	if ((!is_news && !told.is_repeated) || link == NULL || !link_can(link, "bounds"))
 		return;
 
 	Waiting *waiting = g_malloc(sizeof(Waiting) + strlen(state->group) + 1);
 
-	*waiting = (Waiting){spool_next_number(peer_get_spool(peer)), told.bound};
+	*waiting = (Waiting){spool_next_number(peer_get_spool(peer)), told.bound, told.is_blocked};
 	g_stpcpy(waiting->group, state->group);
 	g_queue_push_tail(&peer->bounds, waiting);
 	bounds_flush(peer);
@@ -82,10 +85,13 @@ void
 bounds_take(const Peer *peer, const Frame *frame)
 {
 	g_autofree char *group = g_strndup((const char *) frame->topic.data, frame->topic.size);
+	Trailer          trailer;
 
+	trailer_decode(frame->trailer, &trailer);
 	if (group != NULL && g_str_has_prefix(group, "$share/") && vmq_filter_is_valid(group))
 		vmq_group_hear_bound(group, peer->name,
-		                     (VmqNodeBound){peer_get_sink(peer), frame->number});
+		                     (VmqNodeBound){peer_get_sink(peer), frame->number,
+		                                    .is_blocked = trailer.flags & TRAILER_BLOCKED});
 }
 
 void
