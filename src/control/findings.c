@@ -21,6 +21,9 @@
 #define AWAY_REMEDY                                                                              \
 	"the client is away: start it, or mend its connection; `vibemqctl client ID` tells why " \
 	"it left; if it is gone for good, run `vibemqctl kick ID --end-session`"
+#define DENIED_REMEDY                                                                             \
+	"restore the read rights, or drop the messages with `vibemqctl queue purge`; `vibemqctl " \
+	"kick ID --end-session` also drops those that a client has in flight"
 #define LOSS_REMEDY                                                                          \
 	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
@@ -46,6 +49,8 @@ static const struct {
 		{"messages_late",
                  "if it hangs or is gone, `vibemqctl kick ID --end-session` returns its "
                  "jobs to the group; if the whole group is behind, add members"},
+	[FINDING_DENIED_LATE] = {"messages_late", DENIED_REMEDY},
+	[FINDING_DENIED_FULL] = {"queue_filling", DENIED_REMEDY},
 	[FINDING_NO_MEMBER] = {"messages_late", "start its members, or end an abandoned group with "
                                                 "`vibemqctl kick GROUP --end-session`"},
 	[FINDING_SERVICE_LATE] =

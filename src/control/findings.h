@@ -29,6 +29,10 @@ typedef enum {
 	 */
 	FINDING_HELD_JOB,
 
+	/* Messages wait because a client, or the members of a group, may not read them. */
+	FINDING_DENIED_LATE,
+	FINDING_DENIED_FULL,
+
 	FINDING_NO_MEMBER,
 	FINDING_SERVICE_LATE,
 	FINDING_SERVICE_FULL,

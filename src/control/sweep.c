@@ -44,12 +44,26 @@ explain_absence(FindingKind kind, const Session *session, const char *who)
 }
 
 static char *
+explain_denial(FindingKind kind, const Session *session, const char *who)
+{
+	return g_strdup_printf("%s %s, and %s", who,
+	                       waiting_inspect(session).is_of_group
+	                               ? "has no connected member with the right to read its jobs"
+	                               : "has no right to read any of its subscriptions",
+	                       kind == FINDING_DENIED_FULL
+	                               ? "its queue is nearly full"
+	                               : "a message has waited longer than limits.health_max_wait");
+}
+
+static char *
 explain(FindingKind kind, const Session *session, uint32_t group)
 {
 	g_autofree char *who = consumer_describe(consumer_of(session));
 
 	if (kind == FINDING_AWAY_LATE || kind == FINDING_AWAY_FULL)
 		return explain_absence(kind, session, who);
+	if (kind == FINDING_DENIED_LATE || kind == FINDING_DENIED_FULL)
+		return explain_denial(kind, session, who);
 	if (kind == FINDING_SERVICE_FULL || kind == FINDING_CLIENT_FULL)
 		return g_strdup_printf("the queue of %s is nearly full", who);
 	if (kind == FINDING_NO_MEMBER)
@@ -73,8 +87,10 @@ explain(FindingKind kind, const Session *session, uint32_t group)
 }
 
 static FindingKind
-classify_late(const Session *session, const ConsumerWait *wait)
+classify_late(Session *session, const ConsumerWait *wait)
 {
+	if (waiting_lacks_rights(session))
+		return FINDING_DENIED_LATE;
 	if (wait->is_away)
 		return FINDING_AWAY_LATE;
 	if (!wait->is_service)
@@ -86,8 +102,10 @@ classify_late(const Session *session, const ConsumerWait *wait)
 }
 
 static FindingKind
-classify_full(const ConsumerWait *wait)
+classify_full(Session *session, const ConsumerWait *wait)
 {
+	if (waiting_lacks_rights(session))
+		return FINDING_DENIED_FULL;
 	if (wait->is_away)
 		return FINDING_AWAY_FULL;
 	return wait->is_service ? FINDING_SERVICE_FULL : FINDING_CLIENT_FULL;
@@ -111,7 +129,7 @@ look_at(Sweep *sweep, Session *session)
 	if (limits->health_queue_percent != 0 && wait.waited_ms >= FULL_LEAST_MS &&
 	    !wait.is_catching_up &&
 	    waiting_inspect(session).percent >= limits->health_queue_percent)
-		note(sweep, classify_full(&wait), session, 0);
+		note(sweep, classify_full(session, &wait), session, 0);
 }
 
 static void

@@ -435,6 +435,13 @@ scheduler_count_postponed(const GroupScheduler *self)
 }
 
 bool
+scheduler_lacks_rights(GroupScheduler *self)
+{
+	selection_update(self->selection, queue_size_in_memory(self->queue).n);
+	return selection_lacks_rights(self->selection);
+}
+
+bool
 scheduler_has_taker_behind(const GroupScheduler *self, uint64_t place, const VmqMsg *msg)
 {
 	return selection_has_taker_behind(self->selection, place, msg);

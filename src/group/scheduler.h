@@ -101,6 +101,9 @@ uint32_t scheduler_get_group(const GroupScheduler *self);
 bool     scheduler_is_keyed(const GroupScheduler *self);
 uint32_t scheduler_count_postponed(const GroupScheduler *self);
 
+/* Whether members have lost the right to read the group's jobs. */
+bool scheduler_lacks_rights(GroupScheduler *self);
+
 /* Whether a member that has skipped the jobs up to this place in the queue could get the message. */
 bool scheduler_has_taker_behind(const GroupScheduler *self, uint64_t place, const VmqMsg *msg);
 

@@ -31,7 +31,7 @@ struct MemberSelection {
 	uint16_t    epoch;
 
 	GPtrArray              *members; /* of MembershipEntry; NULL: they are ordinary */
-	bool                    reads_all;
+	bool                    reads_all, lacks_rights;
 	Cursor                 *cursors;
 	const MembershipEntry **takers;
 	uint8_t                *rules; /* of limits_find_rule() */
@@ -155,10 +155,11 @@ find_reaches(MemberSelection *selection)
 	MembershipEntry *former = NULL;
 	bool             reads_any = false;
 
-	selection->reads_all = false;
+	selection->reads_all = selection->lacks_rights = false;
 	for (guint i = 0; i < selection->members->len; i++) {
 		MembershipEntry *entry = selection->members->pdata[i];
 
+		selection->lacks_rights |= entry->reach == REACH_NONE;
 		if (entry->reach == REACH_FORMER) {
 			former = entry;
 			entry->reach = access_find_reach(entry, selection->filter);
@@ -171,7 +172,7 @@ find_reaches(MemberSelection *selection)
 	}
 	if (former != NULL && !reads_any) {
 		former->reach = REACH_ALL;
-		selection->reads_all = true;
+		selection->reads_all = selection->lacks_rights = true;
 	}
 }
 
@@ -642,6 +643,12 @@ bool
 selection_is_keyed(const MemberSelection *selection)
 {
 	return selection->keys != NULL;
+}
+
+bool
+selection_lacks_rights(const MemberSelection *selection)
+{
+	return selection->lacks_rights;
 }
 
 bool

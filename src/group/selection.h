@@ -68,6 +68,9 @@ bool
 selection_is_selective(const MemberSelection *selection); /* a connected member may not read all */
 bool selection_is_keyed(const MemberSelection *selection);
 
+/* Whether a member may read nothing, or none of the former ones may read anything. */
+bool selection_lacks_rights(const MemberSelection *selection);
+
 /* Whether a member on this node has skipped this job because it may not read it. */
 bool selection_is_denied_here(const MemberSelection *selection, uint64_t place, const VmqMsg *msg);
 

@@ -5,6 +5,7 @@
 #include "base/rate.h"
 #include "route/dispatch.h"
 #include "session/consumer.h"
+#include "session/rights.h"
 #include "session/room.h"
 
 #include <vibemq/loop.h>
@@ -54,6 +55,20 @@ waiting_inspect(const Session *session)
 	                 .percent = MAX(get_percent(n, most.n), get_percent(bytes, most.bytes)),
 	                 .is_served = is_served(session),
 	                 .obstacle = segments.obstacle};
+}
+
+bool
+waiting_lacks_rights(Session *session)
+{
+	if (session->rare->scheduler != NULL)
+		return !is_served(session) && scheduler_lacks_rights(session->rare->scheduler);
+
+	const InFlight *first = window_next(&session->window, &(uint32_t){0});
+
+	/* A client needs no right to acknowledge a message that it has got. */
+	if (first != NULL && first->is_sent && session->outlet != NULL)
+		return false;
+	return rights_holds_messages(session);
 }
 
 QueueReader *

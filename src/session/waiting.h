@@ -26,6 +26,9 @@ uint64_t waiting_count(const Session *session);
 bool     waiting_has_any(const Session *session); /* queued or in flight */
 Waiting  waiting_inspect(const Session *session);
 
+/* Whether the messages wait because the client, or the members of the group, may not read them. */
+bool waiting_lacks_rights(Session *session);
+
 QueueReader *waiting_read(const Session *session, uint64_t most);
 
 /* ---- rates: they are counted only for queues that somebody has looked at ---- */

@@ -14,6 +14,7 @@ from lib.daemon import Daemon
 from lib.history import await_events
 from lib.pools import POOL, Mortal, Worker, count, finish, hold, of_group, publish_jobs
 from lib.tap import config, run, test, within
+from lib.users import PASSWORD, roles, write, write_users
 from lib.verdicts import DEGRADED, HEALTHY, await_metrics, await_output, check_alerts
 from lib.wait import wait_until
 from lib.web import add_http
@@ -386,6 +387,53 @@ def one_refused_connection_is_no_lack_of_room_but_many_are(broker):
         refuse(total)
     await_problem(broker, r"refused connections \(max_connections", "VibemqNoRoom")
     only.pinged()
+
+
+def set_rights(broker, *filters):
+    """Those of the user ann. The user shop may publish everything."""
+    return write(broker, "acl", roles(ann=list(filters), shop=["#"]))
+
+
+def revoke_with_backlog(broker, n, filter):
+    """Returns the client "device", which has connected again after it has lost the right to `n` waiting messages."""
+    def login(**more):
+        return backend(broker, "device", filters=[filter], username="ann", password=PASSWORD, **more)
+    add_plugin(broker, name="auth", users=write_users(broker, "ann", "shop"), acl=set_rights(broker, "jobs/#"))
+    leave(login())
+    publish_jobs(broker.client(timeout=60, username="shop", password=PASSWORD), range(n))
+    set_rights(broker, "other")
+    broker.reload()
+    return login(session_present=True)
+
+
+def await_denial(broker, device, reason, *causes):
+    def find():
+        device.read()
+        return sorted(line.get("cause", "") for line in ask(broker, "health")) == list(causes)
+    wait_until(find, 60, lambda: ask(broker, "health"))
+    for line in ask(broker, "health"):
+        assert re.match(reason, line["reason"]) and "read rights" in line["remedy"], line
+        assert "`vibemqctl queue purge`" in line["remedy"] and "restart" not in line["remedy"], line
+    wait_until(lambda: broker.logged("the verdict is degraded: " + reason), 60)
+
+
+@test
+@within(120)
+@config(max_queued_messages=10)
+def a_client_that_has_lost_its_rights_is_not_called_stuck(broker):
+    device = revoke_with_backlog(broker, 10, "jobs/#")
+    await_denial(broker, device, "the client device has no right to read", "messages_late", "queue_filling")
+    assert ask(broker, "queue-purge", queue="device")[0]["purged"] == 10 and not device.jobs
+
+
+@test
+@within(120)
+def a_group_whose_members_have_lost_their_rights_is_not_called_abandoned(broker):
+    device = revoke_with_backlog(broker, 5, POOL)
+    await_denial(broker, device, GROUP + " has no connected member with the right to read", "messages_late")
+    set_rights(broker, "jobs/#")
+    broker.reload()
+    assert finish([device], 5) == list(range(5))
 
 
 run(given)
