@@ -1,15 +1,20 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """backups.py - the backup that a release has made is restored, with every message, user and ban"""
+import contextlib
 import lzma
 import os
+import re
 import tempfile
 
 from lib import backups
 from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.deciding import Deciding
 from lib.exports import Hook
 from lib.tap import run
+from lib.users import login, resume, take
+from lib.wait import wait_until
 from released import contents, operations
 from released.releases import RECORD, for_releases, path
 
@@ -67,6 +72,46 @@ def dead_letters_and_console_rights_are_restored(folder, release):
         restore(broker, path(release, "operations-backup.xz"))
         operations.check_letters(broker, hook)
         operations.check_rights(broker)
+
+
+def asking_broker(service):
+    """In this form, a service may refuse with 404."""
+    service.answer = lambda _: (200, {})
+    return with_control(Daemon({"plugins": [{"name": "auth", "sources": [service.source(form="go-auth-status")]}]}))
+
+
+def refuse_once(broker, service):
+    """Leaves a session with two messages. One of its filters gets a no, and another one a bare 404."""
+    ann = resume(broker, "ann", 0)
+    for topic in "denied", "missing", "granted":
+        ann.subscribed(topic, qos=1)
+    ann.disconnect()
+    for topic in "denied", "missing":
+        login(broker, "bob").published(topic, topic.encode(), 1)
+    refusals = {("ann", "denied"): iter([403]), ("ann", "missing"): iter([404])}
+    service.answer = lambda question: (
+        next(refusals.get((question["clientid"], question.get("topic")), iter([200])), 500), {})
+    resume(broker, "ann", 1)
+
+
+def has_refusals(archive):
+    """Their ages are the added fields 20 and 21 of SUBSCRIBE; see src/journal/record.h."""
+    with lzma.open(archive) as file:
+        content = file.read()
+    return all(re.search(b"(?s)%s\x12\0.\0%c" % field, content) for field in ((b"denied", 20), (b"missing", 21)))
+
+
+@for_releases("refusals-backup.xz")
+def subscriptions_with_an_unconfirmed_refusal_are_restored_with_their_messages(_, release):
+    archive = path(release, "refusals-backup.xz")
+    if RECORD:
+        with contextlib.closing(Deciding()) as service, asking_broker(service) as broker:
+            refuse_once(broker, service)
+            wait_until(lambda: record(broker, archive) or has_refusals(archive), 30, broker.log)
+    assert has_refusals(archive)
+    with contextlib.closing(Deciding()) as service, asking_broker(service) as broker:
+        assert restore(broker, archive)["subscriptions"] == 3
+        take(resume(broker, "ann", 1), "denied", "missing")
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

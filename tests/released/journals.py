@@ -28,23 +28,25 @@ from lib.dead_nodes import await_known, crash
 from lib.exports import Hook
 from lib.history import await_events
 from lib.journal import run_program
+from lib.keyed import WAIVED, sum_counter
 from lib.pools import finish, publish_jobs, work_until
 from lib.shelves import dump as dumped
 from lib.tap import run
 from lib.verdicts import DEGRADED, HEALTHY, await_output
-from lib.wait import wait_until
+from lib.wait import TooLate, wait_until, with_enough_time
 from released import contents, operations
 from released.releases import RECORD, for_releases, path, unpack
 
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
 N_MOVED = 80    # messages: a segment and some more
 SEGMENT_PLACE = ("key", "offset", "id", "size")     # `load` writes new files, and counts bytes in memory anew
-N_DEVICES, N_SPOOLED, N_KEYED = 8, 150, 100
+N_DEVICES, N_SPOOLED, N_KEYED, N_STAMPED = 8, 150, 100, 18
 KEYED_GROUPS = "g0", "g1"
 FIRMWARE = [b"%d " % i + random.Random(0).randbytes(30000) for i in range(60)]
 FIRST_IDS = (1, 2, 3, 4)
 HOUR_S = 3600
 KEPT = b"first message", b"second message"
+DELETABLE = r"node1 keeps .*/aside-.*you can delete it"
 TOO_LARGE = bytes(900000)   # for the room in the files of a journal whose disk is full
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
@@ -511,6 +513,44 @@ def jobs_between_the_segments_of_a_keyed_group_keep_their_place(folder, release)
             assert got == expected, got
 
 
+def write_stamps(folder):
+    """Each node has every third job of one device. Those with an odd number are retained."""
+    with three_nodes(folder, with_keyed_groups) as nodes:
+        cluster.await_whole(nodes)
+        leave(backend(nodes[0], filters=("$share/g/jobs/#",)))
+        for node in nodes[1:]:
+            await_known(nodes[0], node)
+        for job in range(N_STAMPED):
+            device = nodes[job % 3].client("device", timeout=60)
+            publish_jobs(device, [job], 2, retain=job % 2 == 1)
+            device.disconnect()
+        for node in nodes:
+            node.freeze()
+
+
+@for_releases("stamps.tar.xz")
+def the_stamps_of_jobs_merge_the_queues_of_a_keyed_group(folder, release):
+    def take_jobs(_):
+        with tempfile.TemporaryDirectory(prefix="vibemq-") as copy:
+            shutil.copytree(folder, copy, dirs_exist_ok=True)
+            with three_nodes(copy, with_keyed_groups) as nodes:
+                cluster.await_whole(nodes)
+                member = backend(nodes[0], filters=(), session_present=True)
+                work_until([member], lambda: len(member.jobs) >= N_STAMPED)
+                is_waived = sum_counter(nodes, WAIVED) > 0
+        assert sorted(member.jobs) == list(range(N_STAMPED)), member.jobs
+        if is_waived:
+            raise TooLate
+        return member.jobs
+
+    restore(release, "stamps.tar.xz", folder, write_stamps)
+    for name in "node1", "node2", "node3":
+        jobs = [line for line in dumped(os.path.join(folder, name)) if line["type"] == "message"]
+        assert all(job["stamp"] for job in jobs) and any("shared" in job.get("flags", ()) for job in jobs), jobs
+    jobs = with_enough_time(take_jobs, 3, 3, 3)
+    assert jobs == list(range(N_STAMPED)), jobs
+
+
 def write_stand_in(folder):
     """The last message is only in the journal of the stand-in for node1."""
     with three_nodes(folder) as nodes:
@@ -659,6 +699,39 @@ def the_mark_of_a_clean_stop_proves_that_a_late_node_has_an_acknowledged_message
     restore(release, "stopped.tar.xz", folder, lambda folder: write_late(folder, stop_after_one_commit))
     assert any(mark.startswith("stopped/") for mark in marks_of(os.path.join(folder, "node1")))
     check_late(folder)
+
+
+def write_aside(folder):
+    """node1 has come late, with a message that it had not acknowledged."""
+    with three_nodes(folder) as nodes:
+        holder = fill_node1(nodes)
+        client = nodes[0].client("")
+        holder.freeze()
+        client.publish("a", b"surplus", 1)
+        own = pathlib.Path(folder, "node1")
+        wait_until(lambda: any(b"surplus" in file.read_bytes() for file in own.glob("*.wal")), 30)
+        for node in nodes:
+            node.freeze()
+        for node in nodes:
+            crash(node)
+            node.options["takeover_after"] = "4s"
+        cluster.start_together(*nodes[1:])
+        cluster.await_map(nodes[1], lambda map: map.is_served_by(nodes[1:]))
+        nodes[0].start()
+        cluster.await_whole(nodes)
+        await_output(nodes[0], "health", DELETABLE, HEALTHY)
+        for node in nodes:
+            node.freeze()
+
+
+@for_releases("aside.tar.xz")
+def a_folder_that_was_set_aside_is_still_known_as_harmless(folder, release):
+    restore(release, "aside.tar.xz", folder, write_aside)
+    assert "[harmless]" in pathlib.Path(folder, "node1", "damage").read_text()
+    with three_nodes(folder) as nodes:
+        await_output(nodes[1], "health", DELETABLE, HEALTHY)
+        await_aside(folder, b"surplus")
+        dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT)
 
 
 def run_node1_alone(folder):

@@ -30,10 +30,10 @@ PROGRAMS = [os.path.join(BUILD, name) for name in
             ("vibemqd", "vibemqctl", "vibemq-bench", "vibemq-journal", "vibemq-passwd")]
 PROGRAMS += [os.path.join(SOURCE, "contrib", "mosquitto2vibemq", name) for name in
              ("mosquitto2vibemq", "mosquittodb2vibemq")]
-OWN = "backup", "restore", "reload"     # commands with flags that only vibemqctl knows
+OWN = "backup", "restore", "reload", "config"     # commands with flags that only vibemqctl knows
 ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metrics", "GET /api/status",
           "POST /api/status", "GET /whoami", "GET /console/main.js", "OPTIONS /health/ready",
-          "GET /api/v1/openapi.json")
+          "GET /api/v1/openapi.json", "GET /health", "GET /healthz", "GET /ready", "GET /readyz")
 ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers": {}, "clients": {}, "retained": {},
          "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
          "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
