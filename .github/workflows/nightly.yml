@@ -111,7 +111,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ./dev hosts 0b1a7578
+      - run: ./dev hosts a9b1fecd
 
   fuzz:
     runs-on: ubuntu-24.04
