@@ -89,6 +89,7 @@ EXTRA_DIST += \
 dist_check_SCRIPTS += tests/contrib/auth_service.py
 dist_check_SCRIPTS += tests/contrib/health.py
 dist_check_SCRIPTS += tests/contrib/homeassistant.py
+dist_check_SCRIPTS += tests/contrib/installing.py
 dist_check_SCRIPTS += tests/contrib/local_cluster.py
 dist_check_SCRIPTS += tests/contrib/mosquitto2vibemq.py
 dist_check_SCRIPTS += tests/contrib/mosquitto_closed.py
