@@ -97,6 +97,8 @@ def alerts_and_charts_use_metrics_that_exist(broker):
     broker.start()
     wait_until(lambda: broker.logged("broker: ready"), 30, broker.log)      # before that it may have no journal
     there = set(re.findall(r"^# TYPE (\w+) ", broker.ask("/metrics")[1], re.M))
+    with open(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "man/vibemq-counters.7"), encoding="utf-8") as file:
+        there.update(re.findall(r"^\.It Li (vibemq_(?:bridge|export)_\w+)", file.read(), re.M))
     for name in ("prometheus/vibemq.yaml", "grafana/vibemq.json"):
         with open(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "contrib", name), encoding="utf-8") as file:
             used = {name.removesuffix("_bucket") for name in re.findall(r"\bvibemq_\w+", file.read())}
