@@ -112,6 +112,8 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: ./dev hosts a9b1fecd
+      # The last release whose data is in /var/lib/private.
+      - run: VMQ_DEBS=build/deb ./dev hosts 0b1a7578 -- 'the way back' 'an upgrade leaves'
 
   fuzz:
     runs-on: ubuntu-24.04

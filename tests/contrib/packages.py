@@ -57,16 +57,19 @@ def only_a_first_installation_beside_a_listener_leaves_the_service_disabled(fold
             assert configure(folder, port).startswith("debhelper\n")
 
 
-def restart(folder, state, status, vibemqctl="exit 1"):
+def restart(folder, state, status, vibemqctl="exit 1", more=()):
     """Runs postinst without patience. The restart ends when systemd has been asked four times. Returns the output."""
     programs = {"systemctl": f'echo >>asked; case $* in *ActiveState*) echo {state};; *) echo {status};; esac',
                 "vibemqctl": vibemqctl,
-                "deb-systemd-invoke": 'until [ $(wc -l <asked) -ge 4 ]; do sleep 0.1; done; echo "$@" ended'}
+                "deb-systemd-invoke": 'until [ $(wc -l <asked) -ge 4 ]; do sleep 0.1; done; echo "$@" ended',
+                "journalctl": "case $* in *--unit=vibemqd.service*) echo the last line;; esac",
+                "stat": "echo vibemq", "policy-rc.d": "exit 0", **dict(more)}
     for name, text in programs.items():
         pathlib.Path(folder, name).write_text("#!/bin/sh\n" + text)
         pathlib.Path(folder, name).chmod(0o755)
     pathlib.Path(folder, "asked").write_text("")
     script = (DEBIAN / "vibemqd.postinst").read_text().replace("patience_s=60", "patience_s=0")
+    script = script.replace("/usr/sbin/policy-rc.d", "./policy-rc.d")
     return subprocess.check_output(
         ["sh", "-c", script.replace("#DEBHELPER#", "deb-systemd-invoke restart"), "postinst", "configure", "0.6.0-1"],
         cwd=folder, env=dict(os.environ, PATH=folder + ":" + os.environ["PATH"]), stderr=subprocess.STDOUT, text=True)
@@ -91,6 +94,29 @@ def an_upgrade_waits_for_a_broker_that_is_busy_with_its_data(folder):
     for phrase, vibemqctl in ("the cluster map", "exit 124"), ("a replica of its journal", ANSWER % ("", "up")):
         assert f'"{phrase}"' in pathlib.Path(SOURCE, "plugins/cluster/failover/roll.c").read_text()
         assert restart(folder, "activating", "waiting for " + phrase, vibemqctl) == "restart ended\n"
+
+
+@test
+def an_upgrade_shows_the_log_of_a_broker_that_fails_or_goes_on_waiting(folder):
+    failed = restart(folder, "activating", "starting", more={"deb-systemd-invoke": "exit 1"})
+    assert "vibemqd has not started" in failed and "the last line" in failed, failed
+    assert "the last line" in restart(folder, "activating", "waiting for a cluster to join")
+
+
+@test
+def an_upgrade_takes_the_data_from_nobody_but_not_under_a_running_broker(folder):
+    def calls(state, owner="nobody", user="vibemq", policy=0):
+        return restart(folder, state, "", more={
+            "stat": "echo " + owner, "chown": "echo chown", "policy-rc.d": "exit %d" % policy,
+            "deb-systemd-invoke": "echo invoke $1",
+            "systemctl": f"case $* in *User*) echo {user};; *ActiveState*) [ $(wc -l <asked) = 0 ] && echo {state}; "
+                         "echo >>asked;; show*) ;; *) echo systemctl $1;; esac"}).splitlines()
+
+    assert calls("active") == calls("activating") == ["systemctl stop", "chown", "systemctl restart"]
+    assert calls("inactive") == calls("failed", policy=101) == ["chown", "invoke restart"]
+    assert calls("active", owner="vibemq") == calls("active", user="nobody") == ["invoke restart"]
+    forbidden = calls("active", policy=101)
+    assert "belongs to nobody" in forbidden[0] and not {"chown", "systemctl stop"} & set(forbidden), forbidden
 
 
 @test

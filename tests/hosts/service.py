@@ -139,6 +139,29 @@ def the_cluster_of_the_readme_outlasts_late_disks_and_an_upgrade(stack):
 
 @test
 @within(300)
+def an_upgrade_names_the_mistake_that_keeps_the_broker_from_starting(stack):
+    host = new_host(stack)
+    assert "journalctl" not in install(host)
+    host.write("/etc/vibemq/conf.d/tuning.yaml", "limits: {max_inflihgt: 64}\n")
+    assert "max_inflihgt" in install(host)
+
+
+@test
+@within(300)
+def an_upgrade_takes_the_data_from_nobody(stack):
+    """Debian 12 has no systemd that would give it to nobody."""
+    host = new_host(stack)
+    install(host)
+    for before, after in ("disable", "true"), ("stop", "systemctl start vibemqd"):
+        with keeping_messages(host):
+            host.run(f"systemctl {before} vibemqd; chown -R nobody:nogroup {DATA}")
+            install(host)
+            assert host.run(f"find {DATA} ! -user vibemq -o ! -group vibemq") == ""
+            host.run(after)
+
+
+@test
+@within(300)
 def a_fresh_host_passes_the_smoke_test(stack):
     host = new_host(stack)
     host.run("apt install --yes ./build/deb/vibemq{d,-auth,-bridge,-cluster,-export,-http,-sparkplug}_*.deb")
@@ -220,6 +243,7 @@ def data_outlasts_an_upgrade_and_the_way_back_before_and_after_a_disk_is_added(s
         with keeping_messages(host):
             install(host, folder)
     host.run(f"test ! -L {DATA}; test ! -e {PRIVATE}")
+    assert host.run(f"find {DATA} ! -user vibemq") == ""
     with keeping_messages(host):
         move_to_disk(host)
         reboot_with_late_disk(host)
