@@ -6,6 +6,8 @@
 import contextlib
 import os
 import re
+import signal
+import textwrap
 from pathlib import Path
 
 from hosts.host import ADDRESSES, TOP, Host, call, isolate
@@ -135,6 +137,37 @@ def the_cluster_of_the_readme_outlasts_late_disks_and_an_upgrade(stack):
             assert WARNING not in install(host)
             assert host.run("systemctl -q is-active vibemqd; systemctl show -p MainPID vibemqd") != process
             await_sound(hosts)
+
+
+@test
+@within(600)
+def a_broker_with_data_grows_to_three_nodes_as_the_guide_says(stack):
+    guide = (TOP / "docs/running-a-cluster.md").read_text()
+    recipe = re.search(r"(?ms)^## Grow from one node to three$(.*?)^## ", guide)[1]
+    name, listing = re.search(r"(?s)`(/etc/\S+/nodes\.yaml)`.*?```yaml\n(.*?) *```", guide).groups()
+    old, *new = hosts = [new_host(stack, name) for name in ADDRESSES]
+    for host in hosts:
+        install(host)
+    old.run("""echo 'plugins: [{name: auth}]' >/etc/vibemq/conf.d/passwords.yaml; systemctl restart vibemqd
+               vibemqctl role set all --publish '#' --subscribe '#'; echo secret | vibemqctl user add ann --roles all
+               mosquitto_sub -u ann -P secret -i office -c -q 1 -t queued -E
+               mosquitto_pub -u ann -P secret -q 1 -t queued -m before
+               mosquitto_pub -u ann -P secret -q 1 -t retained -m kept -r""")
+    for step in re.split(r"(?m)^\d\. ", recipe)[1:]:
+        for host in (host for host in hosts if host.name in step.partition(",")[0]):
+            if "`nodes.yaml`" in step:
+                host.write(name, textwrap.dedent(listing))
+            if "fetch `config.tar`" in step:
+                call("cp", old.root / "root/config.tar", host.root / "root")
+            host.run("\n".join(re.findall(r"(?m)^ +# (.*)", step)))
+    new[0].run("mosquitto_pub -u ann -P secret -q 1 -t queued -m after")
+    await_sound(hosts)
+    old.turn_off(signal.SIGKILL)
+    new[1].await_success("vibemqctl clients | grep office")
+    assert new[1].run("mosquitto_sub -u ann -P secret -i office -c -q 1 -t other -C 2 -W 60") == "before\nafter"
+    for host in new:
+        assert host.run("mosquitto_sub -u ann -P secret -t retained -C 1 -W 60") == "kept"
+        assert "not authorised" in host.attempt("mosquitto_pub -t door -m open").stdout
 
 
 @test
