@@ -616,6 +616,8 @@ reload_tokens(Http *http, const VmqConf *conf)
 	access_free(http->access);
 	http->access = access;
 	access_warn(access);
+	if (access->needs_token && !access->requires_login && access->holders->len == 0)
+		vmq_option_keep("require_login");
 }
 
 static void

@@ -366,6 +366,29 @@ text_use_files(GHashTable *files)
 	known_files = files;
 }
 
+static _Thread_local GPtrArray *replaced_files;
+
+void
+text_list_replaced(GPtrArray *paths)
+{
+	replaced_files = paths;
+}
+
+/*
+ * Only a mount keeps a path to a file that has no link left. But /dev/fd/N can lead to such a file,
+ * too, and some file systems count no links. Linux tells mounts apart since version 5.8.
+ */
+static void
+note_if_replaced(int fd, const char *path)
+{
+	struct statx status;
+
+	if (statx(fd, "", AT_EMPTY_PATH, STATX_NLINK, &status) == 0 && status.stx_nlink == 0 &&
+	    ((status.stx_attributes | ~status.stx_attributes_mask) & STATX_ATTR_MOUNT_ROOT) != 0 &&
+	    !g_ptr_array_find_with_equal_func(replaced_files, path, g_str_equal, NULL))
+		g_ptr_array_add(replaced_files, g_strdup(path));
+}
+
 static void
 free_block(void *block)
 {
@@ -404,6 +427,8 @@ vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes, GError **e
 
 	VmqText *text = vmq_text_read(fd, path, flags, max_bytes, error);
 
+	if (replaced_files != NULL)
+		note_if_replaced(fd, path);
 	close(fd);
 	if (text != NULL && known_files != NULL)
 		remember(text);

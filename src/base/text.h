@@ -9,3 +9,9 @@
  * it. The table maps paths to GBytes, and frees both. NULL ends that.
  */
 void text_use_files(GHashTable *files);
+
+/*
+ * On this thread, vmq_text_load() adds the path of a file to this array if the file is mounted
+ * alone and has been replaced outside, so that only its old version can be read. NULL ends that.
+ */
+void text_list_replaced(GPtrArray *paths);

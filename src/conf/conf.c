@@ -479,7 +479,13 @@ conf_is_same(const VmqConf *a, const VmqConf *b, const char *key)
 	g_assert(option != NULL);
 	if (option->type >= VMQ_OPTION_LIST)
 		return node_is_equal(vmq_conf_get(a, key), vmq_conf_get(b, key));
-	return g_strcmp0(vmq_conf_get_string(a, key), vmq_conf_get_string(b, key)) == 0;
+
+	const char *of_a = vmq_conf_get_string(a, key), *of_b = vmq_conf_get_string(b, key);
+
+	if (of_a != NULL && of_b != NULL && option->type >= VMQ_OPTION_BOOL &&
+	    option->type <= VMQ_OPTION_SIZE)
+		return vmq_conf_get_int(a, key) == vmq_conf_get_int(b, key);
+	return g_strcmp0(of_a, of_b) == 0;
 }
 
 unsigned

@@ -36,7 +36,8 @@ typedef struct {
 
 struct VmqHealth {
 	GArray    *problems;
-	GPtrArray *down; /* names of nodes */
+	GPtrArray *down;     /* names of nodes */
+	GPtrArray *warnings; /* of JsonObject, with the members of their lines */
 };
 
 typedef struct {
@@ -86,6 +87,21 @@ vmq_health_report(VmqHealth *health, VmqHealthLevel level, const char *cause, co
 	va_end(arguments);
 	problem.remedy = g_strdup(remedy != NULL ? remedy : cut_remedy(problem.reason));
 	g_array_append_val(health->problems, problem);
+}
+
+void
+health_warn(VmqHealth *health, const char *code, const char *format, ...)
+{
+	JsonObject *warning = json_object_new();
+	va_list     arguments;
+
+	va_start(arguments, format);
+	g_autofree char *text = g_strdup_vprintf(format, arguments);
+
+	va_end(arguments);
+	json_object_set_string_member(warning, "warning", text);
+	json_object_set_string_member(warning, "code", code);
+	g_ptr_array_add(health->warnings, warning);
 }
 
 void
@@ -285,7 +301,8 @@ static VmqHealth
 examine(void)
 {
 	VmqHealth health = {g_array_new(FALSE, FALSE, sizeof(Problem)),
-	                    g_ptr_array_new_with_free_func(g_free)};
+	                    g_ptr_array_new_with_free_func(g_free),
+	                    g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref)};
 
 	g_array_set_clear_func(health.problems, clear_problem);
 	check_service(&health);
@@ -307,6 +324,7 @@ clear_health(VmqHealth *health)
 {
 	g_array_unref(health->problems);
 	g_ptr_array_unref(health->down);
+	g_ptr_array_unref(health->warnings);
 }
 
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(VmqHealth, clear_health)
@@ -431,6 +449,25 @@ take_other_verdict(VmqHealth *health, JsonObject *status)
 	                  survey_get_text(status, "remedy"), "%s reports: %s", node, reason);
 }
 
+static gboolean
+has_same_text(gconstpointer a, gconstpointer b)
+{
+	return g_str_equal(survey_get_text((JsonObject *) a, "warning"),
+	                   survey_get_text((JsonObject *) b, "warning"));
+}
+
+static void
+take_other_line(VmqHealth *health, JsonObject *line)
+{
+	const char *type = survey_get_text(line, "type");
+
+	if (g_str_equal(type, "problem"))
+		take_other_verdict(health, line);
+	else if (g_str_equal(type, "warning") &&
+	         !g_ptr_array_find_with_equal_func(health->warnings, line, has_same_text, NULL))
+		g_ptr_array_add(health->warnings, json_object_ref(line));
+}
+
 static void
 warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 {
@@ -445,6 +482,12 @@ put_problems(VmqAnswer *answer, const VmqHealth *health)
 	for (unsigned i = 0; i < MAX(health->problems->len, 1); i++) {
 		vmq_answer_line(answer, i == 0 ? "health" : "problem");
 		put_problem(answer, health, i);
+	}
+	for (unsigned i = 0; i < health->warnings->len; i++) {
+		JsonObject *warning = health->warnings->pdata[i];
+
+		answer_warn(answer, "%s", survey_get_text(warning, "warning"));
+		vmq_answer_text(answer, "code", survey_get_text(warning, "code"));
 	}
 }
 
@@ -530,8 +573,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	for (unsigned i = 0; i < status->len; i++)
 		take_other_verdict(&health, status->pdata[i]);
 	for (unsigned i = 0; i < further->len; i++)
-		if (g_str_equal(survey_get_text(further->pdata[i], "type"), "problem"))
-			take_other_verdict(&health, further->pdata[i]);
+		take_other_line(&health, further->pdata[i]);
 	put_problems(answer, &health);
 	for (unsigned i = 0; i < status->len; i++)
 		warn_if_unasked(answer, status->pdata[i]);
@@ -546,7 +588,7 @@ static const VmqCommand commands[] = {
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
          .run = run_health},
 	{.name = "health-here",
-         .help = "lists the problems of this node, for its metrics and for other nodes",
+         .help = "lists the problems and warnings of this node, for its metrics and for other nodes",
          .flags = VMQ_COMMAND_INTERNAL,
          .run = run_for_metrics},
 	{.name = NULL},

@@ -35,6 +35,12 @@ void health_watch(void);
 bool health_is_ready(void);
 
 /*
+ * For a check: adds a warning, which "health", "status" and the console show, and which leaves the
+ * verdict as it is. `code` is one word for programs. The text is shown at other nodes, too.
+ */
+void health_warn(VmqHealth *health, const char *code, const char *format, ...) G_GNUC_PRINTF(3, 4);
+
+/*
  * Adds a line "down" to the answer of "status" for each node that is down and so cannot answer for
  * itself. Adds nothing if the request is for a single node.
  */

@@ -32,6 +32,7 @@
 #include "daemon/old_confs.h"
 #include "daemon/operate.h"
 #include "daemon/relief.h"
+#include "daemon/reload_guard.h"
 #include "daemon/reload_health.h"
 #include "daemon/signals.h"
 #include "daemon/stranded.h"
@@ -243,12 +244,10 @@ prepare_listeners(const Settings *settings, GError **error)
 	return true;
 }
 
-/* Options that need a restart keep their old values, and the log names them. */
+/* Options that need a restart keep their old values, and `unchanged` gets their names. */
 static void
-apply(VmqConf *conf, Settings *settings)
+apply(VmqConf *conf, Settings *settings, GPtrArray *unchanged)
 {
-	g_autoptr(GPtrArray) unchanged = g_ptr_array_new_with_free_func(g_free);
-
 	settings_keep_until_restart(&broker.settings, settings, unchanged);
 
 	Limits limits = auto_limits_resolve(settings);
@@ -269,8 +268,6 @@ apply(VmqConf *conf, Settings *settings)
 	old_confs_add(broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
-	operate_warn_unchanged(unchanged);
-	vmq_info("broker", "configuration reloaded");
 }
 
 /* If anything in the new configuration is wrong, nothing of it is applied. */
@@ -293,24 +290,31 @@ reload(GError **error)
 	}
 	if (was_ready)
 		notify_reloading();
+	reload_health_begin();
 
+	g_autoptr(GPtrArray) unchanged = g_ptr_array_new_with_free_func(g_free);
 	VmqConf *conf = broker.load(&settings, error);
 	bool     is_valid = conf != NULL && plugins_check_reload(conf, error) &&
+	                reload_guard_check(broker.conf, conf, error) &&
 	                prepare_listeners(&settings, error);
 
 	if (is_valid) {
 		drain_end();
-		apply(conf, &settings);
+		apply(conf, &settings, unchanged);
 	} else {
 		listeners_discard();
 		vmq_counter_add(core.counters.reloads_failed, 1);
-		vmq_error("broker", "reload failed, the old configuration stays in use: %s",
-		          (*error)->message);
 		vmq_conf_free(conf);
 	}
+	in_use_end(is_valid ? conf : NULL);
+	reload_health_end(unchanged, *error);
+	if (is_valid)
+		vmq_info("broker", "configuration reloaded");
+	else
+		vmq_error("broker", "reload failed, the old configuration stays in use: %s",
+		          (*error)->message);
 	vmq_timeline_add(VMQ_EVENT_RELOAD, is_valid ? VMQ_LOG_INFO : VMQ_LOG_WARN, NULL, 0,
 	                 is_valid ? "configuration reloaded" : "a reload failed; the log says why");
-	in_use_end(is_valid ? conf : NULL);
 	if (was_ready)
 		notify_send("READY=1");
 	return is_valid;

@@ -22,6 +22,9 @@
 /* This key among the files says that a later reload has failed. No file has an empty path. */
 #define OUTDATED_KEY ""
 
+/* The keys of notes begin with this. No file can be below it. */
+#define NOTE_PREFIX "/dev/null/"
+
 typedef struct {
 	GVariant   *tree; /* as it was before any check */
 	GHashTable *files;
@@ -256,4 +259,25 @@ bool
 in_use_is_outdated(void)
 {
 	return current.files != NULL && g_hash_table_contains(current.files, OUTDATED_KEY);
+}
+
+void
+in_use_set_note(const char *name, const char *text)
+{
+	g_autofree char *key = g_strconcat(NOTE_PREFIX, name, NULL);
+
+	if (text != NULL)
+		g_hash_table_insert(current.files, g_steal_pointer(&key),
+		                    g_bytes_new(text, strlen(text) + 1));
+	else
+		g_hash_table_remove(current.files, key);
+}
+
+const char *
+in_use_get_note(const char *name)
+{
+	g_autofree char *key = g_strconcat(NOTE_PREFIX, name, NULL);
+	GBytes *note = current.files != NULL ? g_hash_table_lookup(current.files, key) : NULL;
+
+	return note != NULL ? g_bytes_get_data(note, NULL) : NULL;
 }

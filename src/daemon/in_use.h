@@ -23,3 +23,10 @@ void in_use_end(const VmqConf *conf);
  * this answer, too.
  */
 bool in_use_is_outdated(void);
+
+/*
+ * A note is a text about the configuration in use, which is inherited in the same way. A reload
+ * that succeeds removes all notes. NULL stands for no note.
+ */
+void        in_use_set_note(const char *name, const char *text);
+const char *in_use_get_note(const char *name);

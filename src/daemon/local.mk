@@ -15,6 +15,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/old_confs.c src/daemon/old_confs.h \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
+	src/daemon/reload_guard.c src/daemon/reload_guard.h \
 	src/daemon/reload_health.c src/daemon/reload_health.h \
 	src/daemon/signals.c src/daemon/signals.h \
 	src/daemon/stranded.c src/daemon/stranded.h \
@@ -31,7 +32,7 @@ vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_O
 vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
 dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
 dist_check_SCRIPTS += tests/wire/version.py tests/cluster/config_in_use.py
-dist_check_SCRIPTS += tests/wire/old_configurations.py
+dist_check_SCRIPTS += tests/wire/old_configurations.py tests/wire/reload_undone.py
 check_LTLIBRARIES += tests/plugins/own_config.la
 tests_plugins_own_config_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 dist_check_SCRIPTS += tests/wire/options_in_force.py tests/cluster/options_in_force.py tests/plugins/console_limits.py

@@ -15,6 +15,7 @@
 #include "core/sys.h"
 #include "daemon/drain.h"
 #include "daemon/file_watch.h"
+#include "daemon/reload_health.h"
 #include "daemon/version.h"
 #include "net/conn.h"
 #include "net/listener.h"
@@ -142,23 +143,6 @@ run_counters(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 /* ---- changes ---- */
 
-static char *restart_warning; /* of the last reload; NULL: it has applied everything */
-
-void
-operate_warn_unchanged(GPtrArray *options)
-{
-	g_clear_pointer(&restart_warning, g_free);
-	if (options->len == 0)
-		return;
-	g_ptr_array_add(options, NULL);
-
-	g_autofree char *names = g_strjoinv(", ", (char **) options->pdata);
-
-	restart_warning = g_strconcat(
-		"only a restart can change these, which stay as they are: ", names, NULL);
-	vmq_warn("broker", "%s", restart_warning);
-}
-
 static VmqAnswerState
 run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -171,10 +155,7 @@ run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		vmq_answer_line(answer, "reloaded");
 		vmq_answer_text(answer, "configuration", "reloaded");
 		vmq_answer_text(answer, "state", broker->get_state());
-		if (restart_warning != NULL) {
-			vmq_answer_line(answer, "warning");
-			vmq_answer_text(answer, "warning", restart_warning);
-		}
+		reload_health_put_warnings(answer);
 	} else {
 		vmq_answer_error(answer, "the old configuration stays in use: %s", error->message);
 	}
@@ -323,7 +304,6 @@ operate_stop(void)
 	health_stop();
 	deserted_groups_stop();
 	file_watch_stop();
-	g_clear_pointer(&restart_warning, g_free);
 }
 
 void

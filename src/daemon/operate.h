@@ -25,9 +25,6 @@ void operate_start(const Operations *operations);
  */
 void operate_apply(const Settings *settings);
 
-/* For each reload: names the options that only a restart can change. Appends NULL to them. */
-void operate_warn_unchanged(GPtrArray *options);
-
 void operate_stop(void);
 
 /* Each connection needs a descriptor. */

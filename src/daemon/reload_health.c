@@ -1,10 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reload_health.c - makes the verdict "degraded" from a failed reload until one succeeds */
+/* reload_health.c - tells operators what the last reload has left undone */
 #include "daemon/reload_health.h"
 
+#include "base/text.h"
+#include "control/answer.h"
+#include "control/health.h"
+#include "core/core.h"
+#include "daemon/broker.h"
 #include "daemon/in_use.h"
+#include "daemon/reload_guard.h"
 
-#include <vibemq/control.h>
+#include <vibemq/log.h>
+
+/* The names of notes (in_use.h). Those of the warnings are also their codes. */
+#define REMEDY   "remedy"
+#define RESTART  "restart_needed"
+#define REPLACED "file_replaced"
+
+static const char *const warnings[] = {RESTART, REPLACED};
+
+static GPtrArray *replaced; /* paths; only during a reload */
 
 /*
  * In the image vibemq:mosquitto, a reload can fail before the broker hears of it. The image then
@@ -14,6 +29,7 @@ static void
 check_last_reload(G_GNUC_UNUSED void *unused, VmqHealth *health)
 {
 	const char *marker = g_getenv("VMQ_CONVERSION_FAILED_FILE");
+	const char *remedy = in_use_get_note(REMEDY);
 
 	if (marker != NULL && g_file_test(marker, G_FILE_TEST_EXISTS))
 		vmq_health_report(
@@ -24,13 +40,78 @@ check_last_reload(G_GNUC_UNUSED void *unused, VmqHealth *health)
 	else if (in_use_is_outdated())
 		vmq_health_report(
 			health, VMQ_DEGRADED, "reload",
-			"correct the error that the log names, and run `vibemqctl reload`",
+			remedy != NULL
+				? remedy
+				: "correct the error that the log names, and run `vibemqctl reload`",
 			"the last reload failed, so the old configuration, users and rights "
 			"stay in use");
+}
+
+/* A stand-in has the configuration of the node that it runs on, and that node warns. */
+static void
+check_warnings(G_GNUC_UNUSED void *unused, VmqHealth *health)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(warnings); i++)
+		if (in_use_get_note(warnings[i]) != NULL)
+			health_warn(health, warnings[i], "%s%s%s",
+			            core.node_id != NULL ? core.node_id : "",
+			            core.node_id != NULL ? ": " : "", in_use_get_note(warnings[i]));
 }
 
 void
 reload_health_start(void)
 {
 	vmq_health_add_check(NULL, check_last_reload, NULL);
+	if (g_getenv(BROKER_STAND_IN) == NULL)
+		vmq_health_add_check(NULL, check_warnings, NULL);
+}
+
+void
+reload_health_begin(void)
+{
+	replaced = g_ptr_array_new_with_free_func(g_free);
+	text_list_replaced(replaced);
+}
+
+/* Logs the warning `code`, and keeps it. Without names, it removes that warning. */
+static void
+set_warning(const char *code, const char *introduction, const GPtrArray *names)
+{
+	g_autoptr(GString) text = g_string_new(introduction);
+
+	for (unsigned i = 0; i < names->len; i++)
+		g_string_append_printf(text, "%s%s", i > 0 ? ", " : "", (char *) names->pdata[i]);
+	in_use_set_note(code, names->len > 0 ? text->str : NULL);
+	if (names->len > 0)
+		vmq_warn("broker", "%s", text->str);
+}
+
+void
+reload_health_end(const GPtrArray *unchanged, GError *error)
+{
+	text_list_replaced(NULL);
+	set_warning(REPLACED,
+	            "the broker has read the old version of files that are mounted alone and were "
+	            "replaced; mount their folder instead, and restart the container: ",
+	            replaced);
+	if (error == NULL) {
+		set_warning(RESTART, "only a restart can change these, which stay as they are: ",
+		            unchanged);
+	} else if (replaced->len > 0) { /* the error may have been corrected in the new version */
+		g_autofree char *cause = error->message;
+
+		error->message = g_strconcat(cause, "; warning: ", in_use_get_note(REPLACED), NULL);
+	}
+	in_use_set_note(REMEDY, error != NULL && error->domain == RELOAD_GUARD_ERROR
+	                                ? error->message
+	                                : NULL);
+	g_clear_pointer(&replaced, g_ptr_array_unref);
+}
+
+void
+reload_health_put_warnings(VmqAnswer *answer)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(warnings); i++)
+		if (in_use_get_note(warnings[i]) != NULL)
+			answer_warn(answer, "%s", in_use_get_note(warnings[i]));
 }

@@ -1,6 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reload_health.h - makes the verdict "degraded" from a failed reload until one succeeds */
+/*
+ * reload_health.h - tells operators what the last reload has left undone
+ *
+ * A reload that fails makes the health status "degraded" until one succeeds. Changes that wait for
+ * a restart, and files of which the broker can only read an old version, are warnings.
+ *
+ * Threads: control.
+ */
 #pragma once
 
-/* Adds the check, on the control thread. health_stop() removes it. */
+#include <vibemq/control.h>
+
+/* Adds the check. health_stop() removes it. */
 void reload_health_start(void);
+
+/* Call it before a reload reads its first file. */
+void reload_health_begin(void);
+
+/*
+ * Call it after in_use_end(). It logs the warnings. `unchanged` has the names of what only a restart
+ * can change. If the reload has failed, `error` is set, and its message may be extended.
+ */
+void reload_health_end(const GPtrArray *unchanged, GError *error);
+
+/* Adds the warnings to the answer of a reload that has succeeded. */
+void reload_health_put_warnings(VmqAnswer *answer);

@@ -98,6 +98,15 @@ is_name_of_module(const char *path, const char *usual)
 	       (g_file_test(path, G_FILE_TEST_IS_REGULAR) && !g_file_test(usual, G_FILE_TEST_EXISTS));
 }
 
+static char *
+make_usual_path(const char *name)
+{
+	const char      *dir = g_getenv("VMQ_PLUGIN_DIR");
+	g_autofree char *base = g_strconcat(name, "." G_MODULE_SUFFIX, NULL);
+
+	return g_build_filename(dir != NULL ? dir : PLUGINDIR, base, NULL);
+}
+
 /*
  * `file` names the file of a plugin, and so does `path`, its earlier name. But a plugin may have
  * either as an option of its own, as persist has `path`. Returns an interned string.
@@ -105,9 +114,7 @@ is_name_of_module(const char *path, const char *usual)
 static const char *
 find_file(const VmqConf *section, const char *name)
 {
-	const char      *dir = g_getenv("VMQ_PLUGIN_DIR");
-	g_autofree char *base = g_strconcat(name, "." G_MODULE_SUFFIX, NULL);
-	g_autofree char *usual = g_build_filename(dir != NULL ? dir : PLUGINDIR, base, NULL);
+	g_autofree char *usual = make_usual_path(name);
 	const char      *file = conf_text(section, "file"), *path = conf_text(section, "path");
 	const char      *found = usual;
 
@@ -430,6 +437,38 @@ plugins_check_reload(VmqConf *conf, GError **error)
 	return true;
 }
 
+/* Of our own plugins only auth keeps clients out. Any other file might. */
+static bool
+may_guard(const char *file)
+{
+	static const char *const harmless[] = {"bridge", "cluster", "export",
+	                                       "http",   "persist", "sparkplug"};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(harmless); i++) {
+		g_autofree char *ours = make_usual_path(harmless[i]);
+
+		if (g_str_equal(file, ours))
+			return false;
+	}
+	return true;
+}
+
+const char *
+plugins_find_missing_guard(const VmqConf *conf)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		const VmqConf *section = vmq_conf_at(list, i);
+		const VmqHost *host = find_host(section);
+		const char    *name = conf_text(section, "name"), *file = find_file(section, name);
+
+		if ((host == NULL || !g_str_equal(host->file, file)) && may_guard(file))
+			return name;
+	}
+	return NULL;
+}
+
 static void G_GNUC_PRINTF(2, 3) note(GPtrArray *unchanged, const char *format, ...)
 {
 	va_list args;
@@ -437,6 +476,15 @@ static void G_GNUC_PRINTF(2, 3) note(GPtrArray *unchanged, const char *format, .
 	va_start(args, format);
 	g_ptr_array_add(unchanged, g_strdup_vprintf(format, args));
 	va_end(args);
+}
+
+static bool
+is_same(const VmqHost *host, const VmqConf *old, const VmqConf *section, const char *key)
+{
+	const char *derived = host->derive != NULL ? host->derive(old, key) : NULL;
+
+	return derived != NULL ? g_strcmp0(derived, host->derive(section, key)) == 0
+	                       : conf_is_same(old, section, key);
 }
 
 /* Compares with the section at the start of the plugin, so each reload repeats what differs. */
@@ -448,7 +496,7 @@ note_options(const VmqHost *host, const VmqConf *section, GPtrArray *unchanged)
 	if (!g_str_equal(host->file, find_file(section, host->name)))
 		note(unchanged, "%s.file", host->name);
 	for (; option != NULL && option->key != NULL; option++)
-		if (!option->reload && !conf_is_same(host->section, section, option->key))
+		if (!option->reload && !is_same(host, host->section, section, option->key))
 			note(unchanged, "%s.%s", host->name, option->key);
 }
 
@@ -465,7 +513,7 @@ vmq_options_derive(VmqHost *host, VmqDeriveFunc derive)
 }
 
 static void
-reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section)
+reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section, GPtrArray *unchanged)
 {
 	whole_conf = conf;
 	kept_keys = g_hash_table_new(g_str_hash, g_str_equal);
@@ -474,6 +522,9 @@ reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section)
 		if (host->options[i].reload &&
 		    !g_hash_table_contains(kept_keys, host->options[i].key))
 			host->in_force->pdata[i] = section;
+		else if (host->options[i].reload &&
+		         !is_same(host, host->in_force->pdata[i], section, host->options[i].key))
+			note(unchanged, "%s.%s", host->name, host->options[i].key);
 	g_clear_pointer(&kept_keys, g_hash_table_unref);
 	whole_conf = NULL;
 }
@@ -498,7 +549,7 @@ plugins_reload(VmqConf *conf, GPtrArray *unchanged)
 		is_listed[host - hosts] = true;
 		previous = host;
 		note_options(host, section, unchanged);
-		reload_host(host, conf, section);
+		reload_host(host, conf, section, unchanged);
 	}
 	for (unsigned i = 0; i < n_hosts; i++)
 		if (!is_listed[i])

@@ -55,6 +55,12 @@ void plugins_stop_done(void);
 bool plugins_check_reload(VmqConf *conf, GError **error);
 void plugins_reload(VmqConf *conf, GPtrArray *unchanged);
 
+/*
+ * Returns the name of a plugin that `conf` lists, that is not running from that file, and that may
+ * keep clients out. NULL: there is none. `conf` has passed plugins_check_reload().
+ */
+const char *plugins_find_missing_guard(const VmqConf *conf);
+
 /* Whether a plugin has an option in force from this configuration, which must then stay. */
 bool plugins_use(const VmqConf *conf);
 

@@ -46,7 +46,7 @@ def what_an_early_reload_has_brought_still_works_after_later_ones():
                                limits={"clients": [{"user": "a*", "max_inflight": 7}], "groups": [{"name": "g*"}]})
         broker.settings["listeners"] += [{"address": "unix:" + broker.dir + "/a", "mount_point": "a/", "tls": cert,
                                           "websocket": {"path": "/mqtt", "origins": ["https://example.org"]}}]
-        broker.settings["plugins"].append({"name": "new"})
+        broker.settings["plugins"].append({"name": "export"})
         reload(broker, 1)
         ann = login(broker, "ann")
         ann.subscribed("$share/g/t", qos=1)

@@ -41,6 +41,8 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	const add = (level, node, text, page) => problems.push({level, node, text, page});
 	for (const line of health.of('problem'))
 		add(level_of_health(line), '', explain_problem(line));
+	for (const line of health.of('warning').filter((line) => line.code))
+		add('warn', '', explain(line.warning + '.'));
 	for (const error of status.errors)
 		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
 	check_nodes(add, nodes);

@@ -149,6 +149,27 @@ compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings)
 	g_tree_foreach(limits, warn_if_different, warnings);
 }
 
+/* Asks for the warnings of "health". They are not in the answer of "status", which programs read. */
+static void
+add_health_warnings(Connection *connection, const GPtrArray *nodes, Warnings *warnings)
+{
+	g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+	for (unsigned i = 0; i < nodes->len; i++) {
+		g_autoptr(GPtrArray) lines =
+			nodes_collect(connection, "health-here", nodes->pdata[i], NULL);
+
+		if (lines == NULL)
+			break;
+		for (unsigned k = 0; k < lines->len; k++) {
+			const char *text = line_text(lines->pdata[k], "warning");
+
+			if (*text != '\0' && g_hash_table_add(seen, g_strdup(text)))
+				warnings_add(warnings, "%s", text);
+		}
+	}
+}
+
 static const char *
 get_version(JsonObject *status)
 {
@@ -175,6 +196,7 @@ status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *w
 		             line_text(oldest, "node"), get_version(oldest),
 		             line_text(newest, "node"), get_version(newest));
 	compare_limits(connection, nodes, warnings);
+	add_health_warnings(connection, nodes, warnings);
 }
 
 int

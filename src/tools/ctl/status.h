@@ -9,6 +9,7 @@
 /*
  * Warns if the nodes of these lines "status" are more than one release apart, and of each limit that differs
  * between them. It asks them one by one, so that it does not wait again for a silent node. An older node tells no limits.
+ * It also adds the warnings that these nodes have for "health".
  */
 void status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *warnings);
 

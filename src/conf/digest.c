@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* digest.c - digests that are equal for settings that mean the same */
+#include <internal/digest.h>
+
+#include "conf/node.h"
+#include "conf/value.h"
+
+#include <string.h>
+
+static int
+compare_texts(gconstpointer a, gconstpointer b)
+{
+	return strcmp(*(char *const *) a, *(char *const *) b);
+}
+
+char *
+vmq_digest_set(const GPtrArray *texts)
+{
+	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
+	g_autoptr(GPtrArray) sorted = g_ptr_array_sized_new(texts->len);
+
+	for (unsigned i = 0; i < texts->len; i++)
+		g_ptr_array_add(sorted, texts->pdata[i]);
+	g_ptr_array_sort(sorted, compare_texts);
+	for (unsigned i = 0; i < sorted->len; i++)
+		if (i == 0 || !g_str_equal(sorted->pdata[i], sorted->pdata[i - 1]))
+			g_checksum_update(sum, sorted->pdata[i],
+			                  (gssize) strlen(sorted->pdata[i]) + 1);
+	return g_strdup(g_checksum_get_string(sum));
+}
+
+static bool
+counts(const VmqOption *option, const char *keys)
+{
+	g_auto(GStrv) patterns = g_strsplit(keys, " ", -1);
+
+	for (char **pattern = patterns; *pattern != NULL; pattern++)
+		if (g_pattern_match_simple(*pattern + (**pattern == '!'), option->key))
+			return **pattern != '!';
+	return option->type != VMQ_OPTION_STRING && option->type != VMQ_OPTION_ADDRESS &&
+	       option->type != VMQ_OPTION_LIST;
+}
+
+/* NOLINTBEGIN(misc-no-recursion): YAML_MAX_DEPTH limits the recursion */
+
+/* Returns NULL if the option has no value. An empty list or section that is written has one. */
+static char *
+describe_value(const VmqConf *section, const VmqOption *option, const char *keys)
+{
+	if (option->type < VMQ_OPTION_LIST) {
+		const char *text = vmq_conf_get_string(section, option->key);
+
+		if (text == NULL || option->type < VMQ_OPTION_BOOL ||
+		    option->type > VMQ_OPTION_SIZE)
+			return g_strdup(text);
+		return g_strdup_printf("%" G_GINT64_FORMAT, vmq_conf_get_int(section, option->key));
+	}
+
+	const VmqConf *node = vmq_conf_get(section, option->key);
+
+	if (node == NULL || node->is_added)
+		return NULL;
+	if (option->type == VMQ_OPTION_SECTION)
+		return vmq_digest_section(node, keys);
+
+	g_autoptr(GPtrArray) items = g_ptr_array_new_with_free_func(g_free);
+
+	for (unsigned i = 0; i < node_length(node); i++)
+		g_ptr_array_add(items, option->type == VMQ_OPTION_LIST
+		                               ? g_strdup(vmq_conf_scalar(vmq_conf_at(node, i)))
+		                               : vmq_digest_section(vmq_conf_at(node, i), keys));
+	return vmq_digest_set(items);
+}
+
+/* Defaults are left out, so that a release with a new option has the same digest as before. */
+static bool
+is_default(const VmqConf *section, const VmqOption *option)
+{
+	const char *advice;
+	int64_t     number;
+
+	if (option->fallback == NULL || option->type >= VMQ_OPTION_LIST)
+		return false;
+	if (option->type < VMQ_OPTION_BOOL || option->type > VMQ_OPTION_SIZE)
+		return g_str_equal(vmq_conf_get_string(section, option->key), option->fallback);
+	return value_parse(option->type, option->fallback, &number, &advice) &&
+	       number == vmq_conf_get_int(section, option->key);
+}
+
+char *
+vmq_digest_section(const VmqConf *section, const char *keys)
+{
+	g_autoptr(GPtrArray) lines = g_ptr_array_new_with_free_func(g_free);
+
+	for (const VmqOption *option = section->options; option->key != NULL; option++) {
+		g_autofree char *value = counts(option, keys) && !is_default(section, option)
+		                                 ? describe_value(section, option, keys)
+		                                 : NULL;
+
+		if (value != NULL)
+			g_ptr_array_add(lines, g_strconcat(option->key, "=", value, NULL));
+	}
+	return vmq_digest_set(lines);
+}
+/* NOLINTEND(misc-no-recursion) */
