@@ -8,6 +8,7 @@
 #include "accounts.h"
 #include "asker.h"
 #include "denials.h"
+#include "digests.h"
 #include "exchange.h"
 #include "http.h"
 #include "http_rights.h"
@@ -444,28 +445,6 @@ auth_on_check(const VmqConf *conf, GError **error)
 	return true;
 }
 
-/* Listeners that have the same files as the others do not change a digest. */
-static void
-tell_digests(const Settings *settings)
-{
-	const Policy *common = settings->policy;
-	uint32_t      of_passwd = common->passwd_digest, of_acl = common->acl_digest;
-	char          text[sizeof("12345678")];
-
-	for (unsigned i = 0; i < settings->all->len; i++) {
-		const Policy *policy = settings->all->pdata[i];
-
-		if (policy->passwd_digest != common->passwd_digest)
-			of_passwd = of_passwd * 31 + policy->passwd_digest;
-		if (policy->acl_digest != common->acl_digest)
-			of_acl = of_acl * 31 + policy->acl_digest;
-	}
-	g_snprintf(text, sizeof(text), "%08x", of_passwd);
-	vmq_status_set("password_files", of_passwd != 0 ? text : "none");
-	g_snprintf(text, sizeof(text), "%08x", of_acl);
-	vmq_status_set("acl_files", of_acl != 0 ? text : "none");
-}
-
 /* Not in on_check: at the start, that comes before the journal and other nodes bring the users. */
 static void
 warn_if_no_accounts(const Settings *settings)
@@ -502,7 +481,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 	settings_close_removed(settings, atomic_load(&auth->settings));
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
 	offer_service(auth);
-	tell_digests(settings);
+	digests_tell(settings, conf);
 	warn_if_no_accounts(settings);
 	vmq_info("auth", "reloaded: users=%u, of which %u are in password files",
 	         settings->n_users + accounts_count(UINT_MAX), settings->n_users);
@@ -525,7 +504,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	Auth *auth = g_new0(Auth, 1);
 
 	atomic_init(&auth->settings, settings);
-	tell_digests(settings);
+	digests_tell(settings, conf);
 	accounts_start();
 	manage_start(host, &auth->settings);
 	operators_start(&auth->settings);

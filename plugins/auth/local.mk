@@ -4,6 +4,7 @@ AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) 
 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
+	plugins/auth/digests.c plugins/auth/digests.h \
 	plugins/auth/accounts.c plugins/auth/accounts.h \
 	plugins/auth/acl.c plugins/auth/acl.h \
 	plugins/auth/acl_file.c plugins/auth/acl_file.h \

@@ -207,6 +207,28 @@ passwd_count(const Passwd *passwd)
 	return g_hash_table_size(passwd->by_name);
 }
 
+uint64_t
+passwd_digest_users(const Passwd *passwd)
+{
+	g_autoptr(GChecksum) checksum = g_checksum_new(G_CHECKSUM_SHA256);
+	GHashTableIter iter;
+	uint64_t       sum = 0, words[4];
+
+	g_hash_table_iter_init(&iter, passwd->by_name);
+	for (gpointer value; g_hash_table_iter_next(&iter, NULL, &value);) {
+		const Entry *entry = value;
+		gsize        size = sizeof(words);
+
+		g_checksum_reset(checksum);
+		g_checksum_update(checksum, (const guchar *) entry->user,
+		                  (gssize) strlen(entry->user) + 1);
+		g_checksum_update(checksum, (const guchar *) entry->hash, -1);
+		g_checksum_get_digest(checksum, (guint8 *) words, &size);
+		sum += GUINT64_FROM_BE(words[0]);
+	}
+	return sum;
+}
+
 const char *
 passwd_get_doubt(const Passwd *passwd)
 {

@@ -39,6 +39,9 @@ char *passwd_find_name_fault(const char *user);
 
 unsigned passwd_count(const Passwd *passwd);
 
+/* A digest of the users and their hashes. Comments and the order of lines make no difference. */
+uint64_t passwd_digest_users(const Passwd *passwd);
+
 /* A warning about the first line that repeats a user, with file and line; or NULL. */
 const char *passwd_get_doubt(const Passwd *passwd);
 

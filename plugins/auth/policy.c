@@ -47,6 +47,7 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 		policy->scram = passwd;
 	policy->passwd_digest =
 		policy->passwd_digest * 31 + file_digest(vmq_conf_get_string(conf, "users"));
+	policy->users_digest = policy->users_digest * 31 + passwd_digest_users(passwd);
 	policy->n_users += passwd_count(passwd);
 	policy->has_users |= passwd_count(passwd) > 0;
 	passwd_add_decoys(passwd, &policy->decoys);

@@ -29,6 +29,7 @@ typedef struct {
 	bool          asks_anonymous; /* the service decides on clients without a user name */
 	bool          allows_unknown; /* allow_unknown_users */
 	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
+	uint64_t      users_digest;              /* of the users and hashes in these files */
 
 	Decoys decoys; /* of its password files */
 } Policy;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
+#include "digests.h"
 #include "notes.h"
 #include "remote.h"
 #include "startup.h"
@@ -174,6 +175,7 @@ on_reload(void *state, const VmqConf *conf)
 	}
 	g_ptr_array_unref(bridge->settings);
 	bridge->settings = settings;
+	digests_tell(settings, conf);
 	watch_topics(bridge);
 	for (guint i = bridge->remotes->len; i-- > 0;) {
 		g_autofree char *name = g_strdup(remote_name(bridge->remotes->pdata[i]));
@@ -261,6 +263,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	bridge = g_new0(Bridge, 1);
 	bridge->host = host;
 	bridge->settings = settings;
+	digests_tell(settings, conf);
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
 	watch_topics(bridge); /* wills may be published before the bridges start */
 	bridge->status = (StatusSource){.remotes = bridge->remotes};

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* export.c - the plugin export: writes messages to databases, web services and Kafka */
+#include "digests.h"
 #include "engine.h"
 #include "sender.h"
 #include "settings.h"
@@ -123,6 +124,7 @@ on_reload(void *state, const VmqConf *conf)
 	g_ptr_array_unref(plugin->settings);
 	plugin->settings = settings;
 	set_taps(settings);
+	digests_tell(settings, conf);
 	if (plugin->runs_engines)
 		update_engines(plugin);
 }
@@ -230,6 +232,7 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                             "Starts that no longer waited for the queue of an export");
 	status_init(&plugin->status, host, plugin->engines);
 	set_taps(settings);
+	digests_tell(settings, conf);
 	return plugin;
 }
 

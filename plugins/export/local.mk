@@ -14,6 +14,7 @@ libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
 plugin_LTLIBRARIES += export.la
 export_la_SOURCES = plugins/export/export.c \
 	plugins/export/census.c plugins/export/census.h \
+	plugins/export/digests.c plugins/export/digests.h \
 	plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/feed.c plugins/export/feed.h \

@@ -38,6 +38,8 @@ static const Series all_series[] = {
          "listener", "certificate_expires_s", NULL},
 	{"vibemq_plugin_certificate_seconds", "The time until a certificate of a plugin expires",
          "certificate", "owner", "expires_s", NULL},
+	{"vibemq_setting_differs_seconds", "How long the nodes have differed in the setting",
+         "warning", "setting", "lasted_s", NULL},
 	{"vibemq_peer_up", "Whether this node and the other one are connected", "peer", "peer",
          "state", "connected"},
 	{"vibemq_peer_unsent_bytes", "Bytes that are not sent to the other node yet", "peer",

@@ -7,6 +7,9 @@
 
 #include <string.h>
 
+/* A part of a URL's path that is this long may be a token, as in the webhooks of chat services. */
+#define TOKEN_BYTES 20
+
 static int
 compare_texts(gconstpointer a, gconstpointer b)
 {
@@ -103,3 +106,36 @@ vmq_digest_section(const VmqConf *section, const char *keys)
 	return vmq_digest_set(lines);
 }
 /* NOLINTEND(misc-no-recursion) */
+
+char *
+vmq_digest_url(const char *url)
+{
+	/* An "@" in the parameters leaves open where a password ends, so such a URL does not match. */
+	g_auto(GStrv) parts = g_regex_split_simple(
+		"^(\\w+)://(?:[^?#]*@)?([^/?#@]*)([^?#@]*)(?:[?]|$)([^@]*)$", url, G_REGEX_RAW, 0);
+
+	if (g_strv_length(parts) < 5)
+		return g_strdup("");
+
+	g_auto(GStrv) levels = g_strsplit(parts[3], "/", -1);
+	g_auto(GStrv) parameters = g_strsplit(parts[4], "&", -1);
+	g_autoptr(GPtrArray) kept = g_ptr_array_new();
+	g_autoptr(GString) text = g_string_new(NULL);
+
+	g_string_printf(text, "%s://%s", parts[1], parts[2]);
+	g_string_ascii_down(text);
+	g_string_replace(text, "postgres://", "postgresql://", 1);
+	if (g_regex_match_simple("^(http:.*:80|https:.*:443|postgresql:.*:5432)$", text->str,
+	                         G_REGEX_RAW, 0))
+		g_string_truncate(text, (gsize) (strrchr(text->str, ':') - text->str));
+	for (char **level = levels; *level != NULL; level++)
+		if (**level != '\0' && strlen(*level) < TOKEN_BYTES)
+			g_string_append_printf(text, "/%s", *level);
+	for (char **at = parameters; *at != NULL; at++)
+		if (g_regex_match_simple("^(db|dbname|bucket|org)=", *at, G_REGEX_RAW, 0))
+			g_ptr_array_add(kept, *at);
+
+	g_autofree char *query = vmq_digest_set(kept);
+
+	return g_strconcat(text->str, "?", query, NULL);
+}

@@ -105,6 +105,15 @@ health_warn(VmqHealth *health, const char *code, const char *format, ...)
 }
 
 void
+health_set_setting(VmqHealth *health, const char *setting, int64_t lasted_s)
+{
+	JsonObject *warning = health->warnings->pdata[health->warnings->len - 1];
+
+	json_object_set_string_member(warning, "setting", setting);
+	json_object_set_int_member(warning, "lasted_s", lasted_s);
+}
+
+void
 vmq_health_set_planned(VmqHealth *health, bool is_planned)
 {
 	g_assert(health->problems->len > 0);
@@ -450,10 +459,13 @@ take_other_verdict(VmqHealth *health, JsonObject *status)
 }
 
 static gboolean
-has_same_text(gconstpointer a, gconstpointer b)
+is_same_warning(gconstpointer a, gconstpointer b)
 {
-	return g_str_equal(survey_get_text((JsonObject *) a, "warning"),
-	                   survey_get_text((JsonObject *) b, "warning"));
+	const char *key =
+		json_object_has_member((JsonObject *) a, "setting") ? "setting" : "warning";
+
+	return g_str_equal(survey_get_text((JsonObject *) a, key),
+	                   survey_get_text((JsonObject *) b, key));
 }
 
 static void
@@ -464,7 +476,7 @@ take_other_line(VmqHealth *health, JsonObject *line)
 	if (g_str_equal(type, "problem"))
 		take_other_verdict(health, line);
 	else if (g_str_equal(type, "warning") &&
-	         !g_ptr_array_find_with_equal_func(health->warnings, line, has_same_text, NULL))
+	         !g_ptr_array_find_with_equal_func(health->warnings, line, is_same_warning, NULL))
 		g_ptr_array_add(health->warnings, json_object_ref(line));
 }
 
@@ -488,6 +500,10 @@ put_problems(VmqAnswer *answer, const VmqHealth *health)
 
 		answer_warn(answer, "%s", survey_get_text(warning, "warning"));
 		vmq_answer_text(answer, "code", survey_get_text(warning, "code"));
+		if (!json_object_has_member(warning, "setting"))
+			continue;
+		vmq_answer_text(answer, "setting", survey_get_text(warning, "setting"));
+		vmq_answer_number(answer, "lasted_s", survey_get_number(warning, "lasted_s"));
 	}
 }
 
@@ -588,7 +604,8 @@ static const VmqCommand commands[] = {
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
          .run = run_health},
 	{.name = "health-here",
-         .help = "lists the problems and warnings of this node, for its metrics and for other nodes",
+         .help = "lists the problems and warnings of this node, for its metrics and for other "
+                 "nodes",
          .flags = VMQ_COMMAND_INTERNAL,
          .run = run_for_metrics},
 	{.name = NULL},

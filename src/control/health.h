@@ -40,6 +40,9 @@ bool health_is_ready(void);
  */
 void health_warn(VmqHealth *health, const char *code, const char *format, ...) G_GNUC_PRINTF(3, 4);
 
+/* Tells programs which setting the last warning is about, and for how long it has differed. */
+void health_set_setting(VmqHealth *health, const char *setting, int64_t lasted_s);
+
 /*
  * Adds a line "down" to the answer of "status" for each node that is down and so cannot answer for
  * itself. Adds nothing if the request is for a single node.

@@ -20,7 +20,7 @@ libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/que
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c
 libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \
 	src/control/health_events.c src/control/health_events.h src/control/damage.c src/control/damage.h
-libcontrol_la_SOURCES += src/control/aside.c src/control/aside.h
+libcontrol_la_SOURCES += src/control/aside.c src/control/aside.h src/control/drift.c src/control/drift.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
 libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h src/control/denials.c src/control/denials.h
@@ -37,7 +37,7 @@ dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stre
 dist_check_SCRIPTS += tests/cluster/small_stack.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
-dist_check_SCRIPTS += tests/wire/consumer_health.py
+dist_check_SCRIPTS += tests/wire/consumer_health.py tests/cluster/drift.py tests/sim/drift.py
 EXTRA_DIST += tests/lib/verdicts.py
 check_LTLIBRARIES += tests/plugins/gives_up.la
 tests_plugins_gives_up_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "conf/conf.h"
 #include "control/control.h"
+#include "control/drift.h"
 #include "control/health.h"
 #include "control/history.h"
 #include "core/core.h"
@@ -268,6 +269,7 @@ apply(VmqConf *conf, Settings *settings, GPtrArray *unchanged)
 	old_confs_add(broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
+	in_force_add_digests();
 }
 
 /* If anything in the new configuration is wrong, nothing of it is applied. */
@@ -679,8 +681,10 @@ start(GError **error)
 	in_force_start(broker.conf, &broker.conf, settings);
 	in_use_end(broker.conf);
 	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);
-	if (g_getenv(BROKER_STAND_IN) == NULL)
+	if (g_getenv(BROKER_STAND_IN) == NULL) {
 		history_begin_run();
+		drift_start();
+	}
 	if (g_getenv(BROKER_STAND_IN) == NULL && core.node_id != NULL && journal_syncs_late())
 		vmq_warn("persist", "`sync: 1s` is meant for a single broker: a crash of this node "
 		                    "can lose whole sessions and old queues that have just moved "
@@ -714,6 +718,7 @@ static void
 tear_down(void)
 {
 	operate_stop();
+	drift_stop();
 	control_stop();
 	if (vmq_workers() > 0) {
 		/*

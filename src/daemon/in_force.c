@@ -11,6 +11,7 @@
 #include "conf/value.h"
 #include "control/answer.h"
 #include "control/commands.h"
+#include "control/drift.h"
 #include "daemon/in_use.h"
 #include "plugin/plugin.h"
 
@@ -384,8 +385,10 @@ run_config(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 /* ---- limits ---- */
 
+typedef void (*LimitFunc)(void *data, const char *key, const char *value);
+
 static void
-put_limit(VmqAnswer *answer, const char *key, const char *value)
+put_limit(void *answer, const char *key, const char *value)
 {
 	vmq_answer_line(answer, "limit");
 	vmq_answer_text(answer, "limit", key);
@@ -393,8 +396,8 @@ put_limit(VmqAnswer *answer, const char *key, const char *value)
 }
 
 /* The entries of limits.clients and limits.groups are too long to tell, so they get a checksum. */
-static void
-put_entries(VmqAnswer *answer, const Section *section, const VmqOption *option)
+static char *
+describe_entries(const Section *section, const VmqOption *option)
 {
 	unsigned n = node_length(find_written(section->conf, option->key));
 	Listing  listing = {0};
@@ -410,11 +413,9 @@ put_entries(VmqAnswer *answer, const Section *section, const VmqOption *option)
 		g_checksum_update(sum, (const guchar *) line, -1);
 	}
 	clear_listing(&listing);
-
-	g_autofree char *text = g_strdup_printf("%u %s #%.8s", n, n == 1 ? "entry" : "entries",
-	                                        g_checksum_get_string(sum));
-
-	put_limit(answer, option->key, n > 0 ? text : "none");
+	return n > 0 ? g_strdup_printf("%u %s #%.8s", n, n == 1 ? "entry" : "entries",
+	                               g_checksum_get_string(sum))
+	             : g_strdup("none");
 }
 
 /* Such a limit follows from the memory of the machine, so it may well differ between nodes. */
@@ -428,29 +429,90 @@ is_derived(const VmqConf *limits, const char *key)
 	return g_str_equal(key, "max_traffic_bytes") && !vmq_conf_has(limits, key);
 }
 
+static void
+list_limits(LimitFunc func, void *data)
+{
+	const VmqConf *limits = vmq_conf_get(*broker.latest, "limits");
+
+	for (const VmqOption *option = limits->options; option->key != NULL; option++) {
+		g_autofree char *text = NULL;
+
+		if (is_derived(limits, option->key))
+			continue;
+		if (option->type == VMQ_OPTION_SECTIONS)
+			text = describe_entries(&(Section){"", "", limits, limits->options, NULL},
+			                        option);
+		else /* The only string is memory_limit. */
+			text = format_scalar(option->type == VMQ_OPTION_STRING ? VMQ_OPTION_SIZE
+			                                                       : option->type,
+			                     vmq_conf_get_string(limits, option->key));
+		func(data, option->key, text);
+	}
+}
+
 static VmqAnswerState
 run_limits(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
            G_GNUC_UNUSED uint64_t *position)
 {
-	const VmqConf *limits = vmq_conf_get(*broker.latest, "limits");
-
 	/* Only a stand-in has no listener. Its limits are those of the node that it runs on. */
-	if (broker.settings->n_listeners == 0)
-		return VMQ_ANSWER_DONE;
-	for (const VmqOption *option = limits->options; option->key != NULL; option++) {
-		if (option->type == VMQ_OPTION_SECTIONS) {
-			put_entries(answer, &(Section){"", "", limits, limits->options, NULL},
-			            option);
-		} else if (!is_derived(limits, option->key)) {
-			/* The only string is memory_limit. */
-			g_autofree char *text = format_scalar(
-				option->type == VMQ_OPTION_STRING ? VMQ_OPTION_SIZE : option->type,
-				vmq_conf_get_string(limits, option->key));
-
-			put_limit(answer, option->key, text);
-		}
-	}
+	if (broker.settings->n_listeners > 0)
+		list_limits(put_limit, answer);
 	return VMQ_ANSWER_DONE;
+}
+
+/* ---- what the nodes compare ---- */
+
+static const VmqDigestKind limit_kind = {
+	"limits", "limits.", "a client's limits depend on its node", VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind listener_kind = {
+	"listener_logins", "the authentication at their listeners",
+	"who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind plugin_kind = {
+	"plugin", "the plugin ", "logins or rights depend on the node", VMQ_DIGEST_EXPECTED};
+
+static void
+add_limit_digest(G_GNUC_UNUSED void *unused, const char *key, const char *value)
+{
+	drift_add_value(&limit_kind, key, value != NULL ? value : "none");
+}
+
+/* A further listener makes no difference if it authenticates its clients like one of the others. */
+static void
+add_listener_digest(void)
+{
+	g_autoptr(GPtrArray) kinds = g_ptr_array_new_with_free_func(g_free);
+
+	for (unsigned i = 0; i < broker.settings->n_listeners; i++) {
+		const SettingsListener *listener = &broker.settings->listeners[i];
+		const LayerSettings    *layers = &listener->layers;
+
+		g_ptr_array_add(
+			kinds,
+			g_strdup_printf("%d %d %d %d %d %d", listener->options.allow_anonymous,
+		                        layers->proxy_identifies, layers->tls.require_client_cert,
+		                        layers->tls.identity, layers->tls.psk_file != NULL,
+		                        layers->tls.crl != NULL));
+	}
+
+	g_autofree char *text = vmq_digest_set(kinds);
+
+	vmq_digest_add(&listener_kind, NULL, text);
+}
+
+void
+in_force_add_digests(void)
+{
+	PluginInfo plugin;
+
+	vmq_digests_remove(&limit_kind);
+	list_limits(add_limit_digest, NULL);
+	add_listener_digest();
+	/* The plugin auth adds digests of its own. The options of others may be secrets. */
+	for (unsigned i = 0; plugins_get(i, broker.first, &plugin); i++)
+		if (plugin.is_guard && !g_str_equal(plugin.kind, "auth"))
+			drift_add_value(&plugin_kind,
+			                *plugin.kind != '\0' ? plugin.kind : plugin.name,
+			                "running");
 }
 
 static const VmqArgument arguments_of_config[] = {
@@ -487,4 +549,5 @@ in_force_start(const VmqConf *first, VmqConf *const *latest, const Settings *set
 		vmq_commands_add(NULL, config_command, NULL);
 	if (commands_find("limits") == NULL)
 		vmq_commands_add(NULL, limits_command, NULL);
+	in_force_add_digests();
 }

@@ -14,3 +14,6 @@
  * reload. All three must last until the commands have stopped.
  */
 void in_force_start(const VmqConf *first, VmqConf *const *latest, const Settings *settings);
+
+/* After each reload: has the nodes compare their limits, and how they authenticate clients. */
+void in_force_add_digests(void);

@@ -40,9 +40,9 @@ check_last_reload(G_GNUC_UNUSED void *unused, VmqHealth *health)
 	else if (in_use_is_outdated())
 		vmq_health_report(
 			health, VMQ_DEGRADED, "reload",
-			remedy != NULL
-				? remedy
-				: "correct the error that the log names, and run `vibemqctl reload`",
+			remedy != NULL ? remedy
+				       : "correct the error that the log names, and run `vibemqctl "
+					 "reload`",
 			"the last reload failed, so the old configuration, users and rights "
 			"stay in use");
 }
@@ -95,8 +95,8 @@ reload_health_end(const GPtrArray *unchanged, GError *error)
 	            "replaced; mount their folder instead, and restart the container: ",
 	            replaced);
 	if (error == NULL) {
-		set_warning(RESTART, "only a restart can change these, which stay as they are: ",
-		            unchanged);
+		set_warning(RESTART,
+		            "only a restart can change these, which stay as they are: ", unchanged);
 	} else if (replaced->len > 0) { /* the error may have been corrected in the new version */
 		g_autofree char *cause = error->message;
 

@@ -583,12 +583,17 @@ plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
 	if (i >= n_hosts)
 		return false;
 
-	const VmqHost *host = &hosts[i];
+	const VmqHost  *host = &hosts[i];
+	const VmqHooks *hooks = host->plugin->hooks;
+	bool has_hook = hooks != NULL && hooks->size > G_STRUCT_OFFSET(VmqHooks, on_authorize) &&
+	                (hooks->on_connect != NULL || hooks->on_auth != NULL ||
+	                 hooks->on_authorize != NULL);
 
 	*info = (PluginInfo){.name = host->name,
 	                     .kind = host->plugin->name != NULL ? host->plugin->name : "",
 	                     .options = host->options,
 	                     .derive = host->derive,
+	                     .is_guard = has_hook && may_guard(host->file),
 	                     .in_force = (const VmqConf *const *) host->in_force->pdata,
 	                     .section = find_section(host, conf)};
 	return true;

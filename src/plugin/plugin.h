@@ -73,6 +73,7 @@ typedef struct {
 	/* For each option, the section from which it has its value. */
 	const VmqConf *const *in_force;
 	VmqDeriveFunc         derive; /* may be NULL */
+	bool                  is_guard; /* it decides on logins or rights */
 } PluginInfo;
 
 /* Describes the running plugin with the number `i`, counted from 0. False: there are no more. */

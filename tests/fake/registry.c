@@ -3,6 +3,7 @@
 #include "manage.h"
 #include "operators.h"
 
+#include <internal/digest.h>
 #include <internal/rights_service.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
@@ -76,6 +77,30 @@ vmq_health_report(G_GNUC_UNUSED VmqHealth *health, G_GNUC_UNUSED VmqHealthLevel 
 
 void
 vmq_status_set(G_GNUC_UNUSED const char *key, G_GNUC_UNUSED const char *value)
+{
+}
+
+char *
+vmq_digest_set(G_GNUC_UNUSED const GPtrArray *texts)
+{
+	return g_strdup("");
+}
+
+char *
+vmq_digest_section(G_GNUC_UNUSED const VmqConf *section, G_GNUC_UNUSED const char *keys)
+{
+	return g_strdup("");
+}
+
+char *
+vmq_digest_url(G_GNUC_UNUSED const char *url)
+{
+	return g_strdup("");
+}
+
+void
+vmq_digest_add(G_GNUC_UNUSED const VmqDigestKind *kind, G_GNUC_UNUSED const char *name,
+               G_GNUC_UNUSED const char *text)
 {
 }
 

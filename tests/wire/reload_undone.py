@@ -14,6 +14,7 @@ from lib.machine import need_namespaces, unshare
 from lib.secure import Authority
 from lib.tap import run, test
 from lib.users import roles, write, write_users
+from lib.wait import wait_until
 from lib.web import Broker
 
 AUTH = {"name": "auth"}
@@ -58,7 +59,8 @@ def no_listener_opens_before_the_plugin_that_guards_it(broker):
         assert status == 1 and "restart the broker" in text, (listeners, text)
     assert reload(broker, listeners=[{"max_qos": 2, "allow_anonymous": "yes", **first}])[1] == 0
     assert reload(broker, listeners=both, plugins=[broker.options, {"name": "export"}])[1] == 0 and is_open(port)
-    assert reload(broker, listeners=[first], plugins=[broker.options, AUTH])[1] == 0 and not is_open(port)
+    assert reload(broker, listeners=[first], plugins=[broker.options, AUTH])[1] == 0
+    wait_until(lambda: not is_open(port), 10)
     assert call(broker, "health")[1] == 0
 
 

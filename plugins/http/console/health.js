@@ -27,12 +27,14 @@ function explain_problem({cause, reason, remedy}) {
 export const bad_verdict = (health, ...texts) => headline(level_of_health(health), sentence(health.health).slice(0, -1),
 	explain_problem(health), ...texts);
 
-function check_nodes(add, nodes) {
+function check_nodes(add, nodes, warnings) {
 	for (const node of nodes)
 		if (node.memory_bytes > .9 * node.memory_limit_bytes)
 			add('warn', node.node, `uses ${bytes(node.memory_bytes)} of ${bytes(node.memory_limit_bytes)} of memory`, 'cluster');
+	/* Nodes of one build compare these files themselves, and ignore their comments. */
+	const is_mixed = new Set(nodes.map((node) => `${node.version} ${node.commit}`)).size > 1;
 	for (const [key, files] of [['password_files', 'password files'], ['acl_files', 'ACL files']])
-		if (new Set(nodes.map((node) => node[key]).filter(Boolean)).size > 1)
+		if (is_mixed && !warnings.some((line) => line.setting === key) && new Set(nodes.map((node) => node[key]).filter(Boolean)).size > 1)
 			add('warn', '', `The nodes have different ${files}, so a client’s rights depend on its node.`, 'cluster');
 }
 
@@ -41,11 +43,12 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	const add = (level, node, text, page) => problems.push({level, node, text, page});
 	for (const line of health.of('problem'))
 		add(level_of_health(line), '', explain_problem(line));
-	for (const line of health.of('warning').filter((line) => line.code))
-		add('warn', '', explain(line.warning + '.'));
+	for (const line of health.of('warning'))
+		if (line.code && !health.lines.some(({reason}) => reason && line.warning.startsWith(reason)))
+			add('warn', '', explain(line.setting ? sentence(line.warning) : line.warning));
 	for (const error of status.errors)
 		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
-	check_nodes(add, nodes);
+	check_nodes(add, nodes, health.of('warning'));
 	for (const {node, listener, certificate_expires_s: s} of listeners)
 		if (s >= 0 && s < CERTIFICATE_WARNING_S)
 			add('warn', node, `a certificate, crl or client_ca of ${listener} expires in ${duration(s)}`, 'cluster');

@@ -339,6 +339,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			n += fputs(text, stdout) > 0;
 		if (g_str_equal(type, "health"))
 			status = status_of_health(line);
+		if (g_str_equal(type, "reloaded") && options.node == NULL)
+			reload_warn_of_others(line, warnings);
 		if (is_status && g_str_equal(type, "status"))
 			g_ptr_array_add(answered, json_object_ref(line));
 		if (g_str_equal(type, "error")) {

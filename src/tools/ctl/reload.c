@@ -144,3 +144,13 @@ reload_all(Connection *connection, bool is_json, GError **error)
 	warnings_print(warnings);
 	return is_good;
 }
+
+void
+reload_warn_of_others(JsonObject *reloaded, Warnings *warnings)
+{
+	if (json_object_has_member(reloaded, "node"))
+		warnings_add(warnings,
+		             "only one node, %s, was reloaded: \"vibemqctl reload --all\" reloads "
+		             "every node of the cluster",
+		             line_text(reloaded, "node"));
+}

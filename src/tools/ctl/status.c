@@ -149,7 +149,40 @@ compare_limits(Connection *connection, GPtrArray *nodes, Warnings *warnings)
 	g_tree_foreach(limits, warn_if_different, warnings);
 }
 
-/* Asks for the warnings of "health". They are not in the answer of "status", which programs read. */
+/*
+ * Earlier releases tell only digests of the lines of password and ACL files, in which comments and
+ * order count. If every node has a digest of the meaning, and these are equal, nothing differs.
+ */
+static void
+compare_meanings(Connection *connection, const GPtrArray *nodes, const char *setting,
+                 Warnings *warnings)
+{
+	g_autoptr(GHashTable) values = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+	if (!warnings_has_files(warnings, setting))
+		return;
+	for (unsigned i = 0; i < nodes->len; i++) {
+		if (strchr(nodes->pdata[i], '~') != NULL) /* a stand-in */
+			continue;
+
+		g_autoptr(GPtrArray) lines =
+			nodes_collect(connection, "digests-here", nodes->pdata[i], NULL);
+
+		if (lines == NULL || lines->len == 0 || line_is(lines->pdata[0], "error"))
+			return;
+		for (unsigned k = 0; k < lines->len; k++)
+			if (g_str_equal(line_text(lines->pdata[k], "setting"), setting))
+				g_hash_table_add(values,
+				                 g_strdup(line_text(lines->pdata[k], "value")));
+	}
+	if (g_hash_table_size(values) == 1)
+		warnings_drop_files(warnings, setting);
+}
+
+/*
+ * Asks for the warnings of "health". They are not in the answer of "status", which programs read.
+ * Limits and files are left out if this program has just compared those of several nodes itself.
+ */
 static void
 add_health_warnings(Connection *connection, const GPtrArray *nodes, Warnings *warnings)
 {
@@ -163,8 +196,14 @@ add_health_warnings(Connection *connection, const GPtrArray *nodes, Warnings *wa
 			break;
 		for (unsigned k = 0; k < lines->len; k++) {
 			const char *text = line_text(lines->pdata[k], "warning");
+			const char *setting = line_text(lines->pdata[k], "setting");
 
-			if (*text != '\0' && g_hash_table_add(seen, g_strdup(text)))
+			if ((nodes->len > 1 && g_str_has_prefix(setting, "limits.")) ||
+			    warnings_has_files(warnings, setting))
+				continue;
+			/* Each node words a difference as it has last seen it, so one is enough. */
+			if (*text != '\0' &&
+			    g_hash_table_add(seen, g_strdup(*setting != '\0' ? setting : text)))
 				warnings_add(warnings, "%s", text);
 		}
 	}
@@ -196,6 +235,8 @@ status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *w
 		             line_text(oldest, "node"), get_version(oldest),
 		             line_text(newest, "node"), get_version(newest));
 	compare_limits(connection, nodes, warnings);
+	compare_meanings(connection, nodes, "password_files", warnings);
+	compare_meanings(connection, nodes, "acl_files", warnings);
 	add_health_warnings(connection, nodes, warnings);
 }
 

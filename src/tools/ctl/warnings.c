@@ -63,6 +63,22 @@ take_digests(Warnings *warnings, JsonObject *status)
 	}
 }
 
+bool
+warnings_has_files(const Warnings *warnings, const char *member)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++)
+		if (g_str_equal(digests[i].member, member))
+			return warnings->seen[i].differs;
+	return false;
+}
+
+void
+warnings_drop_files(Warnings *warnings, const char *member)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++)
+		warnings->seen[i].differs &= !g_str_equal(digests[i].member, member);
+}
+
 /* Names of nodes come from other machines, and must not control the terminal. */
 static void
 append_line(GString *texts, const char *text)

@@ -24,6 +24,10 @@ void warnings_add(Warnings *warnings, const char *format, ...) G_GNUC_PRINTF(2, 
 /* Takes out of a line what is not for a table. Returns whether that is the whole line. */
 bool warnings_take(Warnings *warnings, JsonObject *line);
 
+/* Whether the nodes differ in this member of "status", such as "acl_files"; and takes that back. */
+bool warnings_has_files(const Warnings *warnings, const char *member);
+void warnings_drop_files(Warnings *warnings, const char *member);
+
 void warnings_print(const Warnings *warnings);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Warnings, warnings_free)

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* digests.c - has the nodes compare their logins, password files and ACL files */
+#include "digests.h"
+
+#include <internal/digest.h>
+#include <vibemq/control.h>
+
+/* The texts of a source that are neither secrets nor paths. Its limits may suit the machine. */
+#define SOURCE_KEYS \
+	"*_claim issuer audience verdict_* mount_point_attribute name rename !max_connections"
+
+static const VmqDigestKind logins = {"auth", "the logins of the plugin auth",
+                                     "who may connect depends on the node", VMQ_DIGEST_EXPECTED};
+static const VmqDigestKind passwords = {"password_files", "their password files",
+                                        "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind acls = {"acl_files", "their ACL files",
+                                   "a client's rights depend on its node", VMQ_DIGEST_OPTIONAL};
+
+static GPtrArray *
+new_texts(void)
+{
+	return g_ptr_array_new_with_free_func(g_free);
+}
+
+static void
+append_taken(GString *text, char *part)
+{
+	g_string_append_printf(text, "%s\n", part);
+	g_free(part);
+}
+
+static void
+append_urls(GString *text, const VmqConf *conf, const char *const *keys)
+{
+	for (; conf != NULL && *keys != NULL; keys++)
+		append_taken(text, vmq_conf_has(conf, *keys)
+		                           ? vmq_digest_url(vmq_conf_get_string(conf, *keys))
+		                           : g_strdup("none"));
+}
+
+/* `conf` is the section that has the sources of the policy. */
+static char *
+describe_logins(const Policy *policy, const VmqConf *conf)
+{
+	static const char *const of_jwt[] = {"keys", "secret", NULL};
+	static const char *const of_http[] = {"url", "rights_url", "subscribe_url", "superuser_url",
+	                                      NULL};
+	const VmqConf           *list = vmq_conf_get(conf, "sources");
+	GString                 *text = g_string_new(NULL);
+
+	g_string_printf(text, "%d %d", policy->allow_anonymous, policy->asks_anonymous);
+	for (unsigned i = 0; i < policy->sources->len; i++)
+		g_string_append_printf(text, " %d", ((Source *) policy->sources->pdata[i])->kind);
+	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
+		const VmqConf *source = vmq_conf_at(list, i);
+
+		if (vmq_conf_has(source, "users"))
+			continue;
+
+		bool is_jwt = vmq_conf_has(source, "jwt");
+
+		source = vmq_conf_get(source, is_jwt ? "jwt" : "http");
+		append_taken(text, vmq_digest_section(source, SOURCE_KEYS));
+		append_urls(text, source, is_jwt ? of_jwt : of_http);
+	}
+	return g_string_free(text, FALSE);
+}
+
+static char *
+describe_passwords(const Policy *policy)
+{
+	return policy->passwd_digest != 0
+	               ? g_strdup_printf("%" G_GINT64_MODIFIER "x", policy->users_digest)
+	               : NULL;
+}
+
+/* `known` has the digest of each Rights of the ACL. */
+static char *
+digest_roles(GHashTable *known, const GPtrArray *roles)
+{
+	g_autoptr(GPtrArray) texts = g_ptr_array_new();
+
+	for (unsigned i = 0; i < roles->len; i++)
+		g_ptr_array_add(texts, g_hash_table_lookup(known, roles->pdata[i]));
+	return vmq_digest_set(texts);
+}
+
+static char *
+describe_acl(const Acl *acl)
+{
+	g_autoptr(GHashTable) known = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+	g_autoptr(GPtrArray) lines = new_texts();
+	GString       *text = g_string_new(acl->is_tolerant ? "tolerant" : "strict");
+	GHashTableIter iter;
+	gpointer       name, value;
+
+	for (unsigned i = 0; i < acl->all->len; i++) {
+		const Rights *rights = acl->all->pdata[i];
+		GString      *lists = g_string_new(NULL);
+
+		append_taken(lists, vmq_digest_set(rights->publish));
+		append_taken(lists, vmq_digest_set(rights->subscribe));
+		append_taken(lists, vmq_digest_set(rights->deny));
+		g_hash_table_insert(known, acl->all->pdata[i], g_string_free(lists, FALSE));
+	}
+	for (g_hash_table_iter_init(&iter, acl->roles);
+	     g_hash_table_iter_next(&iter, &name, &value);)
+		g_ptr_array_add(
+			lines, g_strconcat("role ", g_hash_table_lookup(known, value), name, NULL));
+	for (g_hash_table_iter_init(&iter, acl->users);
+	     g_hash_table_iter_next(&iter, &name, &value);) {
+		g_autofree char *roles = digest_roles(known, value);
+
+		g_ptr_array_add(lines, g_strconcat("user ", roles, name, NULL));
+	}
+	append_taken(text, vmq_digest_set(lines));
+	append_taken(text, digest_roles(known, acl->anonymous));
+	append_taken(text, digest_roles(known, acl->authenticated));
+	if (acl->patterns != NULL)
+		g_string_append(text, g_hash_table_lookup(known, acl->patterns));
+	return g_string_free(text, FALSE);
+}
+
+/*
+ * `texts` describes the common policy, and then those of listeners. An element is NULL for "none".
+ * The addresses of listeners are the node's own, so their policies count as a set.
+ */
+static void
+add_digest(const VmqDigestKind *kind, GPtrArray *texts)
+{
+	g_autoptr(GPtrArray) others = new_texts();
+	const char *common = texts->pdata[0];
+
+	for (unsigned i = 1; i < texts->len; i++)
+		if (g_strcmp0(texts->pdata[i], common) != 0)
+			g_ptr_array_add(others, g_strconcat("=", texts->pdata[i], NULL));
+
+	g_autofree char *of_others = vmq_digest_set(others);
+	g_autofree char *text = g_strconcat(of_others, common, NULL);
+
+	vmq_digest_add(kind, NULL, common != NULL || others->len > 0 ? text : NULL);
+}
+
+/*
+ * The members of "status" are digests of the files' lines, as earlier releases compute them.
+ * Listeners that have the same files as the others do not change them.
+ */
+static void
+set_status(const Settings *settings)
+{
+	const Policy *common = settings->policy;
+	uint32_t      of_passwd = common->passwd_digest, of_acl = common->acl_digest;
+	char          text[sizeof("12345678")];
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->passwd_digest != common->passwd_digest)
+			of_passwd = of_passwd * 31 + policy->passwd_digest;
+		if (policy->acl_digest != common->acl_digest)
+			of_acl = of_acl * 31 + policy->acl_digest;
+	}
+	g_snprintf(text, sizeof(text), "%08x", of_passwd);
+	vmq_status_set("password_files", of_passwd != 0 ? text : "none");
+	g_snprintf(text, sizeof(text), "%08x", of_acl);
+	vmq_status_set("acl_files", of_acl != 0 ? text : "none");
+}
+
+void
+digests_tell(const Settings *settings, const VmqConf *conf)
+{
+	g_autoptr(GPtrArray) of_logins = new_texts();
+	g_autoptr(GPtrArray) of_passwords = new_texts();
+	g_autoptr(GPtrArray) of_acls = new_texts();
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy  *policy = settings->all->pdata[i];
+		const VmqConf *own =
+			i > 0 ? vmq_conf_at(vmq_conf_get(conf, "listeners"), i - 1) : conf;
+
+		g_ptr_array_add(of_logins,
+		                describe_logins(policy, policy_names_users(own) ? own : conf));
+		g_ptr_array_add(of_passwords, describe_passwords(policy));
+		g_ptr_array_add(of_acls, policy->has_acl ? describe_acl(policy->acl) : NULL);
+	}
+	add_digest(&logins, of_logins);
+	add_digest(&passwords, of_passwords);
+	add_digest(&acls, of_acls);
+	set_status(settings);
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* digests.c - has the nodes compare their exports */
+#include "digests.h"
+
+#include "driver.h"
+
+#include <internal/digest.h>
+
+/* The options that are left out here have defaults that depend on others; see add_options(). */
+#define KEYS "!batch_size !retry_for !tls !second_signature !columns !tags time_member"
+
+static const VmqDigestKind topics = {"export_topics", "the topics of the export ",
+                                     "some messages are not exported", VMQ_DIGEST_ESSENTIAL};
+static const VmqDigestKind options = {"export_options", "the options of the export ",
+                                      "it works differently when another node runs it",
+                                      VMQ_DIGEST_OPTIONAL};
+
+static char *
+digest_list(char **list)
+{
+	g_autoptr(GPtrArray) texts = g_ptr_array_new();
+
+	for (; *list != NULL; list++)
+		g_ptr_array_add(texts, *list);
+	return vmq_digest_set(texts);
+}
+
+static void
+add_topics(const Settings *settings)
+{
+	g_autofree char *included = digest_list(settings->topics);
+	g_autofree char *excluded = digest_list(settings->excluded);
+	g_autofree char *text = g_strconcat(included, excluded, NULL);
+
+	vmq_digest_add(&topics, settings->name, text);
+}
+
+/* Headers, properties and the user name may be secrets. */
+static void
+add_options(const Settings *settings, const VmqConf *conf)
+{
+	g_autoptr(GPtrArray) parts = g_ptr_array_new_with_free_func(g_free);
+
+	g_ptr_array_add(parts, vmq_digest_section(conf, KEYS));
+	g_ptr_array_add(parts, g_strdup_printf("%s %u %u %d %d %s %s", settings->driver->name,
+	                                       settings->batch_size, settings->retry_for_ms,
+	                                       settings->has_tls, settings->signs_twice,
+	                                       settings->destination, settings->dead_letter_topic));
+	g_ptr_array_add(parts, vmq_digest_url(settings->target));
+	if (settings->driver == &kafka_driver) {
+		g_auto(GStrv) brokers = g_strsplit(settings->target, ",", -1);
+
+		for (char **broker = brokers; *broker != NULL; broker++)
+			g_ptr_array_add(parts, g_ascii_strdown(g_strstrip(*broker), -1));
+	}
+	for (unsigned i = 0; i < settings->picks->len; i++) {
+		const Pick *pick = &g_array_index(settings->picks, Pick, i);
+
+		g_ptr_array_add(parts, g_strdup_printf("%s %u %s %s", pick->name, pick->level,
+		                                       pick->path != NULL ? pick->path : ".",
+		                                       pick->type != NULL ? pick->type : ""));
+	}
+
+	g_autofree char *text = vmq_digest_set(parts);
+
+	vmq_digest_add(&options, settings->name, text);
+}
+
+void
+digests_tell(const GPtrArray *all, const VmqConf *conf)
+{
+	vmq_digests_remove(&topics);
+	vmq_digests_remove(&options);
+	for (unsigned i = 0; i < all->len; i++) {
+		add_topics(all->pdata[i]);
+		add_options(all->pdata[i], vmq_conf_at(vmq_conf_get(conf, "to"), i));
+	}
+}

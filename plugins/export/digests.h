@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * digests.h - has the nodes compare their exports
+ *
+ * Threads: the control thread.
+ */
+#pragma once
+
+#include <vibemq/conf.h>
+
+/* For the start and each reload. `all` has the Settings that were read from the plugin's section. */
+void digests_tell(const GPtrArray *all, const VmqConf *conf);
