@@ -673,7 +673,7 @@ start(GError **error)
 	memory_watch();
 	control_start();
 	operate_start(&operations);
-	reload_health_start();
+	reload_health_start(g_getenv(BROKER_STAND_IN) != NULL);
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		health_watch();
 	if (!plugins_init(on_plugins_changed, error) || !operate_listen(settings, error))

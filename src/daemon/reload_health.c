@@ -6,7 +6,6 @@
 #include "control/answer.h"
 #include "control/health.h"
 #include "core/core.h"
-#include "daemon/broker.h"
 #include "daemon/in_use.h"
 #include "daemon/reload_guard.h"
 
@@ -59,10 +58,10 @@ check_warnings(G_GNUC_UNUSED void *unused, VmqHealth *health)
 }
 
 void
-reload_health_start(void)
+reload_health_start(bool is_stand_in)
 {
 	vmq_health_add_check(NULL, check_last_reload, NULL);
-	if (g_getenv(BROKER_STAND_IN) == NULL)
+	if (!is_stand_in)
 		vmq_health_add_check(NULL, check_warnings, NULL);
 }
 

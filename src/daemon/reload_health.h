@@ -11,8 +11,8 @@
 
 #include <vibemq/control.h>
 
-/* Adds the check. health_stop() removes it. */
-void reload_health_start(void);
+/* Adds the checks. health_stop() removes them. */
+void reload_health_start(bool is_stand_in);
 
 /* Call it before a reload reads its first file. */
 void reload_health_begin(void);

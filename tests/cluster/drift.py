@@ -85,7 +85,8 @@ def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
     node = nodes[1]
 
     def sources(name, users="ann bob", **jwt):
-        return [{"users": write(node, name, "# %s\n" % name + "".join("%s:%s\n" % (user, HASH) for user in users.split()))},
+        lines = "".join("%s:%s\n" % (user, HASH) for user in users.split())
+        return [{"users": write(node, name, "# %s\n" % name + lines)},
                 {"jwt": {"secret": write(node, name + ".key", name * 64), **jwt}}]
     auth = {"name": "auth", "sources": sources("a"), "acl": write(node, "acl", ACL)}
     own = {"address": node.settings["listeners"][0]["address"]}
@@ -94,8 +95,8 @@ def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
         {"allow_anonymous": "off", "max_pending": 5}, {"listeners": [own]},
     ], [
         ({"sources": sources("c", "ann")}, "password_files"), ({"sources": sources("d", issuer="us")}, "auth"),
-        ({"sources": sources("e")[:1]}, "auth"), ({"allow_anonymous": True}, "auth"), ({"cluster_users": False}, "auth"),
-        ({"listeners": [dict(own, allow_unknown_users=True)]}, "auth"),
+        ({"sources": sources("e")[:1]}, "auth"), ({"allow_anonymous": True}, "auth"),
+        ({"cluster_users": False}, "auth"), ({"listeners": [dict(own, allow_unknown_users=True)]}, "auth"),
         ({"acl": None}, "acl_files"), ({"acl": write(node, "other", ACL.replace("deny", "publish"))}, "acl_files"),
     ])
 
@@ -121,7 +122,7 @@ def status_health_and_an_alert_name_a_difference(nodes):
         node.settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
         restart_with(node, {"name": "auth", "acl": write(node, "acl", acl)})
     assert "only one node, node2" in errors(nodes[2], "reload") and "--all" in errors(nodes[2], "--json", "reload")
-    named = r"warning: the nodes differ in the logins of the plugin auth \(one variant on node1, node2; missing on node3\)"
+    named = r"warning: .* in the logins of the plugin auth \(one variant on node1, node2; missing on node3\)"
     await_output(nodes[3], "health", named)
     await_output(nodes[1], "status", named)
     assert len(errors(nodes[1], "status").splitlines()) == 1

@@ -11,6 +11,8 @@ static const struct {
 } digests[] = {{"password_files", "password files"}, {"acl_files", "ACL files"}};
 
 struct Warnings {
+	GPtrArray *reasons; /* of the problems in the answer */
+
 	GString *texts;
 	size_t   n_printed;                         /* bytes of them */
 	gint64   n_letters_made, n_letters_waiting; /* of all exports and nodes */
@@ -28,6 +30,7 @@ warnings_new(void)
 {
 	Warnings *warnings = g_new0(Warnings, 1);
 
+	warnings->reasons = g_ptr_array_new_with_free_func(g_free);
 	warnings->texts = g_string_new(NULL);
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++)
 		warnings->seen[i].nodes = g_string_new(NULL);
@@ -37,6 +40,7 @@ warnings_new(void)
 void
 warnings_free(Warnings *warnings)
 {
+	g_ptr_array_unref(warnings->reasons);
 	g_string_free(warnings->texts, TRUE);
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
 		g_string_free(warnings->seen[i].nodes, TRUE);
@@ -99,6 +103,16 @@ warnings_print_now(Warnings *warnings, const char *text)
 	warnings->n_printed = warnings->texts->len;
 }
 
+/* A warning that has become a problem is printed only as that. */
+static bool
+repeats_reason(const Warnings *warnings, const char *text)
+{
+	for (unsigned i = 0; i < warnings->reasons->len; i++)
+		if (g_str_has_prefix(text, warnings->reasons->pdata[i]))
+			return true;
+	return false;
+}
+
 void
 warnings_add(Warnings *warnings, const char *format, ...)
 {
@@ -108,7 +122,8 @@ warnings_add(Warnings *warnings, const char *format, ...)
 	g_autofree char *text = g_strdup_vprintf(format, arguments);
 
 	va_end(arguments);
-	append_line(warnings->texts, text);
+	if (!repeats_reason(warnings, text))
+		append_line(warnings->texts, text);
 }
 
 bool
@@ -116,6 +131,8 @@ warnings_take(Warnings *warnings, JsonObject *line)
 {
 	if (line_is(line, "status"))
 		take_digests(warnings, line);
+	if (g_str_equal(line_text(line, "cause"), "settings_differ"))
+		g_ptr_array_add(warnings->reasons, g_strdup(line_text(line, "reason")));
 	if (line_is(line, "export")) {
 		warnings->n_letters_made += line_number(line, "dead_letters");
 		warnings->n_letters_waiting += line_number(line, "dead_letters_waiting");
@@ -125,7 +142,8 @@ warnings_take(Warnings *warnings, JsonObject *line)
 
 	const char *text = line_text(line, "warning");
 
-	if (g_strstr_len(warnings->texts->str, (gssize) warnings->n_printed, text) == NULL)
+	if (g_strstr_len(warnings->texts->str, (gssize) warnings->n_printed, text) == NULL &&
+	    !repeats_reason(warnings, text))
 		append_line(warnings->texts, text);
 	return true;
 }
