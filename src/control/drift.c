@@ -50,7 +50,7 @@ new_tree(GDestroyNotify free_value)
 }
 
 #define FOR_EACH_ENTRY(at, tree) \
-	for (GTreeNode *at = g_tree_node_first(tree); (at) != NULL; (at) = g_tree_node_next(at))
+	for (GTreeNode * (at) = g_tree_node_first(tree); (at) != NULL; (at) = g_tree_node_next(at))
 
 static GTree *
 new_table(void)
