@@ -66,8 +66,17 @@ def acting_as(uid: int) -> Iterator[None]:
         os.seteuid(before)
 
 
+def warn_if_replaced(path: str) -> None:
+    """Only a mount keeps a path to a file that has no link left."""
+    with contextlib.suppress(OSError), acting_as(0):
+        if os.stat(os.path.realpath(path)).st_nlink == 0:
+            log.warn("%s is mounted alone and was replaced, so its old version is read: mount its folder instead, "
+                     "and restart the container" % path)
+
+
 def read(path: str) -> bytes:
     """As the broker, or else as root."""
+    warn_if_replaced(path)
     with contextlib.suppress(PermissionError), open(path, "rb") as file:
         return file.read()
     with acting_as(0), open(path, "rb") as file:

@@ -53,6 +53,8 @@ class Original:
             self.lines = _read(arguments.config_file) if arguments.config_file else []
         except (OSError, reading.NotText) as why:
             raise Refusal(log.describe(why)) from None
+        for path in dict.fromkeys(filter(None, [arguments.config_file, *(line.file for line in self.lines)])):
+            account.warn_if_replaced(path)
         self.is_mounted = bool(self.lines or (arguments.config_file and not _is_file_of_image(arguments.config_file)))
         self.conversion = Conversion(self.name, guess_version(self.lines), host)
         with account.acting_as(0):      # it looks into certificates

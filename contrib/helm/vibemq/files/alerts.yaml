@@ -91,6 +91,15 @@ groups:
             {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
             {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
 
+      # The delay leaves time for a change that needs a restart of one node after the other.
+      - alert: VibemqSettingsDiffer
+        expr: vibemq_setting_differs_seconds > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sees nodes that differ in {{ $labels.setting }}"
+          description: "\"vibemqctl health\" names them. Give all nodes the same files, and run \"vibemqctl reload --all\"."
+
       - alert: VibemqNotReady
         expr: vibemq_ready == 0
         for: 5m
