@@ -225,6 +225,15 @@ groups:
           summary: "The certificate of {{ $labels.listener }}{{ $labels.owner }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Renew it, and reload the broker. For a listener, check its crl and client_ca, too."
 
+      # It expects a daily backup. Remove "> 0" to include brokers that never had one.
+      - alert: VibemqBackupOld
+        expr: time() - (vibemq_last_backup_timestamp_seconds > 0) > 26 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last complete backup of {{ $labels.instance }} was {{ $value | humanizeDuration }} ago"
+          description: "Check the job that runs \"vibemqctl backup\", and its errors."
+
       - alert: VibemqJournalDiskFull
         expr: increase(vibemq_persist_disk_full_total[15m]) > 0 or increase(vibemq_journal_refused_total[15m]) > 0
         labels: { severity: critical }
