@@ -7,17 +7,17 @@ one came that nobody was owed. missing() is what should have come by now.
 
 What the standard leaves open stays open: a delivery need not come if `must` is false, and one of a shared
 subscription may go to any of several sessions. Where the manual, vibemqd(8), promises more than the standard, the
-model holds the broker to the manual.
+model holds the broker to the manual. drops.py says how it treats full queues.
 """
 import collections
 import functools
-import itertools
 import math
 import time
 
+from model.drops import Queue
+
 SENT, RECEIVED, RELEASED = "sent", "received", "released"      # the last packet was PUBLISH, PUBREC, PUBREL
 NEVER = 0xFFFFFFFF
-MANY = 100              # queues that hold more hardly fill in a script
 
 
 @functools.lru_cache(None)
@@ -75,6 +75,16 @@ class Delivery:
         self.offered = set(terms)       # all sessions that may have had it, also those that have ended
         self.may_linger = False         # the last member of its group may have had no room for it
         self.later_terms = {}           # of sessions that have subscribed anew and then may get it from others
+        self.queues = set()             # those in which it may wait, or may have been dropped
+        self.since = number             # from when on it may have been there
+
+    def is_certain(self):
+        """It must come, and no queue can have dropped it."""
+        return self.must and not any(queue.explains(self) or queue.excess() for queue in self.queues)
+
+    def leave_queues(self, has_come=False):
+        while self.queues:
+            self.queues.pop().remove(self, has_come)
 
     def is_like(self, session, packet, are_ids_known=True):
         if self.message.payload != packet.payload or self.message.topic != packet.topic:
@@ -122,17 +132,6 @@ class Waiting:
         if not alike:
             del self.by_payload[delivery.message.payload]
 
-    def put_last(self, backlog, most):
-        """As much of a group's backlog as may fit joins the end of a queue, whose first messages may be gone."""
-        own = (d for d in self.all if d not in backlog and d.filter is None)
-        room = most - len(list(itertools.dropwhile(lambda d: not d.must, own)))
-        for job in list(backlog)[max(len(backlog) - room, 0):]:
-            self.all[job] = self.all.pop(job)
-
-    def from_end(self, n):
-        """The oldest of the last n that were published since the session subscribed; None: there are not as many."""
-        return next(itertools.islice((d for d in reversed(self.all) if d.filter is None), n - 1, None), None)
-
 
 class Flight:
     """A QoS 1 or 2 delivery that has begun; `connection` is that of its last packet."""
@@ -155,11 +154,10 @@ class Session:
         self.left = 0                   # when its last connection has ended
         self.broker, self.name, self.node, self.user = broker, name, node, user
         self.filters, self.flights = {}, {}     # subscriptions by filter, Flights by packet identifier
-        self.waiting = Waiting()
+        self.waiting, self.queue = Waiting(), Queue(name, lambda: broker.get_queue_limit(self.expiry))
         self.scanned = set()            # filters whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
         self.newest_stamp = 0           # of the retained messages that came
-        self.repetitions = {}           # by stored message: its last repetition; one waits at a time
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
         self.was_v3 = False
@@ -178,6 +176,12 @@ class Session:
         for flight in self.flights.values():
             flight.counts = False
         self.to_repeat = {id: flight for id, flight in self.flights.items() if flight.state == SENT}
+
+    def expect(self, delivery):
+        self.waiting.add(delivery)
+        self.queue.add(delivery)
+        if delivery.group and delivery.message.qos:
+            self.broker.get_group_queue(delivery.group[0]).add(delivery)
 
     # -- what comes
 
@@ -220,7 +224,7 @@ class Session:
             assert not self.ids_before(packet), "new before what is to be sent again"
         # The broker may have sent it on an earlier connection, which broke before it arrived.
         assert not packet.dup or delivery.number < self.connection, "a first delivery with DUP"
-        self.withdraw(delivery)
+        self.withdraw(delivery, has_come=True)
         self.newest_stamp = max(self.newest_stamp, delivery.message.stamp)
         return delivery
 
@@ -231,16 +235,11 @@ class Session:
         if came.stamp < stored.stamp <= self.newest_stamp and stored.qos == 1 and any(one.qos for one in own):
             repetition = Delivery(stored, {self: self.broker.terms(stored, own)}, False, self.broker.count())
             repetition.is_ordered = False
-            earlier = self.repetitions.get(stored)
-            if earlier in self.waiting.all and earlier.terms == repetition.terms:
-                return
-            self.repetitions[stored] = repetition
-            self.broker.has_room(self)      # it counts among those that push the oldest out
-            self.waiting.add(repetition)
+            self.expect(repetition)
 
     def find(self, packet):
         """The delivery that it is. If several look the same, the one with which the others can still be right."""
-        same = [d for d in self.waiting.by_payload.get(packet.payload, ()) if not d.message.is_expired]
+        same = self.waiting.by_payload.get(packet.payload, ())
         alike = [d for d in same if d.is_like(self, packet)]
         if not alike and self.was_v3:       # when an identifier did not tell which of two had come
             alike = [d for d in same if d.is_like(self, packet, False)]
@@ -251,11 +250,14 @@ class Session:
                                           d.group is not None, self in d.later_terms, d.filter is not None,
                                           not d.must))
         # Of two queues that drop, either may have sent it, so it does not tell how far one of them is.
-        is_guess = any(d.group != found.group for d in alike) and not all(d.must for d in alike)
+        is_guess = any(d.group != found.group for d in alike) and not all(d.is_certain() for d in alike)
         assert not (is_guess and found.is_ordered and self.is_late(found)), "something newer came before"
         for one in alike:               # it may have been any of them
             one.must &= found.must
             one.is_ordered &= found.is_ordered and not may_be_copy and not is_guess
+            one.since = min(one.since, found.since)
+            for queue in found.queues - one.queues:
+                queue.add(one)
         if any(one.group != found.group for one in alike):
             found.possible_group = next(one.group for one in alike if one.group)
             if found.filter is not None:    # what is left may be the retained copy, which a newer one can replace
@@ -269,11 +271,12 @@ class Session:
     def is_early(self, delivery):
         """Others must come before it: it is rather a retained message that was sent for a new subscription."""
         return delivery.is_ordered and any(
-            d.must and d.is_ordered and d.number < delivery.number and d.line(self) == delivery.line(self)
+            d.is_ordered and d.number < delivery.number and d.line(self) == delivery.line(self) and d.is_certain()
             for d in self.waiting)
 
     @staticmethod
-    def withdraw(delivery):
+    def withdraw(delivery, has_come=False):
+        delivery.leave_queues(has_come)
         for session in delivery.terms:
             session.waiting.remove(delivery)
 
@@ -296,16 +299,17 @@ class Session:
         return [d for d in [*sent, *(self.waiting if self.is_ready() else ())] if d.group or d.possible_group]
 
     def missing(self):
-        if not self.connection:
-            return []
-        again = [f for f in self.flights.values() if f.connection != self.connection]
+        """The flights that should have been sent again."""
+        again = [f for f in self.flights.values() if f.connection != self.connection] if self.connection else []
         if again and sum(f.counts for f in self.flights.values()) >= self.least:
             again = [f for f in again if f.state != SENT]       # PUBREL needs no room
-        if not self.is_ready():
-            return again
+        return again
+
+    def overdue(self):
+        """The deliveries that should have come, unless a full queue has dropped them."""
         now = time.monotonic()          # on a busy machine a step may last until a message expires
-        return again + [d for d in self.waiting
-                        if d.must and now < d.message.until and self.is_due(d)]
+        return [d for d in self.waiting if d.must and now < d.message.until and self.is_due(d)] \
+            if self.is_ready() else []
 
     def is_due(self, delivery):
         """A job of a group does not wait for members that are away, unless it may have been sent to one."""
@@ -337,13 +341,16 @@ class Broker:
         self.has_journal, self.is_stopping = has_journal, False
         self.has_disk_quota = has_journal and "max_queued_messages" not in limits      # which no script fills
         self.is_inflight_default = "max_inflight" not in limits
-        self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
+        self.limits = {"max_inflight": 32, "max_queued_messages": 1000, **limits}
+        self.group_queues = {}          # by filter
+        self.ended_queues = []          # those of the sessions that have ended since the last audit
         self.sessions, self.retained, self.counted = {}, {}, 0
         self.stored = {}                # like `retained`, but with the messages that have cleared a topic
         self.expired = set()            # topics whose retained message has expired; the broker still counts it
         self.maybe_gone = set()         # those that had expired at the last restart, which may have removed them
         self.ends = collections.Counter()       # of shared groups, by filter: how often the last member left
         self.timers = []                # of a time, a number that is unique, and what happens then
+        self.now = 0                    # when the current step has begun; no timer of the broker's begins earlier
 
     def count(self):
         self.counted += 1
@@ -352,16 +359,56 @@ class Broker:
     def after(self, seconds, function):
         """What takes longer than any script does not happen."""
         if seconds < 60:
-            self.timers.append((time.monotonic() + seconds, self.count(), function))
+            self.timers.append((self.now + seconds, self.count(), function))
+
+    # -- full queues
+
+    def get_queue_limit(self, may_use_disk):
+        """A queue with fewer messages is not full. It may hold more: by default, and as the queue of a group."""
+        return math.inf if self.has_disk_quota and may_use_disk else self.limits["max_queued_messages"]
+
+    def get_group_queue(self, filter):
+        if filter not in self.group_queues:
+            self.group_queues[filter] = Queue(filter, lambda: self.get_queue_limit(True))
+        return self.group_queues[filter]
+
+    def take_queues(self):
+        """All that the next audit concerns."""
+        ended, self.ended_queues = self.ended_queues, []
+        return [*ended, *self.group_queues.values(), *(session.queue for session in self.sessions.values())]
+
+    def explain_overdue(self):
+        """For each overdue delivery, the queue whose counted drop it is, or None. Those with the least choice come
+        first: a job can have been dropped in several queues, and an old one at more times."""
+        overdue = {d: None for session in self.sessions.values() for d in session.overdue()}
+        used = collections.Counter()
+        for delivery in sorted(overdue, key=lambda d: (len(d.queues) > 1, -d.since)):
+            queues = [queue for queue in delivery.queues if queue.explains(delivery) and used[queue] < queue.n_most]
+            overdue[delivery] = min(queues, key=lambda queue: queue.name not in self.group_queues, default=None)
+            used[overdue[delivery]] += 1
+        return overdue
+
+    def missing(self):
+        return [flight for session in self.sessions.values() for flight in session.missing()] + [
+            delivery for delivery, queue in self.explain_overdue().items() if queue is None]
+
+    def forget_dropped(self):
+        """All is quiet, and nothing is missing."""
+        for delivery, queue in self.explain_overdue().items():
+            queue.n_most -= 1
+            Session.withdraw(delivery)
 
     # -- connections
 
     def stop(self):
         """Wills are published, but those that the journal keeps; clients may be told of them, or be gone."""
-        self.is_stopping = True
+        self.is_stopping, before = True, self.counted
         for session in self.sessions.values():
             if not (self.has_journal and session.expiry and session.will_delay):
                 self.publish_will(session)
+        for queue in self.take_queues():        # nobody can read the counters any more
+            n_wills = sum(delivery.number > before for delivery in queue.content)
+            queue.note_drops(0, min(queue.excess(), n_wills), self.counted)
         if not self.has_journal:
             for session in self.sessions.values():
                 self.excuse(session.waiting)
@@ -370,7 +417,7 @@ class Broker:
         """The broker has been stopped, or was killed, and runs again."""
         was_killed, self.is_stopping = not self.is_stopping, False
         if not self.has_journal:
-            self.sessions, self.retained, self.expired = {}, {}, set()
+            self.sessions, self.retained, self.expired, self.group_queues = {}, {}, set(), {}
             self.timers.clear()
             return
         self.maybe_gone = self.expired | {topic for topic, one in self.retained.items() if one.until < time.monotonic()}
@@ -398,6 +445,8 @@ class Broker:
         for delivery in session.waiting:
             del delivery.terms[session]
             delivery.must = False
+            if not delivery.terms:
+                delivery.leave_queues()
         self.publish_will(session)
 
     def connect(self, name, node, user, version, clean, expiry, receive_maximum, will, will_delay):
@@ -432,7 +481,7 @@ class Broker:
         if matches(filter, message.topic) and not is_own:
             terms = min(message.qos, subscription.qos), 1, [subscription.id] if subscription.id else []
             delivery = Delivery(message, {session: terms}, must, self.count(), None, filter)
-            session.waiting.add(delivery)
+            session.expect(delivery)
             message.resent.append(delivery)
 
     def disconnect(self, session, is_will_due=True):
@@ -491,6 +540,9 @@ class Broker:
             del delivery.terms[session]
             if delivery.group:
                 self.pass_on(delivery)
+            if not delivery.terms:
+                delivery.leave_queues()
+        self.ended_queues.append(session.queue)
         self.publish_will(session)
 
     def return_jobs(self, session):
@@ -524,9 +576,7 @@ class Broker:
         self.note_end(filter)
         if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
             lacks_room = len(session.waiting) > self.limits["max_queued_messages"]      # Excuse.LARGE_BACKLOG
-            jobs = {one: True for one in session.waiting if one.group and one.group[0] == filter}
-            session.waiting.put_last(jobs, self.limits["max_queued_messages"])
-            for job in jobs:
+            for job in (one for one in session.waiting if one.group and one.group[0] == filter):
                 job.may_linger = lacks_room
                 job.must &= not lacks_room and self.nodes_of(job) == {session.node}
         return was_there
@@ -546,7 +596,8 @@ class Broker:
         """What waits for the group may go to this member, with the terms that it has now."""
         waiting = {d for other in self.sessions.values() for d in other.waiting if d.group and d.message.qos}
         waiting.update(self.deserted.pop(filter, ()))
-        for delivery in sorted((d for d in waiting if d.group[0] == filter), key=lambda d: d.number):
+        jobs = (d for d in waiting if d.group[0] == filter and not d.message.is_expired)
+        for delivery in sorted(jobs, key=lambda d: d.number):
             terms = self.terms(delivery.message, [session.filters[filter]])
             if session in delivery.terms:
                 delivery.later_terms.setdefault(session, []).append(terms)
@@ -555,8 +606,7 @@ class Broker:
                 delivery.terms[session] = terms
                 delivery.offered.add(session)
                 delivery.must &= not self.may_drop_will(delivery)
-                self.has_room(session)      # it counts among those that push the oldest out
-                session.waiting.add(delivery)
+                session.expect(delivery)
 
     def note_end(self, filter):
         """A group without members is no more; one that is made later is another one."""
@@ -608,17 +658,19 @@ class Broker:
             wanted |= self.owe_group(message, filter, members)
         return wanted
 
+    def note_winner(self, message):
+        """Of the retained messages that several clients have published at once, the broker has stored this one."""
+        self.retained[message.topic] = self.stored[message.topic] = message
+
     def expire(self, message):
-        """What was not sent yet is not sent any more [MQTT-3.3.2-5], but it may take room until its turn comes."""
+        """What was not sent yet is not sent any more [MQTT-3.3.2-5], and no message is dropped in its place."""
         message.is_expired = True
         if self.retained.get(message.topic) is message:
             self.expired.add(message.topic)
             del self.retained[message.topic]
         for session in self.sessions.values():
             for delivery in [d for d in session.waiting.by_payload.get(message.payload, ()) if d.message is message]:
-                delivery.must = False
-                if delivery.filter is not None:     # a retained copy is not in the queue
-                    session.withdraw(delivery)
+                session.withdraw(delivery)
 
     @staticmethod
     def terms(message, subscriptions):
@@ -629,21 +681,11 @@ class Broker:
 
     def owe(self, message, terms, group=None):
         must = any(session.connection or qos for session, (qos, _, _) in terms.items())
-        must &= all([self.has_room(session) for session in terms]) and not (group and self.is_stopping)
+        must &= not (group and self.is_stopping)
         delivery = Delivery(message, terms, must, self.count(), group)
         for session in terms:
-            session.waiting.add(delivery)
+            session.expect(delivery)
         return must
-
-    def has_room(self, session):
-        """When its queue is full, this one may be dropped, or the oldest one for it."""
-        most = self.limits["max_queued_messages"]
-        if len(session.waiting) < most or (self.has_disk_quota and session.expiry):
-            return True
-        if self.limits["drop_policy"] == "newest":
-            return False
-        self.excuse(filter(None, [session.waiting.from_end(most)]))
-        return True
 
     def owe_group(self, message, filter, members):
         """Any member that has room gets it. With QoS 0, one who is connected; if nobody is, one who is away."""
@@ -655,22 +697,20 @@ class Broker:
     def pass_on(self, delivery):
         """The session that had it, or may have had it, has ended: another member of the group gets it, if any."""
         filter, ends = delivery.group
-        members = self.members(filter)
+        members = [] if delivery.message.is_expired else self.members(filter)
         for session in members:
             terms = self.terms(delivery.message, [session.filters[filter]])
             if session in delivery.terms:
-                # It was in this queue already or comes to its end now, so a full one may drop it sooner or later.
-                delivery.must &= self.limits["max_queued_messages"] > MANY
                 delivery.later_terms.setdefault(session, []).append(terms)
                 session.waiting.remove(delivery)
             else:
                 delivery.terms[session] = terms
                 delivery.offered.add(session)
-            delivery.must &= self.has_room(session) and terms[0] == 1               # [MQTT-4.8.2-5]
-            session.waiting.add(delivery)
+            delivery.must &= terms[0] == 1      # [MQTT-4.8.2-5]
+            session.expect(delivery)
         if not delivery.terms and (self.is_cluster or delivery.may_linger):
             self.deserted.setdefault(filter, []).append(delivery)
         delivery.is_ordered = False
-        delivery.must &= not self.may_drop_will(delivery) and not delivery.message.is_expired
+        delivery.must &= not self.may_drop_will(delivery)
         delivery.must &= bool(members) and ends == self.ends[filter]
         delivery.must &= all(qos == 1 for qos, _, _ in delivery.terms.values())

@@ -25,6 +25,22 @@ STEPS_OF_A_SCRIPT = 300
 SECONDS_OF_A_SEED = 600     # then a soak gives it up
 N_STEPS = int(os.environ.get("VMQ_STEPS", "15000" if PATIENCE == 1 else "6000"))
 FIRST_SEED = int(os.environ.get("VMQ_SEED", "1"))
+N_REPETITIONS = 3
+
+replayed = set()        # the scripts that were played again because a node was too slow
+
+
+def play_in_time(script):
+    """The model cannot follow a timer that runs out in the middle of a step. A script that then fails is repeated."""
+    for _ in range(N_REPETITIONS):
+        try:
+            return Play(script).run()
+        except Failure as failure:
+            if not failure.was_slow:
+                raise
+            replayed.add(script)
+            diagnose("a node was too slow, so the script is played again: %s" % failure)
+    return Play(script).run()
 
 
 def tell(failure, script, seed):
@@ -43,7 +59,7 @@ def play_seed(seed):
     """The steps played, and whether all went well."""
     script = Generator(seed, STEPS_OF_A_SCRIPT).script()
     try:
-        return Play(script).run(), True
+        return play_in_time(script), True
     except Failure as failure:
         tell(failure, script, seed)
         return failure.n_steps, False
@@ -51,7 +67,7 @@ def play_seed(seed):
 
 def replay(path):
     with open(path, encoding="utf-8") as file:
-        Play(parse(file.read())).run()
+        play_in_time(parse(file.read()))
 
 
 for one in sorted(glob.glob(os.path.join(HERE, "scripts", "*.script"))):
@@ -81,7 +97,8 @@ def soak(minutes):
             played, is_good = 0, False
         n, n_bad, seed, now = n + played, n_bad + (not is_good), seed + 1, time.monotonic()
         if now > told + 60 or now > started + 60 * minutes:
-            print("%d steps, %.0f a second, %d scripts failed" % (n, n / (now - started), n_bad), flush=True)
+            print("%d steps, %.0f a second, %d scripts failed, %d were replayed because a node was too slow"
+                  % (n, n / (now - started), n_bad, len(replayed)), flush=True)
             told = now
     sys.exit(n_bad > 0)
 

@@ -29,7 +29,7 @@ class ClusterGenerator:
     def script(self, n_steps):
         for who in SUBSCRIBERS + WORKERS + DEVICES:
             self.connect(who)
-        weights = {self.device_step: 50, self.consumer_step: 40, self.burst: 4, self.fail_node: 4,
+        weights = {self.device_step: 50, self.consumer_step: 40, self.burst: 4, self.race: 5, self.fail_node: 4,
                    self.restart_all: 0.5}
         while len(self.steps) < n_steps:
             self.dice.choices(list(weights), list(weights.values()))[0]()
@@ -87,6 +87,12 @@ class ClusterGenerator:
         topics = self.pick((TOPICS, SHARED_VALUES))
         for i in range(12):
             self.publish(self.pick(DEVICES), topics, hurry or i > 0)
+
+    def race(self):
+        topic = self.pick(("lamp/1", "lamp/2", "lamp/3", "lamp/3", "dial"))     # the first two keep to QoS 1
+        who, *others = self.dice.sample(DEVICES, 3)
+        self.add(who, "race", topic, against="".join(others), n=self.pick((1, 3, 10)),
+                 qos=1 if topic in ("lamp/1", "lamp/2") else self.pick((0, 0, 1, 2)))
 
     def fail_node(self):
         node, verb = "node%d" % self.pick((1, 2, 3)), self.pick(("drain", "stop", "kill", "hang", "hang"))

@@ -129,8 +129,11 @@ class ClusterPlay:
                 connection.hear()
 
     def ask(self, connection, data, kind):
-        what = "%s for %s" % (p.NAMES[kind], connection.session.name)
         connection.send(data)
+        return self.await_answer(connection, kind)
+
+    def await_answer(self, connection, kind):
+        what = "%s for %s" % (p.NAMES[kind], connection.session.name)
         self.serve_clients(lambda: connection.is_open and not connection.answers and what)
         assert connection.answers, "the connection ends before the " + what
         answer = connection.answers.pop(0)
@@ -290,6 +293,36 @@ class ClusterPlay:
             self.ask(connection, data if qos else data + p.PINGREQ_BYTES, (p.PINGRESP, p.PUBACK, p.PUBREC)[qos])
             if qos == 2:
                 self.ask(connection, p.ack(p.PUBREL, version, 1), p.PUBCOMP)
+
+    def do_race(self, _, step):
+        """Several clients publish retained messages to one topic at the same moment."""
+        topic, qos, ids = step.words[0], step.get("qos"), range(1, step.get("n", 1) + 1)
+        assert not step.get("hurry"), "a bad script"
+        rivals = {connection: [self.new_message(connection.session.name, connection.node, topic, qos, 1) for _ in ids]
+                  for connection in map(self.connections.get, dict.fromkeys(step.who + step.get("against", "")))
+                  if connection}
+        self.ledger.publish_at_once([message for messages in rivals.values() for message in messages])
+        for id in ids:
+            for connection, messages in rivals.items():
+                connection.send(p.publish(connection.version, topic, messages[id - 1].payload, qos, qos and id or None,
+                                          retain=True))
+        for connection in rivals:
+            for _ in ids if qos else ():
+                self.await_answer(connection, p.PUBACK if qos == 1 else p.PUBREC)
+            for id in ids if qos == 2 else ():
+                self.ask(connection, p.ack(p.PUBREL, connection.version, id), p.PUBCOMP)
+            self.ping(connection)
+        self.await_winner(topic, {messages[-1].payload.decode(): messages[-1] for messages in rivals.values()})
+
+    def await_winner(self, topic, lasts):
+        """All nodes must agree on the last message of one of the publishers."""
+        serving = self.nodes.without(self.away)
+
+        def find_values():
+            return [line["value"] for node in serving for line in node.answer("retained", filter=topic, values=True)]
+        self.serve_clients(lambda: (values := find_values()) not in ([value] * len(serving) for value in lasts)
+                           and "the nodes retain %s instead of one of %s" % (values, list(lasts)))
+        self.ledger.note_winner(lasts[find_values()[0]])
 
     # -- nodes
 

@@ -9,7 +9,6 @@ MISSING, REPEATED, LATE = "missing", "repeated", "late"
 class Excuse(enum.Enum):
     QOS_0_WHILE_ABSENT = MISSING, QUEUES, "By default, messages with QoS 0 do not wait for an absent client."
     QOS_0_IN_FAILURE = MISSING, GUARANTEES, "In any failure, a QoS 0 message can be lost"
-    QOS_0_REPLACED = MISSING, GUARANTEES, "It leaves a late message out only if that was published with QoS 0."
     OUTDATED_WILL = MISSING, QUEUES, "A cluster drops it once its client has published at another node"
     MOVED_WILL = MISSING, QUEUES, "Any later message of that client can have this effect if the queue has moved to " \
         "another node, or if the node of a member has passed the will on to another member."

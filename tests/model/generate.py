@@ -54,7 +54,7 @@ class Generator:
             self.here.add(who)
             return self.connect(who)
         kinds = {self.publish: 30, self.answer: 25, self.subscribe: 14, self.unsubscribe: 4, self.release: 4,
-                 self.repeat: 1, self.leave: 6, self.connect: 2, self.offend: 1}
+                 self.repeat: 1, self.leave: 6, self.connect: 2, self.offend: 1, self.race: 2}
         return self.dice.choices(list(kinds), list(kinds.values()))[0](who)
 
     def cut(self):
@@ -103,6 +103,10 @@ class Generator:
         return Step(who, "publish", [self.dice.choice(TOPICS)], qos=qos, n=n, size=size, retain=self.chance(0.2),
                     empty=n < 10 and self.chance(0.05), expires=self.chance(0.1) and self.seconds(),
                     alias=self.dice.choice((0, 0, 0, 1, 2)), **self.cut())
+
+    def race(self, who):
+        return Step(who, "race", [self.dice.choice(TOPICS)], against="".join(self.dice.sample(NAMES, 3)),
+                    qos=self.dice.choice((0, 0, 2)), n=self.dice.choice((1, 2, 10)))
 
     def answer(self, who):
         words = [word for word, probability in (("last", 0.2), ("fail", 0.05)) if self.chance(probability)]

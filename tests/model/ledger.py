@@ -293,6 +293,19 @@ class Ledger:
         if self.is_failing:
             self.excuse_failure([debt for debt in debts if debt])
 
+    def publish_at_once(self, messages):
+        """Each may overtake any other. note_winner() has to follow."""
+        self.under_way += messages
+        for message in messages:
+            self.publish(message)
+
+    def note_winner(self, message):
+        """Of the retained messages that were published at once, the cluster has stored this one."""
+        self.retained[message.topic] = message
+        for session in self.sessions.values():
+            if message.topic in session.promised:
+                session.promised[message.topic] = session.debts[message.payload, False]
+
     def owe_session(self, session, message, overtaken):
         """`overtaken`: the older retained messages of the topic that may reach a node after this one."""
         session.promised.pop(message.topic, None)
@@ -303,9 +316,6 @@ class Ledger:
         debt = session.owe(message, max(one.qos for one in matching))
         if debt.qos == 0 and not session.is_connected:
             excuse([debt], Excuse.QOS_0_WHILE_ABSENT)
-        if not any(one.no_local for one in matching):
-            excuse([one for one in session.unpaid() if one.message in overtaken and one.message.qos == 0],
-                   Excuse.QOS_0_REPLACED)
         if any(one.qos and not one.no_local for one in matching):
             if overtaken and message.qos == 1:
                 excuse([debt], Excuse.STORED_VALUE)

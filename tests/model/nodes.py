@@ -24,6 +24,8 @@ SEEDS = (2, 6, 7)       # together they have each fault of a node, a rolling res
 N_STEPS = 300
 N_REPETITIONS = 3
 
+replayed = set()        # the scripts that were played again because a node was too slow
+
 
 def play_once(script):
     nodes = make_nodes(script)
@@ -42,6 +44,7 @@ def the_cluster_keeps_its_promises(script):
         try:
             return play_once(script)
         except TooLate as late:
+            replayed.add(script)
             tap.diagnose("a node was too slow, so the script is played again: %s" % late)
     return play_once(script)
 
@@ -68,7 +71,8 @@ def soak(minutes):
     first = seed = int(os.environ.get("VMQ_SEED", time.time_ns() // 1000 % 10**9))
     while time.monotonic() < end:
         n_failed += not tap.attempt(seeded(seed), tap.nothing)[0]
-        print("clusters with the seeds %d to %d: %d scripts failed" % (first, seed, n_failed), flush=True)
+        print("clusters with the seeds %d to %d: %d scripts failed, %d were replayed because a node was too slow"
+              % (first, seed, n_failed, len(replayed)), flush=True)
         seed += 1
     sys.exit(n_failed > 0)
 

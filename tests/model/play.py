@@ -6,6 +6,8 @@ one, and every client has had a ping answered. So the model knows exactly what t
 time decides nothing but when to give up waiting.
 """
 import collections
+import contextlib
+import itertools
 import os
 import signal
 import socket
@@ -13,11 +15,13 @@ import time
 
 from lib import cluster
 from lib import packet as p
+from lib.control import with_control
 from lib.daemon import TROUBLE, Daemon
 from lib.tap import PATIENCE
 from lib.wait import wait_until
 from model.broker import NEVER, RELEASED, SENT, Broker, Message, Subscription
 from model.client import DEADLINE, Client, Closed, Wire
+from model.drops import Audit
 from model.offences import offences
 from model.script import Step
 
@@ -28,8 +32,9 @@ MARKER = "$quiet"       # wildcards do not match it
 class Failure(Exception):
     """The broker erred; the logs are ours, and those of the nodes."""
 
-    def __init__(self, text, n_steps, *logs):
+    def __init__(self, text, n_steps, was_slow, *logs):
         super().__init__(text)
+        self.was_slow = was_slow        # a timer may have run out in the middle of a step
         self.n_steps, self.logs = n_steps, logs     # the last of these steps has failed
 
 
@@ -39,6 +44,16 @@ def worker_of(client_id, n):
     for byte in client_id.encode():
         value = (value * 33 + byte) & 0xFFFFFFFF
     return (value if n < 4 else (value * 0x9e3779b1 & 0xFFFFFFFF) >> 16) % n
+
+
+@contextlib.contextmanager
+def frozen(nodes):
+    """What clients send meanwhile reaches all workers at the same moment, even on a busy machine."""
+    for node in nodes:
+        node.freeze()
+    yield
+    for node in nodes:
+        node.thaw()
 
 
 class Witnesses:
@@ -160,12 +175,13 @@ class Play:
             node.settings["plugins"] = [{"name": "persist", "path": os.path.join(node.dir, "journal"),
                                          "file_size": "64KiB", "clean_after": "64KiB"}]
         self.model = Broker(settings, has_journal, len(self.nodes) > 1)
-        self.clients, self.serial, self.n_played = {}, 0, 0
+        self.clients, self.serial, self.n_played, self.audit = {}, 0, 0, None
+        self.lag, self.was_slow = 0, False      # lag: the longest step that may have set one of the model's timers
 
     @staticmethod
     def make_nodes(n, settings):
         if n == 1:
-            return [Daemon(settings)]
+            return [with_control(Daemon(settings))]
         return [cluster.Node(i + 1, settings=settings, gossip_interval="100ms") for i in range(n)]
 
     def node_of(self, name):
@@ -190,7 +206,7 @@ class Play:
             # Until then nodes keep what is published, for others that might want it.
             for node in self.nodes:
                 cluster.await_settled(node)
-        self.witnesses = Witnesses(self.nodes, self.n_workers)
+        self.witnesses, self.audit = Witnesses(self.nodes, self.n_workers), Audit(self.nodes, self.model)
         if self.model.has_journal:
             self.witnesses.observers[0].await_journal()
 
@@ -205,12 +221,13 @@ class Play:
                 node.stop()
         except (AssertionError, Closed, OSError) as error:
             logs = [self.log(), *[node.log() for node in self.nodes]]
-            raise Failure(self.explain(error), self.n_played, *logs) from error
+            raise Failure(self.explain(error), self.n_played, self.was_slow or self.is_timer_due(), *logs) from error
         finally:
             for client in self.clients.values():
                 client.wire.close()
             if self.witnesses:
                 self.witnesses.close()
+                self.audit.close()
             for node in self.nodes:
                 node.close()
         return len(self.script.steps)
@@ -257,8 +274,11 @@ class Play:
 
     def pass_time(self, seconds=0.4):
         """What is due within so many seconds happens now, so that it does not happen in the middle of a step."""
-        timers, gap = self.model.timers, 0.2 * PATIENCE
+        timers = self.model.timers
+        self.lag = max(self.lag, time.monotonic() - self.model.now) if timers else 0
+        gap = 0.2 * PATIENCE + self.lag
         while timers and min(timers)[0] < time.monotonic() + seconds:
+            self.was_slow |= self.is_timer_due()
             timers.sort()
             until = timers[0][0] + gap
             for due, _, _ in timers:        # and whatever is due at nearly the same time
@@ -267,6 +287,10 @@ class Play:
             while timers and timers[0][0] < until:
                 timers.pop(0)[-1]()
             self.settle()
+        self.model.now = time.monotonic()
+
+    def is_timer_due(self):
+        return any(due < time.monotonic() for due, _, _ in self.model.timers)
 
     def do_wait(self, _):
         self.pass_time(60)
@@ -274,7 +298,7 @@ class Play:
     # -- quiet
 
     def settle(self):
-        deadline = time.monotonic() + self.patience
+        deadline, was_idle = time.monotonic() + self.patience, False
         while True:
             n_waiting = {session: len(session.waiting) for session in self.model.sessions.values()}
             if self.model.has_journal:
@@ -286,12 +310,20 @@ class Play:
                 client.ping()
             for client in self.clients.values():
                 client.await_answers()
-            missing = [one for session in self.model.sessions.values() for one in session.missing()]
-            if any(session.is_ready() and 0 < len(session.waiting) < n for session, n in n_waiting.items()):
-                continue        # the backlog of a group comes in portions, also what need not come
-            if not missing:
+            self.audit.check_if_full()
+            unserved = [session for session in n_waiting if session.is_ready() and session.waiting]
+            if any(len(session.waiting) < n_waiting[session] for session in unserved):
+                was_idle = False        # the backlog of a group comes in portions, also what need not come
+            elif missing := self.model.missing():
+                self.audit.check(self.model.take_queues())
+                assert time.monotonic() < deadline, "never sent, and not counted as dropped: %s" % missing[:100]
+            elif was_idle or not unserved:
                 break
-            assert time.monotonic() < deadline, "never sent: %s" % missing
+            else:       # a job may still be on its way between workers, so one more round precedes giving it up
+                for node in self.nodes:
+                    node.await_idle()
+                was_idle = True
+        self.model.forget_dropped()
         for session in self.model.sessions.values():
             session.forget_optional()
 
@@ -452,6 +484,33 @@ class Play:
                 step.get("expires") if client.version == 5 else 0, step.get("size"))))
         self.say(client, parts, step.get("cut", None))
 
+    def do_race(self, step):
+        """Several clients publish retained messages to one topic at the same moment."""
+        names, topic, qos = dict.fromkeys(step.who + step.get("against", "")), step.words[0], step.get("qos")
+        assert qos != 1, "only the ledger knows which messages with QoS 1 are repeated in a race"
+        packets, lasts = collections.defaultdict(bytes), {}
+        for client in filter(None, map(self.clients.get, names)):
+            free_ids = (id for id in itertools.count(100) if id not in client.session.unreleased)
+            for _ in range(step.get("n", 1)):
+                message = self.message(client.name, topic, qos, retain=1)
+                data, follow = self.publication(client, next(free_ids) if qos else None, 0, message)
+                packets[client] += data
+                follow()
+            lasts[message.payload.decode()] = message
+        with frozen(self.nodes):
+            for client, data in packets.items():
+                client.send(data)
+                client.ping()
+        for client in packets:
+            client.await_answers()
+        if lasts:
+            def find_values():
+                return [line["value"] for lines in self.audit.ask_each("retained", filter=topic, values=True)
+                        for line in lines]
+            wait_until(lambda: find_values() in ([value] * len(self.nodes) for value in lasts), self.patience,
+                       lambda: "all nodes retain one of %s, and not %s" % (list(lasts), find_values()))
+            self.model.note_winner(lasts[find_values()[0]])
+
     def publication(self, client, id, alias, message, dup=False):
         """The packet and what follows from it."""
         is_known = alias and client.known.get(alias) == message.topic
@@ -539,6 +598,7 @@ class Play:
 
     def do_reload(self, step):
         """SIGHUP, which also publishes what the broker has counted: that must be what the model counts."""
+        self.audit.check(self.model.take_queues())
         for node in self.nodes:
             for _ in range(step.get("twice")):
                 node.signal(signal.SIGHUP)
@@ -581,6 +641,7 @@ class Play:
         for client in self.clients.values():
             client.await_end(*(() if step.get("kill") else (SHUTTING_DOWN,)))
         self.witnesses.close()
+        self.audit.close()
         self.clients = {}
         self.start()
         self.model.restart()
