@@ -56,6 +56,7 @@ EXTRA_DIST += tests/model/scripts/a-retained-copy-of-a-dropped-message.script
 EXTRA_DIST += tests/model/scripts/absent-member-with-qos-0.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
 EXTRA_DIST += tests/model/scripts/backlog-joins-the-end-of-a-queue.script
+EXTRA_DIST += tests/model/scripts/dropped-value-is-repeated.script
 EXTRA_DIST += tests/model/scripts/drops-of-two-queues.script
 EXTRA_DIST += tests/model/scripts/expired-job-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/expired-job-returns.script

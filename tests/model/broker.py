@@ -157,7 +157,7 @@ class Session:
         self.waiting, self.queue = Waiting(), Queue(name, lambda: broker.get_queue_limit(self.expiry))
         self.scanned = set()            # filters whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
-        self.newest_stamp = 0           # of the retained messages that came
+        self.newest_stamp = 0           # of the retained messages that came, the last subscription or restart
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
         self.was_v3 = False
@@ -379,12 +379,15 @@ class Broker:
 
     def explain_overdue(self):
         """For each overdue delivery, the queue whose counted drop it is, or None. Those with the least choice come
-        first: a job can have been dropped in several queues, and an old one at more times."""
+        first: a job can have been dropped in several queues, and an old one at more times. A session that is not
+        ready has yet to show which of its own messages it lacks, so its drops are used last."""
         overdue = {d: None for session in self.sessions.values() for d in session.overdue()}
         used = collections.Counter()
+        undecided = {session.queue for session in self.sessions.values() if not session.is_ready()}
         for delivery in sorted(overdue, key=lambda d: (len(d.queues) > 1, -d.since)):
             queues = [queue for queue in delivery.queues if queue.explains(delivery) and used[queue] < queue.n_most]
-            overdue[delivery] = min(queues, key=lambda queue: queue.name not in self.group_queues, default=None)
+            overdue[delivery] = min(queues, default=None, key=lambda queue: (
+                queue in undecided, queue.name not in self.group_queues, queue.name))
             used[overdue[delivery]] += 1
         return overdue
 
@@ -428,6 +431,7 @@ class Broker:
                 self.leave(session)
         for session in list(self.sessions.values()):
             session.left = self.count()         # the times begin anew
+            session.newest_stamp = session.left
             self.go_on_without(session)
         for session in self.sessions.values():
             # Those who had a message of a group may have ended at the same time.
@@ -559,6 +563,7 @@ class Broker:
     def subscribe(self, session, filter, subscription):
         is_new = filter not in session.filters
         session.filters[filter] = subscription
+        session.newest_stamp = self.count()     # the client may know all stored values from now on
         group, _ = split_share(filter)
         if group:
             self.share_backlog(session, filter)

@@ -69,6 +69,8 @@ class Generator:
         if self.chance(0.3):
             options.update(will=self.dice.choice(TOPICS), wqos=self.dice.randrange(3), wretain=self.chance(0.3),
                            wdelay=self.dice.choice((0, 0, self.seconds())))
+            # A cluster drops a retained will if a client of another node retains a message there during its delay.
+            options["wretain"] &= not (self.is_cluster and options["wdelay"])
         if self.chance(0.03):
             options["user"] = "other"
         return Step(who, "connect", **options, **self.cut())
