@@ -106,7 +106,10 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 		}
 		return !is_repeated || msg->repeat == VMQ_REPEAT_DELIVER;
 	case RETAINED_STALE: /* it may come after its repetition, and so may older messages */
-		return !is_repeated && (!draft->is_will || was_only_stored(msg));
+		if (is_repeated || !draft->is_will || was_only_stored(msg))
+			return !is_repeated;
+		vmq_counter_add(core.counters.wills_outdated, 1);
+		return false;
 	case RETAINED_FULL:
 		*reason = refuse_to_retain(draft, "limits.max_retained_messages");
 		break;

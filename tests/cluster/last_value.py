@@ -159,6 +159,16 @@ def a_value_or_will_that_was_synchronized_ahead_of_its_spool_comes_once_and_in_o
 
 @test
 @config(**ONE_NODE)
+def a_retained_will_that_loses_to_a_later_value_is_counted(nodes):
+    app, spools = subscriber(nodes[1]), Spools(nodes[1])
+    spools.send("b", 2, b"online")
+    spools.send("a", 1, b"offline", flags=WILL)
+    spools.send("a", 1, b"offline", flags=WILL | REPEATED)
+    assert payloads(app) == [b"online"] and counter(nodes[1], "wills_outdated_total") == 1
+
+
+@test
+@config(**ONE_NODE)
 def a_late_message_that_waits_over_a_restart_is_corrected(nodes):
     app, spools = subscriber(nodes[1], **SESSION), Spools(nodes[1])
     spools.send("b", 2, b"new")
