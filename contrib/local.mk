@@ -87,6 +87,7 @@ EXTRA_DIST += \
 	tests/contrib/mosquitto/home.conf
 
 dist_check_SCRIPTS += tests/contrib/auth_service.py
+EXTRA_DIST += tests/contrib/backups.py
 dist_check_SCRIPTS += tests/contrib/dashboard.py
 dist_check_SCRIPTS += tests/contrib/health.py
 dist_check_SCRIPTS += tests/contrib/homeassistant.py
