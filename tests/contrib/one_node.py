@@ -21,6 +21,8 @@ from lib.wait import wait_until
 IMAGE = os.environ.get("VIBEMQ_IMAGE", "vibemq")
 MOSQUITTO_IMAGE = os.environ.get("VIBEMQ_MOSQUITTO_IMAGE", "vibemq:mosquitto")
 PREFIX = re.sub(r"[^a-z0-9]+", "-", IMAGE.lower())      # of what this test makes in Docker
+EDIT = r"sed -i 's/^limits:/&\n  max_inflight: 77/' conf.d/one-node.yaml"
+SHOW = "vibemqctl config limits.max_inflight"
 
 # Without a terminal, exec needs -T.
 DOCKER = """docker() {
@@ -122,6 +124,8 @@ def follow_and_check(project):
 def the_page_leads_from_nothing_to_passwords_the_console_and_rows():
     with fresh(Project) as project:
         follow_and_check(project)
+        project.type(EDIT + " && vibemqctl reload")
+        assert "77" in project.output(SHOW)
 
 
 @test
@@ -130,6 +134,8 @@ def it_also_leads_there_from_mosquitto_whose_users_stay_but_get_no_console():
     with fresh(MosquittoProject) as project:
         follow_and_check(project)
         project.check_user_of_file("old")
+        project.type(EDIT + " && docker compose kill -s HUP broker")
+        wait_until(lambda: "77" in project.output(SHOW), 60, "the reload")
 
 
 run()
