@@ -13,7 +13,6 @@ import pathlib
 import random
 import re
 import shutil
-import tarfile
 import tempfile
 import time
 
@@ -35,11 +34,11 @@ from lib.tap import run
 from lib.verdicts import DEGRADED, HEALTHY, await_output
 from lib.wait import TooLate, wait_until, with_enough_time
 from released import contents, operations
-from released.releases import RECORD, for_releases, path, unpack
+from released.archives import as_text, assert_has_all, journals_in, record, restore
+from released.releases import RECORD, for_releases, unpack
 
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
 N_MOVED = 80    # messages: a segment and some more
-SEGMENT_PLACE = ("key", "offset", "id", "size")     # `load` writes new files, and counts bytes in memory anew
 N_DEVICES, N_SPOOLED, N_KEYED, N_STAMPED = 8, 150, 100, 18
 KEYED_GROUPS = "g0", "g1"
 FIRMWARE = [b"%d " % i + random.Random(0).randbytes(30000) for i in range(60)]
@@ -59,57 +58,6 @@ def connect(broker, name, **how):
 
 def persist(folder):
     return {"name": "persist", "path": folder, "file_size": "64KiB"}
-
-
-# ---- archives ----
-
-def journals_in(folder):
-    return sorted({os.path.dirname(file) for file in glob.glob(os.path.join(folder, "**", "*.wal"), recursive=True)})
-
-
-def record(release, name, write):
-    with tempfile.TemporaryDirectory(prefix="vibemq-") as folder:
-        write(folder)
-        for journal in journals_in(folder):
-            dump = run_program("dump", journal)
-            with open(os.path.join(folder, os.path.relpath(journal, folder).replace("/", "+") + ".json"), "w",
-                      encoding="utf-8") as file:
-                file.write(dump)
-        with tarfile.open(path(release, name), "w:xz") as archive:
-            for entry in sorted(os.listdir(folder)):
-                archive.add(os.path.join(folder, entry), entry)
-
-
-def restore(release, name, folder, write):
-    """Unpacks the journals. Today's dump must have every line of the release, perhaps with more members."""
-    if RECORD:
-        record(release, name, write)
-    unpack(release, name, folder)
-    for entry in glob.glob(os.path.join(folder, "**"), recursive=True):
-        os.chown(entry, os.getuid(), os.getgid())
-    dumps = glob.glob(os.path.join(folder, "*.json"))
-    assert dumps and len(dumps) == len(journals_in(folder)), dumps
-    for dump in dumps:
-        journal = os.path.join(folder, *os.path.basename(dump)[:-len(".json")].split("+"))
-        run_program("check", journal)
-        with open(dump, encoding="utf-8") as file:
-            text = file.read()
-        assert_has_all(run_program("dump", journal), text)
-        with tempfile.TemporaryDirectory(prefix="vibemq-") as loaded:
-            run_program("load", loaded, text)
-            assert_has_all(run_program("dump", loaded), text, SEGMENT_PLACE)
-
-
-def as_text(lines):
-    return "\n".join(map(json.dumps, lines))
-
-
-def assert_has_all(dump, expected, changed_in_segments=()):
-    lines = [json.loads(line) for line in dump.splitlines()]
-    for line in map(json.loads, expected.splitlines()):
-        for member in changed_in_segments if line["type"] == "segment" else ():
-            line.pop(member, None)
-        assert any(line.items() <= other.items() for other in lines), (line, dump[:20000])
 
 
 # ---- a session with something in every state ----

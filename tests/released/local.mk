@@ -19,4 +19,4 @@ EXTRA_DIST += tests/released/01b66f0 tests/released/operations.py
 EXTRA_DIST += tests/released/5979615
 EXTRA_DIST += tests/released/9e64c0f8
 EXTRA_DIST += tests/released/0b1a7578
-EXTRA_DIST += tests/released/a9b1fecd
+EXTRA_DIST += tests/released/a9b1fecd tests/released/archives.py
