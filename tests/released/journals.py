@@ -16,7 +16,6 @@ import shutil
 import tempfile
 import time
 
-from contrib.mosquitto_container import DATABASE, PERSISTENCE, QUEUED, SECRET, Container, database, take_queue
 from lib import backups, cluster, dead_nodes, disks, packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.clock import set_clock, with_clock
@@ -760,48 +759,6 @@ def a_node_that_has_given_up_its_sessions_waits_for_room_and_then_returns(folder
             running_nodes((1, 2, 3), folder, lambda node: with_small_disk(stack, folder, node), make_room) as nodes:
         cluster.await_whole(nodes)
         dead_nodes.take(dead_nodes.find_session(nodes[0], "c"), *KEPT, TOO_LARGE)
-
-
-# ---- the image vibemq:mosquitto ----
-
-@contextlib.contextmanager
-def containers(root, names):
-    """Starts the nodes with these names on one volume, or else a single broker. Yields the last one."""
-    with contextlib.ExitStack() as stack:
-        boxes = [stack.enter_context(Container(root)).configure(*PERSISTENCE) for _ in range(len(names) or 1)]
-        for box, name in zip(boxes, names):
-            box.environment.update(VIBEMQ_CLUSTER_NODES=",".join(names), VIBEMQ_CLUSTER_NODE=name,
-                                   VIBEMQ_CLUSTER_SECRET=SECRET, VIBEMQ__PLUGINS__CLUSTER__GOSSIP_INTERVAL="100ms")
-        for box in boxes:
-            box.spawn()
-        for box in boxes:
-            box.await_log("broker: ready", 60)
-        yield boxes[-1]
-        for box in boxes:
-            box.process.terminate()
-        assert [box.process.wait() for box in boxes] == [0] * len(boxes)
-
-
-def write_image(folder):
-    """A node's folder is named after its address, so each release gets loopback addresses of its own."""
-    network = "127.%d.%d." % (random.randrange(1, 255), random.randrange(256))
-    for volume, names in ("single", []), ("cluster", [network + host + ":17946" for host in "123"]):
-        file = pathlib.Path(folder, volume, DATABASE)
-        file.parent.mkdir(parents=True)
-        file.write_bytes(database())
-        with containers(os.path.join(folder, volume), names) as box:
-            box.client("writer").published("queue", b"after the import", 1)
-
-
-@for_releases("image.tar.xz")
-def the_image_finds_its_data_and_imports_nothing_again(folder, release):
-    restore(release, "image.tar.xz", folder, write_image)
-    nodes = [lock.stem.removeprefix("node-") for lock in pathlib.Path(folder).rglob("node-*.lock")]
-    assert len(nodes) == 3, nodes
-    for volume, names in ("single", []), ("cluster", nodes):
-        with containers(os.path.join(folder, volume), names) as box:
-            take_queue(box, QUEUED + [b"after the import"])
-            assert "mosquitto.db" not in box.log(), box.log()
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

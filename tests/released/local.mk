@@ -2,6 +2,7 @@
 dist_check_SCRIPTS += tests/released/backups.py
 dist_check_SCRIPTS += tests/released/building.py
 dist_check_SCRIPTS += tests/released/configurations.py
+dist_check_SCRIPTS += tests/released/image.py
 dist_check_SCRIPTS += tests/released/journals.py
 dist_check_SCRIPTS += tests/released/names.py
 dist_check_SCRIPTS += tests/released/plugins.py
