@@ -449,8 +449,8 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 {
 	uint8_t qos = MIN(question->qos, question->published_qos);
 	bool    is_away = info->client == NULL;
-	bool    loses_qos0 =
-                is_away ? !core_limits()->queue_qos0 : !info->is_reading && !info->defers_qos0;
+	bool    loses_qos0 = is_away ? !core_limits()->queue_qos0
+	                             : !info->is_reading && !session_can_defer(session);
 	bool    is_full = session_get_window_limit(session) != NULL;
 
 	if (qos == 0 && loses_qos0)

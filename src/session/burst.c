@@ -6,6 +6,7 @@
 #include "run/worker.h"
 #include "session/burst_memory.h"
 #include "session/drops.h"
+#include "session/inspect.h"
 
 #include <vibemq/log.h>
 
@@ -352,6 +353,12 @@ burst_has_room(const Session *session, size_t size)
 	size += BURST_ENTRY_BYTES;
 	return may_hold(session->rare->burst != NULL ? session->rare->burst : &fresh, size) &&
 	       burst_memory_get_used() + size <= burst_memory_get_limit();
+}
+
+bool
+session_can_defer(const Session *session)
+{
+	return core_limits()->is_unsent_default && burst_has_room(session, 0);
 }
 
 static bool

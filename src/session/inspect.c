@@ -5,7 +5,6 @@
 #include "base/rate.h"
 #include "journal/steady.h"
 #include "run/worker.h"
-#include "session/burst.h"
 #include "session/session_priv.h"
 
 SessionInfo
@@ -29,7 +28,6 @@ session_inspect(const Session *session)
 		.is_moving = session->move != NULL || session->note != NULL,
 		.is_throttled = session->n_throttles > 0,
 		.is_reading = is_connected && session_has_output_room(session),
-		.defers_qos0 = core_limits()->is_unsent_default && burst_has_room(session, 0),
 	};
 }
 

@@ -24,7 +24,6 @@ typedef struct {
 	bool             is_moving;  /* between nodes */
 	bool is_throttled; /* nothing is read from the client, because a receiver is slow */
 	bool is_reading;   /* it takes what it is sent */
-	bool defers_qos0;  /* if it does not, a message with QoS 0 can wait: see burst.h */
 } SessionInfo;
 
 const VmqClient *session_find_client(const SessionOwner *owner); /* NULL: it is not connected */
@@ -40,6 +39,9 @@ typedef struct {
  * second, it is the same result again: several operators may look at once.
  */
 SessionTraffic session_measure_rate(Session *session);
+
+/* Whether a message with QoS 0 could wait if the client does not take it now: see burst.h. */
+bool session_can_defer(const Session *session);
 
 /* The option that forbids one more message in the queue; NULL: there is room. */
 const char *session_get_exceeded_limit(const Session *session);
