@@ -13,11 +13,13 @@
 /* How often a subscriber's progress is measured. */
 #define TICK_MS 250
 
-/* After so long without progress, a subscriber can lose its room to others. */
-#define IDLE_MS 500
-
-/* After so long, the log says that it does not read. TCP shows a slow reader's progress only in large steps. */
-#define NOT_READING_MS 5000
+/*
+ * After so long without progress, a subscriber is *idle*, and can lose its room to others. After the second time, the
+ * log says that it does not read. TCP shows a slow reader's progress only in large steps, so it gets more time.
+ */
+static const struct {
+	int64_t idle_ms, not_reading_ms;
+} patience[2] = {[false] = {600, 7000}, [true] = {5000, 30000}}; /* by Burst.has_read */
 
 #define LOG_MS 10000
 
@@ -31,9 +33,11 @@ typedef struct {
 	uint64_t bytes;   /* by burst_memory_weigh() */
 } Backlog;
 
+/* BURST_OPEN ends after limits.max_burst_time. The other states last until the subscriber has caught up. */
 typedef enum {
 	BURST_OPEN,
-	BURST_CLOSED, /* limits.max_burst_time has passed; this lasts until the subscriber has caught up */
+	BURST_SHRINKING, /* it was gaining on its backlog, so new messages get most of the room that it frees */
+	BURST_CLOSED,
 } BurstState;
 
 typedef struct Burst {
@@ -42,21 +46,23 @@ typedef struct Burst {
 	Backlog    deferred, covered;
 	uint64_t   uncovered_bytes; /* the size of the queue before its first covered message */
 	int64_t    since_ms;        /* since then it has held messages without a break */
+	uint64_t   peak;            /* the most that it has held in that time */
 
-	/* BURST_CLOSED: what may still join the backlog, so that an old burst does not shut out all new messages. */
+	/* After BURST_OPEN: what may still join the backlog, so that an old burst does not shut out all new messages. */
 	uint64_t allowance;
 
-	Timer    tick;
-	int64_t  read_ms;          /* of its last progress */
-	int64_t  warned_ms;        /* the value of read_ms of which the log has told */
-	uint64_t n_sent, n_unread; /* messages and bytes of its connection at the last tick */
-	GList    link;             /* in `by_progress` while it holds messages */
+	Timer          tick;
+	bool           has_read;         /* it has made progress since its first tick */
+	int64_t        read_ms;          /* of its last progress */
+	int64_t        warned_ms;        /* the value of read_ms of which the log has told */
+	uint64_t       n_sent, n_unread; /* messages and bytes of its connection at the last tick */
+	GSequenceIter *place;            /* in `by_idle`; NULL: it holds no messages */
 } Burst;
 
 /* The bursts of each worker that hold messages. */
 static struct {
-	GQueue          by_progress; /* in the order of read_ms */
-	_Atomic int64_t read_ms;     /* of the first one, for other workers; 0: there is none */
+	GSequence      *by_idle; /* in the order of get_idle_ms(); NULL: there is none */
+	_Atomic int64_t idle_ms; /* of the first one, for other workers; 0: there is none */
 } holders[WORKER_MAX];
 
 static atomic_bool is_reclaiming;
@@ -69,32 +75,54 @@ get_held(const Burst *burst)
 	return burst->deferred.bytes + burst->covered.bytes;
 }
 
+/* The time from which it is idle. */
 static int64_t
-get_first_read_ms(const GQueue *list)
+get_idle_ms(const Burst *burst)
 {
-	return list->head != NULL ? ((const Burst *) list->head->data)->read_ms : 0;
+	return burst->read_ms + patience[burst->has_read].idle_ms;
 }
 
-/* Puts the burst at one end of `by_progress`, or removes it if it holds nothing. */
+static bool
+is_not_reading(const Burst *burst)
+{
+	return vmq_now_ms() - burst->read_ms >= patience[burst->has_read].not_reading_ms;
+}
+
+static int
+compare_idle(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer unused)
+{
+	return (get_idle_ms(a) > get_idle_ms(b)) - (get_idle_ms(a) < get_idle_ms(b));
+}
+
+static Burst *
+get_first_holder(void)
+{
+	return g_sequence_get(g_sequence_get_begin_iter(holders[vmq_worker_here()].by_idle));
+}
+
+/* Sorts the burst into `by_idle`, or removes it if it holds nothing. */
 static void
 list_holder(Burst *burst)
 {
-	GQueue *list = &holders[vmq_worker_here()].by_progress;
+	GSequence **list = &holders[vmq_worker_here()].by_idle;
 
-	if (burst->link.data != NULL)
-		g_queue_unlink(list, &burst->link);
-	burst->link.data = get_held(burst) > 0 ? burst : NULL;
-	if (burst->link.data != NULL && burst->read_ms < get_first_read_ms(list))
-		g_queue_push_head_link(list, &burst->link);
-	else if (burst->link.data != NULL)
-		g_queue_push_tail_link(list, &burst->link);
-	holders[vmq_worker_here()].read_ms = get_first_read_ms(list);
+	if (*list == NULL)
+		*list = g_sequence_new(NULL);
+	g_clear_pointer(&burst->place, g_sequence_remove);
+	if (get_held(burst) > 0)
+		burst->place = g_sequence_insert_sorted(*list, burst, compare_idle, NULL);
+	if (g_sequence_is_empty(*list))
+		g_clear_pointer(list, g_sequence_free);
+	holders[vmq_worker_here()].idle_ms = *list != NULL ? get_idle_ms(get_first_holder()) : 0;
 }
 
 static void
 note_progress(Burst *burst)
 {
+	if (burst->read_ms == vmq_now_ms())
+		return;
 	burst->read_ms = vmq_now_ms();
+	burst->has_read = true;
 	list_holder(burst);
 }
 
@@ -112,6 +140,8 @@ take(Burst *burst, Backlog *backlog, GList *link)
 	g_queue_unlink(&backlog->entries, link);
 	backlog->bytes -= burst_memory_weigh(&entry->delivery);
 	burst_memory_give_back(&entry->delivery);
+	if (burst->state == BURST_SHRINKING)
+		burst->allowance += burst_memory_weigh(&entry->delivery) / 4 * 3;
 	burst->session->has_deferred = burst->deferred.bytes > 0;
 	if (get_held(burst) == 0)
 		list_holder(burst);
@@ -160,11 +190,20 @@ drop_deferred(Burst *burst, GList *link, DropReason reason)
 	queue_refuse(&burst->session->queue, take(burst, &burst->deferred, link), reason);
 }
 
-/* The rest of the room stays free for readers, as it takes a moment until another worker has given room back. */
+/*
+ * It takes a moment until another worker has given room back. Meanwhile readers use the last eighth of the room,
+ * which otherwise stays free.
+ */
+static uint64_t
+get_usual_limit(void)
+{
+	return burst_memory_get_limit() / 8 * 7;
+}
+
 static bool
 is_room_short(void)
 {
-	return burst_memory_get_used() > burst_memory_get_limit() / 4 * 3 || memory_is_pressed();
+	return burst_memory_get_used() > get_usual_limit() || memory_is_pressed();
 }
 
 /* Drops messages, first those with QoS 0: all of them, or while room is short. `limit` is NULL for the usual name. */
@@ -193,18 +232,17 @@ take_back(Burst *burst, bool takes_all, const char *limit)
 	}
 }
 
-/* Returns the worker of the subscriber that has been idle for the longest time, or WORKER_MAX if none is idle. */
+/* Returns the worker of the subscriber that became idle first, or WORKER_MAX if none did before `before_ms`. */
 static unsigned
-find_idlest(void)
+find_idlest(int64_t before_ms)
 {
 	unsigned found = WORKER_MAX;
-	int64_t  before_ms = vmq_now_ms() - IDLE_MS;
 
 	for (unsigned i = 0; i < vmq_workers(); i++) {
-		int64_t read_ms = holders[i].read_ms;
+		int64_t idle_ms = holders[i].idle_ms;
 
-		if (read_ms != 0 && read_ms < before_ms) {
-			before_ms = read_ms;
+		if (idle_ms != 0 && idle_ms < before_ms) {
+			before_ms = idle_ms;
 			found = i;
 		}
 	}
@@ -216,7 +254,8 @@ static void on_reclaim(void *unused);
 static void
 reclaim_if_short(void)
 {
-	unsigned worker = is_room_short() && !is_reclaiming ? find_idlest() : WORKER_MAX;
+	unsigned worker =
+		is_room_short() && !is_reclaiming ? find_idlest(vmq_now_ms()) : WORKER_MAX;
 
 	if (worker != WORKER_MAX && !atomic_exchange(&is_reclaiming, true))
 		vmq_invoke(worker, on_reclaim, NULL, NULL);
@@ -225,15 +264,18 @@ reclaim_if_short(void)
 static void
 on_reclaim(G_GNUC_UNUSED void *unused)
 {
-	while (is_room_short() && find_idlest() == vmq_worker_here())
-		take_back(holders[vmq_worker_here()].by_progress.head->data, false, NULL);
+	while (is_room_short() && find_idlest(vmq_now_ms()) == vmq_worker_here())
+		take_back(get_first_holder(), false, NULL);
 	is_reclaiming = false;
 	reclaim_if_short();
 }
 
 /* ---- watching a subscriber ---- */
 
-/* A message is sent only when there is room for it, so that is progress, too. */
+/*
+ * A message is sent only when there is room for it, so that is progress, too. Until the first tick, the buffers of
+ * the kernels may still be filling.
+ */
 static void
 measure_progress(Burst *burst)
 {
@@ -241,10 +283,10 @@ measure_progress(Burst *burst)
 	uint64_t       n_unread = session->outlet->get_unread(session->conn);
 	int64_t        silent_ms = vmq_now_ms() - burst->read_ms;
 
-	if (session->client->n_sent != burst->n_sent || n_unread < burst->n_unread)
+	if (burst->n_sent != UINT64_MAX &&
+	    (session->client->n_sent != burst->n_sent || n_unread < burst->n_unread)) {
 		note_progress(burst);
-	else if (n_unread > 0 && silent_ms >= NOT_READING_MS &&
-	         burst->warned_ms != burst->read_ms) {
+	} else if (n_unread > 0 && is_not_reading(burst) && burst->warned_ms != burst->read_ms) {
 		burst->warned_ms = burst->read_ms;
 		vmq_warn_limited(
 			1000, "session",
@@ -274,7 +316,7 @@ static void
 close_burst(Burst *burst)
 {
 	g_assert(burst->state == BURST_OPEN);
-	burst->state = BURST_CLOSED;
+	burst->state = get_held(burst) < burst->peak / 8 * 7 ? BURST_SHRINKING : BURST_CLOSED;
 	burst->allowance = core_limits()->max_unsent_bytes;
 	vmq_warn_limited(
 		LOG_MS, "session",
@@ -297,8 +339,7 @@ on_tick(Timer *timer)
 		close_burst(burst);
 	if (get_held(burst) > 0 && memory_is_tight())
 		take_back(burst, true, "limits.memory_limit");
-	else if (get_held(burst) > 0 &&
-	         burst->read_ms <= MIN(overdue_ms, vmq_now_ms() - NOT_READING_MS))
+	else if (get_held(burst) > 0 && burst->read_ms <= overdue_ms && is_not_reading(burst))
 		take_back(burst, true, "limits.max_burst_time");
 	reclaim_if_short();
 	if (has_caught_up(burst))
@@ -314,7 +355,7 @@ watch(Session *session)
 		Burst *burst = session_change_rare(session)->burst = g_new(Burst, 1);
 
 		*burst = (Burst){session, .tick.func = on_tick, .read_ms = vmq_now_ms(),
-		                 .n_sent = session->client != NULL ? session->client->n_sent : 0};
+		                 .n_sent = UINT64_MAX};
 		worker_set_timer(worker_here(), &burst->tick, vmq_now_ms() + TICK_MS);
 	}
 	return session->rare->burst;
@@ -345,14 +386,24 @@ may_hold(const Burst *burst, uint64_t bytes)
 	       get_held(burst) + bytes <= core_limits()->max_burst_bytes / 2;
 }
 
+/* The most that all subscribers may hold when this one has got more. */
+static uint64_t
+get_limit_for(const Burst *burst)
+{
+	int64_t before_ms = burst->read_ms != 0 ? get_idle_ms(burst) : INT64_MAX;
+
+	return find_idlest(MIN(before_ms, vmq_now_ms())) != WORKER_MAX ? burst_memory_get_limit()
+	                                                               : get_usual_limit();
+}
+
 bool
 burst_has_room(const Session *session, size_t size)
 {
 	static const Burst fresh;
+	const Burst       *burst = session->rare->burst != NULL ? session->rare->burst : &fresh;
 
 	size += BURST_ENTRY_BYTES;
-	return may_hold(session->rare->burst != NULL ? session->rare->burst : &fresh, size) &&
-	       burst_memory_get_used() + size <= burst_memory_get_limit();
+	return may_hold(burst, size) && burst_memory_get_used() + size <= get_limit_for(burst);
 }
 
 bool
@@ -365,7 +416,7 @@ static bool
 hold(Burst *burst, Backlog *backlog, const Delivery *delivery)
 {
 	uint64_t bytes = burst_memory_weigh(delivery);
-	bool     is_taken = may_hold(burst, bytes) && burst_memory_take(delivery);
+	bool is_taken = may_hold(burst, bytes) && burst_memory_take(delivery, get_limit_for(burst));
 
 	reclaim_if_short();
 	if (!is_taken) {
@@ -375,8 +426,8 @@ hold(Burst *burst, Backlog *backlog, const Delivery *delivery)
 			                 "%" G_GUINT64_FORMAT " KiB, and all subscribers have "
 			                 "%" G_GUINT64_FORMAT " of %" G_GUINT64_FORMAT " KiB (%s)",
 			                 burst->session->owner.client_id, get_held(burst) / 1024,
-			                 burst_memory_get_used() / 1024,
-			                 burst_memory_get_limit() / 1024, get_reason(0).name);
+			                 burst_memory_get_used() / 1024, get_usual_limit() / 1024,
+			                 get_reason(0).name);
 		return false;
 	}
 
@@ -389,8 +440,10 @@ hold(Burst *burst, Backlog *backlog, const Delivery *delivery)
 	memory_allocated(bytes);
 	if (get_held(burst) == bytes) {
 		burst->since_ms = vmq_now_ms();
+		burst->peak = 0;
 		list_holder(burst);
 	}
+	burst->peak = MAX(burst->peak, get_held(burst));
 	return true;
 }
 
@@ -409,8 +462,11 @@ burst_defer(Session *session, const Delivery *delivery)
 		return;
 	}
 
-	bool is_short = memory_is_short();
+	bool        is_short = memory_is_short();
+	const char *limit = burst->state != BURST_OPEN ? "max_burst_time" : "max_burst_bytes";
 
+	if (!core_limits()->is_unsent_default || core_limits()->max_burst_bytes == 0)
+		limit = "max_unsent_bytes";
 	vmq_counter_add(is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
 	drops_note(session, 1, delivery->msg,
 	           is_short ? "limits.memory_limit was reached"
@@ -419,7 +475,7 @@ burst_defer(Session *session, const Delivery *delivery)
 	vmq_warn_limited(LOG_MS, "session",
 	                 "QoS 0 messages dropped: client=%s at %s is too far behind (limits.%s)",
 	                 session->owner.client_id, session->client->address,
-	                 is_short ? "memory_limit" : "max_unsent_bytes");
+	                 memory_is_pressed() ? "memory_limit" : limit);
 }
 
 Delivery
@@ -428,6 +484,27 @@ burst_take_deferred(Session *session)
 	Burst *burst = session->rare->burst;
 
 	return take(burst, &burst->deferred, burst->deferred.entries.head);
+}
+
+QueueSize
+burst_get_deferred(const Session *session)
+{
+	if (!session->has_deferred)
+		return (QueueSize){0};
+
+	const Backlog *deferred = &session->rare->burst->deferred;
+	uint64_t       n = deferred->entries.length;
+
+	return (QueueSize){n, deferred->bytes - n * BURST_ENTRY_BYTES};
+}
+
+void
+burst_purge(Session *session, DropReason reason)
+{
+	Burst *burst = session->rare->burst;
+
+	while (session->has_deferred)
+		drop_deferred(burst, burst->deferred.entries.head, reason);
 }
 
 void
@@ -440,10 +517,8 @@ burst_drop_deferred(Session *session)
 	vmq_warn_limited(LOG_MS, "session",
 	                 "QoS 0 messages dropped: client=%s has disconnected before it got %u",
 	                 session->owner.client_id, burst->deferred.entries.length);
-	while (session->has_deferred)
-		drop_deferred(burst, burst->deferred.entries.head,
-		              (DropReason){"QoS 0, and the connection ended",
-		                           core.counters.dropped_unsent});
+	burst_purge(session,
+	            (DropReason){"QoS 0, and the connection ended", core.counters.dropped_unsent});
 }
 
 bool

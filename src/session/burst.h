@@ -6,11 +6,11 @@
  *
  * - *Deferred* messages have QoS 0, and found limits.max_unsent_bytes reached. They wait here, and not in the output,
  *   so that answers pass them. They are not in the queue either, where they would displace acknowledged messages.
- *   They are sent before all other messages, and dropped when the connection ends.
+ *   Messages with QoS 1 and 2 pass them, too. They are dropped when the connection ends.
  * - *Covered* messages are in the queue, beyond its limits. This module only accounts for them.
  *
- * All subscribers of a node share the room (burst_memory.h). When it runs short, the one that has read nothing for
- * the longest time loses its messages. docs/internals/queues.md has the thresholds.
+ * All subscribers of a node share the room (burst_memory.h). When one needs more than is left, another that has
+ * stopped reading loses its messages. docs/internals/queues.md has the thresholds.
  *
  * Owner:   one session, from its first message beyond a limit until it has caught up.
  * Threads: the worker of the session.

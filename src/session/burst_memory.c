@@ -5,6 +5,8 @@
 #include "core/core.h"
 #include "run/lock.h"
 
+#include <stdatomic.h>
+
 #define MEMORY_DIVISOR 8
 
 /* A smaller message counts for each subscriber, which saves the lock and the table. */
@@ -57,12 +59,12 @@ count_holder(const Delivery *delivery, int sign)
 }
 
 bool
-burst_memory_take(const Delivery *delivery)
+burst_memory_take(const Delivery *delivery, uint64_t most)
 {
 	uint64_t bytes = count_holder(delivery, 1);
 
 	vmq_counter_add(core.counters.burst_bytes, (int64_t) bytes);
-	if ((used += bytes) <= burst_memory_get_limit())
+	if (atomic_fetch_add(&used, bytes) + bytes <= most)
 		return true;
 	burst_memory_give_back(delivery);
 	return false;

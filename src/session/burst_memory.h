@@ -20,6 +20,6 @@ uint64_t burst_memory_get_used(void);
 /* What the delivery takes if no other subscriber waits for its message. */
 uint64_t burst_memory_weigh(const Delivery *delivery);
 
-/* Returns false, and takes nothing, if the limit would be exceeded. The caller keeps the message alive. */
-bool burst_memory_take(const Delivery *delivery);
+/* Returns false, and takes nothing, if more than `most` would be used. The caller keeps the message alive. */
+bool burst_memory_take(const Delivery *delivery, uint64_t most);
 void burst_memory_give_back(const Delivery *delivery);

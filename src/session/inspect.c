@@ -20,8 +20,10 @@ session_inspect(const Session *session)
 		.expiry_s = session->expiry_s,
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,
-		.n_queued = (uint32_t) MIN(queue_size(&session->queue).n, UINT32_MAX),
-		.queued_bytes = queue_size(&session->queue).bytes + session->window.bytes,
+		.n_queued = (uint32_t) MIN(
+			queue_size(&session->queue).n + burst_get_deferred(session).n, UINT32_MAX),
+		.queued_bytes = queue_size(&session->queue).bytes + session->window.bytes +
+	                        burst_get_deferred(session).bytes,
 		.n_dropped = session_count_drops(session),
 		.has_will = session->will != NULL,
 		.is_durable = session->is_durable,

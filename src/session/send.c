@@ -28,7 +28,7 @@ has_room(const Session *session)
 	return session->window.n_quota < session->client_receive_maximum &&
 	       session->window.n_quota <
 	               session_max_inflight(session, session_limits_fast(session)) &&
-	       session_has_output_room(session);
+	       session->outlet->has_room(session->conn);
 }
 
 /*
@@ -46,7 +46,7 @@ has_room_for_new(const Session *session)
 	       (session->window.n_in_flight < limits->max_inflight ||
 	        session->window.n_in_flight < session_max_inflight(session, limits)) &&
 	       (max_bytes == 0 || session->window.bytes < max_bytes) &&
-	       session_has_output_room(session);
+	       session->outlet->has_room(session->conn);
 }
 
 /*
@@ -516,7 +516,7 @@ send_retained(Session *session)
 	const char *filter;
 	VmqGrant    grant;
 
-	while (session->scans != NULL && has_room_for_new(session) &&
+	while (session->scans != NULL && !session->has_deferred && has_room_for_new(session) &&
 	       (!room_is_half_full(session) ||
 	        (is_queue_stuck(session) && !session->has_queued_retained)) &&
 	       session_find_retained(session)) {
@@ -568,7 +568,8 @@ find_sendable(Session *session)
 		if (is_queue_stuck(session) && queue_count_qos(queue, 2) < queue_size(queue).n &&
 		    !queue_has_segments(queue))
 			let_pass(session, 1);
-		return !is_queue_stuck(session);
+		return !is_queue_stuck(session) &&
+		       !(session->has_deferred && queue_peek(queue, 0)->qos == 0);
 	}
 	if (queue_count_qos(queue, 0) == 0 || queue_has_segments(queue) || !is_jammed(session) ||
 	    !session_has_output_room(session))
@@ -580,14 +581,17 @@ find_sendable(Session *session)
 
 /* ---- all that waits ---- */
 
-static void
+/* Returns true if it has sent the last one, for which retained messages and the queue may have waited. */
+static bool
 send_deferred(Session *session)
 {
+	if (G_LIKELY(!session->has_deferred))
+		return false;
 	while (session->has_deferred && session->outlet->has_room(session->conn)) {
 		if (worker_steps_left(worker_here()) == 0) {
 			worker_at_turn_end(worker_here(), TURN_WORK,
 			                   &session_change_rare(session)->continue_scans);
-			return;
+			return false;
 		}
 		worker_take_steps(worker_here(), 1);
 
@@ -602,6 +606,7 @@ send_deferred(Session *session)
 			delivery_clear(&delivery);
 		}
 	}
+	return !session->has_deferred;
 }
 
 /* Returns whether it has sent something. */
@@ -673,13 +678,12 @@ session_pump(Session *session)
 {
 	if (session->outlet == NULL || session_is_revoked(session) || session->hold != HOLD_NONE)
 		return;
-	if (G_UNLIKELY(session->has_deferred))
-		send_deferred(session);
 	for (InFlight *flight; !window_is_all_sent(&session->window) && has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
 		if (!send_again(session, flight))
 			break;
 	if (!window_is_all_sent(&session->window)) {
+		send_deferred(session);
 		if (journal_is_stalled())
 			send_queue(session);
 		member_update(session);
@@ -687,7 +691,7 @@ session_pump(Session *session)
 	}
 	do
 		send_retained(session);
-	while (send_queue(session));
+	while (send_queue(session) || send_deferred(session));
 	if (G_UNLIKELY(session->rare->late_values != NULL))
 		last_value_repeat(session, session_offer);
 	member_update(session);

@@ -200,7 +200,7 @@ session_rules(const Session *session)
 	return &session_kind_rules[session->kind];
 }
 
-/* Whether the connection takes one more message now. */
+/* Whether the connection takes one more message now, and no deferred one has to go first. */
 static inline bool
 session_has_output_room(const Session *session)
 {
@@ -255,6 +255,9 @@ SubscribeRequest session_read_filter(GTreeNode *entry);
 gpointer         session_pack_options(const SubscribeRequest *request);
 
 /* ---- burst.c ---- */
+
+QueueSize burst_get_deferred(const Session *session);
+void      burst_purge(Session *session, DropReason reason); /* drops those messages */
 
 void burst_drop_deferred(Session *session); /* the connection has ended */
 void burst_end(Session *session);           /* and now the session */

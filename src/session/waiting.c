@@ -22,7 +22,8 @@ waiting_count(const Session *session)
 bool
 waiting_has_any(const Session *session)
 {
-	return waiting_count(session) > 0 || session->window.n_in_flight > 0;
+	return waiting_count(session) > 0 || session->window.n_in_flight > 0 ||
+	       session->has_deferred;
 }
 
 static int64_t
@@ -46,8 +47,8 @@ waiting_inspect(const Session *session)
 	QueueSize     most = room_get_capacity(session);
 	uint64_t      n = waiting_count(session), bytes = queue_size(&session->queue).bytes;
 
-	return (Waiting){.n = n,
-	                 .bytes = bytes,
+	return (Waiting){.n = n + burst_get_deferred(session).n,
+	                 .bytes = bytes + burst_get_deferred(session).bytes,
 	                 .sealed_bytes = segments.all.bytes,
 	                 .oldest_s = consumer_measure(session, 0).oldest_s,
 	                 .n_in_flight = session->window.n_in_flight,
@@ -148,8 +149,11 @@ waiting_purge(Session *session)
 {
 	if (session->move != NULL || session->note != NULL)
 		return false;
-	queue_drop(&session->queue, QUEUE_EVERYTHING,
-	           (DropReason){"it was purged", core.counters.purged});
+
+	DropReason reason = {"it was purged", core.counters.purged};
+
+	burst_purge(session, reason);
+	queue_drop(&session->queue, QUEUE_EVERYTHING, reason);
 	g_clear_pointer(&session_change_rare(session)->meter, g_free);
 	room_note_progress(session);
 	return true;

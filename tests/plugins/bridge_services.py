@@ -37,7 +37,7 @@ def what_a_full_queue_drops_is_sent_if_few_messages_may_be_in_flight():
 @test
 @within(120)
 def changes_with_qos_0_that_are_dropped_behind_a_slow_line_are_sent_without_a_new_connection():
-    with paired(mosquitto(), wire=Barrier) as pair:
+    with paired(mosquitto(), wire=Barrier, settings={"limits": {"max_unsent_bytes": "4MiB"}}) as pair:
         old = {"out/a": b"old", "out/b": b"old", "both/c": b"old"}
         pair.retain(pair.site, old)
         pair.agree_on(old)

@@ -112,7 +112,7 @@ def a_message_for_several_subscribers_takes_room_once(broker):
 
 
 @test
-def answers_pass_the_burst_but_later_messages_do_not(broker):
+def answers_and_messages_with_qos_1_pass_a_burst_with_qos_0(broker):
     client = viewer(broker)
     client.subscribed("command", qos=1)
     send(broker, range(60))
@@ -120,11 +120,21 @@ def answers_pass_the_burst_but_later_messages_do_not(broker):
     assert "sent after" in vibemqctl(broker, "why", "camera", "--to", "viewer", "--qos", "0")
     client.send(p.PINGREQ_BYTES)
     broker.await_idle()
-    numbers = []
-    while (packet := client.receive()).type != p.PINGRESP:
-        numbers.append(int(packet.payload[:10]))
-    assert len(numbers) * SIZE < 12 * MIB, "limits.max_unsent_bytes, and the buffers of the kernel"
-    assert numbers + take(client, 61 - len(numbers)) == list(range(61))
+    packets = [client.receive() for _ in range(62)]
+    places = [i for i, packet in enumerate(packets) if packet.type == p.PINGRESP or packet.qos == 1]
+    assert len(places) == 2 and max(places) * SIZE < 13 * MIB, "limits.max_unsent_bytes, and the kernel's buffers"
+    assert [int(packet.payload[:10]) for i, packet in enumerate(packets) if i not in places] == list(range(60))
+
+
+@test
+def operators_see_and_purge_waiting_messages_with_qos_0(broker):
+    client = viewer(broker)
+    send(broker, range(60))
+    assert "viewer" in vibemqctl(broker, "queues")
+    vibemqctl(broker, "queue", "purge", "viewer")
+    n_purged = counter(broker, "purged_total")
+    assert n_purged > 30 and counter(broker, "burst_bytes") == 0
+    assert takes_the_rest(broker, client, 60 - n_purged) == list(range(60 - n_purged))
 
 
 @test
@@ -137,7 +147,8 @@ def a_written_max_unsent_bytes_is_exact(broker):
 
 
 @test
-@config(clients=[{"client_id": "bytes", "max_queued_bytes": "16MiB"}, {"client_id": "count", "max_queued_messages": 50}])
+@config(clients=[{"client_id": "bytes", "max_queued_bytes": "16MiB"},
+                 {"client_id": "count", "max_queued_messages": 50}])
 def written_limits_of_a_queue_are_exact(broker):
     for name, n_queued in (("bytes", 16 * MIB // SIZE), ("count", 50)):
         client, before = viewer(broker, name, name, qos=1, properties=WINDOW), dropped(broker)
@@ -152,7 +163,7 @@ def a_burst_with_qos_0_takes_no_room_in_the_queue(broker):
     client.subscribed("command", qos=1)
     send(broker, range(40))
     send(broker, range(40, 43), "command", 10)
-    assert take(client, 43) == list(range(43))
+    assert sorted(take(client, 43)) == list(range(43))
 
 
 @test
@@ -204,7 +215,6 @@ def subscribers_that_do_not_read_lose_the_room_first(broker):
         send(broker, range(70), "other/%d" % i)
         assert counter(broker, "burst_bytes") <= 48 * MIB
     wait_until(lambda: broker.logged("client=hung. .* does not read"), 10)
-    wait_until(lambda: counter(broker, "burst_bytes") <= 36 * MIB, 10, "the last quarter to be free")
     client = viewer(broker)
     send(broker, range(50))
     assert take(client, 50) == list(range(50))
@@ -237,6 +247,33 @@ def a_slow_subscriber_keeps_its_backlog_but_gets_no_more_room_until_it_has_caugh
         return len(takes_the_rest(broker, client, 40 + before)) == 40 or time.sleep(0.5)
 
     wait_until(gets_next_burst, 30, "room for the next burst")
+
+
+@test
+@within(90)
+def a_subscriber_that_gains_on_its_backlog_loses_no_new_messages_after_its_time(broker):
+    client = viewer(broker)
+    send(broker, range(120))
+    numbers = take(client, 50)
+    broker.reload(limits={"max_burst_time": "1s"})
+    wait_until(lambda: broker.logged("client=viewer .*limits.max_burst_time"), 10)
+    for number in range(120, 145):
+        numbers += take(client, 2)
+        send(broker, [number])
+    assert numbers + take(client, 45) == list(range(145))
+
+
+@test
+@within(90)
+@config(max_burst_bytes="48MiB")
+def subscribers_that_pause_keep_their_room_while_nobody_else_needs_it(broker):
+    viewers = [viewer(broker, name, name, qos=1, properties=WINDOW) for name in "ab"]
+    for name in "ab":
+        send(broker, range(78), name)
+    assert counter(broker, "burst_bytes") > 40 * MIB
+    time.sleep(1.5)
+    for one in viewers:
+        assert take(one, 78) == list(range(78))
 
 
 @test

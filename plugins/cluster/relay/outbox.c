@@ -353,7 +353,7 @@ send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 
 	if (link_get_unsent(outbox->link) >= max_bytes &&
 	    !vmq_throttle_may_exceed(outbox->throttle, publisher, max_bytes)) {
-		count_drops(outbox, 1, "it does not read (max_unsent_bytes)");
+		count_drops(outbox, 1, "it is too far behind (max_unsent_bytes)");
 		return;
 	}
 	report_drops(outbox);
