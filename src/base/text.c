@@ -378,15 +378,23 @@ text_list_replaced(GPtrArray *paths)
  * Only a mount keeps a path to a file that has no link left. But /dev/fd/N can lead to such a file,
  * too, and some file systems count no links. Linux tells mounts apart since version 5.8.
  */
-static void
-note_if_replaced(int fd, const char *path)
+static bool
+is_deleted_mount(int fd, const char *path)
 {
 	struct statx status;
 
-	if (statx(fd, "", AT_EMPTY_PATH, STATX_NLINK, &status) == 0 && status.stx_nlink == 0 &&
-	    ((status.stx_attributes | ~status.stx_attributes_mask) & STATX_ATTR_MOUNT_ROOT) != 0 &&
-	    !g_ptr_array_find_with_equal_func(replaced_files, path, g_str_equal, NULL))
-		g_ptr_array_add(replaced_files, g_strdup(path));
+	return statx(fd, path, AT_EMPTY_PATH, STATX_NLINK, &status) == 0 && status.stx_nlink == 0 &&
+	       ((status.stx_attributes | ~status.stx_attributes_mask) & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+char *
+text_explain_deleted(const char *folder)
+{
+	if (!is_deleted_mount(AT_FDCWD, folder))
+		return NULL;
+	return g_strdup_printf("the mounted folder %s was deleted or replaced outside, so it looks "
+	                       "empty: restart the container",
+	                       folder);
 }
 
 static void
@@ -420,15 +428,18 @@ vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes, GError **e
 
 	if (fd < 0) {
 		int              code = errno;
-		g_autofree char *cause = code == EACCES ? vmq_text_explain_denial(path) : NULL;
+		g_autofree char *folder = g_path_get_dirname(path);
+		g_autofree char *cause = code == EACCES ? vmq_text_explain_denial(path)
+		                                        : text_explain_deleted(folder);
 
 		return refuse(path, code, cause, error);
 	}
 
 	VmqText *text = vmq_text_read(fd, path, flags, max_bytes, error);
 
-	if (replaced_files != NULL)
-		note_if_replaced(fd, path);
+	if (replaced_files != NULL && is_deleted_mount(fd, "") &&
+	    !g_ptr_array_find_with_equal_func(replaced_files, path, g_str_equal, NULL))
+		g_ptr_array_add(replaced_files, g_strdup(path));
 	close(fd);
 	if (text != NULL && known_files != NULL)
 		remember(text);

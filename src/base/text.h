@@ -15,3 +15,6 @@ void text_use_files(GHashTable *files);
  * alone and has been replaced outside, so that only its old version can be read. NULL ends that.
  */
 void text_list_replaced(GPtrArray *paths);
+
+/* If the folder is mounted and has been deleted outside: that, and the remedy, to be freed. Else NULL. */
+char *text_explain_deleted(const char *folder);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* load.c - loads the configuration from files, the folder conf.d and the environment */
+#include "base/text.h"
 #include "conf/conf.h"
 #include "conf/foreign.h"
 #include "conf/yaml.h"
@@ -141,6 +142,13 @@ list_folder(const char *folder, GError **error)
 	}
 	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;)
 		add_name(names, folder, name);
+
+	g_autofree char *deleted = names->len == 0 ? text_explain_deleted(folder) : NULL;
+
+	if (deleted != NULL) {
+		g_set_error_literal(error, CONF_ERROR, 0, deleted);
+		return NULL;
+	}
 	g_ptr_array_sort(names, by_name);
 	return g_steal_pointer(&names);
 }
