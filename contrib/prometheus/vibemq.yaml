@@ -98,7 +98,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} sees nodes that differ in {{ $labels.setting }}"
-          description: "\"vibemqctl health\" names them. Give all nodes the same files, and run \"vibemqctl reload --all\"."
+          description: "\"vibemqctl health\" names them. Give all nodes the same files, and run \"vibemqctl reload --all\". Restart a node that lacks a plugin."
 
       - alert: VibemqNotReady
         expr: vibemq_ready == 0

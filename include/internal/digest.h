@@ -23,9 +23,13 @@ VMQ_EXPORT char *vmq_digest_section(const VmqConf *section, const char *keys);
 
 /*
  * Describes a URL without what may be a secret: the login, long parts of the path, and all
- * parameters but those that name a database. Returns "" for any other text.
+ * parameters but those that name a database. Returns "" for any other text. The host is left out,
+ * and a copy of it is added to `hosts`, for vmq_digest_add_hosts().
  */
-VMQ_EXPORT char *vmq_digest_url(const char *url);
+VMQ_EXPORT char *vmq_digest_url(const char *url, GPtrArray *hosts);
+
+/* Whether a host, or the address of a listener, is a loopback address or a Unix socket. */
+VMQ_EXPORT bool vmq_digest_is_loopback(const char *address);
 
 /* ---- settings that should be equal on all nodes; control thread ---- */
 
@@ -52,3 +56,11 @@ typedef struct {
  */
 VMQ_EXPORT void vmq_digest_add(const VmqDigestKind *kind, const char *name, const char *text);
 VMQ_EXPORT void vmq_digests_remove(const VmqDigestKind *kind);
+
+/*
+ * Adds a set of hosts as a setting whose rule is VMQ_DIGEST_OPTIONAL. All loopback addresses are
+ * equal. If a host is another IP address of this machine, nothing is added, because the other nodes
+ * may rightly name either that address or their own. So call vmq_digests_remove() first.
+ */
+VMQ_EXPORT void vmq_digest_add_hosts(const VmqDigestKind *kind, const char *name,
+                                     const GPtrArray *hosts);

@@ -11,6 +11,8 @@
 
 static const VmqDigestKind logins = {"auth", "the logins of the plugin auth",
                                      "who may connect depends on the node", VMQ_DIGEST_EXPECTED};
+static const VmqDigestKind services = {"auth_hosts", "the hosts that the plugin auth asks",
+                                       "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind passwords = {"password_files", "their password files",
                                         "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind acls = {"acl_files", "their ACL files",
@@ -30,17 +32,17 @@ append_taken(GString *text, char *part)
 }
 
 static void
-append_urls(GString *text, const VmqConf *conf, const char *const *keys)
+append_urls(GString *text, const VmqConf *conf, const char *const *keys, GPtrArray *hosts)
 {
 	for (; conf != NULL && *keys != NULL; keys++)
 		append_taken(text, vmq_conf_has(conf, *keys)
-		                           ? vmq_digest_url(vmq_conf_get_string(conf, *keys))
+		                           ? vmq_digest_url(vmq_conf_get_string(conf, *keys), hosts)
 		                           : g_strdup("none"));
 }
 
 /* `conf` is the section that has the sources of the policy. */
 static char *
-describe_logins(const Policy *policy, const VmqConf *conf)
+describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 {
 	static const char *const of_jwt[] = {"keys", "secret", NULL};
 	static const char *const of_http[] = {"url", "rights_url", "subscribe_url", "superuser_url",
@@ -61,7 +63,7 @@ describe_logins(const Policy *policy, const VmqConf *conf)
 
 		source = vmq_conf_get(source, is_jwt ? "jwt" : "http");
 		append_taken(text, vmq_digest_section(source, SOURCE_KEYS));
-		append_urls(text, source, is_jwt ? of_jwt : of_http);
+		append_urls(text, source, is_jwt ? of_jwt : of_http, hosts);
 	}
 	return g_string_free(text, FALSE);
 }
@@ -123,17 +125,24 @@ describe_acl(const Acl *acl)
 
 /*
  * `texts` describes the common policy, and then those of listeners. An element is NULL for "none".
- * The addresses of listeners are the node's own, so their policies count as a set.
+ * The addresses of listeners are the node's own, so their policies count as a set, each with
+ * whether other machines can reach its listener.
  */
 static void
-add_digest(const VmqDigestKind *kind, GPtrArray *texts)
+add_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
 {
 	g_autoptr(GPtrArray) others = new_texts();
 	const char *common = texts->pdata[0];
 
-	for (unsigned i = 1; i < texts->len; i++)
+	for (unsigned i = 1; i < texts->len; i++) {
+		const VmqConf *own = vmq_conf_at(vmq_conf_get(conf, "listeners"), i - 1);
+		bool is_loopback = vmq_digest_is_loopback(vmq_conf_get_string(own, "address"));
+
 		if (g_strcmp0(texts->pdata[i], common) != 0)
-			g_ptr_array_add(others, g_strconcat("=", texts->pdata[i], NULL));
+			g_ptr_array_add(others,
+			                g_strconcat(is_loopback ? "loopback " : "reachable ",
+			                            texts->pdata[i], NULL));
+	}
 
 	g_autofree char *of_others = vmq_digest_set(others);
 	g_autofree char *text = g_strconcat(of_others, common, NULL);
@@ -172,19 +181,23 @@ digests_tell(const Settings *settings, const VmqConf *conf)
 	g_autoptr(GPtrArray) of_logins = new_texts();
 	g_autoptr(GPtrArray) of_passwords = new_texts();
 	g_autoptr(GPtrArray) of_acls = new_texts();
+	g_autoptr(GPtrArray) hosts = new_texts();
 
 	for (unsigned i = 0; i < settings->all->len; i++) {
 		const Policy  *policy = settings->all->pdata[i];
 		const VmqConf *own =
 			i > 0 ? vmq_conf_at(vmq_conf_get(conf, "listeners"), i - 1) : conf;
 
-		g_ptr_array_add(of_logins,
-		                describe_logins(policy, policy_names_users(own) ? own : conf));
+		g_ptr_array_add(
+			of_logins,
+			describe_logins(policy, policy_names_users(own) ? own : conf, hosts));
 		g_ptr_array_add(of_passwords, describe_passwords(policy));
 		g_ptr_array_add(of_acls, policy->has_acl ? describe_acl(policy->acl) : NULL);
 	}
-	add_digest(&logins, of_logins);
-	add_digest(&passwords, of_passwords);
-	add_digest(&acls, of_acls);
+	add_digest(&logins, of_logins, conf);
+	add_digest(&passwords, of_passwords, conf);
+	add_digest(&acls, of_acls, conf);
+	vmq_digests_remove(&services);
+	vmq_digest_add_hosts(&services, NULL, hosts);
 	set_status(settings);
 }

@@ -14,9 +14,9 @@ const VmqOption topic_options[] = {
 	 .help = "a topic filter for both directions"},
 	{.key = "qos", .type = VMQ_OPTION_INT, .fallback = "2", .min = 0, .max = 2, .reload = true,
 	 .help = "the highest QoS with which messages are forwarded"},
-	{.key = "prefix", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "prefix", .type = VMQ_OPTION_STRING, .fallback = "", .reload = true,
 	 .help = "what these topics begin with at the other broker"},
-	{.key = "local_prefix", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "local_prefix", .type = VMQ_OPTION_STRING, .fallback = "", .reload = true,
 	 .help = "what these topics begin with here"},
 	VMQ_OPTIONS_END,
 };
@@ -41,8 +41,6 @@ set_side(Topic *topic, SideName side, const VmqConf *conf, const char *key, cons
 	const char *prefix = vmq_conf_get_string(conf, key);
 	size_t      group_size;
 
-	if (prefix == NULL)
-		prefix = "";
 	topic->prefixes[side] = g_strdup(prefix);
 	topic->filters[side] = g_strconcat(prefix, filter, NULL);
 	if (*prefix != '\0' && !vmq_topic_is_valid(vmq_bytes(prefix))) {

@@ -3,6 +3,9 @@
 #include "digests.h"
 
 #include "driver.h"
+#ifndef WITHOUT_PQ
+#	include "pq.h"
+#endif
 
 #include <internal/digest.h>
 
@@ -13,6 +16,9 @@ static const VmqDigestKind topics = {"export_topics", "the topics of the export 
                                      "some messages are not exported", VMQ_DIGEST_ESSENTIAL};
 static const VmqDigestKind options = {"export_options", "the options of the export ",
                                       "it works differently when another node runs it",
+                                      VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind servers = {"export_hosts", "the hosts of the export ",
+                                      "where its messages go depends on the node",
                                       VMQ_DIGEST_OPTIONAL};
 
 static char *
@@ -35,18 +41,29 @@ add_topics(const Settings *settings)
 	vmq_digest_add(&topics, settings->name, text);
 }
 
+static char *
+describe_target(const Settings *settings, GPtrArray *hosts)
+{
+#ifndef WITHOUT_PQ
+	if (settings->driver == &postgresql_driver)
+		return pq_describe_target(settings, hosts);
+#endif
+	return vmq_digest_url(settings->target, hosts);
+}
+
 /* Headers, properties and the user name may be secrets. */
 static void
 add_options(const Settings *settings, const VmqConf *conf)
 {
 	g_autoptr(GPtrArray) parts = g_ptr_array_new_with_free_func(g_free);
+	g_autoptr(GPtrArray) hosts = g_ptr_array_new_with_free_func(g_free);
 
 	g_ptr_array_add(parts, vmq_digest_section(conf, KEYS));
 	g_ptr_array_add(parts, g_strdup_printf("%s %u %u %d %d %s %s", settings->driver->name,
 	                                       settings->batch_size, settings->retry_for_ms,
 	                                       settings->has_tls, settings->signs_twice,
 	                                       settings->destination, settings->dead_letter_topic));
-	g_ptr_array_add(parts, vmq_digest_url(settings->target));
+	g_ptr_array_add(parts, describe_target(settings, hosts));
 	if (settings->driver == &kafka_driver) {
 		g_auto(GStrv) brokers = g_strsplit(settings->target, ",", -1);
 
@@ -64,6 +81,7 @@ add_options(const Settings *settings, const VmqConf *conf)
 	g_autofree char *text = vmq_digest_set(parts);
 
 	vmq_digest_add(&options, settings->name, text);
+	vmq_digest_add_hosts(&servers, settings->name, hosts);
 }
 
 void
@@ -71,6 +89,7 @@ digests_tell(const GPtrArray *all, const VmqConf *conf)
 {
 	vmq_digests_remove(&topics);
 	vmq_digests_remove(&options);
+	vmq_digests_remove(&servers);
 	for (unsigned i = 0; i < all->len; i++) {
 		add_topics(all->pdata[i]);
 		add_options(all->pdata[i], vmq_conf_at(vmq_conf_get(conf, "to"), i));

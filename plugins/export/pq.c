@@ -51,6 +51,22 @@ find_option(const PQconninfoOption *url, const char *key)
 	return "";
 }
 
+char *
+pq_describe_target(const Settings *settings, GPtrArray *hosts)
+{
+	PQconninfoOption *url = PQconninfoParse(settings->target, NULL);
+	const char       *key = *find_option(url, "hostaddr") != '\0' ? "hostaddr" : "host";
+	const char       *host = find_option(url, key), *port = find_option(url, "port");
+	g_auto(GStrv) names = g_strsplit(*host != '\0' ? host : "localhost", ",", -1);
+	char *text = g_strjoin(" ", "port", *port != '\0' ? port : "5432",
+	                       find_option(url, "service"), find_option(url, "dbname"), NULL);
+
+	for (char **name = names; *name != NULL; name++)
+		g_ptr_array_add(hosts, g_strdup(*name));
+	PQconninfoFree(url);
+	return text;
+}
+
 /* A list with commas that begins with its entry `first`; NULL: it has none such. */
 static char *
 rotate(const PQconninfoOption *url, const char *key, unsigned first)

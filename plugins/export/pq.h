@@ -9,6 +9,9 @@
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PGresult, PQclear)
 
+/* Like vmq_digest_url(), but for a URL or a connection string of libpq. */
+char *pq_describe_target(const Settings *settings, GPtrArray *hosts);
+
 /* Connects to the export's database. On failure, sets the attempt's error and returns NULL. */
 PGconn *pq_connect(Attempt *attempt);
 

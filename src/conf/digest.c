@@ -107,32 +107,40 @@ vmq_digest_section(const VmqConf *section, const char *keys)
 }
 /* NOLINTEND(misc-no-recursion) */
 
+bool
+vmq_digest_is_loopback(const char *address)
+{
+	return g_regex_match_simple(
+		"^(unix:|/)|^(localhost|\\[?(::1|(::ffff:)?127[.][\\d.]+)]?)(:\\d+)?$", address,
+		G_REGEX_RAW | G_REGEX_CASELESS, 0);
+}
+
 char *
-vmq_digest_url(const char *url)
+vmq_digest_url(const char *url, GPtrArray *hosts)
 {
 	/* An "@" in the parameters leaves open where a password ends, so such a URL does not match. */
 	g_auto(GStrv) parts = g_regex_split_simple(
-		"^(\\w+)://(?:[^?#]*@)?([^/?#@]*)([^?#@]*)(?:[?]|$)([^@]*)$", url, G_REGEX_RAW, 0);
+		"^(\\w+)://(?:[^?#]*@)?([^/?#@]*?)(:\\d+|)(/[^?#@]*|)(?:[?]|$)([^@]*)$", url,
+		G_REGEX_RAW, 0);
 
-	if (g_strv_length(parts) < 5)
+	if (g_strv_length(parts) < 6)
 		return g_strdup("");
 
-	g_auto(GStrv) levels = g_strsplit(parts[3], "/", -1);
-	g_auto(GStrv) parameters = g_strsplit(parts[4], "&", -1);
+	g_auto(GStrv) levels = g_strsplit(parts[4], "/", -1);
+	g_auto(GStrv) parameters = g_strsplit(parts[5], "&", -1);
 	g_autoptr(GPtrArray) kept = g_ptr_array_new();
 	g_autoptr(GString) text = g_string_new(NULL);
 
-	g_string_printf(text, "%s://%s", parts[1], parts[2]);
+	g_ptr_array_add(hosts, g_strdup(parts[2]));
+	g_string_printf(text, "%s%s", parts[1], parts[3]);
 	g_string_ascii_down(text);
-	g_string_replace(text, "postgres://", "postgresql://", 1);
-	if (g_regex_match_simple("^(http:.*:80|https:.*:443|postgresql:.*:5432)$", text->str,
-	                         G_REGEX_RAW, 0))
-		g_string_truncate(text, (gsize) (strrchr(text->str, ':') - text->str));
+	if (g_str_equal(text->str, "http:80") || g_str_equal(text->str, "https:443"))
+		g_string_truncate(text, strlen(parts[1]));
 	for (char **level = levels; *level != NULL; level++)
 		if (**level != '\0' && strlen(*level) < TOKEN_BYTES)
 			g_string_append_printf(text, "/%s", *level);
 	for (char **at = parameters; *at != NULL; at++)
-		if (g_regex_match_simple("^(db|dbname|bucket|org)=", *at, G_REGEX_RAW, 0))
+		if (g_regex_match_simple("^(db|rp|bucket|org|orgID)=", *at, G_REGEX_RAW, 0))
 			g_ptr_array_add(kept, *at);
 
 	g_autofree char *query = vmq_digest_set(kept);

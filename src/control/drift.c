@@ -4,6 +4,7 @@
 
 #include "control/health.h"
 #include "core/core.h"
+#include "net/address.h"
 
 #include <internal/survey.h>
 #include <vibemq/log.h>
@@ -19,7 +20,9 @@
 
 #define DEGRADED_MS 60000
 
-#define REMEDY "give all nodes the same files, and run `vibemqctl reload --all`"
+#define REMEDY                                                                                  \
+	"give all nodes the same files, and run `vibemqctl reload --all`; restart a node that " \
+	"lacks a plugin"
 
 typedef struct {
 	int64_t first_ms, last_ms; /* when a poll has found it */
@@ -111,6 +114,29 @@ vmq_digest_add(const VmqDigestKind *kind, const char *name, const char *text)
 	g_autofree char *value = g_strdup_printf("#%.8s", sum);
 
 	drift_add_value(kind, name, text != NULL ? value : "none");
+}
+
+void
+vmq_digest_add_hosts(const VmqDigestKind *kind, const char *name, const GPtrArray *hosts)
+{
+	g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+
+	for (unsigned i = 0; i < hosts->len; i++) {
+		const char      *host = hosts->pdata[i];
+		bool             is_loopback = vmq_digest_is_loopback(host);
+		bool             needs_brackets = *host != '[' && strchr(host, ':') != NULL;
+		g_autofree char *address =
+			g_strdup_printf(needs_brackets ? "[%s]:0" : "%s:0", host);
+
+		if (!is_loopback && address_is_local(address))
+			return;
+		g_ptr_array_add(names, g_ascii_strdown(is_loopback ? "localhost" : address, -1));
+	}
+
+	g_autofree char *text = vmq_digest_set(names);
+
+	if (names->len > 0)
+		vmq_digest_add(kind, name, text);
 }
 
 void

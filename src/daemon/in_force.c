@@ -12,10 +12,12 @@
 #include "control/answer.h"
 #include "control/commands.h"
 #include "control/drift.h"
+#include "core/core.h"
 #include "daemon/in_use.h"
 #include "plugin/plugin.h"
 
 #include <internal/control.h>
+#include <vibemq/text.h>
 
 /*
  * The only texts and lists that are shown, as patterns for Section.kind and a key. Any other one
@@ -465,8 +467,10 @@ run_limits(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, 
 static const VmqDigestKind limit_kind = {
 	"limits", "limits.", "a client's limits depend on its node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind listener_kind = {
-	"listener_logins", "the authentication at their listeners",
-	"who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
+	"listener_logins", "the authentication, TLS or mount points of their listeners",
+	"who may connect, and to which topics, depends on the node", VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind file_kind = {"listener_files", "the contents of their listeners' ",
+                                        "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind plugin_kind = {
 	"plugin", "the plugin ", "logins or rights depend on the node", VMQ_DIGEST_EXPECTED};
 
@@ -476,7 +480,64 @@ add_limit_digest(G_GNUC_UNUSED void *unused, const char *key, const char *value)
 	drift_add_value(&limit_kind, key, value != NULL ? value : "none");
 }
 
-/* A further listener makes no difference if it authenticates its clients like one of the others. */
+/* Lists the certificates and revocation lists in a file, but not its comments and private keys. */
+static void
+list_pem_blocks(const char *path, GPtrArray *items)
+{
+	g_autoptr(VmqText) text = vmq_text_load_pem(path, NULL);
+	g_auto(GStrv) parts =
+		g_strsplit(text != NULL ? (const char *) vmq_text_get(text).data : "", "-----", -1);
+
+	for (char **at = parts; *at != NULL && at[1] != NULL; at++) {
+		gsize size = 0;
+
+		if (!g_str_has_prefix(*at, "BEGIN ") || strstr(*at, "KEY") != NULL)
+			continue;
+
+		g_autofree guchar *block = g_base64_decode(at[1], &size);
+
+		g_ptr_array_add(items, g_compute_checksum_for_data(G_CHECKSUM_SHA256, block, size));
+	}
+}
+
+static void
+list_identities(const char *path, GPtrArray *items)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, NULL);
+
+	for (VmqTextLine line; text != NULL && vmq_text_next(text, &line);) {
+		const char *colon = strrchr(line.text, ':');
+
+		if (colon != NULL)
+			g_ptr_array_add(items, g_strchomp(g_strndup(line.text,
+			                                            (gsize) (colon - line.text))));
+	}
+}
+
+/* Until in_use_end(), a node of a cluster gets the same bytes whenever it loads a file again. */
+static void
+add_file_digest(const char *key, void (*list)(const char *path, GPtrArray *items))
+{
+	g_autoptr(GPtrArray) files = g_ptr_array_new_with_free_func(g_free);
+
+	for (unsigned i = 0; i < broker.settings->n_listeners; i++) {
+		const SettingsListener *listener = &broker.settings->listeners[i];
+		const VmqConf *file = find_written(find_written(listener->conf, "tls"), key);
+		g_autoptr(GPtrArray) items = g_ptr_array_new_with_free_func(g_free);
+
+		if (file == NULL)
+			continue;
+		list(file->text, items);
+		g_ptr_array_add(files, vmq_digest_set(items));
+	}
+
+	g_autofree char *text = vmq_digest_set(files);
+
+	if (files->len > 0)
+		vmq_digest_add(&file_kind, key, text);
+}
+
+/* A further listener makes no difference if it is as reachable and as strict as one of the others. */
 static void
 add_listener_digest(void)
 {
@@ -484,14 +545,19 @@ add_listener_digest(void)
 
 	for (unsigned i = 0; i < broker.settings->n_listeners; i++) {
 		const SettingsListener *listener = &broker.settings->listeners[i];
-		const LayerSettings    *layers = &listener->layers;
+		const ListenerOptions  *options = &listener->options;
+		const TlsSettings      *tls = &listener->layers.tls;
+		bool                    is_reachable = !vmq_digest_is_loopback(listener->address);
 
-		g_ptr_array_add(
-			kinds,
-			g_strdup_printf("%d %d %d %d %d %d", listener->options.allow_anonymous,
-		                        layers->proxy_identifies, layers->tls.require_client_cert,
-		                        layers->tls.identity, layers->tls.psk_file != NULL,
-		                        layers->tls.crl != NULL));
+		g_ptr_array_add(kinds,
+		                g_strdup_printf("%d %d %d %d %d %d %d %d %d %d %s", is_reachable,
+		                                is_reachable && listener->layers.has_tls,
+		                                options->allow_anonymous,
+		                                listener->layers.proxy_identifies,
+		                                tls->require_client_cert, tls->identity,
+		                                tls->psk_file != NULL, tls->client_ca != NULL,
+		                                tls->crl != NULL, options->literal_mount_point,
+		                                options->mount != NULL ? options->mount : ""));
 	}
 
 	g_autofree char *text = vmq_digest_set(kinds);
@@ -504,9 +570,16 @@ in_force_add_digests(void)
 {
 	PluginInfo plugin;
 
+	if (core.node_id == NULL)
+		return;
 	vmq_digests_remove(&limit_kind);
+	add_limit_digest(NULL, "memory_limit", "auto"); /* a written one replaces it */
 	list_limits(add_limit_digest, NULL);
 	add_listener_digest();
+	vmq_digests_remove(&file_kind);
+	add_file_digest("client_ca", list_pem_blocks);
+	add_file_digest("crl", list_pem_blocks);
+	add_file_digest("psk_file", list_identities);
 	/* The plugin auth adds digests of its own. The options of others may be secrets. */
 	for (unsigned i = 0; plugins_get(i, broker.first, &plugin); i++)
 		if (plugin.is_guard && !g_str_equal(plugin.kind, "auth"))

@@ -26,11 +26,12 @@ def status_names_the_limits_that_differ(nodes):
     nodes[1].reload(limits={"max_packet_size": "1024KiB", "queue_qos0": "no",
                             "memory_limit": "2GiB", "queue_memory": "1GiB"})
     nodes[2].reload(limits={"memory_limit": "2048MiB", "max_traffic_bytes": "1MiB"})
-    nodes[3].reload(limits={"max_qos": 2})
+    nodes[3].reload(limits={"max_qos": 2, "memory_limit": "2GiB"})
     table, warnings, _ = call(nodes[1], "status")
     assert warnings == ""
     nodes[1].reload(limits={"memory_limit": "2GiB", "clients": [{"user": "ann", "max_inflight": 1}]})
-    nodes[2].reload(limits={"max_packet_size": "64KiB", "clients": [{"user": "ann", "max_inflight": 2}]})
+    nodes[2].reload(limits={"max_packet_size": "64KiB", "memory_limit": "2GiB",
+                            "clients": [{"user": "ann", "max_inflight": 2}]})
     after, warnings, status = call(nodes[3], "status")
     clients, size = warnings.splitlines()
     assert size.endswith("the nodes differ in limits.max_packet_size: 1MiB on node1, node3; 64KiB on node2"), size
