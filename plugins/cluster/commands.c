@@ -112,7 +112,8 @@ explain_no_link(const Commands *commands, const char *node)
 	if (peer == NULL || peer_get_dialled(peer) == NULL)
 		return "this node is not connected";
 	if (link_get_key_name(peer_get_dialled(peer)) == NULL)
-		return "commands need an encrypted link to this node (secret_file)";
+		return "commands need an encrypted link to this node (secret_file); without one, "
+		       "run the command on each node";
 	if (!peer_has_links(peer))
 		return "this node does not connect back: if this lasts, check the firewall "
 		       "and the peer_advertise_addr of the node that was asked";

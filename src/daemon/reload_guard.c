@@ -37,6 +37,14 @@ reload_guard_check(const VmqConf *running, const VmqConf *next, GError **error)
 	g_autoptr(GPtrArray) open = digest_listeners(running);
 	g_autoptr(GPtrArray) wanted = digest_listeners(next);
 
+	/* The default listener may be written out. This is what vmq_digest_section() makes of it. */
+	if (vmq_conf_length(vmq_conf_get(running, "listeners")) == 0) {
+		g_autoptr(GPtrArray) lines = g_ptr_array_new();
+
+		g_ptr_array_add(lines, (char *) "address=" SETTINGS_DEFAULT_ADDRESS);
+		g_ptr_array_add(open, vmq_digest_set(lines));
+	}
+
 	for (unsigned i = 0, at; i < wanted->len; i++) {
 		if (g_ptr_array_find_with_equal_func(open, wanted->pdata[i], g_str_equal, &at)) {
 			g_ptr_array_remove_index(open, at); /* several may have port 0 */

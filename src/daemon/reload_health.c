@@ -74,12 +74,13 @@ reload_health_begin(void)
 
 /* Logs the warning `code`, and keeps it. Without names, it removes that warning. */
 static void
-set_warning(const char *code, const char *introduction, const GPtrArray *names)
+set_warning(const char *code, const char *introduction, const GPtrArray *names, const char *end)
 {
 	g_autoptr(GString) text = g_string_new(introduction);
 
 	for (unsigned i = 0; i < names->len; i++)
 		g_string_append_printf(text, "%s%s", i > 0 ? ", " : "", (char *) names->pdata[i]);
+	g_string_append(text, end);
 	in_use_set_note(code, names->len > 0 ? text->str : NULL);
 	if (names->len > 0)
 		vmq_warn("broker", "%s", text->str);
@@ -92,10 +93,11 @@ reload_health_end(const GPtrArray *unchanged, GError *error)
 	set_warning(REPLACED,
 	            "the broker has read the old version of files that are mounted alone and were "
 	            "replaced; mount their folder instead, and restart the container: ",
-	            replaced);
+	            replaced, "");
 	if (error == NULL) {
 		set_warning(RESTART,
-		            "only a restart can change these, which stay as they are: ", unchanged);
+		            "only a restart can change these, which stay as they are: ", unchanged,
+		            "; before you restart, run `vibemqd --check-config -c FILE`");
 	} else if (replaced->len > 0) { /* the error may have been corrected in the new version */
 		g_autofree char *cause = error->message;
 

@@ -18,6 +18,7 @@ LOCAL = {"address": "127.0.0.1:0"}
 ELSEWHERE = {"address": "127.0.0.2:0"}
 NAMED = dict(LOCAL, allow_anonymous=False)
 KEPT = "only a restart can change these, which stay as they are: "
+CHECK = "; before you restart, run `vibemqd --check-config -c FILE`\n"
 
 
 def count(broker, text):
@@ -170,7 +171,7 @@ def all_options_of_the_broker_but_the_workers_apply(broker):
     client.published("b", b"x", 1, retain=True)
     client.publish("c", b"x", 1, retain=True)
     client.expect(p.PUBACK, reason=0x97)
-    assert count(broker, KEPT + "workers\n") == 2, broker.log()
+    assert count(broker, KEPT + "workers" + CHECK) == 2, broker.log()
     broker.reload(workers=2)
     assert count(broker, KEPT) == 2, broker.log()
 
@@ -190,10 +191,10 @@ def one_line_names_the_changes_of_plugins_that_need_a_restart(broker):
     third = tiny.section("on_reload", "c")
     for n in (1, 2):
         broker.reload(plugins=[dict(first, label="z", word="new"), third])
-        assert count(broker, KEPT + "a.label, plugins (c is new), plugins (b was removed)\n") == n, broker.log()
+        assert count(broker, KEPT + "a.label, plugins (c is new), plugins (b was removed)" + CHECK) == n, broker.log()
     for n in (1, 2):
         broker.reload(plugins=[second, first])
-        assert count(broker, KEPT + "plugins (a has another place)\n") == n, broker.log()
+        assert count(broker, KEPT + "plugins (a has another place)" + CHECK) == n, broker.log()
     broker.reload(plugins=[dict(first, word="newer"), second])
     assert count(broker, KEPT) == 4, broker.log()
 
@@ -204,7 +205,7 @@ def a_change_of_the_node_id_needs_a_restart_and_every_reload_says_so(broker):
     section = broker.settings["plugins"][0]
     for n in (1, 2):
         broker.reload(plugins=[dict(section, node_id="n2", seeds=["127.0.0.1:1"])])
-        assert count(broker, KEPT + "cluster.node_id, cluster.seeds\n") == n, broker.log()
+        assert count(broker, KEPT + "cluster.node_id, cluster.seeds" + CHECK) == n, broker.log()
 
 
 @test

@@ -84,22 +84,22 @@ def changes_that_wait_for_a_restart_are_a_warning_until_they_are_undone(broker):
     for command in "status", "health":
         text, status = call(broker, command)
         assert status == 0 and "warning: only a restart" in text, text
-        assert text.rstrip().endswith("workers, http.require_login, plugins (auth is new)"), text
+        assert "workers, http.require_login, plugins (auth is new); before you restart, run `vibemqd --check" in text
     assert [line["type"] for line in ask(broker, "status")] == ["status"]
     assert reload(broker, workers="many")[1] == 1 and list(warnings(broker)) == ["restart_needed"]
     assert reload(broker, **before)[1] == 0 and not warnings(broker)
 
 
 def start_with_mounts(broker, paths):
-    """Each file is mounted alone, from a copy with the suffix .host."""
+    """Each path is mounted alone, from a copy with the suffix .host. The broker has a network of its own."""
     need_namespaces()
-    mounts = "".join('mount --bind "%s.host" "%s"; ' % (path, path) for path in paths)
+    mounts = "ip link set lo up; " + "".join('mount --bind "%s.host" "%s"; ' % (path, path) for path in paths)
     config = broker.write_settings()
     for path in paths:
-        shutil.copy(path, path + ".host")
+        (shutil.copytree if os.path.isdir(path) else shutil.copy)(path, path + ".host")
     with open(broker.log_path, "wb") as log:
         broker.process = subprocess.Popen(
-            [*unshare("--mount"), "sh", "-ec", mounts + 'exec "$@"', "-", broker.binary, "-c", config],
+            [*unshare("--mount", "--net"), "sh", "-ec", mounts + 'exec "$@"', "-", broker.binary, "-c", config],
             stdout=log, stderr=log, env=dict(os.environ, VMQ_PLUGIN_DIR=Daemon.plugin_dir), preexec_fn=die_with_parent)
     broker.is_open = False
     broker.await_ready()
@@ -133,6 +133,32 @@ def a_reload_warns_of_each_mounted_file_that_was_replaced(broker):
         text, status = call(broker, "reload")
         assert status == 0 and "mount their folder" in text and [text.count(path) for path in paths] == [1] * 8, text
         assert broker.logged("mount their folder") and extra in warnings(broker)["file_replaced"]
+
+
+@test
+def a_reload_refuses_a_mounted_folder_that_was_replaced(broker):
+    broker.stop()
+    folders = [os.path.join(broker.dir, name) for name in ("keys", "conf.d")]
+    for folder in folders:
+        os.mkdir(folder)
+    broker.settings["listeners"][0]["tls"] = {"psk_file": write(broker, "keys/psk", "a:%s\n" % ("ab" * 16))}
+    start_with_mounts(broker, folders)
+    assert call(broker, "reload")[1] == 0
+    for folder in folders:
+        shutil.rmtree(folder + ".host")
+        os.mkdir(folder + ".host")
+        text, status = call(broker, "reload")
+        assert status == 1 and "folder %s was deleted" % folder in text and "restart the container" in text, text
+
+
+@test
+def the_default_listener_can_be_written_out_while_a_plugin_waits(broker):
+    broker.stop()
+    broker.settings["listeners"] = []
+    start_with_mounts(broker, [])
+    default = {"address": "127.0.0.1:1883"}
+    assert reload(broker, listeners=[dict(default, mount_point="a/")], plugins=[broker.options, AUTH])[1] == 1
+    assert reload(broker, listeners=[default])[1] == 0
 
 
 run(lambda _: with_control(Broker()))

@@ -69,7 +69,8 @@ def a_reload_names_the_options_that_need_a_restart(broker):
 
     with_control(broker).start()
     for _ in range(2):
-        assert reload(1) == "vibemqctl: warning: only a restart can change these, which stay as they are: workers\n"
+        assert reload(1) == ("vibemqctl: warning: only a restart can change these, which stay as they are: workers; "
+                             "before you restart, run `vibemqd --check-config -c FILE`\n")
     assert reload(2) == ""
 
 

@@ -151,6 +151,7 @@ reload_warn_of_others(JsonObject *reloaded, Warnings *warnings)
 	if (json_object_has_member(reloaded, "node"))
 		warnings_add(warnings,
 		             "only one node, %s, was reloaded: \"vibemqctl reload --all\" reloads "
-		             "every node of the cluster",
+		             "every node of a cluster that has a secret_file; without one, reload "
+		             "on each node",
 		             line_text(reloaded, "node"));
 }

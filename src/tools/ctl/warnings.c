@@ -155,7 +155,8 @@ warnings_print(const Warnings *warnings)
 
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
 		g_autofree char *text = g_strdup_printf(
-			"the nodes have different %s (%s): copy the same ones to all, and reload",
+			"the nodes have different %s (%s): copy the same ones to all, and run "
+			"\"vibemqctl reload --all\"",
 			digests[i].files, warnings->seen[i].nodes->str);
 
 		if (warnings->seen[i].differs)
