@@ -207,6 +207,9 @@ add_health_warnings(Connection *connection, const GPtrArray *nodes, Warnings *wa
 				warnings_add(warnings, "%s", text);
 		}
 	}
+	/* The nodes need some seconds to report it, but an open node must show in the first check. */
+	if (!g_hash_table_contains(seen, "auth"))
+		warnings_add_missing_auth(warnings);
 }
 
 static const char *

@@ -13,6 +13,8 @@ static const struct {
 struct Warnings {
 	GPtrArray *reasons; /* of the problems in the answer */
 
+	GString *without_auth; /* " node1 node2": the nodes whose status has no digests */
+
 	GString *texts;
 	size_t   n_printed;                         /* bytes of them */
 	gint64   n_letters_made, n_letters_waiting; /* of all exports and nodes */
@@ -32,6 +34,7 @@ warnings_new(void)
 
 	warnings->reasons = g_ptr_array_new_with_free_func(g_free);
 	warnings->texts = g_string_new(NULL);
+	warnings->without_auth = g_string_new(NULL);
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++)
 		warnings->seen[i].nodes = g_string_new(NULL);
 	return warnings;
@@ -42,6 +45,7 @@ warnings_free(Warnings *warnings)
 {
 	g_ptr_array_unref(warnings->reasons);
 	g_string_free(warnings->texts, TRUE);
+	g_string_free(warnings->without_auth, TRUE);
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
 		g_string_free(warnings->seen[i].nodes, TRUE);
 		g_free(warnings->seen[i].first);
@@ -52,6 +56,10 @@ warnings_free(Warnings *warnings)
 static void
 take_digests(Warnings *warnings, JsonObject *status)
 {
+	const char *node = line_text(status, "node");
+
+	if (*line_text(status, digests[0].member) == '\0' && strchr(node, '~') == NULL)
+		g_string_append_printf(warnings->without_auth, " %s", node);
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
 		const char *digest = line_text(status, digests[i].member);
 		GString    *nodes = warnings->seen[i].nodes;
@@ -61,8 +69,7 @@ take_digests(Warnings *warnings, JsonObject *status)
 		if (warnings->seen[i].first == NULL)
 			warnings->seen[i].first = g_strdup(digest);
 		warnings->seen[i].differs |= !g_str_equal(digest, warnings->seen[i].first);
-		g_string_append_printf(nodes, "%s%s %s", nodes->len > 0 ? ", " : "",
-		                       line_text(status, "node"), digest);
+		g_string_append_printf(nodes, "%s%s %s", nodes->len > 0 ? ", " : "", node, digest);
 		json_object_remove_member(status, digests[i].member);
 	}
 }
@@ -124,6 +131,17 @@ warnings_add(Warnings *warnings, const char *format, ...)
 	va_end(arguments);
 	if (!repeats_reason(warnings, text))
 		append_line(warnings->texts, text);
+}
+
+void
+warnings_add_missing_auth(Warnings *warnings)
+{
+	if (warnings->without_auth->len > 0 && warnings->seen[0].first != NULL)
+		warnings_add(
+			warnings,
+			"the auth plugin runs on some nodes, but not on%s, so who may connect "
+			"depends on the node: give all nodes the same files, and restart these",
+			warnings->without_auth->str);
 }
 
 bool

@@ -28,6 +28,9 @@ bool warnings_take(Warnings *warnings, JsonObject *line);
 bool warnings_has_files(const Warnings *warnings, const char *member);
 void warnings_drop_files(Warnings *warnings, const char *member);
 
+/* Adds a warning if, by the lines of "status", only some nodes run the auth plugin. */
+void warnings_add_missing_auth(Warnings *warnings);
+
 void warnings_print(const Warnings *warnings);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Warnings, warnings_free)
