@@ -93,9 +93,26 @@ vmq_digest_section(G_GNUC_UNUSED const VmqConf *section, G_GNUC_UNUSED const cha
 }
 
 char *
-vmq_digest_url(G_GNUC_UNUSED const char *url)
+vmq_digest_url(G_GNUC_UNUSED const char *url, G_GNUC_UNUSED GPtrArray *hosts)
 {
 	return g_strdup("");
+}
+
+bool
+vmq_digest_is_loopback(G_GNUC_UNUSED const char *address)
+{
+	return false;
+}
+
+void
+vmq_digest_add_hosts(G_GNUC_UNUSED const VmqDigestKind *kind, G_GNUC_UNUSED const char *name,
+                     G_GNUC_UNUSED const GPtrArray *hosts)
+{
+}
+
+void
+vmq_digests_remove(G_GNUC_UNUSED const VmqDigestKind *kind)
+{
 }
 
 void
