@@ -33,17 +33,18 @@ PKG_CHECK_MODULES([ARGON2], [libargon2])
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AM_CONDITIONAL([HAVE_CHECK], [test "x$have_check" = xyes])
 
-# VMQ_WITH_DRIVER(NAME, PREFIX, MODULE, LIBRARY): the option --with-NAME, and the conditional HAVE_PREFIX.
-AC_DEFUN([VMQ_WITH_DRIVER], [
+# VMQ_WITH_LIBRARY(NAME, PREFIX, MODULE, LIBRARY, FEATURE): the option --with-NAME, and the conditional HAVE_PREFIX.
+AC_DEFUN([VMQ_WITH_LIBRARY], [
 AC_ARG_WITH([$1],
 	[AS_HELP_STRING([--with-$1],
-		[demand the export driver $1; by default it is built if $4 is found])])
+		[demand $5 of the export plugin; by default it is built if $4 is found])])
 AS_IF([test "x$with_$1" != xno], [PKG_CHECK_MODULES([$2], [$3], [with_$1=yes], [
 	AS_IF([test "x$with_$1" != x], [AC_MSG_ERROR([--with-$1 needs $4, which pkg-config does not find])])
-	AC_MSG_WARN([$4 was not found: the plugin export is built without the driver $1])])])
+	AC_MSG_WARN([$4 was not found: the plugin export is built without $5])])])
 AM_CONDITIONAL([HAVE_$2], [test "x$with_$1" = xyes])])
-VMQ_WITH_DRIVER([postgresql], [PQ], [libpq >= 12], [libpq 12 or later])
-VMQ_WITH_DRIVER([kafka], [KAFKA], [rdkafka >= 2.0], [librdkafka 2.0 or later])
+VMQ_WITH_LIBRARY([postgresql], [PQ], [libpq >= 12], [libpq 12 or later], [the driver postgresql])
+VMQ_WITH_LIBRARY([kafka], [KAFKA], [rdkafka >= 2.0], [librdkafka 2.0 or later], [the driver kafka])
+VMQ_WITH_LIBRARY([sqlite], [SQLITE], [sqlite3 >= 3.34], [SQLite 3.34 or later], [the option select])
 
 # The Paho client library is used by a test, which is skipped without it.
 AC_CHECK_HEADER([MQTTClient.h], [AC_CHECK_LIB([paho-mqtt3c], [MQTTClient_connect5],
