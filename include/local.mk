@@ -18,6 +18,6 @@ EXTRA_DIST += include/internal/certificates.h include/internal/replicas.h
 EXTRA_DIST += include/internal/bounds.h include/internal/digest.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
 EXTRA_DIST += include/internal/mount_point.h include/internal/operators.h include/internal/options.h include/internal/rights_service.h
-EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h
+EXTRA_DIST += include/internal/compose.h include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h
 EXTRA_DIST += include/internal/libcurl.h include/internal/workers.h
 EXTRA_DIST += include/internal/full_disk.h include/internal/release.h include/internal/slices.h

@@ -22,7 +22,10 @@ VMQ_EXPORT bool vmq_ask_streams_payloads(const VmqAsk *ask);
 /* For VmqCommand.flags: it changes nothing, but is only for operators with the right to change. */
 #define VMQ_COMMAND_PRIVILEGED (1u << 28)
 
-/* For VmqAskFlags: such commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
+/* For VmqCommand.flags: it needs VMQ_ASK_PAYLOADS, whatever its arguments are. */
+#define VMQ_COMMAND_SHOWS_PAYLOADS (1u << 27)
+
+/* For VmqAskFlags: privileged commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
 #define VMQ_ASK_PRIVILEGED (1u << 28)
 
 /*

@@ -25,6 +25,10 @@ VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);
  */
 #define VMQ_TAP_CLOCK_SIZE 16
 
+/* If the message expires, 8 digits with its Message Expiry Interval follow those for the clock. */
+#define VMQ_TAP_EXPIRY_AT   (VMQ_TAP_LABEL_SIZE + VMQ_TAP_CLOCK_SIZE)
+#define VMQ_TAP_EXPIRY_SIZE 8
+
 VMQ_EXPORT uint64_t vmq_tap_read_clock(void);
 
 /* The arrival by the clock as it is set `now`. It is `time_ns` if that is not known, or cannot be right. */

@@ -10,7 +10,7 @@
 #include <internal/digest.h>
 
 /* The options that are left out here have defaults that depend on others; see add_options(). */
-#define KEYS "!batch_size !retry_for !tls !second_signature !columns !tags time_member"
+#define KEYS "!format !batch_size !retry_for !tls !second_signature !columns !tags time_member"
 
 static const VmqDigestKind topics = {"export_topics", "the topics of the export ",
                                      "some messages are not exported", VMQ_DIGEST_ESSENTIAL};
@@ -20,6 +20,8 @@ static const VmqDigestKind options = {"export_options", "the options of the expo
 static const VmqDigestKind servers = {"export_hosts", "the hosts of the export ",
                                       "where its messages go depends on the node",
                                       VMQ_DIGEST_OPTIONAL};
+static const VmqDigestKind queries = {"export_query", "the query of the export ",
+                                      "what it sends depends on the node", VMQ_DIGEST_OPTIONAL};
 
 static char *
 digest_list(char **list)
@@ -41,9 +43,30 @@ add_topics(const Settings *settings)
 	vmq_digest_add(&topics, settings->name, text);
 }
 
+/* Spaces outside quotes, comments and a final semicolon do not count. */
+static void
+add_query(const Settings *settings)
+{
+	g_autoptr(GRegex) words = g_regex_new(
+		"(?:--.*|(?s:/[*].*?[*]/))(*SKIP)(*FAIL)|'[^']*'|\"[^\"]*\"|\\w+|[^\\s;]", 0, 0,
+		NULL);
+	g_autoptr(GMatchInfo) match = NULL;
+	g_autoptr(GString) text = g_string_new(NULL);
+
+	for (g_regex_match(words, settings->select, 0, &match); g_match_info_matches(match);
+	     g_match_info_next(match, NULL)) {
+		g_autofree char *word = g_match_info_fetch(match, 0);
+
+		g_string_append_c(g_string_append(text, word), ' ');
+	}
+	vmq_digest_add(&queries, settings->name, text->str);
+}
+
 static char *
 describe_target(const Settings *settings, GPtrArray *hosts)
 {
+	if (settings->driver->republishes)
+		return g_strdup(settings->target);
 #ifndef WITHOUT_PQ
 	if (settings->driver == &postgresql_driver)
 		return pq_describe_target(settings, hosts);
@@ -59,10 +82,11 @@ add_options(const Settings *settings, const VmqConf *conf)
 	g_autoptr(GPtrArray) hosts = g_ptr_array_new_with_free_func(g_free);
 
 	g_ptr_array_add(parts, vmq_digest_section(conf, KEYS));
-	g_ptr_array_add(parts, g_strdup_printf("%s %u %u %d %d %s %s", settings->driver->name,
+	g_ptr_array_add(parts, g_strdup_printf("%s %u %u %d %d %d %s %s", settings->driver->name,
 	                                       settings->batch_size, settings->retry_for_ms,
 	                                       settings->has_tls, settings->signs_twice,
-	                                       settings->destination, settings->dead_letter_topic));
+	                                       settings->sends_bare_payload, settings->destination,
+	                                       settings->dead_letter_topic));
 	g_ptr_array_add(parts, describe_target(settings, hosts));
 	if (settings->driver == &kafka_driver) {
 		g_auto(GStrv) brokers = g_strsplit(settings->target, ",", -1);
@@ -90,7 +114,14 @@ digests_tell(const GPtrArray *all, const VmqConf *conf)
 	vmq_digests_remove(&topics);
 	vmq_digests_remove(&options);
 	vmq_digests_remove(&servers);
+	vmq_digests_remove(&queries);
 	for (unsigned i = 0; i < all->len; i++) {
+		const Settings *settings = all->pdata[i];
+
+		if (settings->select != NULL)
+			add_query(settings);
+		else
+			vmq_digest_add(&queries, settings->name, NULL);
 		add_topics(all->pdata[i]);
 		add_options(all->pdata[i], vmq_conf_at(vmq_conf_get(conf, "to"), i));
 	}

@@ -87,6 +87,8 @@ collect_item(GString *sent, const Item *item)
 		censor_collect(sent, one.name, 1);
 		censor_collect(sent, one.value, 1);
 	}
+	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);)
+		censor_collect(sent, one.value, 1);
 	if (!text_is_valid(item->payload)) {
 		g_autofree char *encoded = g_base64_encode(item->payload.data, item->payload.size);
 

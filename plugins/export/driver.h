@@ -2,7 +2,8 @@
 /*
  * driver.h - the interface between an export and the driver for its kind of target
  *
- * The *target* is the system that receives the messages: PostgreSQL, InfluxDB, a webhook or Kafka.
+ * The *target* is the system that receives the messages: PostgreSQL, InfluxDB, a webhook, Kafka, or
+ * with `republish` this broker.
  * An *item* (item.h) is one message. It is *open* until it has been delivered or finally refused.
  * An *attempt* is one try to send a batch of items.
  *
@@ -31,6 +32,7 @@ typedef struct {
 	char         *name, *target, *dead_letter_topic;
 	char         *destination; /* The SQL table, InfluxDB measurement or Kafka topic. */
 	char        **topics, **excluded;
+	char         *select; /* The query (rule.h). */
 
 	/* The entries of the option `headers` (HTTP) or `properties` (Kafka). */
 	char **extras;
@@ -51,6 +53,7 @@ typedef struct {
 	GPtrArray *hidden; /* The secrets that are replaced by "***" in error messages. */
 	unsigned   batch_size, timeout_ms, n_connections;
 	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
+	bool       has_format, has_partition_by; /* True if these options are written. */
 
 	/* The form of signature that the webhook accepted last, or NULL if the form is fixed. */
 	_Atomic Signing *taken_signing;
@@ -140,9 +143,20 @@ struct Driver {
 	Batch *(*await)(void *state, int bell, int most_ms);
 
 	unsigned retry_for_ms; /* The driver's default for the option `retry_for`. */
+
+	/* The headers that a rule must not set, or NULL if the target has no headers. */
+	const char *const *own_headers;
+
+	/* True if the items go back to the control thread (outbox.h), and not to send(). */
+	bool republishes;
 };
 
-extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
+extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver,
+	republish_driver;
+
+/* The User Properties of a republished message: the input's identifier, and a count against loops. */
+#define ID_PROPERTY   "vibemq-id"
+#define HOPS_PROPERTY "vibemq-hops"
 
 /*
  * The options of the two optional drivers. They are defined here so that a build without these

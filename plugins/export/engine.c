@@ -4,8 +4,11 @@
 
 #include "feed.h"
 #include "letter.h"
+#include "outbox.h"
+#include "rule.h"
 #include "sender.h"
 #include "settings.h"
+#include "tally.h"
 #include "unfit.h"
 
 #include <internal/timeline.h>
@@ -21,17 +24,20 @@ struct Engine {
 	const Shared *shared;
 	Settings     *settings;
 	Feed         *feed;
-	Sender       *sender;  /* NULL: the feed has brought nothing since it has connected */
-	GPtrArray    *read;    /* items for the sender */
-	GQueue        refused; /* items that wait for room among the dead letters */
-	VmqTimer     *timer;   /* for these */
-	uint16_t      window;  /* of the feed */
-	unsigned      n_held;  /* items that are not acknowledged */
+	Sender       *sender; /* NULL: the feed has brought nothing since it has connected */
+	Outbox       *outbox; /* NULL: nothing has been republished since the feed has connected */
+	bool          restarts; /* the feed is to connect again when the outbox has its PUBACKs */
+	GPtrArray    *read;     /* items for the sender */
+	GQueue        refused;  /* items that wait for room among the dead letters */
+	VmqTimer     *timer;    /* for these */
+	uint16_t      window;   /* of the feed */
+	unsigned      n_held;   /* items that are not acknowledged */
 	uint64_t      held_bytes;
 	bool is_halted; /* it was when the window grew, and the target has taken nothing since */
 	TargetState target;
 	int64_t     oldest_ms; /* of the sender's last report */
 	int64_t     counts[N_COUNTS];
+	Tally       tally;
 	char       *last_error, *last_dead_letter;
 	int64_t     error_ms, dead_letter_ms;
 	int64_t     recovered_ms; /* 0: it has not recovered from its last failure */
@@ -67,11 +73,11 @@ weigh(const Item *item)
 }
 
 static void
-acknowledge(Engine *engine, Item *item, Count as)
+acknowledge(Engine *engine, Item *item)
 {
 	engine->n_held--;
 	engine->held_bytes -= weigh(item);
-	count(engine, as);
+	tally_add_item(&engine->tally, item);
 	feed_acknowledge(engine->feed, item);
 	item_free(item);
 }
@@ -95,9 +101,11 @@ announce(Engine *engine, Item *item)
 		item_name(item, item->censored != NULL ? item->censored : item->refusal);
 	engine->dead_letter_ms = vmq_now_ms();
 	vmq_log_limited(&engine->refusal_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
-	                "%s: the target cannot take a message, which now waits in "
-	                "\"vibemqctl dead-letters\": %s",
-	                engine->settings->name, engine->last_dead_letter);
+	                "%s: %s a message, which now waits in \"vibemqctl dead-letters\": %s",
+	                engine->settings->name,
+	                item->fate == FATE_FAILED ? "the rule has failed for"
+	                                          : "the target cannot take",
+	                engine->last_dead_letter);
 }
 
 static void
@@ -112,7 +120,8 @@ keep_refused(void *data)
 			return;
 		}
 		announce(engine, item);
-		acknowledge(engine, g_queue_pop_head(&engine->refused), COUNT_DEAD_LETTERS);
+		count(engine, COUNT_DEAD_LETTERS);
+		acknowledge(engine, g_queue_pop_head(&engine->refused));
 	}
 }
 
@@ -121,10 +130,14 @@ keep_refused(void *data)
 static void
 settle(Engine *engine, Item *item)
 {
+	item_restore(item);
 	if (item->fate == FATE_TAKEN) {
 		engine->is_halted = false;
 		unfit_report(item, engine->settings->name);
-		acknowledge(engine, item, COUNT_EXPORTED);
+		count(engine, COUNT_EXPORTED);
+	}
+	if (item->refusal == NULL) {
+		acknowledge(engine, item);
 		return;
 	}
 	g_queue_push_tail(&engine->refused, item);
@@ -145,10 +158,18 @@ note_recovery(Engine *engine)
 	                 "the export %s has recovered, and delivers again", name);
 }
 
+/* Returns whether this broker has no room for a dead letter or a republished message. */
+static bool
+lacks_room(const Engine *engine)
+{
+	return engine->refused.length > 0 ||
+	       (engine->outbox != NULL && outbox_is_blocked(engine->outbox));
+}
+
 static void
 set_target(Engine *engine, TargetState target)
 {
-	if (target == TARGET_WORKS && engine->has_warned && engine->refused.length == 0) {
+	if (target == TARGET_WORKS && engine->has_warned && !lacks_room(engine)) {
 		note_recovery(engine);
 	} else if (target == TARGET_REFUSES && engine->target != TARGET_REFUSES) {
 		count(engine, COUNT_HALTS);
@@ -168,6 +189,8 @@ drop_items(Engine *engine)
 {
 	if (engine->sender != NULL)
 		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
+	g_clear_pointer(&engine->outbox, outbox_free);
+	engine->restarts = false;
 	g_ptr_array_set_size(engine->read, 0);
 	g_queue_clear_full(&engine->refused, item_free);
 	engine->held_bytes = engine->n_held = 0;
@@ -202,6 +225,34 @@ adapt_window(Engine *engine, bool is_blocked)
 }
 
 static void
+on_republished(void *data, Item *item)
+{
+	Engine *engine = data;
+
+	settle(engine, item);
+	set_target(engine, TARGET_WORKS);
+}
+
+static void
+on_paused(void *engine, const char *why)
+{
+	g_autofree char *text =
+		g_strconcat("this broker has no room for a new message: ", why, NULL);
+
+	note_failure(engine, text);
+}
+
+static void
+republish(Engine *engine, Item *item)
+{
+	static const OutboxEvents events = {.on_settled = on_republished, .on_paused = on_paused};
+
+	if (engine->outbox == NULL)
+		engine->outbox = outbox_new(engine->feed, &events, engine);
+	outbox_add(engine->outbox, item);
+}
+
+static void
 on_report(void *data, const Report *report)
 {
 	Engine           *engine = data;
@@ -209,7 +260,10 @@ on_report(void *data, const Report *report)
 	g_autofree Item **items = (Item **) g_ptr_array_steal(report->settled, &n);
 
 	for (gsize i = 0; i < n; i++)
-		settle(engine, items[i]);
+		(items[i]->fate == FATE_OPEN ? republish : settle)(engine, items[i]);
+	if (engine->outbox != NULL)
+		outbox_send(engine->outbox);
+	tally_add_work(&engine->tally, report, engine->settings);
 	engine->oldest_ms = report->oldest_ms;
 	if (report->settings != engine->settings) /* a reload may have mended it */
 		return;
@@ -237,10 +291,33 @@ on_item(void *data, Item *item)
 }
 
 static void
+on_puback(void *data, const MqttAck *ack)
+{
+	outbox_take_puback(((Engine *) data)->outbox, ack);
+}
+
+/* The queue then delivers the unacknowledged messages again, in their order. */
+static void
+restart_when_idle(Engine *engine)
+{
+	if (engine->outbox != NULL && outbox_awaits_pubacks(engine->outbox))
+		return;
+	drop_items(engine);
+	engine->window = get_usual_window(engine);
+	feed_resize(engine->feed, engine->window);
+}
+
+static void
 on_read(void *data)
 {
 	Engine *engine = data;
 
+	if (engine->restarts) {
+		restart_when_idle(engine);
+		return;
+	}
+	if (engine->outbox != NULL)
+		outbox_send(engine->outbox);
 	if (engine->read->len == 0 && feed_get_queueing(engine->feed) != QUEUEING_HERE)
 		return;
 	if (engine->sender == NULL)
@@ -268,7 +345,7 @@ static void
 open_feed(Engine *engine)
 {
 	static const FeedEvents events = {
-		.on_item = on_item, .on_read = on_read, .on_lost = on_lost};
+		.on_item = on_item, .on_puback = on_puback, .on_read = on_read, .on_lost = on_lost};
 
 	engine->window = get_usual_window(engine);
 	engine->feed = feed_new(engine->settings->name, engine->window, &events, engine);
@@ -288,18 +365,36 @@ engine_new(const Shared *shared, Settings *settings)
 	return engine;
 }
 
+/* The outputs of the old rule that have not been published are dropped, and made anew. */
+static void
+restart_republishing(Engine *engine)
+{
+	if (engine->sender != NULL)
+		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
+	if (engine->outbox != NULL)
+		outbox_close(engine->outbox);
+	engine->restarts = true;
+	restart_when_idle(engine);
+}
+
 /* A batch for a target that works is left alone, so that a reload repeats no message. */
 void
 engine_reload(Engine *engine, Settings *settings)
 {
 	bool has_other_window = settings->batch_size != engine->settings->batch_size;
 	bool is_elsewhere = !g_str_equal(settings->target, engine->settings->target);
+	bool has_other_query = g_strcmp0(settings->select, engine->settings->select) != 0;
+	bool has_republished = engine->settings->driver->republishes;
 
 	settings_unref(engine->settings);
 	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->failure_log = (VmqLogLimit){0};
 	engine->is_halted = false;
-	if (has_other_window) {
+	if (has_other_query)
+		tally_note_new_query(&engine->tally);
+	if (has_republished && (has_other_window || is_elsewhere || has_other_query)) {
+		restart_republishing(engine);
+	} else if (has_other_window) {
 		feed_free(engine->feed);
 		on_lost(engine, NULL);
 		open_feed(engine);
@@ -347,7 +442,7 @@ engine_get_queueing(const void *engine)
 static TargetState
 get_target(const Engine *engine)
 {
-	return engine->refused.length > 0 ? TARGET_FAILS : engine->target;
+	return lacks_room(engine) ? TARGET_FAILS : engine->target;
 }
 
 /* The verdict may be shown without a login, so it does not quote the target. */
@@ -387,15 +482,19 @@ engine_describe(const Engine *engine, VmqAnswer *answer)
 void
 engine_describe_work(const Engine *engine, VmqAnswer *answer)
 {
-	int64_t lag_ms = vmq_now_ms() - MIN(engine->oldest_ms, vmq_now_ms());
+	int64_t oldest_ms = MIN(engine->oldest_ms, vmq_now_ms());
 
+	if (engine->outbox != NULL)
+		oldest_ms = MIN(oldest_ms, outbox_get_oldest_ms(engine->outbox));
 	if (engine_get_queueing(engine) == QUEUEING_HERE)
-		vmq_answer_number(answer, "lag_s", lag_ms / 1000);
+		vmq_answer_number(answer, "lag_s", (vmq_now_ms() - oldest_ms) / 1000);
 	vmq_answer_number(answer, "exported", engine->counts[COUNT_EXPORTED]);
 	vmq_answer_number(answer, "dead_letters", engine->counts[COUNT_DEAD_LETTERS]);
 	vmq_answer_number(answer, "dead_letters_waiting",
 	                  (int64_t) letters_count(engine->settings));
 	vmq_answer_number(answer, "failures", engine->counts[COUNT_FAILURES]);
+	if (rule_is_needed(engine->settings))
+		tally_describe(&engine->tally, answer);
 	if (engine->last_dead_letter != NULL) {
 		vmq_answer_number(answer, "dead_letter_ago_s",
 		                  (vmq_now_ms() - engine->dead_letter_ms) / 1000);

@@ -2,9 +2,12 @@
 /* export.c - the plugin export: writes messages to databases, web services and Kafka */
 #include "digests.h"
 #include "engine.h"
+#include "fence.h"
 #include "sender.h"
 #include "settings.h"
 #include "status.h"
+#include "tally.h"
+#include "try.h"
 #include "unfit.h"
 
 #include <curl/curl.h>
@@ -29,10 +32,31 @@ typedef struct {
 	GPtrArray *settings, *engines;
 	bool       runs_engines;
 	Status     status;
+	Trials     trials;
 	Startup   *startup;
 	VmqTimer  *hold;
 	VmqCounter start_timeouts;
 } Plugin;
+
+static bool
+check_loops(const GPtrArray *all, const VmqConf *list, GError **error)
+{
+	for (unsigned i = 0; i < all->len; i++) {
+		const Settings  *settings = all->pdata[i];
+		g_autofree char *loop =
+			settings->driver->republishes ? fence_find_loop(all, i) : NULL;
+
+		if (loop != NULL) {
+			vmq_conf_set_error(
+				vmq_conf_at(list, i), error, "republish",
+				"messages could go round in a loop (%s); narrow topics, or "
+				"add the republished topics to exclude",
+				loop);
+			return false;
+		}
+	}
+	return true;
+}
 
 /* All of them, or NULL with `error`. */
 static GPtrArray *
@@ -56,7 +80,7 @@ read_settings(const VmqConf *conf, GError **error)
 			return NULL;
 		}
 	}
-	return g_steal_pointer(&all);
+	return check_loops(all, list, error) ? g_steal_pointer(&all) : NULL;
 }
 
 static void
@@ -191,6 +215,7 @@ export_exit(void *state)
 	Plugin *plugin = state;
 
 	on_clients_closed(plugin);
+	trials_clear(&plugin->trials);
 	senders_await(plugin->shared.ending);
 	vmq_timer_free(plugin->hold);
 	g_ptr_array_unref(plugin->shared.ending);
@@ -219,6 +244,7 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 	plugin->shared.engines = plugin->engines;
 	plugin->shared.ending = g_ptr_array_new();
 	unfit_register_counters();
+	tally_register_counters();
 	counters[COUNT_EXPORTED] = vmq_counter_register(
 		"vibemq_export_messages_total", "Messages that the targets of exports have taken");
 	counters[COUNT_DEAD_LETTERS] = vmq_counter_register("vibemq_export_dead_letters_total",
@@ -231,6 +257,7 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 		vmq_counter_register("vibemq_export_start_timeouts_total",
 	                             "Starts that no longer waited for the queue of an export");
 	status_init(&plugin->status, host, plugin->engines);
+	trials_init(&plugin->trials, host, &plugin->settings);
 	set_taps(settings);
 	digests_tell(settings, conf);
 	return plugin;

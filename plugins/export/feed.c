@@ -3,11 +3,11 @@
 #include "feed.h"
 
 #include "mqtt/decode.h"
-#include "mqtt/encode.h"
 
 #include <vibemq/plugin.h>
 
-#define CHECK_MS 500
+#define CHECK_MS         500
+#define MAX_UNSENT_BYTES ((size_t) 1024 * 1024)
 
 struct Feed {
 	char             *id; /* of the client, and the topic of its messages */
@@ -19,6 +19,13 @@ struct Feed {
 	bool              is_resizing; /* DISCONNECT is sent, and the broker is to close */
 	VmqTimer         *timer;
 	Buf               out;
+
+	/* What CONNACK allows for publishing. */
+	uint32_t max_packet_size;
+	uint16_t receive_maximum;
+	bool     may_retain;
+
+	bool awaits_room; /* MAX_UNSENT_BYTES was reached */
 };
 
 static void
@@ -52,6 +59,18 @@ on_closed(void *data, const char *why)
 	feed->is_subscribed = feed->needs_pings = feed->is_resizing = false;
 }
 
+static void
+read_connack(Feed *feed, const MqttProperties *given)
+{
+	feed->needs_pings = mqtt_has(given, MQTT_PROP_SERVER_KEEP_ALIVE);
+	feed->max_packet_size = mqtt_has(given, MQTT_PROP_MAXIMUM_PACKET_SIZE)
+	                                ? given->maximum_packet_size
+	                                : MQTT_MAX_REMAINING;
+	feed->receive_maximum =
+		mqtt_has(given, MQTT_PROP_RECEIVE_MAXIMUM) ? given->receive_maximum : UINT16_MAX;
+	feed->may_retain = !mqtt_has(given, MQTT_PROP_RETAIN_AVAILABLE) || given->retain_available;
+}
+
 static VmqReason
 on_packet(Feed *feed, const MqttPacket *packet)
 {
@@ -60,9 +79,11 @@ on_packet(Feed *feed, const MqttPacket *packet)
 		if (packet->publish.qos > 0) /* no copy has less */
 			feed->events->on_item(feed->data, item_new(&packet->publish));
 		return VMQ_REASON_SUCCESS;
+	case MQTT_PUBACK:
+		feed->events->on_puback(feed->data, &packet->ack);
+		return VMQ_REASON_SUCCESS;
 	case MQTT_CONNACK:
-		feed->needs_pings =
-			mqtt_has(&packet->connack.properties, MQTT_PROP_SERVER_KEEP_ALIVE);
+		read_connack(feed, &packet->connack.properties);
 		return packet->connack.reason;
 	case MQTT_SUBACK:
 		feed->is_subscribed = true;
@@ -106,9 +127,21 @@ on_bytes(void *data, VmqBytes bytes)
 }
 
 static void
+on_drained(void *data)
+{
+	Feed *feed = data;
+
+	if (!feed->awaits_room || feed->is_resizing)
+		return;
+	feed->awaits_room = false;
+	feed->events->on_read(feed->data);
+}
+
+static void
 connect_here(Feed *feed)
 {
-	static const VmqStreamEvents events = {.on_bytes = on_bytes, .on_closed = on_closed};
+	static const VmqStreamEvents events = {
+		.on_bytes = on_bytes, .on_closed = on_closed, .on_drained = on_drained};
 	g_autoptr(GError) error = NULL;
 	Buf part = {0};
 
@@ -191,6 +224,25 @@ feed_resize(Feed *feed, uint16_t window)
 	feed->is_resizing = true;
 	mqtt_encode_disconnect(&feed->out, MQTT_V5, &(MqttDisconnect){0});
 	send_out(feed);
+}
+
+bool
+feed_has_room(Feed *feed, unsigned n_unacknowledged)
+{
+	feed->awaits_room = vmq_stream_get_unsent(feed->stream) >= MAX_UNSENT_BYTES;
+	return !feed->awaits_room && n_unacknowledged < feed->receive_maximum;
+}
+
+const char *
+feed_publish(Feed *feed, const MqttPublishHead *head)
+{
+	if (mqtt_publish_size(head) > feed->max_packet_size)
+		return "it is larger than limits.max_packet_size";
+	if (head->retain && !feed->may_retain)
+		return "no message can be retained (limits.retained_available)";
+	mqtt_encode_publish(&feed->out, head);
+	send_out(feed);
+	return NULL;
 }
 
 void

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "item.h"
+#include "mqtt/encode.h"
 #include "startup.h"
 
 typedef struct Feed Feed;
@@ -19,7 +20,13 @@ typedef struct {
 	/* Called for each message. The callee takes ownership of the item. */
 	void (*on_item)(void *data, Item *item);
 
-	/* Called when all messages that have arrived so far have been passed to on_item(). */
+	/* Called for the answer to each feed_publish() with QoS 1. */
+	void (*on_puback)(void *data, const MqttAck *ack);
+
+	/*
+	 * Called when all packets that have arrived so far have been passed on, and when
+	 * feed_has_room() may have become true.
+	 */
 	void (*on_read)(void *data);
 
 	/*
@@ -49,6 +56,12 @@ void feed_resize(Feed *feed, uint16_t window);
  * feed also does this periodically.
  */
 void feed_check(Feed *feed);
+
+/* Returns whether another message may be published while so many PUBACKs are due. */
+bool feed_has_room(Feed *feed, unsigned n_unacknowledged);
+
+/* Returns NULL, or else why the message was not published: the broker would close the connection. */
+const char *feed_publish(Feed *feed, const MqttPublishHead *head);
 
 void     feed_acknowledge(Feed *feed, const Item *item);
 Queueing feed_get_queueing(const Feed *feed);

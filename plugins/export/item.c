@@ -16,13 +16,13 @@ take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 	return true;
 }
 
-/* 16 digits; 0: they are not hexadecimal. */
+/* 0: they are not hexadecimal. */
 static uint64_t
-read_hex(const uint8_t *digits)
+read_hex(const uint8_t *digits, unsigned n)
 {
 	uint64_t number = 0;
 
-	for (unsigned i = 0; i < 16; i++) {
+	for (unsigned i = 0; i < n; i++) {
 		if (!g_ascii_isxdigit(digits[i]))
 			return 0;
 		number = number << 4 | (unsigned) g_ascii_xdigit_value((char) digits[i]);
@@ -39,9 +39,13 @@ read_label(Item *item, VmqBytes label)
 		if (!g_ascii_isxdigit(label.data[i]))
 			return false;
 	memcpy(item->id, label.data, VMQ_TAP_ID_SIZE);
-	item->time_ns = item->label_ns = read_hex(label.data);
+	item->time_ns = item->label_ns = read_hex(label.data, 16);
 	if (label.size >= VMQ_TAP_LABEL_SIZE + VMQ_TAP_CLOCK_SIZE)
-		item->label_clock = read_hex(label.data + VMQ_TAP_LABEL_SIZE);
+		item->label_clock = read_hex(label.data + VMQ_TAP_LABEL_SIZE, VMQ_TAP_CLOCK_SIZE);
+	item->expires = label.size >= VMQ_TAP_EXPIRY_AT + VMQ_TAP_EXPIRY_SIZE;
+	if (item->expires)
+		item->expiry_s =
+			(uint32_t) read_hex(label.data + VMQ_TAP_EXPIRY_AT, VMQ_TAP_EXPIRY_SIZE);
 	item->qos = label.data[VMQ_TAP_ID_SIZE] & 3;
 	item->is_resent = label.data[VMQ_TAP_ID_SIZE] & VMQ_TAP_RESENT;
 	item->retain = label.data[VMQ_TAP_ID_SIZE + 1] == '1';
@@ -82,6 +86,7 @@ item_free(void *data)
 
 	g_free(item->refusal);
 	g_free(item->censored);
+	g_free(item->rewrite);
 	g_free(item);
 }
 
@@ -93,17 +98,66 @@ item_refuse(Item *item, const char *why)
 	item->refusal = g_strdup(why);
 }
 
+void
+item_set_output(Item *item, const Output *output)
+{
+	size_t size = output->topic.size + output->payload.size + output->properties.size +
+	              output->headers.size + output->key.size;
+	Rewrite  *rewrite = g_malloc(sizeof(Rewrite) + size);
+	Output   *copy = &rewrite->output;
+	VmqBytes *parts[] = {&copy->topic, &copy->payload, &copy->properties, &copy->headers,
+	                     &copy->key};
+	uint8_t  *at = rewrite->bytes;
+
+	g_assert(item->rewrite == NULL);
+	*rewrite = (Rewrite){*output, item->topic, item->payload, item->properties};
+	for (unsigned i = 0; i < G_N_ELEMENTS(parts); at += parts[i++]->size)
+		*parts[i] = copy_to(at, *parts[i]);
+	if (output->key.data == NULL)
+		copy->key.data = NULL;
+	item->rewrite = rewrite;
+	item->topic = copy->topic;
+	item->payload = copy->payload;
+	item->properties = copy->properties;
+}
+
+void
+item_restore(Item *item)
+{
+	if (item->rewrite == NULL)
+		return;
+	item->topic = item->rewrite->original_topic;
+	item->payload = item->rewrite->original_payload;
+	item->properties = item->rewrite->original_properties;
+	g_clear_pointer(&item->rewrite, g_free);
+}
+
+VmqBytes
+item_get_headers(const Item *item)
+{
+	return item->rewrite != NULL ? item->rewrite->output.headers : vmq_bytes("");
+}
+
+static VmqBytes
+get_original_key(const Item *item, bool by_topic)
+{
+	if (!by_topic && item->client_id.size > 0)
+		return item->client_id;
+	return item->rewrite != NULL ? item->rewrite->original_topic : item->topic;
+}
+
 VmqBytes
 item_get_key(const Item *item, bool by_topic)
 {
-	return by_topic || item->client_id.size == 0 ? item->topic : item->client_id;
+	return item->rewrite != NULL && item->rewrite->output.key.data != NULL
+	               ? item->rewrite->output.key
+	               : get_original_key(item, by_topic);
 }
 
 /* The last level of a client event is left out, so that those of one client keep their order. */
-unsigned
-item_hash_key(const Item *item, bool by_topic)
+static unsigned
+hash_key(VmqBytes key)
 {
-	VmqBytes key = item_get_key(item, by_topic);
 	unsigned hash = 0;
 
 	if (key.size > 5 && memcmp(key.data, "$SYS/", 5) == 0)
@@ -114,8 +168,20 @@ item_hash_key(const Item *item, bool by_topic)
 	return hash;
 }
 
-static VmqBytes
-find_level(VmqBytes topic, unsigned level)
+unsigned
+item_hash_key(const Item *item, bool by_topic)
+{
+	return hash_key(item_get_key(item, by_topic));
+}
+
+unsigned
+item_hash_client(const Item *item)
+{
+	return hash_key(get_original_key(item, false));
+}
+
+VmqBytes
+topic_find_level(VmqBytes topic, unsigned level)
 {
 	for (size_t first = 0, i = 0; i <= topic.size; i++) {
 		if (i < topic.size && topic.data[i] != '/')
@@ -146,7 +212,7 @@ VmqBytes
 item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch)
 {
 	if (pick->level != 0)
-		return find_level(item->topic, pick->level);
+		return topic_find_level(item->topic, pick->level);
 	if (pick->path == NULL && payload->kind == PAYLOAD_TEXT)
 		return payload->text;
 	return value_get_text(value_find(payload->json, pick->path, scratch), scratch);
@@ -232,10 +298,11 @@ append_properties(GString *out, VmqBytes properties)
 	g_string_append_c(out, '}');
 }
 
-static VmqBytes
-find_host(VmqBytes address)
+VmqBytes
+item_get_host(const Item *item)
 {
-	size_t size = address.size;
+	VmqBytes address = item->address;
+	size_t   size = address.size;
 
 	while (size > 0 && address.data[size - 1] != ':')
 		size--;
@@ -254,7 +321,7 @@ item_append_event(Item *item, const Pick *time, GString *out)
 	append_member(out, "topic", item->topic);
 	append_binary(out, "payload", item->payload);
 	append_properties(out, item->properties);
-	append_member(out, "peerhost", find_host(item->address));
+	append_member(out, "peerhost", item_get_host(item));
 	append_member(out, "peername", item->address);
 	append_member(out, "node", item->node);
 	g_string_append_printf(out,

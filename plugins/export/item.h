@@ -19,15 +19,33 @@ typedef struct {
 	const char *what;
 } Unfit;
 
-/*
- * An item is *open* until the target has accepted it (FATE_TAKEN) or it is given up as a dead
- * letter (FATE_REFUSED). In both cases the message then leaves the export's queue.
- */
-typedef enum { FATE_OPEN, FATE_TAKEN, FATE_REFUSED } Fate;
+/* With any fate but FATE_OPEN, the message leaves the export's queue. */
+typedef enum {
+	FATE_OPEN,
+	FATE_TAKEN,   /* The target has accepted it. */
+	FATE_REFUSED, /* The target cannot take it, so it becomes a dead letter. */
+	FATE_FAILED,  /* The export's rule has failed for it, so it becomes a dead letter. */
+	FATE_SKIPPED, /* The query has not selected it. */
+	FATE_EXPIRED, /* It has expired before it could be republished. */
+} Fate;
+
+/* What a rule (rule.h) has made of a message. */
+typedef struct {
+	VmqBytes topic, payload, properties;
+	VmqBytes headers; /* User Properties, which a webhook and Kafka get as headers. */
+	VmqBytes key;     /* If `data` is NULL, the key is that of the original message. */
+	bool     has_qos1, retain;
+} Output;
+
+typedef struct {
+	Output   output;
+	VmqBytes original_topic, original_payload, original_properties;
+	uint8_t  bytes[]; /* The storage of the output. */
+} Rewrite;
 
 typedef struct {
 	Fate  fate;
-	char *refusal; /* Why the item was refused; set with FATE_REFUSED. */
+	char *refusal; /* Why it becomes a dead letter; set with FATE_REFUSED and FATE_FAILED. */
 
 	/* A copy of `refusal` without payload data, or NULL if `refusal` is safe to log. */
 	char *censored;
@@ -36,7 +54,10 @@ typedef struct {
 	uint8_t  qos;
 	bool     retain;
 	bool     is_resent; /* True for a dead letter that an operator has sent again. */
+	bool     is_dup;    /* True if its output has been published before. */
+	bool     expires;
 	char     id[VMQ_TAP_ID_SIZE + 1];
+	uint32_t expiry_s; /* With `expires`, the Message Expiry Interval at its arrival. */
 
 	/*
 	 * The wall-clock time at which the broker received the message, and a value that tells how
@@ -54,6 +75,12 @@ typedef struct {
 
 	/* True if Kafka has refused the payload's timestamp, so that the record has the arrival time. */
 	bool is_time_refused;
+
+	/*
+	 * While the item has an output, `topic`, `payload` and `properties` are those of the output,
+	 * so that drivers need not know of rules. Its headers follow its properties in memory.
+	 */
+	Rewrite *rewrite;
 
 	Unfit    unfit;
 	VmqBytes topic, payload, properties, client_id, username, address, node;
@@ -81,13 +108,29 @@ void  item_free(void *data);
 
 void item_refuse(Item *item, const char *why);
 
+/* item_set_output() copies the output into the item. item_restore() undoes that, if it was done. */
+void item_set_output(Item *item, const Output *output);
+void item_restore(Item *item);
+
+/* Returns the User Properties that a rule has set as headers. */
+VmqBytes item_get_headers(const Item *item);
+
+/* Returns the publisher's IP address. */
+VmqBytes item_get_host(const Item *item);
+
+/* Returns a level of the topic, counted from 1. If there is none, `data` of the result is NULL. */
+VmqBytes topic_find_level(VmqBytes topic, unsigned level);
+
 /*
  * These functions return the item's ordering key, and a hash for it. Messages with the same key are
- * exported in order. The key is the publisher's client identifier. It is the topic if `by_topic` is
- * set, or if the broker itself has published the message.
+ * exported in order. Unless a rule has set it, the key is the publisher's client identifier. It is
+ * the original topic if `by_topic` is set, or if the broker itself has published the message.
  */
 VmqBytes item_get_key(const Item *item, bool by_topic);
 unsigned item_hash_key(const Item *item, bool by_topic);
+
+/* Returns a hash that stands for the publisher, whatever the key is. */
+unsigned item_hash_client(const Item *item);
 
 /*
  * item_read_payload() parses the payload, and restarts the count in item->unfit, so that a retry

@@ -112,3 +112,78 @@ value_get_text(VmqBytes value, GString *scratch)
 	json_unquote(g_string_truncate(scratch, 0), value);
 	return text_of(scratch);
 }
+
+/* ---- names that occur twice ---- */
+
+static void
+append_with_plain_names(GString *out, VmqBytes json)
+{
+	g_autoptr(GString) name = g_string_new(NULL);
+	JsonCursor     in = json_cursor(json, JSON_MAX_DEPTH, 0);
+	const uint8_t *copied = json.data;
+
+	while (json_cursor_next(&in)) {
+		if (in.kind != JSON_NAME || memchr(in.token.data, '\\', in.token.size) == NULL)
+			continue;
+		text_append(out, (VmqBytes){copied, (size_t) (in.token.data - copied)});
+		json_quote(out, value_get_text(in.token, name), 0);
+		copied = in.token.data + in.token.size;
+	}
+	text_append(out, (VmqBytes){copied, json.size - (size_t) (copied - json.data)});
+}
+
+static int
+compare_names(const void *left, const void *right)
+{
+	const VmqBytes *a = left, *b = right;
+
+	return a->size != b->size ? (a->size < b->size ? -1 : 1)
+	                          : memcmp(a->data, b->data, a->size);
+}
+
+static bool
+has_duplicate(VmqBytes *names, size_t n)
+{
+	if (n > 1)
+		qsort(names, n, sizeof(*names), compare_names);
+	for (size_t i = 1; i < n; i++)
+		if (compare_names(&names[i - 1], &names[i]) == 0)
+			return true;
+	return false;
+}
+
+/* `names` is a stack with those of the open objects, and `first` has where each object's begin. */
+static const char *
+find_ambiguity(VmqBytes json)
+{
+	JsonCursor           in = json_cursor(json, JSON_MAX_DEPTH, 0);
+	g_autofree VmqBytes *names = NULL;
+	size_t               first[JSON_MAX_DEPTH + 1] = {0}, n = 0, room = 0;
+
+	while (json_cursor_next(&in)) {
+		if (in.kind == JSON_OPEN) {
+			first[in.depth] = n;
+		} else if (in.kind == JSON_NAME) {
+			if (n == room)
+				names = g_renew(VmqBytes, names, room = 2 * room + 16);
+			names[n++] = in.token;
+		} else if (in.kind == JSON_CLOSE && n > first[in.depth + 1]) {
+			if (has_duplicate(names + first[in.depth + 1], n - first[in.depth + 1]))
+				return "has an object with the same member twice";
+			n = first[in.depth + 1];
+		}
+	}
+	return json_cursor_finish(&in) ? NULL : "is invalid JSON, or has over 64 levels";
+}
+
+const char *
+json_disambiguate(GString *out, VmqBytes json)
+{
+	size_t before = out->len;
+
+	if (json.size > 0 && memchr(json.data, '\\', json.size) != NULL)
+		append_with_plain_names(out, json);
+	else
+		text_append(out, json);
+	return find_ambiguity((VmqBytes){(const uint8_t *) out->str + before, out->len - before});
+}

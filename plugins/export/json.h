@@ -32,6 +32,13 @@ VmqBytes value_find(VmqBytes value, const char *path, GString *scratch);
  */
 VmqBytes value_get_text(VmqBytes value, GString *scratch);
 
+/*
+ * Appends `json` in a form that all readers understand alike: member names lose needless escapes.
+ * Returns NULL, or else what is wrong, such as "has an object with the same member twice". Without
+ * this, a payload could keep its own value beside a member that a query sets.
+ */
+const char *json_disambiguate(GString *out, VmqBytes json);
+
 static inline bool
 value_has_children(VmqBytes value)
 {

@@ -197,6 +197,20 @@ choose_time_ms(const TimeWindow *window, const Settings *settings, Item *item)
 	return item->is_time_refused ? (int64_t) (item->time_ns / 1000000) : time_ms;
 }
 
+static rd_kafka_headers_t *
+make_headers(const Item *item)
+{
+	rd_kafka_headers_t *headers = rd_kafka_headers_new(2);
+	MqttProperty        one;
+
+	rd_kafka_header_add(headers, "id", -1, item->id, VMQ_TAP_ID_SIZE);
+	rd_kafka_header_add(headers, "topic", -1, item->topic.data, (ssize_t) item->topic.size);
+	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);)
+		rd_kafka_header_add(headers, (const char *) one.name.data, (ssize_t) one.name.size,
+		                    one.value.data, (ssize_t) one.value.size);
+	return headers;
+}
+
 /* False: it has to wait for the next batch, or `report` says why librdkafka does not take it. */
 static bool
 produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t *report,
@@ -212,16 +226,19 @@ produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t 
 	*bytes += RECORD_BYTES + key.size + value->len + item->topic.size;
 	if (*bytes > SET_BYTES && kafka->n_awaited > 0)
 		return false;
+
+	rd_kafka_headers_t *headers = make_headers(item);
+
 	*report = rd_kafka_producev(
 		kafka->producer, RD_KAFKA_V_RKT(kafka->topic),
 		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
 		RD_KAFKA_V_VALUE(value->str, value->len),
 		RD_KAFKA_V_TIMESTAMP(choose_time_ms(&kafka->window, settings, item)),
-		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
-		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
-		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);
-	if (*report != RD_KAFKA_RESP_ERR_NO_ERROR)
+		RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);
+	if (*report != RD_KAFKA_RESP_ERR_NO_ERROR) {
+		rd_kafka_headers_destroy(headers); /* Only a record that was taken owns them. */
 		return false;
+	}
 	*report = RD_KAFKA_RESP_ERR__IN_PROGRESS;
 	kafka->n_awaited++;
 	return true;
@@ -474,6 +491,7 @@ kafka_check(Settings *settings, const VmqConf *conf, GError **error)
 const Driver kafka_driver = {
 	.name = "kafka",
 	.options = KAFKA_OPTIONS,
+	.own_headers = (const char *const[]){"id", "topic", NULL},
 	.batch_size = 2000,
 	.check = kafka_check,
 	.send = kafka_send,

@@ -11,20 +11,36 @@ libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
 	plugins/export/complaint.c plugins/export/complaint.h \
 	plugins/export/plan.c plugins/export/plan.h
 
+noinst_LTLIBRARIES += librules.la
+librules_la_SOURCES = plugins/export/driver.c plugins/export/driver.h \
+	plugins/export/fence.c plugins/export/fence.h \
+	plugins/export/rule.c plugins/export/rule.h plugins/export/query.h
+librules_la_CFLAGS = $(AM_CFLAGS) $(SQLITE_CFLAGS)
+librules_la_LIBADD = $(SQLITE_LIBS)
+if HAVE_SQLITE
+librules_la_SOURCES += plugins/export/query.c \
+	plugins/export/sql_functions.c plugins/export/sql_functions.h \
+	plugins/export/sql_table.c plugins/export/sql_table.h
+else
+librules_la_SOURCES += plugins/export/no_query.c
+endif
+
 plugin_LTLIBRARIES += export.la
 export_la_SOURCES = plugins/export/export.c \
 	plugins/export/census.c plugins/export/census.h \
 	plugins/export/digests.c plugins/export/digests.h \
-	plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/feed.c plugins/export/feed.h \
 	plugins/export/letter.c plugins/export/letter.h \
+	plugins/export/outbox.c plugins/export/outbox.h \
 	plugins/export/sender.c plugins/export/sender.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/status.c plugins/export/status.h \
+	plugins/export/tally.c plugins/export/tally.h \
+	plugins/export/try.c plugins/export/try.h \
 	plugins/export/unfit.c plugins/export/unfit.h \
 	plugins/export/web.c plugins/export/web.h \
-	plugins/export/influx.c plugins/export/webhook.c
+	plugins/export/influx.c plugins/export/republish.c plugins/export/webhook.c
 export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
 	-I$(top_srcdir)/plugins/inside
 if HAVE_PQ
@@ -40,7 +56,7 @@ export_la_CFLAGS += -DWITHOUT_KAFKA
 endif
 # Its libraries cannot be unloaded.
 export_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
-export_la_LIBADD = libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)
+export_la_LIBADD = librules.la libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-export-plan

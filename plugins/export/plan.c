@@ -474,7 +474,7 @@ remove_settled(Plan *plan, const Running *running)
 		if (plan->refusals.n > plan->settings->max_refusals)
 			plan->proved_at = running->number;
 		plan->refusals =
-			(Refusals){.taken_client = item_hash_key(taken, false), .are_of_one = true};
+			(Refusals){.taken_client = item_hash_client(taken), .are_of_one = true};
 		plan->n_failures = plan->pause_ms = 0;
 		plan->repeat_ms = 0;
 		plan->target = TARGET_WORKS;
@@ -500,7 +500,7 @@ static bool
 count_refusal(Plan *plan, const Item *item)
 {
 	Refusals *refusals = &plan->refusals;
-	unsigned  client = item_hash_key(item, false), most = plan->settings->max_refusals;
+	unsigned  client = item_hash_client(item), most = plan->settings->max_refusals;
 
 	if (refusals->n++ == 0)
 		refusals->first_client = client;

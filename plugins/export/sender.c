@@ -3,11 +3,12 @@
  * sender.c - the thread of an export, which gives the batches of its plan to its driver
  *
  * Control sends orders to the thread, and gets reports. The job of an order goes on sending until the
- * next order comes.
+ * next order comes. If the export has a rule, new items wait for it, and it runs between batches.
  */
 #include "sender.h"
 
 #include "plan.h"
+#include "rule.h"
 #include "settings.h"
 
 #include <poll.h>
@@ -17,6 +18,8 @@
 #include <vibemq/loop.h>
 
 #define LONGEST_SLEEP_MS 60000
+#define RULE_SLICE_US    20000
+#define RECOMPILE_MS     1000
 
 struct Sender {
 	VmqSerial   *serial;
@@ -32,6 +35,8 @@ struct Sender {
 	void     *state;
 	bool      is_halted; /* for the first plan */
 	Plan     *plan;      /* NULL: it has no settings */
+	Rule     *rule;      /* NULL: none has been needed with these settings */
+	GQueue    unruled;   /* items that wait for the rule */
 };
 
 /* It brings either items or settings. */
@@ -77,25 +82,43 @@ mail_open(void *data)
 
 /* ---- the thread ---- */
 
-/* Takes `error`, and those of the items that are no longer open. */
-static void
-report(Sender *sender, Item **items, unsigned n, char *error)
+static const Item *
+get_oldest(Sender *sender)
 {
 	const Item *oldest = plan_get_oldest(sender->plan);
+
+	return oldest != NULL ? oldest : g_queue_peek_head(&sender->unruled);
+}
+
+/* Takes `settled` and `error`. */
+static void
+post_report(Sender *sender, GPtrArray *settled, RuleWork work, char *error)
+{
+	const Item *oldest = get_oldest(sender);
 	Mail       *mail = g_new(Mail, 1);
 
 	mail->sender = g_atomic_rc_box_acquire(sender);
 	mail->report =
-		(Report){.settled = g_ptr_array_new_full(n, item_free),
+		(Report){.settled = settled,
+	                 .work = work,
 	                 .settings = g_atomic_rc_box_acquire(sender->settings),
 	                 .error = error,
 	                 .target = plan_get_target(sender->plan),
 	                 .is_blocked = error != NULL && plan_is_blocked(sender->plan, now_ms()),
 	                 .oldest_ms = oldest != NULL ? oldest->arrived_ms : INT64_MAX};
+	vmq_invoke(0, mail_open, mail, mail_free);
+}
+
+/* Takes `error`, and those of the items that are no longer open. */
+static void
+report(Sender *sender, Item **items, unsigned n, char *error)
+{
+	GPtrArray *settled = g_ptr_array_new_full(n, item_free);
+
 	for (unsigned i = 0; i < n; i++)
 		if (items[i]->fate != FATE_OPEN)
-			g_ptr_array_add(mail->report.settled, items[i]);
-	vmq_invoke(0, mail_open, mail, mail_free);
+			g_ptr_array_add(settled, items[i]);
+	post_report(sender, settled, (RuleWork){0}, error);
 }
 
 static void
@@ -187,16 +210,66 @@ static void
 add_items(Sender *sender, Item **items, gsize n)
 {
 	int64_t steady_ms = now_ms();
-	bool    was_empty = plan_get_oldest(sender->plan) == NULL;
+	bool    was_empty = get_oldest(sender) == NULL;
 
 	for (gsize i = 0; i < n; i++) {
 		int64_t age_ms = vmq_tap_get_age_ms(items[i]->label_ns, items[i]->label_clock);
 
 		items[i]->arrived_ms = steady_ms - age_ms;
-		plan_add(sender->plan, items[i], age_ms, steady_ms);
+		if (rule_is_needed(sender->settings))
+			g_queue_push_tail(&sender->unruled, items[i]);
+		else
+			plan_add(sender->plan, items[i], age_ms, steady_ms);
 	}
 	if (was_empty)
 		report(sender, NULL, 0, NULL);
+}
+
+/* The query has compiled before, so now it can fail only while other queries fill SQLite's heap. */
+static bool
+compile_rule(Sender *sender)
+{
+	char *why = NULL;
+
+	sender->rule = rule_new(sender->settings, sender->settings->select, &why);
+	if (sender->rule == NULL) {
+		report(sender, NULL, 0, why);
+		await(sender, now_ms() + RECOMPILE_MS);
+	}
+	return sender->rule != NULL;
+}
+
+/* Gives waiting items to the rule for a slice of time, and its outputs to the plan. */
+static void
+run_rule(Sender *sender)
+{
+	if (sender->unruled.length == 0 || (sender->rule == NULL && !compile_rule(sender)))
+		return;
+
+	GPtrArray *settled = g_ptr_array_new_with_free_func(item_free);
+	uint64_t   clock = vmq_tap_read_clock();
+	int64_t    begun_us = g_get_monotonic_time();
+	RuleWork   work = {0};
+
+	while (sender->unruled.length > 0 && work.time_us < RULE_SLICE_US) {
+		Item *item = g_queue_peek_head(&sender->unruled);
+
+		item->time_ns = vmq_tap_correct_ns(item->label_ns, item->label_clock, clock);
+		if (!rule_apply(sender->rule, item, &sender->is_cancelled))
+			break;
+		g_queue_pop_head(&sender->unruled);
+		work.time_us = g_get_monotonic_time() - begun_us;
+		work.has_selected |= item->fate != FATE_SKIPPED;
+		work.n_skipped_first += !work.has_selected;
+
+		int64_t steady_ms = (begun_us + work.time_us) / 1000;
+
+		if (item->fate != FATE_OPEN || sender->settings->driver->republishes)
+			g_ptr_array_add(settled, item);
+		else
+			plan_add(sender->plan, item, steady_ms - item->arrived_ms, steady_ms);
+	}
+	post_report(sender, settled, work, NULL);
 }
 
 static void
@@ -210,6 +283,11 @@ change_settings(Sender *sender, Settings *settings)
 			await(sender, INT64_MAX);
 		close_driver(sender);
 		plan_free(g_steal_pointer(&sender->plan), rest);
+		for (guint i = 0; i < rest->len; i++)
+			item_restore(rest->pdata[i]);
+		while (sender->unruled.length > 0)
+			g_ptr_array_add(rest, g_queue_pop_head(&sender->unruled));
+		g_clear_pointer(&sender->rule, rule_free);
 		settings_unref(sender->settings);
 	}
 	sender->is_cancelled = false;
@@ -234,9 +312,12 @@ carry_out(void *data)
 	g_free(order->items);
 	g_free(order);
 	sender->n_orders--;
-	while (sender->n_orders == 0)
-		if (!begin_batch(sender))
-			await(sender, plan_get_due_ms(sender->plan));
+	while (sender->n_orders == 0) {
+		run_rule(sender);
+		if (sender->n_orders == 0 && !begin_batch(sender))
+			await(sender,
+			      sender->unruled.length > 0 ? 0 : plan_get_due_ms(sender->plan));
+	}
 }
 
 static void

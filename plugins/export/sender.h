@@ -10,10 +10,22 @@
 
 typedef struct Sender Sender;
 
+/* What the export's rule has done. */
+typedef struct {
+	int64_t time_us;
+	unsigned
+		n_skipped_first; /* The messages that were skipped before `has_selected` was set. */
+	bool    has_selected;    /* True if a message was not skipped. */
+} RuleWork;
+
 /* The sender's thread reports to the control thread what has happened since its last report. */
 typedef struct {
-	/* The items that were delivered or finally refused. The callback may steal them. */
+	/*
+	 * The items that the thread is done with. The callback may steal them. Those that are still
+	 * open are to be republished.
+	 */
 	GPtrArray *settled;
+	RuleWork   work;
 
 	/* The settings with which the thread worked. A reload may have replaced them since. */
 	Settings *settings;

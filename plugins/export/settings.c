@@ -2,6 +2,8 @@
 /* settings.c - reads an entry of `to`, and the files that it names */
 #include "settings.h"
 
+#include "rule.h"
+
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/text.h>
@@ -17,7 +19,7 @@ const Driver kafka_driver = {"kafka", KAFKA_OPTIONS, .missing = "librdkafka"};
 #endif
 
 static const Driver *const drivers[] = {&postgresql_driver, &influx_driver, &webhook_driver,
-                                        &kafka_driver};
+                                        &kafka_driver, &republish_driver};
 
 static const char *const types[] = {"text",    "double precision", "bigint", "numeric",
                                     "boolean", "timestamptz",      "jsonb",  NULL};
@@ -48,6 +50,8 @@ const VmqOption export_options[] = {
 	OPTION("influx", STRING, "the URL to which line protocol is written"),
 	OPTION("webhook", STRING, "the URL to which each message is posted"),
 	OPTION("kafka", STRING, "the addresses of brokers, with commas"),
+	OPTION("republish", STRING, "the topic filter within which messages are published again"),
+	OPTION("select", STRING, "an SQL query that filters and reshapes each message"),
 	OPTION("dead_letter_topic", STRING, "gets the messages that the target refuses"),
 	OPTION("dead_letter_expiry", DURATION, "how long dead letters are kept", .fallback = "7d",
 	       .max = (int64_t) 3650 * DAY_MS),
@@ -106,7 +110,8 @@ choose_driver(Settings *settings, const VmqConf *conf, GError **error)
 	}
 	if (n != 1)
 		return fail(conf, error, NULL,
-		            "an export needs exactly one of postgresql, influx, webhook and kafka");
+		            "an export needs exactly one of postgresql, influx, webhook, kafka "
+		            "and republish");
 	if (settings->driver->missing != NULL) {
 		vmq_conf_set_error(conf, error, settings->driver->name,
 		                   "vibemq was built without this driver; install the development "
@@ -321,10 +326,32 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	settings->has_strings = vmq_conf_get_bool(conf, "strings");
 	settings->is_keyed_by_topic =
 		g_str_equal(vmq_conf_get_string(conf, "partition_by"), "topic");
-	settings->sends_bare_payload = g_str_equal(vmq_conf_get_string(conf, "format"), "payload");
+	settings->has_partition_by = vmq_conf_has(conf, "partition_by");
+	settings->has_format = vmq_conf_has(conf, "format");
+	settings->select = read_text(conf, "select", NULL);
+	settings->sends_bare_payload =
+		settings->has_format ? g_str_equal(vmq_conf_get_string(conf, "format"), "payload")
+				     : settings->select != NULL;
 	if (settings->target == NULL || *settings->target == '\0')
 		return fail(conf, error, driver->name, "it is empty; write the target's address");
 	return driver->check(settings, conf, error);
+}
+
+static bool
+check_rule(const Settings *settings, const VmqConf *conf, GError **error)
+{
+	if (!rule_is_needed(settings))
+		return true;
+
+	g_autofree char *why = NULL;
+	g_autoptr(Rule) rule = rule_new(settings, settings->select, &why);
+	const char *mistake = rule_find_mistake(settings->select);
+
+	if (rule == NULL)
+		return fail(conf, error, settings->select != NULL ? "select" : "republish", why);
+	if (mistake != NULL)
+		vmq_warn("export", "%s: %s", settings->name, mistake);
+	return true;
 }
 
 Settings *
@@ -337,7 +364,7 @@ settings_new(const VmqConf *conf, GError **error)
 	g_array_set_clear_func(settings->picks, pick_clear);
 	if (choose_driver(settings, conf, error) && read_names(settings, conf, error) &&
 	    read_picks(settings, conf, error) && read_files(settings, conf, error) &&
-	    read_target(settings, conf, error))
+	    read_target(settings, conf, error) && check_rule(settings, conf, error))
 		return settings;
 	settings_unref(settings);
 	return NULL;
@@ -350,7 +377,7 @@ settings_clear(void *data)
 	char     *texts[] = {self->name,     self->target,   self->dead_letter_topic,
 	                     self->username, self->password, self->destination,
 	                     self->token,    self->secret,   self->ca_file,
-	                     self->cert,     self->key};
+	                     self->cert,     self->key,      self->select};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
 		g_free(texts[i]);

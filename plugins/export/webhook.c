@@ -112,11 +112,29 @@ find_content_type(const Item *item)
 	return vmq_bytes(is_json(item->payload) ? "application/json" : "text/plain; charset=utf-8");
 }
 
+/* Adds the headers that a rule has set. Returns whether Content-Type is among them. */
+static bool
+add_headers_of_rule(Request *request, const Item *item)
+{
+	MqttProperty one;
+	bool         has_type = false;
+
+	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);) {
+		g_autofree char *name = g_strndup((const char *) one.name.data, one.name.size);
+		g_autofree char *value = g_strndup((const char *) one.value.data, one.value.size);
+
+		request_add_header(request, name, g_strstrip(value));
+		has_type |= g_ascii_strcasecmp(name, "Content-Type") == 0;
+	}
+	return has_type;
+}
+
 static void
-fill_bare(Request *request, const Item *item)
+fill_bare(Request *request, const Item *item, bool has_type)
 {
 	text_append(request->body, item->payload);
-	add_escaped(request, "Content-Type", find_content_type(item), "/+;= \"");
+	if (!has_type)
+		add_escaped(request, "Content-Type", find_content_type(item), "/+;= \"");
 	add_escaped(request, "mqtt-topic", item->topic, "/$:");
 	add_escaped(request, "mqtt-client-id", item->client_id, "/$:");
 }
@@ -169,11 +187,13 @@ post(Web *web, Batch *batch, Signing signing)
 {
 	const Settings *settings = batch->attempt.settings;
 	g_autoptr(Request) request = request_new(&batch->attempt);
+	bool has_type = add_headers_of_rule(request, batch->items[0]);
 
 	if (settings->sends_bare_payload && !settings->sends_arrays) {
-		fill_bare(request, batch->items[0]);
+		fill_bare(request, batch->items[0], has_type);
 	} else {
-		request_add_header(request, "Content-Type", "application/json");
+		if (!has_type)
+			request_add_header(request, "Content-Type", "application/json");
 		if (!settings->sends_arrays)
 			item_append_event(batch->items[0], &settings->time, request->body);
 		else if (!fill_array(request->body, batch))
@@ -295,6 +315,10 @@ const Driver webhook_driver = {
                                       "partition_by", "format", "batch", "second_signature", NULL},
 	.batch_size = 200,
 	.retry_for_ms = 30000,
+	.own_headers = (const char *const[]){"webhook-id", "webhook-timestamp", "webhook-signature",
+                                             "mqtt-topic", "mqtt-client-id", "Authorization",
+                                             "Host", "Content-Length", "Transfer-Encoding",
+                                             "Connection", "Expect", "Upgrade", "User-Agent", NULL},
 	.check = webhook_check,
 	.send = webhook_test,
 	.close = web_free,

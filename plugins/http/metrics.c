@@ -72,6 +72,12 @@ static const Series all_series[] = {
          "export", "exported", NULL},
 	{"vibemq_export_rejected_total", "Messages of the export that became dead letters",
          "export", "export", "dead_letters", NULL},
+	{"vibemq_rule_skipped_total", "Messages that the query did not select, or that had expired",
+         "export", "export", "skipped", NULL},
+	{"vibemq_rule_failed_total", "Messages that became dead letters because the rule failed",
+         "export", "export", "query_failures", NULL},
+	{"vibemq_rule_query_seconds_total", "The time that the export has spent in its query",
+         "export", "export", "query_ms", NULL},
 	{"vibemq_dead_letters_waiting", "Dead letters of the export or group on this node",
          "dead_letters", "of", "letters", NULL},
 	{"vibemq_dead_letters_expiry_seconds", "The time until the first of them expires",
@@ -135,7 +141,15 @@ put_series(GString *out, const Series *series, JsonArray *lines)
 		if (series->label != NULL)
 			put_label(out, series->label,
 			          json_object_get_string_member(line, series->label));
-		g_string_append_printf(out, " %" G_GINT64_FORMAT "\n", get_value(series, line));
+
+		int64_t value = get_value(series, line);
+
+		if (series->member != NULL &&
+		    g_str_has_suffix(series->member, "_ms")) /* as seconds */
+			g_string_append_printf(out, " %" G_GINT64_FORMAT ".%03d\n", value / 1000,
+			                       (int) (value % 1000));
+		else
+			g_string_append_printf(out, " %" G_GINT64_FORMAT "\n", value);
 	}
 }
 

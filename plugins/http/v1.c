@@ -161,6 +161,9 @@ check_rights_for(Call *call, JsonObject *given)
 	if (is_given(given, VMQ_ARGUMENT_VALUES) && !(call->holder->rights & ACCESS_PAYLOADS))
 		return refuse(call, FORBIDDEN,
 		              VMQ_ARGUMENT_VALUES ": this needs the right \"payloads\"");
+	if (call->command->flags & VMQ_COMMAND_SHOWS_PAYLOADS &&
+	    !(call->holder->rights & ACCESS_PAYLOADS))
+		return refuse(call, FORBIDDEN, "this command needs the right \"payloads\"");
 	return check_right(call) && (!publishes(call) || check_topics(call, given));
 }
 

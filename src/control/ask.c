@@ -381,6 +381,7 @@ static bool
 is_allowed(VmqAsk *ask, unsigned flags)
 {
 	const VmqRequest *request = &ask->request;
+	bool shows_payloads = request->command->command->flags & VMQ_COMMAND_SHOWS_PAYLOADS;
 
 	/* For what another node passes on, that node has decided this. */
 	if (request->command->command->flags & VMQ_COMMAND_INTERNAL &&
@@ -401,9 +402,10 @@ is_allowed(VmqAsk *ask, unsigned flags)
 		return false;
 	}
 	if (!(flags & (VMQ_ASK_PAYLOADS | VMQ_ASK_ONLY_HERE)) &&
-	    vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL) {
-		vmq_answer_error(&ask->answer,
-		                 VMQ_ARGUMENT_VALUES " shows payloads, which is not allowed here");
+	    (shows_payloads || vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL)) {
+		vmq_answer_error(&ask->answer, "%s shows payloads, which is not allowed here",
+		                 shows_payloads ? request->command->command->name
+		                                : VMQ_ARGUMENT_VALUES);
 		return false;
 	}
 	return true;

@@ -235,29 +235,46 @@ fill(Composed *message, const VmqRequest *request, VmqAnswer *answer)
 	draft->properties = get_bytes(message->properties);
 	draft->qos = (uint8_t) qos;
 	draft->retain = vmq_request_get(request, "retain") != NULL;
+	return true;
+}
 
-	const char *mistake = check_draft(draft);
+static Composed *
+read_message(const VmqRequest *request, VmqAnswer *answer)
+{
+	Composed *message = g_new(Composed, 1);
 
-	if (mistake != NULL)
-		vmq_answer_error(answer, "nothing was published: %s", mistake);
-	return mistake == NULL;
+	*message = (Composed){.draft = VMQ_DRAFT_INIT,
+	                      .node = core.node_id,
+	                      .topic = g_strdup(vmq_request_get(request, "topic")),
+	                      .properties = g_byte_array_new()};
+	if (!fill(message, request, answer))
+		g_clear_pointer(&message, vmq_compose_free);
+	return message;
 }
 
 Composed *
 compose_new(const VmqRequest *request, VmqAnswer *answer)
 {
-	Composed *message = g_new(Composed, 1);
+	g_autoptr(Composed) message = read_message(request, answer);
+	const char *mistake = message != NULL ? check_draft(&message->draft) : NULL;
 
-	*message = (Composed){.draft = VMQ_DRAFT_INIT,
-	                      .topic = g_strdup(vmq_request_get(request, "topic")),
-	                      .properties = g_byte_array_new()};
-	if (!fill(message, request, answer))
-		g_clear_pointer(&message, compose_free);
-	return message;
+	if (mistake == NULL)
+		return g_steal_pointer(&message);
+	vmq_answer_error(answer, "nothing was published: %s", mistake);
+	return NULL;
+}
+
+Composed *
+vmq_compose_sample(const VmqRequest *request, VmqAnswer *answer)
+{
+	if (vmq_topic_is_valid(vmq_bytes(vmq_request_get(request, "topic"))))
+		return read_message(request, answer);
+	refuse(answer, "topic", "a topic name may not be empty, nor have + or #");
+	return NULL;
 }
 
 void
-compose_free(void *composed)
+vmq_compose_free(void *composed)
 {
 	Composed *message = composed;
 

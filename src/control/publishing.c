@@ -71,7 +71,7 @@ begin_batch(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
 	const char *lines = vmq_request_get(request, "messages");
 
 	*batch = (Batch){.unchecked = lines != NULL ? lines : "",
-	                 .messages = g_ptr_array_new_with_free_func(compose_free),
+	                 .messages = g_ptr_array_new_with_free_func(vmq_compose_free),
 	                 .until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS};
 	if (lines == NULL)
 		add_message(batch, request, answer);

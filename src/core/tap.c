@@ -240,13 +240,19 @@ static Buf
 make_properties(const VmqMsg *msg, const VmqClient *client)
 {
 	Buf     out = worker_take_buf(worker_here());
-	uint8_t label[VMQ_TAP_LABEL_SIZE + VMQ_TAP_CLOCK_SIZE];
+	uint8_t label[VMQ_TAP_EXPIRY_AT + 16];
+	size_t  size = VMQ_TAP_EXPIRY_AT;
 
+	if (msg->expires_ms != 0) {
+		put_hex(label + size, (uint64_t) msg_interval_s(msg, worker_now_ms(worker_here()))
+		                              << 32);
+		size += VMQ_TAP_EXPIRY_SIZE;
+	}
 	put_id(label);
 	put_hex(label + VMQ_TAP_LABEL_SIZE, vmq_tap_read_clock());
 	label[VMQ_TAP_ID_SIZE] = (uint8_t) ('0' + msg->qos);
 	label[VMQ_TAP_ID_SIZE + 1] = msg->retain ? '1' : '0';
-	mqtt_property_append_user(&out, (VmqBytes){label, sizeof(label)}, msg_topic(msg));
+	mqtt_property_append_user(&out, (VmqBytes){label, size}, msg_topic(msg));
 	mqtt_property_append_user(&out, as_string(client->id), as_string(client->username));
 	mqtt_property_append_user(&out, as_string(client->address), as_string(core.node_id));
 	buf_append_bytes(&out, msg_properties(msg));

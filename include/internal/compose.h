@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* compose.h - a message that the arguments of a command describe; not installed, so it may change */
+#pragma once
+
+#include <vibemq/control.h>
+
+typedef struct {
+	VmqDraft    draft; /* The message. It points into the members below. */
+	const char *node;  /* The name of this node, or NULL without a cluster. */
+	char       *topic;
+	GByteArray *payload, *properties;
+} Composed;
+
+/*
+ * Reads those arguments of the command publish that the request has. The message is not to be
+ * published, so it may have any valid topic, also below $SYS. Returns NULL after writing an error.
+ */
+VMQ_EXPORT Composed *vmq_compose_sample(const VmqRequest *request, VmqAnswer *answer);
+VMQ_EXPORT void      vmq_compose_free(void *composed);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Composed, vmq_compose_free)

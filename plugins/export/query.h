@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * query.h - runs the SQL of the option `select` on one message, with SQLite
+ *
+ * A query can read only its message (sql_table.h), and call only the functions of sql_functions.h.
+ * Its time and memory are limited, whatever the payload is.
+ *
+ * Threads: one at a time for each query.
+ */
+#pragma once
+
+#include "driver.h"
+
+typedef struct Query Query;
+
+typedef enum { VALUE_NULL, VALUE_NUMBER, VALUE_TEXT, VALUE_JSON, VALUE_BLOB } ValueKind;
+
+/* A number is written as in JSON. Text is UTF-8 without NUL. JSON has passed json_disambiguate(). */
+typedef struct {
+	ValueKind kind;
+	VmqBytes  bytes;
+} Value;
+
+typedef enum { QUERY_ROW, QUERY_NO_ROW, QUERY_FAILED, QUERY_CANCELLED } QueryResult;
+
+/* Compiles the query. Returns NULL after setting *why, which the caller frees. */
+Query *query_new(const char *sql, char **why);
+void   query_free(Query *query);
+
+/* Returns the name of a column, counted from 0, or NULL if the query has no more columns. */
+const char *query_get_name(const Query *query, unsigned column);
+
+/*
+ * Runs the query. With QUERY_ROW, *row has a value for each column until the next call. With
+ * QUERY_FAILED, the attempt has the error.
+ */
+QueryResult query_run(Query *query, const Item *item, Attempt *attempt, const Value **row);

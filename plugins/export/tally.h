@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tally.h - counts what the rule of an export does, and warns of a query that selects nothing
+ *
+ * Threads: the control thread.
+ */
+#pragma once
+
+#include "sender.h"
+
+#include <vibemq/control.h>
+
+typedef struct {
+	int64_t n_skipped, n_expired, n_failed, query_us;
+
+	/* How many messages the present query has skipped before it has selected its first one. */
+	uint64_t n_skipped_first;
+	bool     has_selected;
+} Tally;
+
+void tally_register_counters(void);
+
+/* Counts an item that is leaving the queue. */
+void tally_add_item(Tally *tally, const Item *item);
+
+/* `settings` are the export's present ones. */
+void tally_add_work(Tally *tally, const Report *report, const Settings *settings);
+
+void tally_note_new_query(Tally *tally);
+
+/* Adds the counts to the export's line in the answer of the command "exports". */
+void tally_describe(const Tally *tally, VmqAnswer *answer);

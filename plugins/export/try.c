@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* try.c - the command "export-try" */
+#include "try.h"
+
+#include "line.h"
+#include "mqtt/topic.h"
+#include "rule.h"
+#include "settings.h"
+
+#include <internal/compose.h>
+#include <internal/control.h>
+
+/* The command and its job each have a reference. */
+typedef struct {
+	Settings   *settings;
+	char       *select; /* NULL: there is no query. */
+	Item       *item;
+	char       *mistake; /* Why the query does not compile. */
+	GString    *body;    /* What the target would get. */
+	atomic_bool is_cancelled;
+	bool        is_done;
+} Trial;
+
+static void
+trial_clear(void *data)
+{
+	Trial *trial = data;
+
+	settings_unref(trial->settings);
+	item_free(trial->item);
+	g_string_free(trial->body, true);
+	g_free(trial->select);
+	g_free(trial->mistake);
+}
+
+static void
+trial_cancel(void *trial)
+{
+	((Trial *) trial)->is_cancelled = true;
+	g_rc_box_release_full(trial, trial_clear);
+}
+
+static void
+trial_finish(void *trial)
+{
+	((Trial *) trial)->is_done = true;
+	g_rc_box_release_full(trial, trial_clear);
+}
+
+/* ---- the command's thread ---- */
+
+static void
+format_body(Trial *trial)
+{
+	const Settings *settings = trial->settings;
+	bool is_bare = settings->has_format ? settings->sends_bare_payload : trial->select != NULL;
+	const char *fault = NULL;
+
+	if (settings->driver == &influx_driver)
+		fault = line_append(trial->body, settings, trial->item);
+	else if (is_bare || !g_strv_contains(settings->driver->options, "format"))
+		text_append(trial->body, trial->item->payload);
+	else
+		item_append_event(trial->item, &settings->time, trial->body);
+	if (fault != NULL)
+		item_refuse(trial->item, fault);
+}
+
+static void
+trial_run(void *data)
+{
+	Trial *trial = data;
+	g_autoptr(Rule) rule = rule_new(trial->settings, trial->select, &trial->mistake);
+
+	if (rule != NULL && rule_apply(rule, trial->item, &trial->is_cancelled) &&
+	    trial->item->fate == FATE_OPEN)
+		format_body(trial);
+}
+
+/* ---- the request ---- */
+
+static VmqBytes
+get_text(const VmqRequest *request, const char *argument)
+{
+	const char *text = vmq_request_get(request, argument);
+
+	return (VmqBytes){(const uint8_t *) (text != NULL ? text : ""),
+	                  text != NULL ? strlen(text) : 0};
+}
+
+/* Makes the message as the export would get it from its queue (<vibemq/tap.h>). */
+static Item *
+make_item(const VmqRequest *request, const Composed *message)
+{
+	const VmqDraft  *draft = &message->draft;
+	g_autofree char *label =
+		g_strdup_printf("%016" G_GINT64_MODIFIER "x%016x%u%d", g_get_real_time() * 1000, 0u,
+	                        draft->qos, draft->retain);
+	const char *node = message->node;
+	Buf         properties = {0};
+
+	mqtt_property_append_user(&properties, vmq_bytes(label), draft->topic);
+	mqtt_property_append_user(&properties, get_text(request, "client"),
+	                          get_text(request, "user"));
+	mqtt_property_append_user(&properties, vmq_bytes(""), vmq_bytes(node != NULL ? node : ""));
+	buf_append_bytes(&properties, draft->properties);
+
+	Item *item = item_new(&(MqttPublish){.payload = draft->payload,
+	                                     .properties.raw = buf_bytes(&properties)});
+
+	buf_free(&properties);
+	return item;
+}
+
+static Settings *
+find_settings(const GPtrArray *all, const char *name)
+{
+	name += g_str_has_prefix(name, VMQ_TAP_PREFIX) ? strlen(VMQ_TAP_PREFIX) : 0;
+	for (guint i = 0; i < all->len; i++)
+		if (g_str_equal(((Settings *) all->pdata[i])->name, name))
+			return all->pdata[i];
+	return NULL;
+}
+
+/* Returns NULL after writing an error. */
+static Trial *
+trial_new(const Trials *trials, const VmqRequest *request, VmqAnswer *answer)
+{
+	Settings   *settings = find_settings(*trials->settings, vmq_request_get(request, "export"));
+	const char *select = vmq_request_get(request, "select");
+
+	if (settings == NULL) {
+		vmq_answer_error(answer,
+		                 "there is no such export; \"vibemqctl exports\" lists them");
+		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
+		return NULL;
+	}
+	if (MAX(get_text(request, "client").size, get_text(request, "user").size) > UINT16_MAX) {
+		vmq_answer_error(answer, "client, user: MQTT allows at most 65535 bytes");
+		return NULL;
+	}
+
+	g_autoptr(Composed) message = vmq_compose_sample(request, answer);
+
+	if (message == NULL)
+		return NULL;
+	if (select == NULL)
+		select = settings->select;
+	else if (select[strspn(select, " \t\r\n")] == '\0')
+		select = NULL;
+
+	Trial *trial = g_rc_box_new0(Trial);
+
+	trial->settings = g_atomic_rc_box_acquire(settings);
+	trial->select = g_strdup(select);
+	trial->item = make_item(request, message);
+	trial->body = g_string_new(NULL);
+	return trial;
+}
+
+/* ---- the answer ---- */
+
+static void
+put_binary(VmqAnswer *answer, const char *key, VmqBytes bytes)
+{
+	if (text_is_valid(bytes)) {
+		vmq_answer_bytes(answer, key, bytes);
+		return;
+	}
+
+	g_autofree char *other = g_strconcat(key, "_base64", NULL);
+	g_autofree char *encoded = g_base64_encode(bytes.data, bytes.size);
+
+	vmq_answer_text(answer, other, encoded);
+}
+
+static void
+put_pair(VmqAnswer *answer, const char *type, VmqBytes name, VmqBytes value)
+{
+	vmq_answer_line(answer, type);
+	vmq_answer_bytes(answer, "name", name);
+	if (value.data != NULL)
+		vmq_answer_bytes(answer, "value", value);
+}
+
+static void
+describe_output(const Trial *trial, VmqAnswer *answer)
+{
+	const Settings *settings = trial->settings;
+	const Item     *item = trial->item;
+	MqttProperty    one;
+
+	vmq_answer_bytes(answer, "topic", item->topic);
+	if (g_strv_contains(settings->driver->options, "partition_by"))
+		put_binary(answer, "key", item_get_key(item, settings->is_keyed_by_topic));
+	if (settings->driver->republishes) {
+		vmq_answer_number(answer, "qos", item->rewrite->output.has_qos1);
+		vmq_answer_switch(answer, "retain", item->rewrite->output.retain);
+	}
+	put_binary(answer, "payload", text_of(trial->body));
+	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);)
+		put_pair(answer, "header", one.name, one.value);
+	if (settings->driver != &postgresql_driver)
+		return;
+
+	g_auto(Payload) payload = payload_read(item->payload);
+	g_autoptr(GString) scratch = g_string_new(NULL);
+
+	for (guint i = 0; i < settings->picks->len; i++) {
+		const Pick *pick = &g_array_index(settings->picks, Pick, i);
+
+		put_pair(answer, "column", vmq_bytes(pick->name),
+		         item_pick(item, &payload, pick, scratch));
+	}
+}
+
+static bool
+matches_any(char **filters, VmqBytes topic)
+{
+	while (*filters != NULL && !mqtt_filter_matches(vmq_bytes(*filters), topic))
+		filters++;
+	return *filters != NULL;
+}
+
+static void
+put_warning(VmqAnswer *answer, const char *text)
+{
+	if (text == NULL)
+		return;
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning", text);
+}
+
+static void
+describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
+{
+	const Settings *settings = trial->settings;
+	const Item     *item = trial->item;
+
+	if (trial->mistake != NULL) {
+		vmq_answer_error(answer, "select: %s", trial->mistake);
+		return;
+	}
+	if (item->refusal != NULL) {
+		vmq_answer_error(answer, "the message would become a dead letter: %s",
+		                 item->refusal);
+		return;
+	}
+	vmq_answer_line(answer, "result");
+	vmq_answer_text(answer, "export", settings->name);
+	vmq_answer_text(answer, "result", item->fate == FATE_SKIPPED ? "skipped" : "sent");
+	if (item->fate == FATE_OPEN)
+		describe_output(trial, answer);
+	put_warning(answer, rule_find_mistake(trial->select));
+	if (!matches_any(settings->topics, topic) || matches_any(settings->excluded, topic))
+		put_warning(answer, "the export does not get messages with this topic; see its "
+		                    "options topics and exclude");
+}
+
+static VmqAnswerState
+run_try(void *state, const VmqRequest *request, VmqAnswer *answer, G_GNUC_UNUSED uint64_t *position)
+{
+	Trials *trials = state;
+	void  **slot = vmq_request_get_slot(request, trial_cancel);
+	Trial  *trial = *slot;
+
+	if (trial == NULL) {
+		if ((*slot = trial = trial_new(trials, request, answer)) == NULL)
+			return VMQ_ANSWER_DONE;
+		if (trials->serial == NULL)
+			trials->serial = vmq_serial_new();
+		vmq_serial_add(trials->serial, trial_run, trial_finish, g_rc_box_acquire(trial));
+	}
+	if (!trial->is_done)
+		return VMQ_ANSWER_LATER;
+	describe(trial, get_text(request, "topic"), answer);
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument arguments[] = {
+	{"export", "NAME", "the export", .is_first = true, .is_required = true},
+	{"topic", "TOPIC", "the topic of the message", .is_required = true},
+	{"payload", "PAYLOAD", "its text; default: none"},
+	{"payload_base64", "BASE64", "instead, any bytes"},
+	{"select", "SQL", "a query in place of the configured one"},
+	{"client", "CLIENT", "the publisher's client identifier; default: none"},
+	{"user", "USER", "the publisher's user name; default: none"},
+	{"qos", "N", "0, 1 or 2; default: 0"},
+	{"retain", NULL, "set the retain flag"},
+	{"user_properties", "NAME=VALUE,...", "its User Properties"},
+	{.name = NULL},
+};
+
+static const VmqCommand commands[] = {
+	{.name = "export-try",
+         .help = "shows what an export would send for a message, and sends nothing",
+         .arguments = arguments,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD | VMQ_COMMAND_PRIVILEGED |
+                  VMQ_COMMAND_SHOWS_PAYLOADS,
+         .run = run_try},
+	{.name = NULL},
+};
+
+void
+trials_init(Trials *trials, VmqHost *host, GPtrArray *const *settings)
+{
+	*trials = (Trials){.settings = settings};
+	vmq_commands_add(host, commands, trials);
+}
+
+void
+trials_clear(Trials *trials)
+{
+	g_clear_pointer(&trials->serial, vmq_serial_free);
+}
