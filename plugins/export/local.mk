@@ -22,7 +22,7 @@ librules_la_SOURCES += plugins/export/query.c \
 	plugins/export/sql_functions.c plugins/export/sql_functions.h \
 	plugins/export/sql_table.c plugins/export/sql_table.h
 else
-librules_la_SOURCES += plugins/export/no_query.c
+librules_la_CFLAGS += -DWITHOUT_SQLITE
 endif
 
 plugin_LTLIBRARIES += export.la
@@ -65,6 +65,23 @@ tests_unit_test_export_plan_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/expo
 tests_unit_test_export_plan_LDADD = libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
 endif
 
+if HAVE_SQLITE
+if HAVE_CHECK
+check_PROGRAMS += tests/unit/test-export-rule
+tests_unit_test_export_rule_SOURCES = tests/unit/test-export-rule.c
+tests_unit_test_export_rule_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_unit_test_export_rule_LDADD = librules.la libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz-rule
+tests_fuzz_fuzz_rule_SOURCES = tests/fuzz/fuzz-rule.c
+tests_fuzz_fuzz_rule_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_rule_LDADD = $(FUZZ_MAIN) librules.la libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_rule_LDFLAGS = $(FUZZ_LINKING)
+endif
+EXTRA_DIST += tests/fuzz/corpus/rule.tar.xz
+corpus/unpacked: tests/fuzz/corpus/rule.tar.xz
+
 check_PROGRAMS += tests/fuzz/fuzz-export
 tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c
 tests_fuzz_fuzz_export_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
@@ -88,6 +105,7 @@ dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_receipts.py
+dist_check_SCRIPTS += tests/plugins/export_rules.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
 dist_check_SCRIPTS += tests/plugins/export_timestamps.py
 dist_check_SCRIPTS += tests/plugins/export_values.py

@@ -23,6 +23,8 @@ typedef struct {
 
 typedef enum { QUERY_ROW, QUERY_NO_ROW, QUERY_FAILED, QUERY_CANCELLED } QueryResult;
 
+#ifndef WITHOUT_SQLITE
+
 /* Compiles the query. Returns NULL after setting *why, which the caller frees. */
 Query *query_new(const char *sql, char **why);
 void   query_free(Query *query);
@@ -35,3 +37,33 @@ const char *query_get_name(const Query *query, unsigned column);
  * QUERY_FAILED, the attempt has the error.
  */
 QueryResult query_run(Query *query, const Item *item, Attempt *attempt, const Value **row);
+
+#else /* No query compiles, so none is ever run. */
+
+static inline Query *
+query_new(G_GNUC_UNUSED const char *sql, char **why)
+{
+	*why = g_strdup("vibemq was built without SQLite; install the development files of "
+	                "libsqlite3, and build it again after ./configure --with-sqlite");
+	return NULL;
+}
+
+static inline void
+query_free(G_GNUC_UNUSED Query *query)
+{
+}
+
+static inline const char *
+query_get_name(G_GNUC_UNUSED const Query *query, G_GNUC_UNUSED unsigned column)
+{
+	return NULL;
+}
+
+static inline QueryResult
+query_run(G_GNUC_UNUSED Query *query, G_GNUC_UNUSED const Item *item,
+          G_GNUC_UNUSED Attempt *attempt, G_GNUC_UNUSED const Value **row)
+{
+	g_assert_not_reached();
+}
+
+#endif

@@ -12,9 +12,8 @@ static VmqCounter skipped, expired, failed;
 void
 tally_register_counters(void)
 {
-	skipped = vmq_counter_register(
-		"vibemq_export_skipped_total",
-		"Messages that the query of an export did not select, or that had expired");
+	skipped = vmq_counter_register("vibemq_export_skipped_total",
+	                               "Messages that the rule of an export has skipped");
 	expired =
 		vmq_counter_register("vibemq_export_expired_total",
 	                             "Messages that expired before an export could republish them");

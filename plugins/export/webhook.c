@@ -122,8 +122,11 @@ add_headers_of_rule(Request *request, const Item *item)
 	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);) {
 		g_autofree char *name = g_strndup((const char *) one.name.data, one.name.size);
 		g_autofree char *value = g_strndup((const char *) one.value.data, one.value.size);
+		/* libcurl leaves out "Name:", and sends "Name;" as an empty header. */
+		g_autofree char *header =
+			g_strconcat(name, *g_strstrip(value) != '\0' ? ": " : ";", value, NULL);
 
-		request_add_header(request, name, g_strstrip(value));
+		request->headers = curl_slist_append(request->headers, header);
 		has_type |= g_ascii_strcasecmp(name, "Content-Type") == 0;
 	}
 	return has_type;

@@ -82,9 +82,15 @@ def an_export_is_compared_by_its_meaning_and_without_secrets(nodes):
         ({"topics": ["a/#"], "exclude": ["b"]}, "export_topics.shop"),
         ({"timeout": "5s"}, "export_options.shop"), ({"webhook": URL + "/out"}, "export_options.shop"),
         ({"webhook": "http://127.0.0.1:%d/in" % OTHER_PORT}, "export_options.shop"),
-        ({"name": "b"}, "export_topics.shop export_options.shop export_hosts.shop "
-                        "export_topics.b export_options.b export_hosts.b"),
+        ({"name": "b"}, "export_topics.shop export_options.shop export_hosts.shop export_query.shop "
+                        "export_topics.b export_options.b export_hosts.b export_query.b"),
+        ({"select": "SELECT 1 AS a", "format": "event"}, "export_query.shop"),
     ])
+    shop.clear()
+    shop.update(name="shop", topics=["a"], republish="b", select="SELECT 'a  b' AS c")
+    node.reload()
+    check(node, shop, [{"select": "SELECT  'a  b' /* it's */\\nAS c; -- end"}], [
+        ({"select": "SELECT 'a b' AS c"}, "export_query.shop"), ({"republish": "c"}, "export_options.shop")])
     shop.clear()
     shop.update(name="shop", influx=URL + "/write?db=a&rp=x")
     node.reload()

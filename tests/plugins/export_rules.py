@@ -1,0 +1,360 @@
+# SPDX-License-Identifier: Apache-2.0
+"""export_rules.py - exports with a query, the target republish, and the command export try"""
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import time
+
+from lib import packet as p, tiny
+from lib.control import ask, vibemqctl
+from lib.exports import Exporter, Hook, Kafka, flood
+from lib.tap import PATIENCE, run, test, within
+from lib.wait import wait_until
+from lib.web import Broker, call
+
+NUMBERS = json.dumps([0] * 20000).encode()
+SLOW = "SELECT count(*) AS n FROM message, json_each(data) a, json_each(data) b, json_each(data) c"
+LARGE = "SELECT count(DISTINCT key || payload) AS n FROM message, json_each(data)"
+
+
+def sql(text):
+    """For a string of YAML in double quotes."""
+    return json.dumps(text)[1:-1]
+
+
+def check_config(others=(), **options):
+    broker = Exporter(**options)
+    broker.exports.extend(others)
+    done = subprocess.run([broker.binary, "--check-config", "-c", broker.write_settings()], text=True,
+                          env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir), timeout=60 * PATIENCE,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+    broker.close()
+    return done.returncode, done.stdout
+
+
+def listen(broker, topic_filter="out/#"):
+    client = broker.client("listener")
+    client.subscribed(topic_filter, qos=1)
+    return client
+
+
+def republisher(persists=False, **options):
+    return Exporter(persists, **{"topics": ["in/+"], "republish": "out/+", **options})
+
+
+def with_stallable_journal(broker):
+    """Returns a file. While it exists, the journal has no room."""
+    word = os.path.join(broker.dir, "journal")
+    broker.settings["plugins"].append(tiny.section("journal", "journal", word=word))
+    return pathlib.Path(word + ".stalled")
+
+
+# ---- the configuration
+
+
+@test
+def mistakes_are_named_with_their_place(hook):
+    loop = [{"name": "hook", "topics": ["b"], "webhook": hook.url, "dead_letter_topic": "c"},
+            {"name": "back", "topics": ["c"], "republish": "a"}]
+    for options, words in (
+            ({"webhook": hook.url, "select": sql("SELECT topic,\ntpic FROM message")},
+             r"select: no such column: tpic \(in line 2 of the query\)"),
+            ({"webhook": hook.url, "headers": ["X-Key: 1"], "select": sql('SELECT 1 AS "header:x-key"')},
+             "sets itself"),
+            ({"influx": hook.url, "select": sql('SELECT 1 AS "header:a"')}, "only for Kafka"),
+            ({"republish": "#"}, "must not begin"), ({"republish": "$SYS/a"}, "must not begin"),
+            ({"republish": "b", "topics": ["a"], "username": "u"}, "not for republish"),
+            ({"republish": "b/#", "topics": ["a"]}, "out_topic"), ({"republish": "b"}, r"loop \(out -> out\)"),
+            ({"republish": "b", "topics": ["a"], "others": loop}, r"loop \(out -> hook -> back -> out\)")):
+        status, text = check_config(**options)
+        assert status != 0 and re.search(r"vibemqd.yaml:\d+:\d+: .*" + words, text), text
+
+
+@test
+def likely_mistakes_cause_warnings(_):
+    for options, words in (({"topics": ["$SYS/brokers/+/clients/+/+"], "republish": "online/+"}, "level 2 .* with #"),
+                           ({"select": "SELECT topic FROM message WHERE data->'n' > 3;"}, "compare with ->>"),
+                           ({"topics": ["in/#"], "republish": "out/+/+"}, None)):
+        status, text = check_config(**{"topics": ["in/+"], "republish": "out/+", **options})
+        assert status == 0 and (re.search(words, text) if words else "warn" not in text.lower()), text
+
+
+# ---- queries
+
+
+@test
+def a_query_sets_the_body_and_headers_of_a_request(hook):
+    select = sql("""SELECT data->'n' AS n, 'x/' || topic AS out_topic, data->>'h' AS "header:X-Unit",
+                    data->>'t' AS "header:content-type" FROM message WHERE data->>'n' > 0""")
+    with Exporter(webhook=hook.url, select=select) as broker:
+        next_letter = broker.watch_dead_letters()
+        bad = b'{"n":3,"h":"a\\r\\nX-Forged: 1"}'
+        broker.send(b'{"n":1.50,"h":"K","t":"a/b"}', b'{"n":0}', bad, b'{"n":4,"h":""}')
+        broker.await_line(exported=2, skipped=1, query_failures=1, dead_letters=1, backlog=0)
+        seen = [(one.body, one.headers["mqtt-topic"], one.headers["X-Unit"], one.headers.get_all("Content-Type"))
+                for one in hook.requests]
+        assert seen == [(b'{"n":1.50}', "x/a", "K", ["a/b"]), (b'{"n":4}', "x/a", "", ["application/json"])], seen
+        assert next_letter()["message"]["payload"] == bad.decode()
+        broker.change(format="event")
+        broker.send(b'{"n":5}')
+        broker.await_line(exported=3)
+        assert json.loads(hook.requests[2].body)["payload"] == '{"n":5}'
+
+
+@test
+def a_query_sets_the_key_and_headers_of_a_record(_):
+    select = sql('SELECT data->>\'k\' AS out_key, \'new\' AS out_topic, qos AS "header:q" FROM message')
+    with Kafka() as kafka, Exporter(kafka=kafka.brokers, select=select) as broker:
+        broker.send(b'{"k":"one"}', b"2")
+        broker.await_line(exported=2)
+        seen = sorted((one["key"], one["payload"], one["headers"][2:]) for one in kafka.records("out"))
+        assert seen == [("device", "2", ["topic", "new", "q", "1"]),
+                        ("one", '{"k":"one"}', ["topic", "new", "q", "1"])], seen
+
+
+@test
+def the_backlog_and_dead_letters_get_the_query_of_the_last_good_reload(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url, select="SELECT data->'a' AS out_payload FROM message", max_refusals=1) as broker:
+        broker.send(*[b'{"a":0,"b":%d}' % i for i in range(3)], *[b'{"b":%d}' % i for i in range(3, 6)])
+        broker.await_line(dead_letters=3, state="retrying")
+        broker.change(select="SELECT data->'b' AS out_payload FROM message")
+        broker.export["select"] = "SELECT nonsense FROM message"
+        broker.write_settings()
+        assert "no such column" in vibemqctl(broker, "reload", status=1)
+        hook.always(200)
+        broker.await_line(exported=3)
+        vibemqctl(broker, "dead-letters", "resend", "$export/out")
+        broker.await_line(exported=6, backlog=0)
+        assert hook.events() == list(range(6)), hook.events()
+
+
+@test
+def a_target_that_refuses_an_output_leaves_the_original_as_the_dead_letter(hook):
+    hook.always(422)
+    with Exporter(webhook=hook.url, select="SELECT 'new' AS out_topic, 1 AS n") as broker:
+        next_letter = broker.watch_dead_letters()
+        broker.send(b"old")
+        message = next_letter()["message"]
+        assert (message["topic"], message["payload"]) == ("a", "old"), message
+        broker.await_line(dead_letters=1, query_failures=0)
+
+
+@test
+def only_a_query_that_skips_its_first_thousand_messages_is_reported(hook):
+    with Exporter(webhook=hook.url, select="SELECT topic FROM message WHERE payload = '1'") as broker:
+        broker.send(*[b"0"] * 999, b"1", *[b"0"] * 1001)
+        broker.await_line(skipped=2000, exported=1)
+        assert not broker.logged("skipped all")
+        broker.change(select="SELECT topic FROM message WHERE payload = '2'")
+        broker.send(*[b"1"] * 2500)
+        broker.await_line(skipped=4500)
+        assert broker.log().count("skipped all") == 1
+
+
+@test
+@within(120)
+def a_query_that_exceeds_its_limits_harms_no_other_export(hook):
+    broker = Exporter(webhook=hook.url, topics=["big"], select=LARGE)
+    broker.exports += [{"name": "slow", "webhook": hook.url, "topics": ["slow"], "select": SLOW},
+                       {"name": "good", "topics": ["good"], "republish": "out",
+                        "select": "SELECT length(hex(payload)) AS n FROM message"}]
+    with broker:
+        broker.send(NUMBERS, topic="slow")
+        broker.send(*[NUMBERS] * 8, topic="big")
+        n = 0
+        while broker.line()["dead_letters"] < 8:
+            broker.send(*[b"x" * 500000] * 5, topic="good")
+            n += 5
+        broker.await_line("good", exported=n, dead_letters=0)
+        broker.await_line("slow", dead_letters=1)
+        assert "of memory" in broker.line()["last_dead_letter"] and "CPU" in broker.line("slow")["last_dead_letter"]
+
+
+@test
+def a_stop_interrupts_a_query_and_keeps_its_message(hook):
+    with Exporter(True, webhook=hook.url, select=SLOW) as broker:
+        broker.send(*[NUMBERS] * 100)
+        broker.stop()
+        broker.export["select"] = "SELECT json_array_length(data) AS out_payload FROM message"
+        broker.start()
+        broker.await_line(backlog=0)
+        assert hook.events() == [20000] * (100 - broker.line()["dead_letters_waiting"]) and hook.events()
+
+
+# ---- republish
+
+
+@test
+def messages_are_republished_in_order_beyond_the_receive_maximum(_):
+    broker = republisher(True, select="SELECT 1 AS out_qos")
+    broker.settings["limits"] = {"receive_maximum": 7, "max_queued_messages": 10000}
+    with broker:
+        client = listen(broker)
+        flood(broker.client("device"), "in/a", (b"%d" % i for i in range(500)), qos=0)
+        for i in range(500):
+            client.taken("out/a", b"%d" % i, qos=1)
+        broker.await_line(exported=500, backlog=0, failures=0)
+
+
+@test
+def large_outputs_wait_for_room_in_the_connection(_):
+    with republisher(select="SELECT 0 AS out_qos") as broker:
+        broker.send(*[b"x" * 900000] * 12, topic="in/a")
+        broker.await_line(exported=12, backlog=0, failures=0)
+
+
+@test
+def a_query_sets_qos_and_retain_and_can_clear_a_topic(_):
+    select = "SELECT data->'q' AS out_qos, 1 AS out_retain, data->>'v' AS out_payload FROM message"
+    with republisher(select=select) as broker:
+        client, device = listen(broker), broker.client("device")
+        for qos, payload, expected in ((2, b'{"v":"x"}', 1), (0, b'{"v":"x"}', 0), (0, b'{"v":"x","q":1}', 1),
+                                       (1, b'{"v":"x","q":0}', 0)):
+            device.published("in/a", payload, qos)
+            client.taken("out/a", b"x", qos=expected)
+        assert [line["topic"] for line in ask(broker, "retained", filter="out/#")] == ["out/a"]
+        device.published("in/a", b'{"v":""}', 1)
+        client.taken("out/a", b"")
+        assert ask(broker, "retained", filter="out/#") == []
+
+
+@test
+def an_output_that_the_broker_cannot_take_becomes_a_dead_letter(_):
+    broker = republisher(republish="out/#", select="""SELECT 'out/' || (data->>'t') AS out_topic,
+        data->'r' AS out_retain, replace(data->>'v', 'x', 'xxxx') AS out_payload FROM message""".replace("\n", ""))
+    broker.settings["limits"] = {"max_packet_size": "4KiB", "retained_available": False, "max_topic_levels": 3}
+    with broker:
+        client, next_letter = listen(broker), broker.watch_dead_letters()
+        for message, words in (({"v": "x" * 1100}, "max_packet_size"), ({"r": 1}, "retained_available"),
+                               ({"t": "a/b/c"}, "(?i)topic name invalid")):
+            broker.send(json.dumps({"t": "a", "v": "1", **message}).encode(), topic="in/a")
+            assert re.search(words, next_letter()["reason"])
+        broker.send(b'{"t":"a","v":"good"}', topic="in/a")
+        client.taken("out/a", b"good")
+        broker.await_line(exported=1, dead_letters=3, failures=0, backlog=0)
+
+
+@test
+def a_republished_message_keeps_its_remaining_expiry(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url, topics=["in/+"]) as broker:
+        client, device = listen(broker), broker.client("device")
+        for name, interval_s in (("short", 1), ("long", 1000)):
+            device.published("in/" + name, b"1", 1, properties={"message_expiry_interval": interval_s})
+        device.published("in/never", b"1", 1)
+        sent = time.monotonic()
+        wait_until(lambda: time.monotonic() > sent + 1.1, 10)
+        del broker.export["webhook"]
+        broker.change(republish="out/+")
+        assert 800 < client.taken("out/long", b"1").properties["message_expiry_interval"] < 1000
+        assert "message_expiry_interval" not in client.taken("out/never", b"1").properties
+        broker.await_line(exported=2, skipped=1, expired=1, backlog=0)
+
+
+@test
+def an_input_stays_in_the_queue_while_the_journal_cannot_take_its_output(hook):
+    hook.always(503)
+    broker = Exporter(webhook=hook.url, topics=["in/+"], batch_size=100)
+    stalled = with_stallable_journal(broker)
+    with broker:
+        keeper = broker.client("keeper", clean=False, properties={"session_expiry_interval": 1000})
+        keeper.subscribed("out/#", qos=1)
+        keeper.disconnect()
+        broker.send(*[b"%d" % i for i in range(20)], topic="in/a")
+        broker.await_line(backlog=20, state="retrying")
+        stalled.touch()
+        del broker.export["webhook"]
+        broker.change(republish="out/+")
+        broker.await_error("no room")
+        broker.await_line(backlog=20, state="retrying", exported=0, dead_letters=0)
+        assert ask(broker, "health")[0]["health"] != "ok"
+        stalled.unlink()
+        broker.await_line(backlog=0, state="running", exported=20, dead_letters=0)
+        keeper = broker.client("keeper", clean=False, session_present=1, properties={"session_expiry_interval": 1000})
+        n_queued = sum(ask(broker, "client", client="keeper")[0][key] for key in ("in_flight", "queued"))
+        seen = [int(keeper.acknowledged(keeper.expect(p.PUBLISH)).payload) for _ in range(n_queued)]
+        assert seen[-20:] == list(range(20)), seen
+
+
+@test
+def a_new_query_repeats_and_loses_no_republished_message(_):
+    broker = republisher(True, select="SELECT data AS n, 0 AS version FROM message")
+    broker.settings["limits"] = {"max_queued_messages": 10000}
+    with broker:
+        client, device = listen(broker), broker.client("device")
+        for version in range(1, 6):
+            broker.export["select"] = "SELECT data AS n, %d AS version FROM message" % version
+            broker.write_settings()
+            device.send(b"".join(p.publish(5, "in/a", b"%d" % (version * 900 + i), 1, i + 1) for i in range(900)))
+            broker.signal(signal.SIGHUP)
+            for _ in range(900):
+                device.expect(p.PUBACK)
+            wait_until(lambda n=version: broker.log().count("reloaded\n") == n, 10, broker.log)
+        device.published("in/a", b"5400", 1)
+        seen = [json.loads(client.acknowledged(client.expect(p.PUBLISH)).payload) for _ in range(4501)]
+        assert [one["n"] for one in seen] == list(range(900, 5401))
+        versions = [one["version"] for one in seen]
+        assert versions == sorted(versions) and versions[-1] == 5
+
+
+# ---- export try
+
+
+@test
+def a_trial_shows_what_would_be_sent_and_sends_nothing(hook):
+    broker = republisher(select=sql('SELECT clientid, username, qos, retain, properties, 1 AS "header:a" FROM message'))
+    broker.exports += [{"name": "hook", "topics": ["a"], "webhook": hook.url},
+                       {"name": "line", "topics": ["a"], "influx": hook.url + "x"},
+                       {"name": "rows", "topics": ["a"], "postgresql": "host=/nowhere", "columns": [{"name": "n"}]}]
+    with broker:
+        client = listen(broker)
+        lines = ask(broker, "export-try", export="out", topic="in/a", client="c", user="u", qos=2, retain=True,
+                    user_properties="k=v")
+        assert lines[0].items() >= {"result": "sent", "topic": "out/a", "qos": 1, "retain": False}.items(), lines
+        assert json.loads(lines[0]["payload"]) == {"clientid": "c", "username": "u", "qos": 2, "retain": 1,
+                                                   "properties": {"k": "v"}}
+        assert [line["name"] for line in lines[1:]] == ["a", "vibemq-id", "vibemq-hops"]
+
+        def tried(name, *more, status=0):
+            return vibemqctl(broker, "export", "try", name, "--topic=a", '--payload={"n":1}', *more, status=status)
+        assert '"event":"message.publish"' in tried("hook")
+        assert re.search(r'(?m)^payload +{"m":2}$', tried("hook", "--select=SELECT data->>'n' + 1 AS m FROM message"))
+        assert re.search("payload base64 +/w==", tried("hook", "--select", "SELECT x'ff' AS out_payload"))
+        assert "skipped" in tried("hook", "--select", "SELECT 1 AS a WHERE 0")
+        assert "line,topic=a n=1 " in tried("line") and re.search(r"(?m)\bn +1$", tried("rows"))
+        assert "no such column" in tried("hook", "--select", "SELECT x", status=1)
+        assert "dead letter: the column out_topic is NULL" in tried("hook", "--select", "SELECT NULL AS out_topic",
+                                                                    status=1)
+        assert "no such export" in tried("other", status=1)
+        lines = ask(broker, "export-try", export="hook", topic="$SYS/brokers/n/clients/c/connected",
+                    payload='{"clientid":"c"}', select="SELECT event, clientid FROM message")
+        assert lines[0]["payload"] == '{"event":"client.connected","clientid":"c"}', lines
+        assert "does not get messages" in lines[1]["warning"]
+        client.expect_quiet()
+        assert broker.line("hook")["exported"] == 0 and not [one for one in hook.requests if one.body]
+
+
+@test
+def a_trial_needs_the_rights_to_change_and_to_read_payloads(hook):
+    broker = Broker(has_token=True)
+    tokens = {rights: broker.add_token("-".join(rights), *rights)
+              for rights in (("change",), ("payloads",), ("change", "payloads"))}
+    broker.settings["plugins"].append({"name": "export", "to": [
+        {"name": "out", "webhook": hook.url, "select": "SELECT topic FROM message WHERE 0"}]})
+    with broker:
+        for rights, token in tokens.items():
+            status, answer = call(broker, "/api/v1/export-try", {"export": "out", "topic": "a"}, token=token)
+            assert status == (200 if len(rights) == 2 else 403), (rights, status, answer)
+            text = broker.ask("/api/export-try?export=out&topic=a", token=token)[1]
+            assert ("skipped" in text) == (len(rights) == 2), (rights, text)
+        broker.client("device").published("a", b"1", 1)
+        wait_until(lambda: 'vibemq_rule_skipped_total{export="out"} 1\n' in broker.ask("/metrics", token=token)[1], 10)
+        assert re.search(r'vibemq_rule_query_seconds_total{export="out"} \d+\.\d{3}\n',
+                         broker.ask("/metrics", token=token)[1])
+
+
+run(lambda _: Hook())
