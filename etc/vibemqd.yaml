@@ -354,6 +354,8 @@
 #      - { name: history, topics: ["sensors/#"], postgresql: "postgresql://mqtt@localhost/iot" }
       # A rule filters and reshapes messages with SQL, for any target. republish sends them to other topics.
 #      - { name: alarms, topics: ["cold/+"], republish: "alarms/+", select: "SELECT data FROM message WHERE data->>'deg' > 30" }
+#      - { name: legacy, topics: ["air/#"], postgresql: "postgresql://mqtt@localhost/iot", allow_duplicates: true }
+#      - { name: states, topics: ["state/#"], webhook: "http://localhost:8080/state", method: PUT }
 
   # Several nodes that work as one broker: vibemq-cluster(7). Each node can have the same section.
 #  - name: cluster

@@ -38,7 +38,7 @@ typedef struct {
 	char **extras;
 
 	GArray *picks; /* A Pick (item.h) for each configured column or tag. */
-	bool    has_time_in_key;
+	bool    has_time_in_key, allows_duplicates;
 
 	/*
 	 * Where payloads have their timestamp. If the option `time_member` is not set, time.name is
@@ -54,6 +54,8 @@ typedef struct {
 	unsigned   batch_size, timeout_ms, n_connections;
 	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
 	bool       has_format, has_partition_by; /* True if these options are written. */
+
+	const char *method; /* The HTTP method of a webhook, as an interned string. */
 
 	/* The form of signature that the webhook accepted last, or NULL if the form is fixed. */
 	_Atomic Signing *taken_signing;
@@ -162,7 +164,8 @@ extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driv
  * The options of the two optional drivers. They are defined here so that a build without these
  * drivers still recognises them, and rejects them for other targets.
  */
-#define POSTGRESQL_OPTIONS ((const char *const[]){"table", "columns", "time_in_key", NULL})
+#define POSTGRESQL_OPTIONS \
+	((const char *const[]){"table", "columns", "time_in_key", "allow_duplicates", NULL})
 #define KAFKA_OPTIONS \
 	((const char *const[]){"kafka_topic", "partition_by", "format", "tls", "properties", NULL})
 

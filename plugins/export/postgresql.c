@@ -4,7 +4,8 @@
  *
  * A unique index on the identifier is what makes it exactly once. A stored position would not do: after
  * a failover, messages come again in another order, and a frozen node may still finish its COPY. When the
- * index refuses a batch, the driver asks which rows are there, and copies the others.
+ * index refuses a batch, the driver asks which rows are there, and copies the others. With the option
+ * allow_duplicates, a table may lack that index, and the driver then never reads its rows.
  *
  * Nothing outlasts a transaction in the server, so a pooler may stand in between.
  */
@@ -59,6 +60,8 @@ enum { KEY_HAS_TIME, KEY_HAS_MORE, KEY_NULLABLE };
 #define OF_THE_SERVER "^(08|2[2358]|4[02]|5|XX)"
 #define OF_A_VALUE    "^(22|0A)"
 
+#define OR_ALLOW_DUPLICATES ", or set allow_duplicates: true"
+
 static const struct {
 	const char *name, *type;
 	const char *usable; /* the types that an existing column may have, each between "|" */
@@ -80,6 +83,7 @@ typedef struct {
 	PGconn  *conn;
 	GString *table, *as_t, *copy; /* SQL */
 	char    *version;             /* of the table, as `columns` have it */
+	bool     is_keyed;            /* by a unique index that recognises a repeated message */
 	bool     is_keyed_by_time;    /* and the user may read that column */
 	bool     is_keyed_by_more;    /* than the identifier and the time */
 	bool     expects_rejects;     /* the last batch had values that the server cannot read */
@@ -200,8 +204,13 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 	g_autofree char *marked = g_strconcat("|", type, "|", NULL);
 
 	if (usable != NULL && strstr(usable, marked) == NULL) {
-		attempt_fail(attempt, "the column %s of the table %s has the type %s; make it %s",
-		             column.name, db->table->str, type, usual[column.source].type);
+		bool is_id = column.source == SOURCE_ID;
+
+		if (is_id && attempt->settings->allows_duplicates)
+			return true; /* The table has its own identifiers, such as serial numbers. */
+		attempt_fail(attempt, "the column %s of the table %s has the type %s; make it %s%s",
+		             column.name, db->table->str, type, usual[column.source].type,
+		             is_id ? OR_ALLOW_DUPLICATES : "");
 		return false;
 	}
 	column.name = g_intern_string(column.name);
@@ -211,6 +220,15 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 	pq_append_name(db->copy, column.name);
 	g_array_append_val(db->columns, column);
 	return true;
+}
+
+static bool
+fills(const Database *db, const char *name)
+{
+	for (guint i = 0; i < db->columns->len; i++)
+		if (g_str_equal(g_array_index(db->columns, Column, i).name, name))
+			return true;
+	return false;
 }
 
 static bool
@@ -228,12 +246,15 @@ check_key(Database *db, Attempt *attempt, const PGresult *description)
 
 	if (!pq_is_ok(key))
 		return false;
-	if (PQntuples(key) == 0) {
+	db->is_keyed = PQntuples(key) > 0 && fills(db, "id");
+	if (!db->is_keyed && attempt->settings->allows_duplicates)
+		return true;
+	if (!db->is_keyed) {
 		attempt_fail(
 			attempt,
 			"the table %s could get a message twice; give it a column \"id uuid\", "
 			"and a unique index with id and otherwise only columns that the export "
-			"fills",
+			"fills" OR_ALLOW_DUPLICATES,
 			db->table->str);
 		return false;
 	}
@@ -319,15 +340,6 @@ postgresql_close(void *state)
 /* ---- batches ---- */
 
 static bool
-fills(const Database *db, const char *name)
-{
-	for (guint i = 0; i < db->columns->len; i++)
-		if (g_str_equal(g_array_index(db->columns, Column, i).name, name))
-			return true;
-	return false;
-}
-
-static bool
 is_fault_of_row(const Database *db, const PGresult *result, const char *code)
 {
 	const char *column = PQresultErrorField(result, PG_DIAG_COLUMN_NAME);
@@ -359,8 +371,9 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 {
 	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
+	/* Without a key, a row that conflicts may be another message's, so it must not be skipped. */
 	if (g_str_equal(code, "23505"))
-		return skip_stored(db, attempt, rows);
+		return db->is_keyed ? skip_stored(db, attempt, rows) : SEND_REFUSED;
 	/* A database that has run out of transaction numbers answers with class 54, too. */
 	if (g_str_has_prefix(code, "54") && !pq_do(db->conn, attempt, "SELECT txid_current()"))
 		return SEND_FAILED;
@@ -368,7 +381,7 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 		return SEND_REFUSED;
 	/* A device with a wrong clock or topic must not stop the others for want of a partition. */
 	if (g_str_equal(code, "23514") &&
-	    (attempt->settings->time.name != NULL || db->is_keyed_by_more))
+	    (attempt->settings->time.name != NULL || db->is_keyed_by_more || !db->is_keyed))
 		return SEND_UNCLEAR;
 	/* A trigger can raise any code. */
 	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_UNCLEAR;
@@ -494,6 +507,7 @@ check_url(Settings *settings)
 static bool
 postgresql_check(Settings *settings, const VmqConf *conf, GError **error)
 {
+	settings->allows_duplicates = vmq_conf_get_bool(conf, "allow_duplicates");
 	if (!check_url(settings)) {
 		vmq_conf_set_error(
 			conf, error, "postgresql",

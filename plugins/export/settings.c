@@ -25,6 +25,7 @@ static const char *const types[] = {"text",    "double precision", "bigint", "nu
                                     "boolean", "timestamptz",      "jsonb",  NULL};
 static const char *const keys[] = {"clientid", "topic", NULL};
 static const char *const formats[] = {"event", "payload", NULL};
+static const char *const methods[] = {"POST", "PUT", "PATCH", NULL};
 
 /* clang-format off */
 #define OPTION(key_, type_, help_, ...) \
@@ -71,10 +72,12 @@ const VmqOption export_options[] = {
 	OPTION("table", STRING, "TABLE or SCHEMA.TABLE"),
 	OPTION("columns", SECTIONS, "further columns", .section = column_options),
 	OPTION("time_in_key", BOOL, "whether a new table has the key (id, time)", .fallback = "false"),
+	OPTION("allow_duplicates", BOOL, "whether a table may lack a unique key", .fallback = "false"),
 	OPTION("measurement", STRING, "the measurement of the points"),
 	OPTION("tags", SECTIONS, "further tags", .section = tag_options),
 	OPTION("strings", BOOL, "whether texts become fields", .fallback = "true"),
 	OPTION("token_file", STRING, "a file with a token for the header Authorization"),
+	OPTION("method", ENUM, "the HTTP method of a webhook", .choices = methods, .fallback = "POST"),
 	OPTION("headers", LIST, "further headers, as \"Name: value\""),
 	OPTION("secret_file", STRING, "a file with the secret that signs requests"),
 	OPTION("second_signature", BOOL, "whether a secret without whsec_ is also read as base64"),

@@ -205,6 +205,7 @@ post(Web *web, Batch *batch, Signing signing)
 	request->batch = batch;
 	request->signing = signing;
 	identify(request, batch);
+	curl_easy_setopt(request->easy, CURLOPT_CUSTOMREQUEST, settings->method);
 	web_post(web, request, "Bearer ");
 	return g_steal_pointer(&request);
 }
@@ -293,6 +294,7 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 {
 	const char *secret = settings->secret;
 
+	settings->method = g_intern_string(vmq_conf_get_string(conf, "method"));
 	if (secret != NULL && g_str_has_prefix(secret, SECRET_PREFIX) &&
 	    (!g_regex_match_simple("^" SECRET_PREFIX "[A-Za-z0-9+/]{2,}={0,2}$", secret, 0, 0) ||
 	     strcspn(secret + strlen(SECRET_PREFIX), "=") % 4 == 1)) {
@@ -313,9 +315,9 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 
 const Driver webhook_driver = {
 	.name = "webhook",
-	.options =
-		(const char *const[]){"token_file", "headers", "secret_file", "connections",
-                                      "partition_by", "format", "batch", "second_signature", NULL},
+	.options = (const char *const[]){"token_file", "headers", "secret_file", "connections",
+                                         "partition_by", "format", "batch", "second_signature",
+                                         "method", NULL},
 	.batch_size = 200,
 	.retry_for_ms = 30000,
 	.own_headers = (const char *const[]){"webhook-id", "webhook-timestamp", "webhook-signature",

@@ -297,10 +297,13 @@ class HookHandler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         request = types.SimpleNamespace(headers=self.headers, body=self.rfile.read(int(self.headers["Content-Length"])))
+        request.method = self.command
         request.status, text = self.server.answer(request)
         self.server.requests.append(request)
         self.wfile.write(b"HTTP/1.1 %d X\r\n%sContent-Length: %d\r\n\r\n%s" % (
             request.status, self.server.headers, len(text), text))
+
+    do_PUT = do_PATCH = do_POST
 
 
 class Hook(http.server.ThreadingHTTPServer):

@@ -115,7 +115,8 @@ def a_silent_host_is_left_for_the_next(db):
 @test
 @within(120)
 def a_table_that_fits_no_message_keeps_them_all(db):
-    tables = (("(id uuid, payload text)", "unique index"), ("(id serial PRIMARY KEY, payload text)", "has the type"),
+    tables = (("(id uuid, payload text)", "unique index.*allow_duplicates"),
+              ("(id serial PRIMARY KEY, payload text)", "has the type.*allow_duplicates"),
               ("(id uuid, at date DEFAULT now(), payload text, UNIQUE (id, at))", '"t2" could get a message twice'),
               ("(id uuid, n serial, payload text, PRIMARY KEY (id, n))", '"t3" could get a message twice'),
               ("(id uuid PRIMARY KEY, data text)", "nothing of the payloads"),
@@ -183,6 +184,44 @@ def lose_an_answer(db, payloads, changes=None, **options):
 @within(120)
 def a_commit_without_an_answer_is_not_repeated(db):
     lose_an_answer(db, NUMBERS)
+
+
+@test
+@within(120)
+def allow_duplicates_doubles_no_row_in_a_table_with_a_key(db):
+    lose_an_answer(db, NUMBERS, allow_duplicates=True)
+
+
+@test
+@within(120)
+def allow_duplicates_accepts_tables_without_a_key_and_needs_no_right_to_read(db):
+    db.sql("CREATE ROLE writer LOGIN PASSWORD 'secret'; GRANT USAGE ON SCHEMA public TO writer")
+    tables = ("", "id uuid NOT NULL,", "id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY,")
+    for i, columns in enumerate(tables):
+        db.sql("CREATE TABLE t{0} ({1} time timestamptz, n bigint); GRANT INSERT ON t{0} TO writer".format(i, columns))
+    with Exporter(postgresql=db.url, table="t0", allow_duplicates=True, columns=[{"name": "n", "member": "."}],
+                  username="writer", password_file="secret") as broker:
+        for i in range(len(tables)):
+            broker.change(table="t%d" % i)
+            broker.send(*NUMBERS)
+            broker.await_line(exported=50 * (i + 1), dead_letters=0, failures=0)
+            assert db.sql("SELECT n FROM t%d ORDER BY n" % i) == [(n,) for n in range(50)]
+
+
+@test
+@within(120)
+def without_a_key_a_conflict_or_a_missing_partition_makes_a_dead_letter(db):
+    db.sql("CREATE TABLE out (topic text, payload jsonb, UNIQUE (topic, payload)) PARTITION BY LIST (topic);"
+           "CREATE TABLE a PARTITION OF out FOR VALUES IN ('a'); INSERT INTO out VALUES ('a', '7')")
+    with Exporter(postgresql=db.url, allow_duplicates=True) as broker:
+        dead_letter = broker.watch_dead_letters()
+        broker.send(*NUMBERS[:25])
+        letter = dead_letter()
+        assert "23505" in letter["reason"] and letter["message"]["payload"] == "7", letter
+        broker.send(b"1", topic="new")
+        broker.send(*NUMBERS[25:])
+        broker.await_line(exported=49, dead_letters=2, backlog=0)
+        assert db.sql("SELECT payload FROM out ORDER BY payload") == [(n,) for n in range(50)]
 
 
 @test

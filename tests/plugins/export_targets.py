@@ -38,6 +38,16 @@ def a_webhook_is_signed_and_keeps_its_identifier_and_body():
 
 
 @test
+def a_webhook_uses_its_method():
+    with Hook() as hook, Exporter(webhook=hook.url, format="payload") as broker:
+        for n, options in enumerate(({}, {"method": "PUT"}, {"method": "PATCH", "batch": True}), 1):
+            broker.change(**options)
+            broker.send(b"%d" % n)
+            broker.await_line(exported=n)
+        assert [(one.method, one.body) for one in hook.requests] == [("POST", b"1"), ("PUT", b"2"), ("PATCH", b"[3]")]
+
+
+@test
 @within(90)
 def only_an_answer_about_the_message_makes_a_dead_letter():
     with Hook() as hook, Exporter(webhook=hook.url + "?key=hunter2", token_file="hunter3") as broker:
