@@ -15,7 +15,10 @@ from lib.tap import run, test, within
 from lib.wait import wait_until
 from released.releases import SOURCE
 
-OPTIONAL = {"postgresql": "libpq", "kafka": "librdkafka"}
+# For each --with-NAME: the library, the feature that needs it, and an export that uses the feature.
+OPTIONAL = {"postgresql": ("libpq", "the driver postgresql", {"postgresql": "127.0.0.1:1"}),
+            "kafka": ("librdkafka", "the driver kafka", {"kafka": "127.0.0.1:1"}),
+            "sqlite": ("SQLite", "the option select", {"webhook": "http://127.0.0.1:1/", "select": "SELECT 1 AS a"})}
 PKG_CONFIG = """#!/bin/sh
 for word; do
     case ${word%% *} in
@@ -43,26 +46,28 @@ def configure(folder, *words, status=0):
 
 @test
 @within(600)
-def drivers_without_their_library_are_left_out_unless_they_are_demanded(folder):
-    for driver, library in OPTIONAL.items():
-        said = configure(folder, "--with-" + driver, status=1)
-        assert "error: --with-%s needs %s" % (driver, library) in said, said
+def features_without_their_library_are_left_out_unless_they_are_demanded(folder):
+    for name, (library, _, _) in OPTIONAL.items():
+        said = configure(folder, "--with-" + name, status=1)
+        assert "error: --with-%s needs %s" % (name, library) in said, said
     said = configure(folder)
     call(folder, "make", "-s", "--assume-old=Makefile", "--assume-old=config.h", "export.la")
     plugin = os.path.join(folder, ".libs", "export.so")
-    for driver, library in OPTIONAL.items():
-        assert re.search("%s .* without the driver %s" % (library, driver), said), said
-        assert library not in call(folder, "readelf", "-d", plugin)
-        with contextlib.closing(Exporter(**{driver: "127.0.0.1:1"})) as broker:
+    for name, (library, feature, options) in OPTIONAL.items():
+        assert re.search("%s .* without %s" % (library, feature), said), said
+        assert library.lower() not in call(folder, "readelf", "-d", plugin)
+        with contextlib.closing(Exporter(**options)) as broker:
             broker.plugin_dir = os.path.dirname(plugin)
             assert broker.spawn().wait_exit() == os.EX_CONFIG
-            assert broker.logged("%s.*--with-%s" % (library, driver)), broker.log()
+            assert broker.logged("(?i)%s.*--with-%s" % (library, name)), broker.log()
     with Hook() as hook:
         broker = Exporter(webhook=hook.url)
+        broker.exports.append({"name": "copies", "topics": ["b"], "republish": "a"})
+        broker.export["topics"] = ["a"]
         broker.plugin_dir = os.path.dirname(plugin)
         with broker:
             wait_until(lambda: broker.logged("broker: ready"), 25, broker.log)
-            broker.send(b"text")
+            broker.send(b"text", topic="b")
             wait_until(lambda: hook.payloads() == ["text"], 25, broker.log)
 
 
