@@ -9,6 +9,7 @@ import glob
 import http.client
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from pod import Pods
 from lib import cluster, coordinated
 from lib.control import ask
 from lib.daemon import BUILD
+from lib.exports import Exporter, Hook, write_file
 from lib.secure import Websocket
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -166,6 +168,31 @@ def render(server, values, *words):
 
 def pod_of(objects):
     return objects["StatefulSet", "vibemq"]["spec"]["template"]
+
+
+@test
+@within(120)
+def a_query_reaches_the_broker_as_it_is_written(server):
+    """Helm writes a block, or a quoted and folded string if a line ends with a space."""
+    for end in "\n", " \n":
+        query = end.join(("""SELECT data->'$.a.b' AS "x: #y", -- it's a comment, which is long enough to be folded""",
+                          """\t'{{ .Release.Name }}  "$1" \\ $${POD_IP}' AS text""", "FROM message;", ""))
+        with Hook() as hook:
+            exports = [{"name": "first", "topics": ["a/+"], "republish": "b/+", "select": query},
+                       {"name": "second", "topics": ["b/+"], "webhook": hook.url, "method": "PUT", "format": "payload"},
+                       {"name": "third", "topics": [], "postgresql": "port=1 host=127.0.0.1", "allow_duplicates": True}]
+            text = render(server, {"exports": {"to": exports}})["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"]
+            section = re.search(r"(?m)^- name: export\n( .*\n)+", text)[0]
+            assert yaml.safe_load(section) == [{"name": "export", "to": exports}], section
+            broker = Exporter()
+            del broker.settings["plugins"]
+            os.mkdir(broker.dir + "/conf.d")
+            write_file(broker.dir, "conf.d/chart.yaml", "plugins:\n" + section)
+            with broker:
+                broker.send(b'{"a":{"b":1}}', topic="a/1")
+                broker.await_line("second", exported=1)
+            assert hook.requests[0].method == "PUT"
+            assert hook.events() == [{"x: #y": 1, "text": '{{ .Release.Name }}  "$1" \\ ${POD_IP}'}], hook.events()
 
 
 def target_of(objects):

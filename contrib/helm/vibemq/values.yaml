@@ -102,9 +102,9 @@ persistence:
   size: 2Gi
   storageClass: ""
 
-# Messages go to databases, web services and Kafka.
+# Messages go to databases, web services and Kafka, or are published again. Each export can have a query in SQL.
 exports:
-  # The list `to` of vibemq-export(7).
+  # The list `to` of vibemq-export(7). Helm does not expand templates in it, but the broker expands ${NAME} and $$.
   to: []
   # A Secret with their passwords and certificates. It is at /run/secrets/exports; changes need no restart.
   existingSecret: ""
