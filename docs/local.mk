@@ -14,6 +14,7 @@ dist_manual_DATA += docs/one-node.md
 dist_manual_DATA += docs/performance.md
 dist_manual_DATA += docs/proxies.md
 dist_manual_DATA += docs/queues.md
+dist_manual_DATA += docs/rules.md
 dist_manual_DATA += docs/running-a-cluster.md
 dist_manual_DATA += docs/sizing.md
 dist_manual_DATA += docs/switching.md
