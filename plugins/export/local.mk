@@ -106,6 +106,7 @@ dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_receipts.py
 dist_check_SCRIPTS += tests/plugins/export_rules.py
+dist_check_SCRIPTS += tests/plugins/export_rules_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
 dist_check_SCRIPTS += tests/plugins/export_timestamps.py
 dist_check_SCRIPTS += tests/plugins/export_values.py
