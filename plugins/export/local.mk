@@ -98,7 +98,7 @@ tests_fuzz_fuzz_answers_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/answers.tar.xz
 corpus/unpacked: tests/fuzz/corpus/answers.tar.xz
 
-EXTRA_DIST += tests/lib/exports.py tests/bench/export.py
+EXTRA_DIST += tests/lib/exports.py tests/bench/export.py tests/bench/rules.py
 dist_check_SCRIPTS += tests/plugins/export_blame.py
 dist_check_SCRIPTS += tests/plugins/export_clock.py
 dist_check_SCRIPTS += tests/plugins/export_cluster.py

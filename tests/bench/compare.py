@@ -35,6 +35,7 @@ OTHER = """
   ./dev bench --failover                    measures how long clients wait when a node fails
   ./dev bench --backlog [ROW ...]           measures what a long queue costs, beside RabbitMQ
   ./dev bench --export [MESSAGES]           measures an export into PostgreSQL, beside COPY and a script
+  ./dev bench --rules [MESSAGES]            measures what a query costs an export, and republishing beside a script
   ./dev bench --logins                      measures how many clients get in when all log in at once
   ./dev bench --rights [ROW ...]            measures what it costs that an HTTP service decides on topics
   ./dev bench --viewers                     measures what it costs to watch all messages
