@@ -38,7 +38,6 @@ typedef struct {
 	char **extras;
 
 	GArray *picks; /* A Pick (item.h) for each configured column or tag. */
-	bool    has_time_in_key, allows_duplicates;
 
 	/*
 	 * Where payloads have their timestamp. If the option `time_member` is not set, time.name is
@@ -53,6 +52,7 @@ typedef struct {
 	GPtrArray *hidden; /* The secrets that are replaced by "***" in error messages. */
 	unsigned   batch_size, timeout_ms, n_connections;
 	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
+	bool       has_time_in_key, allows_duplicates;
 	bool       has_format, has_partition_by; /* True if these options are written. */
 
 	const char *method; /* The HTTP method of a webhook, as an interned string. */

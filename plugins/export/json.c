@@ -144,8 +144,7 @@ compare_names(const void *left, const void *right)
 static bool
 has_duplicate(VmqBytes *names, size_t n)
 {
-	if (n > 1)
-		qsort(names, n, sizeof(*names), compare_names);
+	qsort(names, n, sizeof(*names), compare_names);
 	for (size_t i = 1; i < n; i++)
 		if (compare_names(&names[i - 1], &names[i]) == 0)
 			return true;
@@ -157,15 +156,15 @@ static const char *
 find_ambiguity(VmqBytes json)
 {
 	JsonCursor           in = json_cursor(json, JSON_MAX_DEPTH, 0);
-	g_autofree VmqBytes *names = NULL;
-	size_t               first[JSON_MAX_DEPTH + 1] = {0}, n = 0, room = 0;
+	size_t               first[JSON_MAX_DEPTH + 1] = {0}, n = 0, room = 16;
+	g_autofree VmqBytes *names = g_new(VmqBytes, room);
 
 	while (json_cursor_next(&in)) {
 		if (in.kind == JSON_OPEN) {
 			first[in.depth] = n;
 		} else if (in.kind == JSON_NAME) {
 			if (n == room)
-				names = g_renew(VmqBytes, names, room = 2 * room + 16);
+				names = g_renew(VmqBytes, names, room *= 2);
 			names[n++] = in.token;
 		} else if (in.kind == JSON_CLOSE && n > first[in.depth + 1]) {
 			if (has_duplicate(names + first[in.depth + 1], n - first[in.depth + 1]))
