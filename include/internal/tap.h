@@ -6,9 +6,11 @@
 
 /*
  * As vmq_taps_set(), but taps[i] gets no message that matches one of the filters in excluded[i].
- * NULL follows the last filter. `excluded` and each of its lists may be NULL.
+ * NULL follows the last filter. `excluded` and each of its lists may be NULL. has_query[i] tells the
+ * command "why" that the export may still skip a message; `has_query` may be NULL, too.
  */
-VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n);
+VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded,
+                                       const bool *has_query, unsigned n);
 
 /* Whether a message is the copy of one with QoS 0, for which no publisher waits. Any worker. */
 VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);

@@ -88,14 +88,16 @@ set_taps(const GPtrArray *all)
 {
 	g_autofree VmqTap *taps = g_new(VmqTap, all->len);
 	g_autofree char ***excluded = g_new(char **, all->len);
+	g_autofree bool   *has_query = g_new(bool, all->len);
 
 	for (guint i = 0; i < all->len; i++) {
 		const Settings *settings = all->pdata[i];
 
 		taps[i] = (VmqTap){settings->name, settings->topics};
 		excluded[i] = settings->excluded;
+		has_query[i] = settings->select != NULL;
 	}
-	vmq_taps_set_excluding(taps, excluded, all->len);
+	vmq_taps_set_excluding(taps, excluded, has_query, all->len);
 }
 
 static gboolean

@@ -6,6 +6,7 @@
  * the last line is the result. It is "good" only if the client gets every such message, and "maybe"
  * if that depends on something that the operator has not said, or on the turns of a shared group.
  * A client may have any number of subscriptions, so they are compared with the topic in parts.
+ * An export gets its messages from a tap (core/tap.h), so its filters take the place of subscriptions.
  */
 #include "control/why.h"
 
@@ -13,9 +14,11 @@
 #include "control/messages.h"
 #include "control/publisher.h"
 #include "control/similar.h"
+#include "core/client.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
+#include "core/tap.h"
 #include "net/conn.h"
 #include "route/dispatch.h"
 #include "route/router.h"
@@ -477,13 +480,76 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 	return outcome;
 }
 
+/* ---- exports ---- */
+
+static const Tap *
+get_tap(uint64_t index)
+{
+	const GPtrArray *taps = taps_in_use;
+
+	return taps != NULL && index < taps->len ? taps->pdata[index] : NULL;
+}
+
+/* Returns the first of the filters that matches the topic, or NULL. */
+static const char *
+find_match(const char *topic, char **filters)
+{
+	for (; filters != NULL && *filters != NULL; filters++)
+		if (vmq_filter_matches(*filters, vmq_bytes(topic)))
+			return *filters;
+	return NULL;
+}
+
+static Outcome
+check_export(const char *topic, VmqAnswer *answer, const Session *session, const SessionInfo *info)
+{
+	const char *id = info->owner.client_id;
+	const Tap  *tap = get_tap(0);
+
+	for (uint64_t i = 1; tap != NULL && !g_str_equal(tap->topic, id); i++)
+		tap = get_tap(i);
+
+	const char *filter = tap != NULL ? find_match(topic, tap->filters) : NULL;
+	const char *excluded = filter != NULL ? find_match(topic, tap->excluded) : NULL;
+
+	if (tap == NULL)
+		put_check(answer, "export", GRADE_BAD, "%s is not configured on this node", id);
+	else if (filter == NULL)
+		put_check(answer, "export", GRADE_BAD, "no filter of %s matches%s", id,
+		          *topic == '$' ? "; a wildcard at the first level does not match $" : "");
+	else if (excluded != NULL)
+		put_check(answer, "export", GRADE_BAD, "%s excludes %s", id, excluded);
+	else
+		put_check(answer, "export", GRADE_GOOD, "%s takes %s", id, filter);
+	if (filter == NULL || excluded != NULL)
+		return (Outcome){GRADE_BAD, "of no interest to this export"};
+
+	Outcome outcome = check_queue(answer, session, info);
+
+	if (outcome.grade == GRADE_GOOD && session_get_exceeded_limit(session) == NULL)
+		outcome.text = "queued for the export";
+	if (tap->has_query) {
+		put_check(answer, "query", GRADE_MAYBE,
+		          "it may skip the message; `vibemqctl export try %s` shows what it does",
+		          id + strlen(VMQ_TAP_PREFIX));
+		worsen(&outcome, GRADE_MAYBE, "queued for the export, whose query may skip it");
+	}
+	return outcome;
+}
+
+/* ---- the result ---- */
+
 static void
 conclude(Question *question, VmqAnswer *answer, Session *session)
 {
 	SessionInfo info = session_inspect(session);
 	Outcome     result = question->arrival;
 
-	if (question->choice.text == NULL) {
+	if (info.kind == SESSION_EXPORT) {
+		Outcome own = check_export(question->topic, answer, session, &info);
+
+		result = own.grade < result.grade || result.grade == GRADE_GOOD ? own : result;
+	} else if (question->choice.text == NULL) {
 		explain_no_match(question, answer, &info);
 		worsen(&result, GRADE_BAD, "of no interest to this client");
 	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
@@ -549,7 +615,8 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 	check_own_hold(question, answer);
 	if (own != NULL)
 		check_mount_point(question, answer, own);
-	check_connection(answer, &info);
+	if (info.kind != SESSION_EXPORT)
+		check_connection(answer, &info);
 }
 
 /* Returns false if an argument is wrong. The answer then has the error. */
@@ -566,6 +633,9 @@ begin_question(Question *question, const VmqRequest *request, VmqAnswer *answer)
 		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
 	else if (get_argument(question, "user") != NULL && get_argument(question, "from") == NULL)
 		vmq_answer_error(answer, "--user is the user of the publisher, so it needs --from");
+	else if (get_argument(question, "to") == NULL &&
+	         (get_tap(0) == NULL || get_argument(question, "check") != NULL))
+		vmq_answer_error(answer, "why needs the argument to: the identifier of the client");
 	return !answer->has_error;
 }
 
@@ -602,9 +672,13 @@ run_why(void *unused, const VmqRequest *request, VmqAnswer *answer,
 	if (!find_publisher(question))
 		return VMQ_ANSWER_LATER;
 
+	const char *to = vmq_request_get(request, "to");
 	uint64_t next = question->position;
-	Session *session = sessions_next_of(vmq_request_get(request, "to"), &next);
+	Session    *session = to != NULL ? sessions_next_of(to, &next) : NULL;
 
+	/* If no receiver is named, the position counts the taps. */
+	for (const Tap *tap; to == NULL && session == NULL && (tap = get_tap(next++)) != NULL;)
+		session = session_named(tap->topic, INSIDE_MOUNT);
 	if (session == NULL) {
 		if (question->has_receivers && question->best == GRADE_BAD &&
 		    vmq_request_get(request, "check") != NULL)
@@ -613,7 +687,8 @@ run_why(void *unused, const VmqRequest *request, VmqAnswer *answer,
 	}
 	if (!vmq_addr_equal(question->session, session_addr(session)))
 		begin_session(question, answer, session);
-	if (check_filters(question, answer, session)) {
+	if (session_inspect(session).kind == SESSION_EXPORT ||
+	    check_filters(question, answer, session)) {
 		conclude(question, answer, session);
 		question->position = next;
 	}
@@ -626,7 +701,7 @@ static const VmqArgument arguments[] = {
          .is_first = true,
          .is_required = true,
          .help = "the topic of a message"},
-	{.name = "to", .value = "ID", .is_required = true, .help = "the identifier of the client"},
+	{.name = "to", .value = "ID", .help = "the client, or $export/NAME; default: all exports"},
 	{.name = "from", .value = "ID", .help = "the identifier of the publisher"},
 	{.name = "user",
          .value = "NAME",
@@ -638,7 +713,7 @@ static const VmqArgument arguments[] = {
 
 const VmqCommand why_commands[] = {
 	{.name = "why",
-         .help = "tells whether a client would get a message, and why not",
+         .help = "tells whether a client or an export would get a message, and why not",
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_why},

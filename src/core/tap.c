@@ -15,11 +15,6 @@
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
 
-typedef struct {
-	char  *topic;
-	char **filters, **excluded;
-} Tap;
-
 GPtrArray *_Atomic taps_in_use;
 
 static atomic_bool is_holding;
@@ -116,11 +111,12 @@ tap_free(void *data)
 void
 vmq_taps_set(const VmqTap *taps, unsigned n)
 {
-	vmq_taps_set_excluding(taps, NULL, n);
+	vmq_taps_set_excluding(taps, NULL, NULL, n);
 }
 
 void
-vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n)
+vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, const bool *has_query,
+                       unsigned n)
 {
 	GPtrArray *list = g_ptr_array_new_with_free_func(tap_free);
 
@@ -133,7 +129,8 @@ vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n)
 	for (unsigned i = 0; i < n; i++) {
 		Tap tap = {g_strconcat(VMQ_TAP_PREFIX, taps[i].name, NULL),
 		           g_strdupv(taps[i].filters),
-		           excluded != NULL ? g_strdupv(excluded[i]) : NULL};
+		           excluded != NULL ? g_strdupv(excluded[i]) : NULL,
+		           has_query != NULL && has_query[i]};
 
 		g_ptr_array_add(list, g_memdup2(&tap, sizeof(tap)));
 	}

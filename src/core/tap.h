@@ -12,7 +12,14 @@
 
 #include <vibemq/tap.h>
 
-extern GPtrArray *_Atomic taps_in_use; /* NULL: no plugin has ever set any */
+typedef struct {
+	char  *topic; /* "$export/NAME" */
+	char **filters, **excluded;
+	bool   has_query;
+} Tap;
+
+/* Of Tap. It is valid until the end of the turn. NULL: no plugin has ever set any. */
+extern GPtrArray *_Atomic taps_in_use;
 
 static inline bool
 taps_exist(void)

@@ -93,7 +93,7 @@ def mistakes_get_the_nearest_name_or_the_usage(nodes):
     assert '"vibemqctl help" lists' in vibemqctl(nodes[1], "frobnicate", status=2)
     assert "one of these: add, passwd" in vibemqctl(nodes[1], "user", "foo", status=2)
     for typed, status, usage in (("publish a b", 2, "publish TOPIC [--payload PAYLOAD]"),
-                                 ("why a", 1, "why TOPIC --to ID [--from ID]"), ("top --x", 2, "top\n"),
+                                 ("why a", 1, "why TOPIC [--to ID] [--from ID]"), ("top --x", 2, "top\n"),
                                  ("queue show a --count", 2, "queue show NAME"), ("trace", 1, "trace [--client"),
                                  ("backup", 2, "backup FILE [--without NODE]\n")):
         assert "\nUsage: vibemqctl " + usage in vibemqctl(nodes[1], *typed.split(), status=status), typed
