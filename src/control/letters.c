@@ -3,6 +3,7 @@
 #include "control/letters.h"
 
 #include "control/answer.h"
+#include "control/properties.h"
 #include "control/resend.h"
 #include "control/value.h"
 #include "core/tap.h"
@@ -110,6 +111,8 @@ put_letter(const VmqRequest *request, VmqAnswer *answer, const VmqMsg *msg)
 	if (msg->expires_ms != 0)
 		vmq_answer_number(answer, "expires_after_s", msg_interval_s(msg, vmq_now_ms()));
 	vmq_answer_bytes(answer, "reason", has_values ? letter.reason : letter.censored);
+	if (tap_owns(msg_topic(msg)))
+		properties_put_original(request, answer, letter.properties);
 	value_put(request, answer, msg_payload(msg), msg->payload_size, VALUE_MAX_BYTES);
 }
 

@@ -24,6 +24,7 @@ libcontrol_la_SOURCES += src/control/aside.c src/control/aside.h src/control/dri
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
 libcontrol_la_SOURCES += src/control/viewer.c src/control/viewer.h src/control/denials.c src/control/denials.h
+libcontrol_la_SOURCES += src/control/properties.c src/control/properties.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 

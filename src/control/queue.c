@@ -4,6 +4,7 @@
 
 #include "control/commands.h"
 #include "control/groups.h"
+#include "control/properties.h"
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
@@ -195,8 +196,9 @@ find_next(const VmqRequest *request, VmqAnswer *answer, uint64_t *position, Sess
 /* ---- queue show ---- */
 
 typedef struct {
-	uint64_t     position; /* of find_next() */
-	QueueReader *reader;   /* NULL between two queues */
+	uint64_t     position;  /* of find_next() */
+	QueueReader *reader;    /* NULL between two queues */
+	GArray      *in_flight; /* of Delivery; they are shown before those of the reader */
 } Show;
 
 static VmqAnswerState
@@ -215,28 +217,38 @@ begin_queue(const VmqRequest *request, VmqAnswer *answer, Show *show)
 		return VMQ_ANSWER_LATER;
 	if (session == NULL)
 		return VMQ_ANSWER_DONE;
-	show->reader = waiting_read(session, n);
+	show->in_flight = waiting_copy_in_flight(
+		session, vmq_request_get(request, "in_flight") != NULL ? n : 0);
+	show->reader = waiting_read(session, n - show->in_flight->len);
 	return VMQ_ANSWER_MORE;
 }
 
 /* An export queues copies, whose first property has the original topic (<vibemq/tap.h>). */
-static VmqBytes
-get_topic(const VmqRequest *request, const VmqMsg *msg)
+static void
+put_message(const VmqRequest *request, VmqAnswer *answer, const Delivery *delivery,
+            bool is_in_segment)
 {
-	VmqBytes     properties = msg_properties(msg);
+	VmqBytes     payload = msg_payload(delivery->msg), rest = msg_properties(delivery->msg);
 	MqttProperty first;
+	bool         is_copy = vmq_request_get(request, "mount_point") == NULL &&
+	               g_str_has_prefix(vmq_request_get(request, "queue"), EXPORT_PREFIX) &&
+	               mqtt_property_next(&rest, &first) && first.id == MQTT_PROP_USER;
 
-	if (vmq_request_get(request, "mount_point") == NULL &&
-	    g_str_has_prefix(vmq_request_get(request, "queue"), EXPORT_PREFIX) &&
-	    mqtt_property_next(&properties, &first) && first.id == MQTT_PROP_USER)
-		return first.value;
-	return msg_topic(msg);
+	vmq_answer_line(answer, "queued");
+	vmq_answer_bytes(answer, "topic", is_copy ? first.value : msg_topic(delivery->msg));
+	vmq_answer_number(answer, "qos", delivery->qos);
+	vmq_answer_switch(answer, "in_segment", is_in_segment);
+	vmq_answer_number(answer, "payload_bytes", (int64_t) payload.size);
+	if (is_copy)
+		properties_put_original(request, answer, msg_properties(delivery->msg));
+	value_put(request, answer, payload, payload.size, VALUE_MAX_BYTES);
 }
 
 static void
 clear_show(void *data)
 {
 	g_clear_pointer(&((Show *) data)->reader, queue_reader_free);
+	g_clear_pointer(&((Show *) data)->in_flight, g_array_unref);
 }
 
 static VmqAnswerState
@@ -250,15 +262,14 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 
 	if (reader == NULL)
 		return begin_queue(request, answer, show);
+	for (; show->in_flight->len > 0; g_array_remove_index(show->in_flight, 0)) {
+		if (vmq_answer_is_full(answer))
+			return VMQ_ANSWER_MORE;
+		put_message(request, answer, &g_array_index(show->in_flight, Delivery, 0), false);
+		vmq_answer_switch(answer, "in_flight", true);
+	}
 	while ((result = queue_reader_next(reader, &delivery)) < READ_WAITS) {
-		VmqBytes payload = msg_payload(delivery.msg);
-
-		vmq_answer_line(answer, "queued");
-		vmq_answer_bytes(answer, "topic", get_topic(request, delivery.msg));
-		vmq_answer_number(answer, "qos", delivery.qos);
-		vmq_answer_switch(answer, "in_segment", result == READ_FROM_SEGMENT);
-		vmq_answer_number(answer, "payload_bytes", (int64_t) payload.size);
-		value_put(request, answer, payload, payload.size, VALUE_MAX_BYTES);
+		put_message(request, answer, &delivery, result == READ_FROM_SEGMENT);
 		delivery_clear(&delivery);
 		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
@@ -270,7 +281,7 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	}
 	if (result == READ_WAITS)
 		return VMQ_ANSWER_LATER;
-	g_clear_pointer(&show->reader, queue_reader_free);
+	clear_show(show);
 	return VMQ_ANSWER_MORE;
 }
 
@@ -318,6 +329,8 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 static const VmqArgument arguments_of_show[] = {
 	QUEUE_ARGUMENTS,
 	{.name = "count", .value = "NUMBER", .help = "how many messages, up to 500; default: 10"},
+	{.name = "in_flight",
+         .help = "begin with the messages that are sent, but not acknowledged"},
 	VALUE_ARGUMENT,
 	{.name = NULL},
 };

@@ -3,10 +3,10 @@
 #include "control/viewer.h"
 
 #include "control/history.h"
+#include "control/properties.h"
 #include "control/value.h"
 #include "core/core.h"
 #include "core/trace.h"
-#include "mqtt/property.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -58,56 +58,6 @@ viewer_free(Viewer *viewer)
 	g_free(viewer);
 }
 
-/* Appends a name or value of a list "NAME=VALUE,...", and the separator behind it. */
-static void
-append_list_item(GString *list, VmqBytes text, char separator)
-{
-	for (size_t i = 0; i < text.size; i++) {
-		if (strchr("%,=", text.data[i]) != NULL)
-			g_string_append_printf(list, "%%%02X", text.data[i]);
-		else
-			g_string_append_c(list, (char) text.data[i]);
-	}
-	g_string_append_c(list, separator);
-}
-
-static void
-put_correlation_data(VmqAnswer *answer, VmqBytes data)
-{
-	if (g_utf8_validate_len((const char *) data.data, data.size, NULL)) {
-		vmq_answer_bytes(answer, "correlation_data", data);
-	} else {
-		g_autofree char *encoded = g_base64_encode(data.data, data.size);
-
-		vmq_answer_text(answer, "correlation_data_base64", encoded);
-	}
-}
-
-static void
-put_properties(VmqAnswer *answer, VmqBytes rest)
-{
-	g_autoptr(GString) pairs = g_string_new(NULL);
-	MqttProperty property;
-
-	while (mqtt_property_next(&rest, &property)) {
-		if (property.id == MQTT_PROP_PAYLOAD_FORMAT) {
-			vmq_answer_switch(answer, "utf8", property.number != 0);
-		} else if (property.id == MQTT_PROP_CONTENT_TYPE) {
-			vmq_answer_bytes(answer, "content_type", property.value);
-		} else if (property.id == MQTT_PROP_RESPONSE_TOPIC) {
-			vmq_answer_bytes(answer, "response_topic", property.value);
-		} else if (property.id == MQTT_PROP_CORRELATION_DATA) {
-			put_correlation_data(answer, property.value);
-		} else if (property.id == MQTT_PROP_USER) {
-			append_list_item(pairs, property.name, '=');
-			append_list_item(pairs, property.value, ',');
-		}
-	}
-	if (pairs->len > 0)
-		vmq_answer_text(answer, "user_properties",
-		                g_string_truncate(pairs, pairs->len - 1)->str);
-}
-
 static void
 put_message(const VmqRequest *request, VmqAnswer *answer, const CapturedMessage *message)
 {
@@ -124,7 +74,7 @@ put_message(const VmqRequest *request, VmqAnswer *answer, const CapturedMessage 
 		vmq_answer_switch(answer, "will", true);
 	if (message->expiry_s != VMQ_NO_EXPIRY)
 		vmq_answer_number(answer, "expiry_s", message->expiry_s);
-	put_properties(answer, message->properties);
+	properties_put(answer, message->properties);
 	if (message->is_header_cut)
 		vmq_answer_switch(answer, "header_is_cut", true);
 	vmq_answer_number(answer, "payload_bytes", message->payload_size);

@@ -78,6 +78,22 @@ waiting_read(const Session *session, uint64_t most)
 	return queue_reader_new(&session->queue, most);
 }
 
+GArray *
+waiting_copy_in_flight(const Session *session, uint64_t most)
+{
+	GArray         *copies = g_array_new(false, false, sizeof(Delivery));
+	const InFlight *one;
+
+	g_array_set_clear_func(copies, (GDestroyNotify) delivery_clear);
+	for (uint32_t i = 0;
+	     copies->len < most && (one = window_next(&session->window, &i)) != NULL;)
+		if (one->delivery.msg != NULL)
+			g_array_append_val(copies,
+			                   ((Delivery){.msg = vmq_msg_ref(one->delivery.msg),
+			                               .qos = one->delivery.qos}));
+	return copies;
+}
+
 /* ---- rates ---- */
 
 static int64_t

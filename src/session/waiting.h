@@ -31,6 +31,9 @@ bool waiting_lacks_rights(Session *session);
 
 QueueReader *waiting_read(const Session *session, uint64_t most);
 
+/* Returns a new array with a Delivery for each of the `most` oldest messages in flight. */
+GArray *waiting_copy_in_flight(const Session *session, uint64_t most);
+
 /* ---- rates: they are counted only for queues that somebody has looked at ---- */
 
 #define METER_LEAST_MS 1000
