@@ -62,8 +62,8 @@ add_query(const Settings *settings)
 	vmq_digest_add(&queries, settings->name, text->str);
 }
 
-static char *
-describe_target(const Settings *settings, GPtrArray *hosts)
+char *
+digests_describe_target(const Settings *settings, GPtrArray *hosts)
 {
 	if (settings->driver->republishes)
 		return g_strdup(settings->target);
@@ -87,7 +87,7 @@ add_options(const Settings *settings, const VmqConf *conf)
 	                                       settings->has_tls, settings->signs_twice,
 	                                       settings->sends_bare_payload, settings->destination,
 	                                       settings->dead_letter_topic));
-	g_ptr_array_add(parts, describe_target(settings, hosts));
+	g_ptr_array_add(parts, digests_describe_target(settings, hosts));
 	if (settings->driver == &kafka_driver) {
 		g_auto(GStrv) brokers = g_strsplit(settings->target, ",", -1);
 

@@ -37,6 +37,7 @@ struct Engine {
 	TargetState target;
 	int64_t     oldest_ms; /* of the sender's last report */
 	int64_t     counts[N_COUNTS];
+	int64_t     first_run_ms; /* when this node first ran the export; 0: it never has */
 	Tally       tally;
 	char       *last_error, *last_dead_letter;
 	int64_t     error_ms, dead_letter_ms;
@@ -320,6 +321,8 @@ on_read(void *data)
 		outbox_send(engine->outbox);
 	if (engine->read->len == 0 && feed_get_queueing(engine->feed) != QUEUEING_HERE)
 		return;
+	if (engine->first_run_ms == 0)
+		engine->first_run_ms = vmq_now_ms();
 	if (engine->sender == NULL)
 		engine->sender = sender_new(engine->settings, engine->is_halted, on_report, engine);
 	sender_add(engine->sender, engine->read);
@@ -431,6 +434,18 @@ const char *
 engine_get_name(const void *engine)
 {
 	return ((const Engine *) engine)->settings->name;
+}
+
+const Settings *
+engine_get_settings(const Engine *engine)
+{
+	return engine->settings;
+}
+
+int64_t
+engine_get_first_run_ms(const Engine *engine)
+{
+	return engine->first_run_ms;
 }
 
 Queueing

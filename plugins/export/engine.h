@@ -44,6 +44,11 @@ void engine_choose_again(Engine *engine);
 const char *engine_get_name(const void *engine);
 Queueing    engine_get_queueing(const void *engine);
 
+const Settings *engine_get_settings(const Engine *engine);
+
+/* When this node first ran the export, and so began to count. It is 0 if the node never has. */
+int64_t engine_get_first_run_ms(const Engine *engine);
+
 void engine_check_health(const Engine *engine, VmqHealth *health);
 
 /*

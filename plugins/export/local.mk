@@ -35,6 +35,7 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/outbox.c plugins/export/outbox.h \
 	plugins/export/sender.c plugins/export/sender.h \
 	plugins/export/settings.c plugins/export/settings.h \
+	plugins/export/show.c plugins/export/show.h \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/tally.c plugins/export/tally.h \
 	plugins/export/try.c plugins/export/try.h \
@@ -102,6 +103,7 @@ EXTRA_DIST += tests/lib/exports.py tests/bench/export.py tests/bench/rules.py
 dist_check_SCRIPTS += tests/plugins/export_blame.py
 dist_check_SCRIPTS += tests/plugins/export_clock.py
 dist_check_SCRIPTS += tests/plugins/export_cluster.py
+dist_check_SCRIPTS += tests/plugins/export_explained.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_receipts.py

@@ -3,6 +3,7 @@
 #include "status.h"
 
 #include "engine.h"
+#include "show.h"
 
 #include <vibemq/log.h>
 
@@ -157,6 +158,7 @@ status_init(Status *status, VmqHost *host, const GPtrArray *engines)
 {
 	*status = (Status){.engines = engines};
 	vmq_commands_add(host, commands, status);
+	vmq_commands_add(host, show_commands, (void *) engines);
 	vmq_health_add_check(host, check_health, status);
 }
 

@@ -42,7 +42,7 @@ typedef struct {
 	Column   column;
 	State    state;
 	uint64_t position; /* of sessions_next() */
-	bool     has_seen_all;
+	bool     has_seen_all, omits_exports;
 } Search;
 
 /* The place of the argument's value among the choices, 0 without one; -1: it is none of them. */
@@ -70,6 +70,7 @@ begin_search(Search *search, const VmqRequest *request, VmqAnswer *answer)
 	Paging *paging = state >= 0 ? paging_new(request, answer) : NULL;
 
 	*search = (Search){.paging = paging, .column = (Column) column, .state = (State) state};
+	search->omits_exports = vmq_request_get(request, "no_exports") != NULL;
 	return paging != NULL;
 }
 
@@ -129,6 +130,8 @@ key_column(Paging *paging, Column column, const SessionInfo *info)
 static bool
 is_wanted(const Search *search, const SessionInfo *info, const char *text)
 {
+	if (search->omits_exports && info->kind == SESSION_EXPORT)
+		return false;
 	if (search->state != STATE_ANY && (search->state == STATE_AWAY) != (info->client == NULL))
 		return false;
 	return paging_matches(info->owner.client_id, text) ||
@@ -216,6 +219,7 @@ static const VmqArgument arguments[] = {
          .value = "COLUMN",
          .help = "the order: client, user, address, node, connected, subscriptions, queued, "
                  "dropped, received or sent"},
+	{.name = "no_exports", .help = "leave out the sessions of exports"},
 	PAGING_ARGUMENTS,
 	{.name = NULL},
 };

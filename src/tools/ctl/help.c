@@ -31,8 +31,8 @@ static const struct {
 	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
 	 "role-set role-remove bans ban unban"},
 	{"Bridges, exports and dead letters",
-	 "bridges exports export-try dead-letters dead-letters-show dead-letters-resend "
-	 "dead-letters-discard"},
+	 "bridges exports export-show export-queries export-try dead-letters dead-letters-show "
+	 "dead-letters-resend dead-letters-discard"},
 	{"Configuration and maintenance",
 	 "config limits reload drain rebalance backup restore confirm-damage commands help"},
 };
