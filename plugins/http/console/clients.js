@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* clients.js - the page that searches, sorts and pages through all clients */
-import {ask, link} from './api.js';
+import {ask, has, link} from './api.js';
 import {h, patch} from './dom.js';
+import {export_link, export_names} from './export_settings.js';
 import {ago, count, duration, number, sum} from './format.js';
 import {Paging} from './paging.js';
 import {NODE, client_link, errors, heading, search, section, select, table} from './parts.js';
@@ -35,9 +36,19 @@ function refusals(answer) {
 	], lines, 'No such client was refused lately.')));
 }
 
+/** @type {(asked: object) => Promise<any>} During an upgrade, some nodes may not know the argument no_exports. */
+async function find_clients(asked) {
+	const answer = await ask('find', {...asked, no_exports: has('exports')});
+	return answer.errors.some(({error}) => error.endsWith('no_exports')) ? ask('find', asked) : answer;
+}
+
+/** @type {(names: string[]) => any} */
+const draw_exports = (names) => names.length > 0 && section('Exports', 'They run inside the broker.',
+	h('div.card.list.exported', table([{title: 'Export', kind: 'main', get: export_link}], names)));
+
 export function show({text, state, by, reverse}, signal) {
 	const view = {text, state, by: Object.hasOwn(COLUMNS, by) ? by : 'client', reverse: reverse === 'true'};
-	const paging = new Paging(50), list = h('div.card.list'), total = h('span'), trouble = h('div'), refused = h('div');
+	const paging = new Paging(50), list = h('div.card.list'), total = h('span'), trouble = h('div'), refused = h('div'), exports = h('div');
 
 	function choose(changes) {
 		Object.assign(view, changes);
@@ -59,18 +70,19 @@ export function show({text, state, by, reverse}, signal) {
 		const only_refused = asked.state === 'refused';
 		const found = (only_refused || (asked.text && (asked.state ?? 'any') === 'any')) && await ask('refused', {text: asked.text});
 		patch(refused, (only_refused || (found && found.of('refused').length > 0)) ? refusals(found) : null);
-		list.hidden = trouble.hidden = order.hidden = only_refused;
+		list.hidden = trouble.hidden = order.hidden = exports.hidden = only_refused;
 		if (only_refused)
 			return patch(total, count(found.of('refused').length, 'refusal'));
-		const answer = await ask('find', asked), n = sum(answer.of('page'), 'total');
+		const [answer, shown] = await Promise.all([find_clients(asked), ask('export-show')]), n = sum(answer.of('page'), 'total');
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
 		patch(total, count(n, 'client'), asked.text ? ' found' : '');
 		patch(trouble, errors(answer));
+		patch(exports, draw_exports(export_names(shown).filter((name) => ('$export/' + name).toLowerCase().includes(asked.text?.toLowerCase() ?? ''))));
 		patch(list, table(Object.entries(COLUMNS).map(sortable), page.rows,
 			asked.text ? `No identifier, user or address of a session contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
 	});
 	return [heading('Clients', total, search('Identifier, user or address', text, (text) => choose({text})),
 		select({'aria-label': 'State', onchange: (event) => choose({state: event.target.value})},
 			{any: 'All', connected: 'Connected', away: 'Away', refused: 'Refused'}, state),
-		order), trouble, list, refused];
+		order), trouble, list, refused, exports];
 }

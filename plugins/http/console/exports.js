@@ -2,7 +2,8 @@
 /* exports.js - the page of the exports to databases and other services */
 import {ask, link} from './api.js';
 import {h, patch} from './dom.js';
-import {ago, by, duration, number, sum} from './format.js';
+import {read_settings} from './export_settings.js';
+import {ago, by, duration, number, rate, sum} from './format.js';
 import {errors, facts, heading, note, pill} from './parts.js';
 import {poll} from './poll.js';
 
@@ -15,32 +16,73 @@ function last_failure(line, level) {
 	return line.last_error && note(level === 'bad' ? 'bad' : 'idle', h('b', `Last error, ${ago(line.error_ago_s)}: `), line.last_error);
 }
 
-/* In a cluster each node has a line for the export, with its own counts, and one of them runs it. */
-function card(lines, letters) {
-	const line = lines.find((line) => line.state !== 'standby') || lines[0], level = LEVELS[line.state] || 'idle';
-	const total = (key) => lines.some((line) => key in line) && number(sum(lines, key));
+/**
+ * @typedef {import('./export_settings.js').Line} Line
+ * @typedef {{line: Line, lines: Line[], counting: Line[], settings?: import('./export_settings.js').Settings, letters: number,
+ *	per_s?: number}} Export
+ */
+
+/** @type {(line: Line) => string} */
+function since(line) {
+	const time = new Date(Date.now() - line.counted_for_s * 1000).toLocaleString('en-GB', {dateStyle: 'medium', timeStyle: 'short'});
+	return `since ${time}${line.node ? ' on ' + line.node : ''}`;
+}
+
+/** @type {(one: Export, is_on_own_page: boolean) => HTMLElement} */
+export function card({line, lines, counting, settings, letters, per_s}, is_on_own_page) {
+	const level = LEVELS[line.state] || 'idle', total = (key) => lines.some((line) => key in line) && number(sum(lines, key));
+	const filters = (list) => list?.length > 0 && list.map((filter) => [h('code', filter), ' ']);
 	return h('article.card.stack',
-		h('header.spread', h('h2.name', line.export), pill(level, line.state)),
-		facts({Target: line.kind, Node: level !== 'idle' && line.node, Backlog: total('backlog'),
+		h('header.spread', h('h2.name', is_on_own_page ? 'Status' : line.export), pill(level, line.state)),
+		facts({Topics: filters(settings?.topics), Except: filters(settings?.exclude),
+			Target: line.kind && [line.kind, settings?.target && h('div.soft.name', settings.target)], Node: level !== 'idle' && line.node,
+			Rate: line.kind && (per_s == null ? '…' : rate(Math.round(per_s * 60)) || '0/s'), Backlog: total('backlog'),
 			Oldest: line.backlog > 0 && duration(line.oldest_s ?? line.lag_s ?? 0),
-			Exported: total('exported'), 'Dead letters': number(letters), Failures: total('failures'), Dropped: total('dropped')}),
+			Exported: total('exported'), Skipped: total('skipped'), 'Failed queries': total('query_failures'),
+			'Dead letters': number(letters), Failures: total('failures'), Dropped: total('dropped')}),
+		counting.length > 0 && h('small.soft.since', `Totals are counted ${counting.map(since).join(', and ')}. A node’s counts end when it stops.`),
 		line.state === 'removed' && note('warn', 'It is no longer configured, but its queue still has messages.'),
 		last_failure(line, level),
 		line.last_dead_letter && note(letters ? 'warn' : 'idle', h('b', `Last dead letter, ${ago(line.dead_letter_ago_s)}: `), line.last_dead_letter),
-		sum(lines, 'backlog') + letters > 0 && h('p',
+		h('p.links', settings && !is_on_own_page && [h('a.button.small', {href: link('export', {name: line.export})}, 'Try a query'), ' '],
 			sum(lines, 'backlog') > 0 && [h('a.button.small', {href: link('queue', {queue: '$export/' + line.export})}, 'Queue'), ' '],
 			letters > 0 && h('a.button.small', {href: link('letters', {of: '$export/' + line.export})}, 'Dead letters')));
 }
 
+/**
+ * The messages per second since the last look, which `last` keeps. Each node is compared with itself, because its count
+ * is gone when it stops.
+ * @type {(last: Map<string, {at_ms: number, lines: Line[]}>, name: string, lines: Line[]) => number | undefined}
+ */
+function measure(last, name, lines) {
+	const before = last.get(name), at_ms = performance.now();
+	const growth = (line) => Math.max(0, line.exported - before.lines.find((old) => old.node === line.node)?.exported) || 0;
+	last.set(name, {at_ms, lines});
+	return before && lines.reduce((n, line) => n + growth(line), 0) * 1000 / (at_ms - before.at_ms);
+}
+
+/**
+ * In a cluster each node has a line for an export, with its own counts, and one of them runs it.
+ * @type {(rates: Map<string, any>) => Promise<{answer: any, exports: Export[]}>}
+ */
+export async function examine(rates) {
+	/* Dead letters stay where they are when the export moves, and any node or stand-in may have some. */
+	const [answer, shown, letters] = await Promise.all([ask('exports'), ask('export-show'), ask('dead-letters')]);
+	const all = answer.of('export').sort(by('export'));
+	return {answer, exports: [...new Set(all.map((line) => line.export))].map((name) => {
+		const lines = all.filter((line) => line.export === name), line = lines.find((line) => line.state !== 'standby') || lines[0];
+		return {line, lines, settings: read_settings(shown, name, line.node), per_s: measure(rates, name, lines),
+			counting: shown.of('export_settings').filter((line) => line.export === name && 'counted_for_s' in line).sort(by('node')),
+			letters: sum(letters.of('dead_letters').filter((line) => line.of === '$export/' + name), 'letters')};
+	})};
+}
+
 export function show(_, signal) {
-	const root = h('div.stack.loads');
+	const root = h('div.stack.loads'), rates = new Map();
 	poll(signal, 3000, async () => {
-		/* Dead letters stay where they are when the export moves, and any node or stand-in may have some. */
-		const [answer, letters] = await Promise.all([ask('exports'), ask('dead-letters')]), lines = answer.of('export').sort(by('export'));
-		const waiting = (name) => sum(letters.of('dead_letters').filter((line) => line.of === '$export/' + name), 'letters');
-		patch(root, errors(answer),
-			[...new Set(lines.map((line) => line.export))].map((name) => card(lines.filter((line) => line.export === name), waiting(name))),
-			!lines.length && note('idle', 'There are no exports. They are set up in the configuration; see vibemq-export(7).'));
+		const {answer, exports} = await examine(rates);
+		patch(root, errors(answer), exports.map((one) => card(one, false)),
+			!exports.length && note('idle', 'There are no exports. They are set up in the configuration; see vibemq-export(7).'));
 	});
 	return [heading('Exports', 'Messages on their way to databases and other services.'), root];
 }

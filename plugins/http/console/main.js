@@ -7,6 +7,7 @@ import * as client from './client.js';
 import * as clients from './clients.js';
 import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
+import * as export_page from './export.js';
 import * as exports from './exports.js';
 import {by, sentence} from './format.js';
 import * as groups from './groups.js';
@@ -31,7 +32,7 @@ import * as why from './why.js';
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
 const PAGES = new Map(Object.entries(
 	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports, letters,
-		history: history_page}));
+		history: history_page, export: export_page}));
 const MENU = [['overview', 'cluster', 'history'], ['clients', 'groups', 'queues', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'],
 	['bridges', 'exports', 'letters']];
 

@@ -5,6 +5,7 @@ import {merge_traffic} from './branch.js';
 import {chart} from './chart.js';
 import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
+import {export_link, export_names, find_match, read_settings} from './export_settings.js';
 import {by, clock, count, duration, number, rate} from './format.js';
 import {draw_message, panel, show_message} from './message.js';
 import {button, client_link, errors, field} from './parts.js';
@@ -48,12 +49,21 @@ const draw_recent = (lines, open) => lines.length > 1 && [h('h3', 'Last messages
 	h('li', h('button', {onclick: () => open(line, lines[i + 1])},
 		h('small.soft', clock(line.at_ms).slice(0, 8)), h('span.value', preview(line)), h('small.soft', 'QoS ' + line.qos)))))];
 
-function draw_subscribers(answer) {
+/** @type {(answer: import('./export_settings.js').Answer, topic: string) => Record<string, any>[]} */
+const find_exports = (answer, topic) => export_names(answer).map((name) => read_settings(answer, name, undefined))
+	.map((one) => ({...one, filter: find_match(one.topics, topic), excluded: find_match(one.exclude, topic)})).filter((one) => one.filter);
+
+/** @type {(exports: Record<string, any>[]) => any} */
+const draw_exports = (exports) => exports.length > 0 && [h('h3', 'Exports'), h('ul.lines.exported', exports.map((one) =>
+	h('li', export_link(one.export), h('span.value', {title: one.excluded ?? one.filter}, one.excluded ?? one.filter),
+		h('small.soft', one.excluded ? 'excluded' : one.has_query ? 'its query may skip it' : 'exported'))))];
+
+function draw_subscribers(answer, exports) {
 	const lines = answer.of('subscription').sort(by('client'));
 	return [h('h3', 'Subscribers'), errors(answer), h('ul.lines.subscribers',
 		lines.slice(0, MAX_SUBSCRIBERS).map((line) =>
 			h('li', client_link(line.client), h('span.value', {title: line.filter}, line.filter), h('small.soft', 'QoS ' + line.qos))),
-		!answer.lines.length && h('li.soft', 'No subscription matches this topic.'),
+		!answer.lines.length && h('li.soft', exports.some((one) => !one.excluded) ? 'Only exports take this topic.' : 'No subscription matches this topic.'),
 		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', explain('There are more; `vibemqctl subscriptions --topic TOPIC` lists all.')))];
 }
 
@@ -68,7 +78,7 @@ function draw(view, {topic, open, on_cleared}) {
 		draw_chart(view),
 		retained && live && (is_same ? h('small.soft', 'This message is retained.') : [h('h3', 'Retained message'), draw_message(retained, view)]),
 		retained?.expires_after_s != null && h('small.soft', 'The retained message expires in ', duration(retained.expires_after_s), '.'),
-		draw_recent(view.recent, open), view.subscribers && draw_subscribers(view.subscribers),
+		draw_recent(view.recent, open), view.subscribers && [draw_subscribers(view.subscribers, view.exports), draw_exports(view.exports)],
 		h('footer',
 			may('payloads') && h('a.button.small', {href: link('topics', {filter: last ? topic : topic + '/#'})}, 'Watch messages'),
 			may('change') && h('a.button.small', {href: link('publish', {topic})}, 'Publish'),
@@ -107,7 +117,8 @@ export function show_topic(topic, signal, on_change, on_close) {
 		redraw();
 	});
 	poll(signal, 10000, async () => {
-		view.subscribers = await ask('subscriptions', {topic, limit: MAX_SUBSCRIBERS + 1});
+		const [subscribers, shown] = await Promise.all([ask('subscriptions', {topic, limit: MAX_SUBSCRIBERS + 1}), ask('export-show')]);
+		Object.assign(view, {subscribers, exports: find_exports(shown, topic)});
 		redraw();
 	});
 	return root;

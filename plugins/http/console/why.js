@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.js - the page that asks whether a client would get a message, and why not */
-import {ask, link} from './api.js';
+import {ask, has, link} from './api.js';
 import {h, patch} from './dom.js';
 import {sentence} from './format.js';
 import {sign} from './icons.js';
@@ -9,6 +9,7 @@ import {explain, page_link} from './remedy.js';
 
 const LEVELS = {good: 'good', maybe: 'warn', bad: 'bad'};
 const TITLES = {good: 'The client would get it', maybe: 'It depends', bad: 'The client would not get it'};
+const EXPORT_TITLES = {good: 'The export would get it', maybe: 'It depends', bad: 'The export would not get it'};
 
 /* These checks quote no topic or filter. */
 const WITHOUT_NAMES = ['node', 'cluster', 'group', 'earlier', 'segment', 'window', 'queue', 'result'];
@@ -16,6 +17,8 @@ const WITHOUT_NAMES = ['node', 'cluster', 'group', 'earlier', 'segment', 'window
 /* Where the broker asks for an argument, the form has a field. */
 function detail(line) {
 	const text = line.detail.replace(/(?<=(?:name the|or a) publisher )\(--from\)$|(?<=^[^(]*name its user )\(--user\)/, 'in the form above');
+	if (line.check === 'query')
+		return ['it may skip the message; ', page_link('export', {name: text.match(/export try ([\w-]+)/)?.[1]}, 'try the query')];
 	return WITHOUT_NAMES.includes(line.check) ? explain(line.check === 'result' ? sentence(text) : text) : text;
 }
 
@@ -27,11 +30,12 @@ function draw(answer, to) {
 		checks.set(line.node, line.check === 'result' ? [] : [...earlier, line]);
 		if (line.check === 'result')
 			cards.push(h('article.card.result',
-				h('header.verdict', sign(LEVELS[line.result]), h('div', h('h2', TITLES[line.result]),
+				h('header.verdict', sign(LEVELS[line.result]), h('div',
+					h('h2', (earlier.some(({check}) => check === 'export') ? EXPORT_TITLES : TITLES)[line.result]),
 					h('p.soft', detail(line), line.node && ` Its session is on ${line.node}.`))),
 				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check), h('span.name', detail(check)))))));
 	}
-	return [errors(answer), cards, !answer.lines.length && note('bad', `${to} is not connected, and has no session. So it gets nothing.`)];
+	return [errors(answer), cards, !answer.lines.length && note('bad', to ? `${to} is not connected, and has no session. So it gets nothing.` : 'No export has a queue yet.')];
 }
 
 /* The filters of a user's roles, in which a typing error can be seen. Those of an ACL file are not known here. */
@@ -62,9 +66,14 @@ async function check_right(action, client, {topic, user}) {
 	}))];
 }
 
-/* A question without a receiver is about the right to publish. One about a filter, or about the receiver's user, is about the right to subscribe. */
+/*
+ * A question without any client is about all exports, and one with only a publisher about the right to publish.
+ * One about a filter, or about the receiver's user, is about the right to subscribe.
+ */
 async function check(values) {
 	const {topic, from, to, user} = values;
+	if (!from && !to && (await ask('export-show')).of('export_settings').length)
+		return draw(await ask('why', values));
 	if (!from && !to)
 		throw new Error('Name the client that should get the message, the one that sends it, or both.');
 	if (!to)
@@ -83,7 +92,7 @@ export function show(values, signal) {
 	const question = form('card.stack', submit,
 		h('div.inline',
 			field('Topic', 'topic', {value: values.topic, required: true, class: 'code', placeholder: 'home/kitchen/light'}),
-			field('To the client', 'to', {value: values.to})),
+			field('To the client', 'to', {value: values.to, placeholder: has('exports') && 'all exports'})),
 		h('div.inline',
 			field('From the client', 'from', {value: values.from, placeholder: 'any'}),
 			field('Its user, if it has gone', 'user', {value: values.user}),

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* export.js - the page of one export, on which a query is tried on sample messages. It changes and stores nothing. */
+import {ask, has, link, may} from './api.js';
+import {copy} from './dialogs.js';
+import {h, patch} from './dom.js';
+import {as_yaml} from './export_settings.js';
+import {card, examine} from './exports.js';
+import {count} from './format.js';
+import {button, errors, field, form, heading, note, pill, section} from './parts.js';
+import {as_hex, indent, is_json} from './payload.js';
+import {poll} from './poll.js';
+import {MAX_SAMPLES, Trial} from './trial.js';
+
+/** @typedef {import('./export_settings.js').Line} Line */
+
+const EXAMPLE = "SELECT clientid, data->'deg' AS deg\nFROM message WHERE data->>'deg' > 30";
+
+/** @type {(pairs: any[][]) => HTMLElement} */
+const draw_pairs = (pairs) => h('dl.pairs', pairs.filter(([, value]) => value !== undefined)
+	.map(([name, value]) => [h('dt.name', name), h('dd.code', String(value))]));
+
+/** @type {(line: Line) => HTMLElement} */
+const draw_payload = (line) => (line.value || line.value_base64) &&
+	h('pre.payload', {tabindex: 0}, is_json(line) ? indent(line.value) : line.value ?? as_hex(line)) || null;
+
+/** @type {(answer: import('./export_settings.js').Answer, result: Line) => any[]} */
+const draw_output = (answer, result) => [
+	draw_pairs([['Topic', result.topic], ['Key', result.key || result.key_base64], ['QoS', result.qos], ['Retain', result.retain],
+		...[...answer.of('header'), ...answer.of('column')].map((line) => [line.name, line.value ?? 'NULL'])]),
+	draw_payload('payload' in result ? {value: result.payload} : {value_base64: result.payload_base64})];
+
+/** @type {(sample: import('./trial.js').Sample) => HTMLElement} */
+function draw_sample({message, answer, error}) {
+	const [result] = answer?.of('result') ?? [], is_sent = result?.result === 'sent';
+	const properties = message.user_properties?.split(',').map((pair) => pair.split('=').map(decodeURIComponent)) ?? [];
+	return h('article.card.sample',
+		h('div.stack.input', h('h3.name.code', message.topic),
+			draw_pairs([['Client', message.client], ['User', message.user], ['QoS', message.qos], ['Retain', message.retain || undefined], ...properties]),
+			draw_payload(message)),
+		h('div.stack.output',
+			h('p', error ? pill('bad', 'failed') : is_sent ? pill('good', 'would be sent') : result ? pill('warn', 'skipped') : pill('idle', 'waiting')),
+			error && note('bad', error), is_sent && draw_output(answer, result)));
+}
+
+/** @type {(trial: Trial) => any[]} */
+const draw_trial = ({samples, problems, is_watching, is_live}) => [
+	problems.map((text) => note('bad', text)),
+	[...new Set(samples.flatMap(({answer}) => answer?.of('warning') ?? []).map((line) => line.warning))].map((text) => note('warn', text)),
+	is_watching ? note('idle', is_live ? `Waiting for messages: ${samples.length} of up to ${MAX_SAMPLES} have come.` : 'Connecting …') :
+		h('p.soft', samples.length ? count(samples.length, 'sample') : 'There are no such messages.'),
+	samples.map(draw_sample)];
+
+/** @type {(view: {settings: import('./export_settings.js').Settings, node?: string}, query: string, signal: AbortSignal) => any[]} */
+function draw_editor(view, query, signal) {
+	const {settings} = view, results = h('div.stack.results', {'aria-live': 'polite'});
+	const sources = {...Object.fromEntries(settings.topics.map((filter) => ['live ' + filter, 'Live traffic: ' + filter])),
+		queue: 'The queue', letters: 'The dead letters', text: 'Pasted text'};
+	const pasted = h('fieldset.stack', {hidden: true, disabled: true},
+		field('Topic', 'topic', {required: true, class: 'code'}), field('Payload', 'payload', {rows: 4, class: 'code'}),
+		h('div.inline', field('Client', 'client'), field('User', 'user'), field('QoS', 'qos', {choices: {0: '0', 1: '1', 2: '2'}}),
+			field('Retain', 'retain', {type: 'checkbox', value: 'true'})));
+	/** @type {Trial | null} */
+	let trial = null;
+	function forget_samples() {
+		trial?.stop();
+		trial = null;
+		pasted.hidden = pasted.disabled = editor.source.value !== 'text';
+		patch(results);
+	}
+	/* The samples stay, so that each version of the query runs on the same messages. */
+	async function submit({select, source, payload, ...message}) {
+		if (source === 'text' || !(trial?.samples.length || trial?.is_watching)) {
+			forget_samples();
+			const own = trial = new Trial(view, () => own === trial && patch(results, draw_trial(own)));
+			await own.collect(source, {...message, value: payload ?? ''});
+		}
+		trial?.run(select ?? '');
+	}
+	const editor = form('card.stack', submit,
+		field('Query', 'select', {rows: 6, class: 'code', value: query, placeholder: EXAMPLE}),
+		field('Samples', 'source', {choices: sources, onchange: forget_samples}), pasted,
+		h('div.tools', h('button.primary', 'Try'), button('New samples', () => (forget_samples(), editor.requestSubmit())),
+			button('Copy as YAML', () => copy(as_yaml(view.settings, editor.querySelector('textarea').value)))));
+	signal.addEventListener('abort', forget_samples);
+	forget_samples();
+	return [editor, results];
+}
+
+/** @type {(values: Record<string, string>, signal: AbortSignal) => any[]} */
+export function show({name = ''}, signal) {
+	const top = h('div.stack.loads'), rule = h('div.stack'), rates = new Map(), view = {settings: null, node: undefined};
+	const obstacle = !may('change') || !may('payloads') ? 'Seeing and trying the query needs the rights “change” and “payloads”.' :
+		!has('export-try') && 'This node cannot try queries.';
+	const trying = section('Try a query', 'Nothing is sent or saved. To apply a query, put it into the configuration, and reload.', rule);
+	trying.hidden = true;
+	poll(signal, 3000, async () => {
+		const {answer, exports} = await examine(rates), one = exports.find((one) => one.line.export === name);
+		patch(top, errors(answer), one ? card(one, true) : note('idle', 'There is no export with this name.'));
+		trying.hidden = !one?.settings;
+		if (!one?.settings)
+			return;
+		Object.assign(view, {settings: one.settings, node: one.line.node});
+		if (obstacle) {
+			patch(rule, note('idle', obstacle));
+		} else if (!rule.querySelector('form')) {
+			const query = await ask('export-queries', {node: view.node});
+			const select = query.of('export_query').find((line) => line.export === name)?.select;
+			rule.replaceChildren(...query.errors.length ? errors(query) : draw_editor(view, select, signal));
+		}
+	});
+	return [h('a.back', {href: link('exports')}, '← Exports'), heading(h('span.name', name)), top, trying];
+}
