@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """export_explained.py - the commands tell which topics an export takes, and show its messages as they were published"""
 import socket
+import subprocess
 
 
 from lib import cluster
-from lib.control import ask, vibemqctl
+from lib.control import ask, start_vibemqctl, vibemqctl
 from lib.exports import Exporter, Hook
 from lib.pair import Secured
 from lib.tap import run, test, within
@@ -29,6 +30,9 @@ def why_compares_a_topic_with_the_filters_of_an_export(hook):
             checks = why(broker, topic, to="$export/out")
             assert (checks["export"], checks["result"][0]) == ((grade, detail), grade), checks
             assert why(broker, topic) == checks
+        with start_vibemqctl(broker, "why", "cold/d7", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            output, error = process.communicate()
+        assert "queued for the export" in output and not error, (output, error)
         broker.client("$export/out").subscribed("warm/#")       # a client with that name is no export
         assert "subscription" not in why(broker, "warm/d7")
         assert "needs the argument to" in ask(broker, "why", topic="cold/d7", check=True)[0]["error"]

@@ -222,6 +222,8 @@ lacks_argument(const Command *command, JsonObject *request)
 		else if (line_switch(argument, "required"))
 			return true;
 	}
+	if (g_str_equal(command->name, "why")) /* only a broker with exports can do without --to */
+		return !json_object_has_member(request, "to");
 	return !has_any && g_strv_contains(need_one, command->name);
 }
 
@@ -652,7 +654,7 @@ main(int argc, char **argv)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
 	else if (command.hint != NULL && fflush(stdout) == 0)
 		fprintf(stderr, "vibemqctl: %s\n", command.hint);
-	if (command.is_misused)
+	if (command.is_misused && status != EXIT_SUCCESS)
 		help_print_usage(stderr, command.name, command.arguments);
 	/* The answer may have had the only copy of a generated password. */
 	if (status == EXIT_SUCCESS && (fflush(stdout) != 0 || ferror(stdout))) {
