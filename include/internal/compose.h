@@ -18,3 +18,6 @@ typedef struct {
 VMQ_EXPORT Composed *vmq_compose_sample(const VmqRequest *request, VmqAnswer *answer);
 VMQ_EXPORT void      vmq_compose_free(void *composed);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Composed, vmq_compose_free)
+
+/* Returns why the broker's limits would not let a client publish the message, or NULL. */
+VMQ_EXPORT const char *vmq_compose_check(const VmqDraft *draft);

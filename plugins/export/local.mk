@@ -14,6 +14,7 @@ libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
 noinst_LTLIBRARIES += librules.la
 librules_la_SOURCES = plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/fence.c plugins/export/fence.h \
+	plugins/export/mistakes.c plugins/export/mistakes.h \
 	plugins/export/rule.c plugins/export/rule.h plugins/export/query.h
 librules_la_CFLAGS = $(AM_CFLAGS) $(SQLITE_CFLAGS)
 librules_la_LIBADD = $(SQLITE_LIBS)

@@ -2,6 +2,7 @@
 /* outbox.c - publishes the outputs of an export whose target is `republish` */
 #include "outbox.h"
 
+#include <internal/compose.h>
 #include <vibemq/loop.h>
 
 #define FIRST_PAUSE_MS   100u
@@ -33,12 +34,24 @@ settle(Outbox *outbox, Item *item, Fate fate)
 }
 
 static void
-refuse(Outbox *outbox, Item *item, const char *why)
+refuse(Item *item, const char *why)
 {
 	g_autofree char *text = g_strconcat("this broker refuses the new message: ", why, NULL);
 
 	item_refuse(item, text);
-	outbox->events->on_settled(outbox->data, item);
+}
+
+/* With QoS 0, the broker's refusal would not reach the outbox. limits.max_qos does not apply. */
+void
+outbox_check(Item *item)
+{
+	const char *fault = vmq_compose_check(&(VmqDraft){.topic = item->topic,
+	                                                  .payload = item->payload,
+	                                                  .properties = item->properties,
+	                                                  .retain = item->rewrite->output.retain});
+
+	if (fault != NULL)
+		refuse(item, fault);
 }
 
 /* The packet identifier of the input is free for the output, as each direction has its own. */
@@ -69,8 +82,11 @@ publish(Outbox *outbox, Item *item)
 		head.has_expiry = true;
 		head.expiry_s = item->expiry_s - (uint32_t) age_s;
 	}
-	if ((fault = feed_publish(outbox->feed, &head)) != NULL)
-		refuse(outbox, item, fault);
+	outbox_check(item);
+	if (item->fate == FATE_OPEN && (fault = feed_publish(outbox->feed, &head)) != NULL)
+		refuse(item, fault);
+	if (item->fate == FATE_REFUSED)
+		settle(outbox, item, FATE_REFUSED);
 	else if (head.qos == 0)
 		settle(outbox, item, FATE_TAKEN);
 	else
@@ -150,9 +166,8 @@ outbox_take_puback(Outbox *outbox, const MqttAck *ack)
 	if (outbox->state == OUTBOX_PROBING && outbox->sent.length == 0)
 		outbox->state = OUTBOX_OPEN;
 	if (why != NULL)
-		refuse(outbox, item, why);
-	else
-		settle(outbox, item, FATE_TAKEN);
+		refuse(item, why);
+	settle(outbox, item, why != NULL ? FATE_REFUSED : FATE_TAKEN);
 }
 
 Outbox *

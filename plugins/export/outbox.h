@@ -29,6 +29,9 @@ void    outbox_free(Outbox *outbox); /* It frees the items, too. */
 /* Takes ownership of an open item that has an output. outbox_send() publishes it. */
 void outbox_add(Outbox *outbox, Item *item);
 
+/* Refuses an open item whose output exceeds a limit of the broker. The outbox calls this itself. */
+void outbox_check(Item *item);
+
 /* Publishes as many items as the connection takes now. */
 void outbox_send(Outbox *outbox);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* republish.c - the options of the target `republish`; outbox.c does the publishing */
 #include "fence.h"
+#include "mqtt/utf8.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -21,10 +22,12 @@ republish_check(Settings *settings, const VmqConf *conf, GError **error)
 	                                      "cert",     "time_member",   NULL};
 	const char              *filter = settings->target;
 
-	if (!vmq_filter_is_valid(filter) || *filter == '$' || *filter == '#') {
-		vmq_conf_set_error(conf, error, "republish",
-		                   "write the topic or topic filter of the new messages, such as "
-		                   "alarms/#; it must not begin with $ or #");
+	if (!vmq_filter_is_valid(filter) || *filter == '$' || *filter == '#' ||
+	    mqtt_utf8_has_control(vmq_bytes(filter))) {
+		vmq_conf_set_error(
+			conf, error, "republish",
+			"write the topic or topic filter of the new messages, such as "
+			"alarms/#; it must not begin with $ or #, nor have a control character");
 		return false;
 	}
 	for (const char *const *key = useless; *key != NULL; key++) {

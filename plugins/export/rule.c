@@ -166,18 +166,6 @@ rule_free(Rule *rule)
 	g_free(rule);
 }
 
-const char *
-rule_find_mistake(const char *select)
-{
-	if (select == NULL ||
-	    !g_regex_match_simple(
-		    "->\\s*('[^']*'|\\d+)\\s*([<>=]|!=|(NOT\\s+)?(IN|BETWEEN|LIKE)\\b)", select,
-		    G_REGEX_CASELESS, 0))
-		return NULL;
-	return "the query compares the result of ->, which is always JSON text, so that even 25 is "
-	       "greater than 30; compare with ->> instead";
-}
-
 /* ---- the output ---- */
 
 static bool

@@ -28,9 +28,6 @@ Rule *rule_new(const Settings *settings, const char *select, char **why);
 void  rule_free(Rule *rule);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Rule, rule_free)
 
-/* Returns a warning if the query compiles but has a usual mistake, and otherwise NULL. */
-const char *rule_find_mistake(const char *select);
-
 /*
  * Gives an open item its output (item.h), or else FATE_SKIPPED or FATE_FAILED. Returns false if
  * the query was cancelled, which leaves the item unchanged.

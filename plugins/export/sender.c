@@ -33,10 +33,11 @@ struct Sender {
 	/* Only the thread uses these. */
 	Settings *settings;
 	void     *state;
-	bool      is_halted; /* for the first plan */
-	Plan     *plan;      /* NULL: it has no settings */
-	Rule     *rule;      /* NULL: none has been needed with these settings */
-	GQueue    unruled;   /* items that wait for the rule */
+	bool      is_halted;   /* for the first plan */
+	Plan     *plan;        /* NULL: it has no settings */
+	Rule     *rule;        /* NULL: none has been needed with these settings */
+	GQueue    unruled;     /* items that wait for the rule */
+	int64_t   rule_due_ms; /* until then, sending has priority over the rule */
 };
 
 /* It brings either items or settings. */
@@ -239,11 +240,15 @@ compile_rule(Sender *sender)
 	return sender->rule != NULL;
 }
 
-/* Gives waiting items to the rule for a slice of time, and its outputs to the plan. */
+/*
+ * Gives waiting items to the rule for a slice of time, and its outputs to the plan. Sending then
+ * gets as much time, so that slow queries do not hold up the outputs that are ready.
+ */
 static void
 run_rule(Sender *sender)
 {
-	if (sender->unruled.length == 0 || (sender->rule == NULL && !compile_rule(sender)))
+	if (sender->unruled.length == 0 || now_ms() < sender->rule_due_ms ||
+	    (sender->rule == NULL && !compile_rule(sender)))
 		return;
 
 	GPtrArray *settled = g_ptr_array_new_with_free_func(item_free);
@@ -269,6 +274,7 @@ run_rule(Sender *sender)
 		else
 			plan_add(sender->plan, item, steady_ms - item->arrived_ms, steady_ms);
 	}
+	sender->rule_due_ms = (begun_us + 2 * work.time_us) / 1000;
 	post_report(sender, settled, work, NULL);
 }
 
@@ -314,9 +320,12 @@ carry_out(void *data)
 	sender->n_orders--;
 	while (sender->n_orders == 0) {
 		run_rule(sender);
-		if (sender->n_orders == 0 && !begin_batch(sender))
-			await(sender,
-			      sender->unruled.length > 0 ? 0 : plan_get_due_ms(sender->plan));
+		if (sender->n_orders != 0 || begin_batch(sender))
+			continue;
+		if (plan_count_running(sender->plan) == 0)
+			sender->rule_due_ms = 0;
+		await(sender, MIN(plan_get_due_ms(sender->plan),
+		                  sender->unruled.length > 0 ? sender->rule_due_ms : INT64_MAX));
 	}
 }
 

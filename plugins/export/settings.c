@@ -2,6 +2,7 @@
 /* settings.c - reads an entry of `to`, and the files that it names */
 #include "settings.h"
 
+#include "mistakes.h"
 #include "rule.h"
 
 #include <vibemq/broker.h>
@@ -348,7 +349,7 @@ check_rule(const Settings *settings, const VmqConf *conf, GError **error)
 
 	g_autofree char *why = NULL;
 	g_autoptr(Rule) rule = rule_new(settings, settings->select, &why);
-	const char *mistake = rule_find_mistake(settings->select);
+	const char *mistake = mistakes_find(settings->select);
 
 	if (rule == NULL)
 		return fail(conf, error, settings->select != NULL ? "select" : "republish", why);

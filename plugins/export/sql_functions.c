@@ -213,6 +213,20 @@ setter_apply(Setter *setter, sqlite3_context *context, sqlite3_value *json, sqli
 	return result;
 }
 
+/* Unlike `data`, other text may have the member that was set a second time. */
+static const char *
+find_forgery(sqlite3_value *given, sqlite3_value *result)
+{
+	VmqBytes text;
+
+	if (sqlite3_value_subtype(given) == SQL_JSON_SUBTYPE || !read_bytes(&result, &text, 1))
+		return NULL;
+
+	g_autoptr(GString) unused = g_string_new(NULL);
+
+	return json_disambiguate(unused, text);
+}
+
 static void
 sql_set(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
@@ -236,8 +250,16 @@ sql_set(sqlite3_context *context, int argc, sqlite3_value **argv)
 		if ((json = next) == NULL)
 			return;
 	}
-	sqlite3_result_value(context, json);
-	sqlite3_result_subtype(context, SQL_JSON_SUBTYPE);
+
+	const char      *fault = find_forgery(argv[0], json);
+	g_autofree char *why = fault != NULL ? g_strconcat("the changed JSON ", fault, NULL) : NULL;
+
+	if (why != NULL) {
+		sqlite3_result_error(context, why, -1);
+	} else {
+		sqlite3_result_value(context, json);
+		sqlite3_result_subtype(context, SQL_JSON_SUBTYPE);
+	}
 	sqlite3_value_free(json);
 }
 

@@ -3,7 +3,9 @@
 #include "try.h"
 
 #include "line.h"
+#include "mistakes.h"
 #include "mqtt/topic.h"
+#include "outbox.h"
 #include "rule.h"
 #include "settings.h"
 
@@ -16,6 +18,7 @@ typedef struct {
 	char       *select; /* NULL: there is no query. */
 	Item       *item;
 	char       *mistake; /* Why the query does not compile. */
+	const char *warning; /* What may be wrong with it nevertheless. */
 	GString    *body;    /* What the target would get. */
 	atomic_bool is_cancelled;
 	bool        is_done;
@@ -72,6 +75,7 @@ trial_run(void *data)
 	Trial *trial = data;
 	g_autoptr(Rule) rule = rule_new(trial->settings, trial->select, &trial->mistake);
 
+	trial->warning = mistakes_find(trial->select);
 	if (rule != NULL && rule_apply(rule, trial->item, &trial->is_cancelled) &&
 	    trial->item->fate == FATE_OPEN)
 		format_body(trial);
@@ -235,15 +239,18 @@ static void
 describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
 {
 	const Settings *settings = trial->settings;
-	const Item     *item = trial->item;
+	Item           *item = trial->item;
 
 	if (trial->mistake != NULL) {
 		vmq_answer_error(answer, "select: %s", trial->mistake);
 		return;
 	}
+	if (item->fate == FATE_OPEN && settings->driver->republishes)
+		outbox_check(item);
 	if (item->refusal != NULL) {
-		vmq_answer_error(answer, "the message would become a dead letter: %s",
-		                 item->refusal);
+		vmq_answer_error(answer, "the message would become a dead letter: %s%s%s",
+		                 item->refusal, trial->warning != NULL ? "; " : "",
+		                 trial->warning != NULL ? trial->warning : "");
 		return;
 	}
 	vmq_answer_line(answer, "result");
@@ -251,7 +258,7 @@ describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
 	vmq_answer_text(answer, "result", item->fate == FATE_SKIPPED ? "skipped" : "sent");
 	if (item->fate == FATE_OPEN)
 		describe_output(trial, answer);
-	put_warning(answer, rule_find_mistake(trial->select));
+	put_warning(answer, trial->warning);
 	if (!matches_any(settings->topics, topic) || matches_any(settings->excluded, topic))
 		put_warning(answer, "the export does not get messages with this topic; see its "
 		                    "options topics and exclude");

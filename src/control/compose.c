@@ -193,9 +193,8 @@ get_size(const VmqDraft *draft)
 	return draft->topic.size + draft->properties.size + draft->payload.size;
 }
 
-/* The rules are those for a client. Returns why the message breaks one; NULL: it does not. */
-static const char *
-check_draft(const VmqDraft *draft)
+const char *
+vmq_compose_check(const VmqDraft *draft)
 {
 	const Limits *limits = core_limits();
 
@@ -256,7 +255,7 @@ Composed *
 compose_new(const VmqRequest *request, VmqAnswer *answer)
 {
 	g_autoptr(Composed) message = read_message(request, answer);
-	const char *mistake = message != NULL ? check_draft(&message->draft) : NULL;
+	const char *mistake = message != NULL ? vmq_compose_check(&message->draft) : NULL;
 
 	if (mistake == NULL)
 		return g_steal_pointer(&message);

@@ -175,6 +175,20 @@ def a_query_that_exceeds_its_limits_harms_no_other_export(hook):
 
 
 @test
+@within(120)
+def slow_queries_do_not_hold_up_outputs_that_are_ready(hook):
+    """Sending gets as much time as the rule, so the requests need far fewer turns than there are slow messages."""
+    hook.always(503)
+    with Exporter(webhook=hook.url) as broker:
+        broker.send(*[b"[1]"] * 10, *[NUMBERS] * 20)
+        broker.await_line(backlog=30, state="retrying")
+        hook.answer = lambda request: (200 if request.body == b'{"n":1}' else 503, b"")
+        broker.change(select=SLOW)
+        wait_until(lambda: hook.events().count({"n": 1}) == 10, 100)
+        assert broker.line()["query_failures"] < 20
+
+
+@test
 def a_stop_interrupts_a_query_and_keeps_its_message(hook):
     with Exporter(True, webhook=hook.url, select=SLOW) as broker:
         broker.send(*[NUMBERS] * 100)
@@ -230,9 +244,11 @@ def an_output_that_the_broker_cannot_take_becomes_a_dead_letter(_):
     with broker:
         client, next_letter = listen(broker), broker.watch_dead_letters()
         for message, words in (({"v": "x" * 1100}, "max_packet_size"), ({"r": 1}, "retained_available"),
-                               ({"t": "a/b/c"}, "(?i)topic name invalid")):
-            broker.send(json.dumps({"t": "a", "v": "1", **message}).encode(), topic="in/a")
-            assert re.search(words, next_letter()["reason"])
+                               ({"t": "a/b/c"}, "max_topic_levels")):
+            payload = json.dumps({"t": "a", "v": "1", **message})
+            broker.send(payload.encode(), topic="in/a", qos=0)
+            assert words in next_letter()["reason"]
+            assert words in ask(broker, "export-try", export="out", topic="in/a", payload=payload)[0]["error"]
         broker.send(b'{"t":"a","v":"good"}', topic="in/a")
         client.taken("out/a", b"good")
         broker.await_line(exported=1, dead_letters=3, failures=0, backlog=0)
@@ -278,6 +294,17 @@ def an_input_stays_in_the_queue_while_the_journal_cannot_take_its_output(hook):
         n_queued = sum(ask(broker, "client", client="keeper")[0][key] for key in ("in_flight", "queued"))
         seen = [int(keeper.acknowledged(keeper.expect(p.PUBLISH)).payload) for _ in range(n_queued)]
         assert seen[-20:] == list(range(20)), seen
+
+
+@test
+def a_retained_output_beyond_the_limit_becomes_a_dead_letter(_):
+    broker = republisher(select="SELECT 1 AS out_retain")
+    broker.settings["limits"] = {"max_retained_messages": 1}
+    with broker:
+        for topic in ("in/a", "in/b", "in/a"):
+            broker.send(b"1", topic=topic)
+        broker.await_line(exported=2, dead_letters=1, backlog=0)
+        assert "retained" in broker.line()["last_dead_letter"]
 
 
 @test

@@ -3,6 +3,7 @@
 #include "unit.h"
 
 #include "fence.h"
+#include "mistakes.h"
 #include "mqtt/topic.h"
 #include "rule.h"
 
@@ -235,10 +236,35 @@ START_TEST(wrong_queries_are_refused)
 	check("SELECT 1 AS \"header:a\"", "", "refused: *without batch");
 	settings.driver = &database;
 	check("SELECT 1 AS out_key", "", "refused: *only for a webhook and Kafka");
-	ck_assert_ptr_nonnull(rule_find_mistake("SELECT 1 WHERE data -> '$.a'>30"));
-	ck_assert_ptr_nonnull(rule_find_mistake("SELECT 1 WHERE data->'a' not in ('b')"));
-	ck_assert_ptr_null(
-		rule_find_mistake("SELECT data->'a' inner_a WHERE data->'a'->>'b' > 30"));
+}
+END_TEST
+
+START_TEST(usual_mistakes_are_recognised)
+{
+	static const char *const wrong[] = {
+		"SELECT data -> '$.a'>30 AS a",
+		"WHERE data->'a'->0 not in ('b')",
+		"WHERE 30 < data->'a'",
+		"WHERE (data->'a') > 30",
+		"WHERE qos AND data->'on'",
+		"SELECT data->'on' IS TRUE AS a",
+		"SELECT data->'a' AS a\nFROM message\nWHERE a > 30",
+		"SELECT 'o/' || data->>'room' AS t",
+		"SELECT json_remove(payload, '$.a') AS a",
+	};
+	static const char *const right[] = {
+		"SELECT data->'a' inner_a WHERE data->'a'->>'b' > 30",
+		"SELECT data->'a' AS a FROM message WHERE data->>'a' > 30 AND data->'b' IS NOT "
+		"NULL",
+		"WHERE number(data->'a') > 30 OR json_array_length(data->'b') = 2",
+		"SELECT 'o/' || (data->>'room') AS t, data->>'a' || 'x' AS u",
+		"SELECT CASE WHEN data->>'on' THEN data->'a' END AS a",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(wrong); i++)
+		ck_assert_msg(mistakes_find(wrong[i]) != NULL, "%s", wrong[i]);
+	for (unsigned i = 0; i < G_N_ELEMENTS(right); i++)
+		ck_assert_msg(mistakes_find(right[i]) == NULL, "%s", right[i]);
 }
 END_TEST
 
@@ -248,7 +274,7 @@ START_TEST(a_payload_cannot_forge_a_member)
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(sources); i++) {
 		g_autofree char *select = g_strdup_printf(
-			"SELECT json_set(%s, '$.from', clientid) AS out_payload FROM message",
+			"SELECT json_set(%s, '$.from', clientid) || '' AS out_payload FROM message",
 			sources[i]);
 
 		check(select, "{\"from\":\"boss\"}", "{\"from\":\"d7\"}");
@@ -407,7 +433,7 @@ START_TEST(a_loop_is_found_exactly_if_a_topic_can_come_back)
 END_TEST
 
 UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind, our_functions_work,
-          wrong_queries_are_refused, a_payload_cannot_forge_a_member,
+          wrong_queries_are_refused, usual_mistakes_are_recognised, a_payload_cannot_forge_a_member,
           a_payload_cannot_exceed_the_limits, a_cancelled_query_leaves_its_message_open,
           a_republished_message_stays_within_the_filter,
           a_publisher_cannot_forge_the_properties_of_a_rule,
