@@ -4,6 +4,7 @@
 # need goes into include/internal, is included as <internal/NAME.h>, and is listed in EXTRA_DIST.
 dist_pluginheader_DATA += \
 	include/vibemq/abi.h include/vibemq/broker.h include/vibemq/client.h include/vibemq/conf.h include/vibemq/control.h \
+	include/vibemq/property.h include/vibemq/publish.h \
 	include/vibemq/group.h include/vibemq/hash.h include/vibemq/hooks.h include/vibemq/http.h include/vibemq/journal.h \
 	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h include/vibemq/presence.h \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \

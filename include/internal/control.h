@@ -53,3 +53,9 @@ VMQ_EXPORT void vmq_health_set_planned(VmqHealth *health, bool is_planned);
 
 /* Appends `text` to the remedy of each problem with this cause that has been reported so far. */
 VMQ_EXPORT void vmq_health_extend_remedy(VmqHealth *health, const char *cause, const char *text);
+
+/*
+ * For a caller that may publish only to `filters`: returns a copy of the request, with which no plugin
+ * can move a message to another topic. NULL `filters` limit nothing. The caller frees the result.
+ */
+VMQ_EXPORT char *vmq_request_limit_topics(const char *request, char *const *filters);

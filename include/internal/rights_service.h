@@ -123,6 +123,3 @@ VMQ_EXPORT void vmq_rights_service_set(const VmqRightsService *service);
 
 /* In on_connect, with VMQ_ALLOW: the client_data only take rights away, so they do not cause has_lost_data. */
 VMQ_EXPORT void vmq_client_set_narrowed(VmqConnect *connect);
-
-/* The mount point of a connection, which is never freed; empty: none. Until the login ends it may have "%u". */
-VMQ_EXPORT const char *vmq_client_get_mount(const VmqClient *client);

@@ -31,6 +31,23 @@ VMQ_EXPORT bool vmq_client_is_certified(const VmqClient *client);
 /* VmqConnect.checked_by, as the plugin that has let the client in has set it; 0: not known. */
 VMQ_EXPORT uint16_t vmq_client_get_checked_by(const VmqClient *client);
 
+/*
+ * The mount point of a connected client, with which its topics begin; "" if it has none, or has gone. Until
+ * the login ends it may have "%u". The string is never freed.
+ */
+VMQ_EXPORT const char *vmq_client_get_mount(const VmqClient *client);
+
+typedef enum { VMQ_KICK_WITH_WILL, VMQ_KICK_WITHOUT_WILL } VmqKickWill;
+
+/*
+ * Disconnects the client with this identifier and mount point (NULL or "": none) with Administrative
+ * action, if it is connected to this node. Its session stays, and it may connect again. If one of
+ * the client's own hooks calls this, no further packet is read from it. Bridges are never disconnected.
+ *
+ * Threads: any, at any time.
+ */
+VMQ_EXPORT void vmq_client_kick(const char *client_id, const char *mount, VmqKickWill will);
+
 typedef struct {
 	uint64_t messages, bytes; /* UINT64_MAX: only a large default limits them, or nothing */
 } VmqRoom;

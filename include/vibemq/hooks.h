@@ -2,10 +2,11 @@
 /*
  * hooks.h - the functions of a plugin that the broker calls
  *
- * There are three kinds:
+ * docs/writing-a-plugin.md has a table of all hooks. Besides on_publish, there are three kinds:
  *
  *	Decisions	are made by the first plugin that returns anything but VMQ_NEXT. Plugins are
- *			asked in the order of `plugins:` in the configuration.
+ *			asked in the order of `plugins:` in the configuration. `auth` decides
+ *			every login, and with an ACL all rights, so list a plugin before it.
  *	Filters		may change a message. Every plugin is called.
  *	Notifications	tell what has happened. Every plugin is called.
  *
@@ -27,7 +28,7 @@ typedef enum {
 	VMQ_ALLOW,    /* allow the request, and ask no other plugin */
 	VMQ_DENY,     /* refuse the request, and ask no other plugin */
 	VMQ_CONTINUE, /* send AUTH and wait for the client's; on_connect and on_auth only */
-	VMQ_PENDING,  /* vmq_ticket_answer() will decide later; on_connect and on_auth only */
+	VMQ_PENDING,  /* vmq_ticket_answer() will decide later; only for hooks with a ticket */
 } VmqVerdict;
 
 /*
@@ -180,7 +181,9 @@ typedef struct {
 	VmqStamp last_stamp;
 } VmqClaim;
 
-/* Unused hooks are NULL. */
+typedef struct VmqPublish VmqPublish; /* <vibemq/publish.h> */
+
+/* Unused hooks are NULL. A broker refuses a plugin that sets a hook of a later version. */
 typedef struct {
 	size_t size; /* set by VMQ_HOOKS_INIT, so that later versions can add hooks at the end */
 
@@ -194,8 +197,12 @@ typedef struct {
 
 	/*
 	 * Filter. It may change a message that was authorized and is not yet retained or delivered.
-	 * It runs on the worker of the publisher. Memory that it makes the draft point to must stay
-	 * valid until the hook is called again on the same thread. It must not publish.
+	 * Memory that it makes the draft point to must stay valid until the hook is called again on
+	 * the same thread. It must not publish.
+	 *
+	 * It runs on every node that the message reaches, on the worker that publishes it there, and
+	 * again when nodes exchange retained messages. It also gets $SYS and the messages of plugins.
+	 * `draft->client` is NULL for all of these. To change a message once, use on_publish.
 	 */
 	void (*on_rewrite)(void *state, VmqDraft *draft);
 
@@ -223,8 +230,8 @@ typedef struct {
 
 	/*
 	 * `msg` is the new retained message of its topic; with an empty payload, the old one was
-	 * cleared. On the worker of the publisher. Not called for $SYS, which each node has of its
-	 * own.
+	 * cleared. On every node, on the worker that publishes it there. Not called for $SYS, which
+	 * each node has of its own.
 	 */
 	void (*on_retained_changed)(void *state, VmqMsg *msg);
 
@@ -280,6 +287,9 @@ typedef struct {
 	 * this name. After both, another user name may replace the session. It runs on the client's
 	 * worker: after the start and each reload, and when a client gets its session.
 	 *
+	 * A plugin that has on_connect but not this hook counts as VMQ_ALLOW, so that `auth` cannot
+	 * stop the sessions of removed users. If it lets nobody in by itself, return VMQ_NEXT here.
+	 *
 	 * If a plugin has this hook, on_authorize is asked again about existing subscriptions, too,
 	 * and about each message for a session with a subscription that it denies.
 	 */
@@ -289,11 +299,26 @@ typedef struct {
 	void (*on_ready)(void *state);
 
 	/*
-	 * A client has subscribed to these filters; NULL follows the last one. If the plugin returns
+	 * A client, which the hook is not told, has subscribed to these filters; NULL follows the last
+	 * one. To learn who subscribes, use on_authorize. If the plugin returns
 	 * VMQ_PENDING, SUBACK and the client's next packets wait until it answers the ticket with
 	 * VMQ_ALLOW. No limit ends that wait. Else it returns VMQ_NEXT. Control thread.
 	 */
 	VmqVerdict (*on_subscribed)(void *state, const char *const *filters, VmqTicket ticket);
+
+	/*
+	 * Checks or changes an authorized message, with the functions of <vibemq/publish.h>. Returns
+	 * VMQ_NEXT, VMQ_DENY to refuse it, or VMQ_TAKE. Every plugin is asked until one refuses or
+	 * takes the message; VMQ_ALLOW is the same as VMQ_NEXT. It must decide at once, and may call
+	 * vmq_publish().
+	 *
+	 * It runs once for each PUBLISH of a client or bridge, on that client's node and worker, but
+	 * not for the repetition of a QoS 2 message that was accepted or taken. It runs for a will at
+	 * CONNECT, on the worker that accepted the connection, and for the messages of operators on
+	 * the control thread. It does not run for messages from other nodes or the journal, $SYS, dead
+	 * letters, what exports republish, or vmq_publish().
+	 */
+	VmqVerdict (*on_publish)(void *state, VmqPublish *publish);
 } VmqHooks;
 
 #define VMQ_HOOKS_INIT .size = sizeof(VmqHooks)
@@ -303,12 +328,20 @@ typedef struct {
  * and `why` are those of VmqConnect. The broker frees `reply`.
  *
  * VMQ_PENDING is only for a ticket of on_connect: the broker frees `plugin_data` and calls that hook
- * of the same plugin again, with a new ticket. So it can set what a ticket cannot carry.
+ * of the same plugin again, with a new ticket. So it can set what a ticket cannot carry. That call gets
+ * nothing from the first one: the plugin has to keep the result itself, for example by client identifier.
  *
  * Threads: any.
  */
 VMQ_EXPORT void vmq_ticket_answer(VmqTicket ticket, VmqVerdict verdict, VmqReason reason,
                                   const char *why, GBytes *reply);
+
+/*
+ * In on_connect and on_auth: returns the client's certificate in DER, which the listener has verified
+ * in the TLS handshake. The caller frees it with g_bytes_unref(). NULL: the client has shown none, or a
+ * proxy has ended TLS.
+ */
+VMQ_EXPORT GBytes *vmq_client_get_certificate(const VmqConnect *connect);
 
 /*
  * Asks the hook on_choose_node. VMQ_NEXT: there is no cluster. The answer changes when nodes come and

@@ -4,7 +4,7 @@
  *
  * A worker is a thread with an event loop. Worker 0 is the control thread, on which a plugin's
  * init(), exit() and most notifications run. A turn is one iteration of a loop. Nothing that runs
- * on a worker may block: vmq_offload() is for that.
+ * on a worker may block: vmq_offload() is for short work, a thread of the plugin's own for slow I/O.
  *
  * Threads: watches and timers belong to the worker that made them, and are used and freed there.
  * Memory:  the caller of a _new function frees the object. It may do so at any time, also in the
@@ -63,6 +63,9 @@ VMQ_EXPORT void vmq_retire(void *data, GDestroyNotify destroy);
  * work(data) on a thread that is not a worker, and then done(data) on the worker that called
  * vmq_offload(). A job that begins while the broker ends may still run during the plugin's exit(),
  * and done() after it.
+ *
+ * The broker checks passwords and resolves names on the same eight threads. So ask other servers on
+ * threads of your own, with vmq_serial_new() or a GThreadPool: else a slow one delays all logins.
  */
 VMQ_EXPORT void vmq_offload(VmqInvokeFunc work, VmqInvokeFunc done, void *data);
 

@@ -27,6 +27,8 @@
 #include <vibemq/loop.h>
 #include <vibemq/message.h>
 #include <vibemq/metrics.h>
+#include <vibemq/property.h>
+#include <vibemq/publish.h>
 #include <vibemq/sink.h>
 #include <vibemq/stream.h>
 

@@ -61,7 +61,14 @@ VMQ_EXPORT void vmq_sink_send(VmqAddr sink, VmqMsg *msg);
  */
 VMQ_EXPORT void vmq_sink_send_kept(VmqAddr sink, VmqMsg *msg);
 
-/* `filter` must be valid: vmq_filter_is_valid(). Subscribing again replaces the old options. */
+/*
+ * `filter` must be valid: vmq_filter_is_valid(). Subscribing again replaces the old options. `sink` must be
+ * one that vmq_sink_open() has returned on this worker. Any other address, such as a client's, is ignored,
+ * and an error is logged.
+ *
+ * In a cluster, the sink of each node gets the message. To act on it once, skip those for which
+ * vmq_msg_get_origin() is not NULL.
+ */
 VMQ_EXPORT void vmq_subscribe(VmqAddr sink, const char *filter, const VmqGrant *grant);
 VMQ_EXPORT void vmq_unsubscribe(VmqAddr sink, const char *filter);
 

@@ -93,7 +93,8 @@ api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder 
 }
 
 void
-api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name, unsigned flags)
+api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name, unsigned flags,
+           char *const *topics)
 {
 	g_autofree char *request = form_read(command, exchange_get_form(exchange));
 	g_autofree char *who = g_strdup_printf("%s at %s", name, exchange_get_address(exchange));
@@ -107,10 +108,11 @@ api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name
 	if (exchange_refuse_if_busy(exchange))
 		return;
 
-	Call *call = g_new0(Call, 1);
+	g_autofree char *limited = vmq_request_limit_topics(request, topics);
+	Call            *call = g_new0(Call, 1);
 
 	call->exchange = exchange;
-	call->ask = vmq_ask_new_by(host, who, vmq_bytes(request), flags, on_lines, call);
+	call->ask = vmq_ask_new_by(host, who, vmq_bytes(limited), flags, on_lines, call);
 	if (vmq_ask_streams_payloads(call->ask))
 		exchange_require_rights(exchange, ACCESS_PAYLOADS);
 	exchange_set_work(exchange, call, go_on, free_call);

@@ -9,10 +9,11 @@
 
 /*
  * `command` is what follows "/api/" in the path, such as "clients?client=a*&node=node2". The body
- * may have more arguments. `name` and `flags` say who asks, and what is allowed: VmqAskFlags.
+ * may have more arguments. `name` and `flags` say who asks, and what is allowed: VmqAskFlags. `topics`
+ * are the filters to which it may publish; NULL: all.
  */
 void api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name,
-                unsigned flags);
+                unsigned flags, char *const *topics);
 
 /* Whether this is the command publish, with a topic that `holder` may publish to. */
 bool api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder *holder);

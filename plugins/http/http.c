@@ -204,7 +204,8 @@ answer_api(const Asked *asked)
 		refuse_change(asked);
 	else
 		api_answer(asked->http->host, asked->exchange, asked->rest, holder->name,
-		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) | access_get_ask_flags(holder));
+		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) | access_get_ask_flags(holder),
+		           may_change ? holder->topics : NULL);
 }
 
 static void

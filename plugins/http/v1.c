@@ -172,8 +172,11 @@ check_rights_for(Call *call, JsonObject *given)
 static void
 run(const Call *call, JsonObject *given, const char *request)
 {
+	g_autofree char *limited =
+		vmq_request_limit_topics(request, publishes(call) ? call->holder->topics : NULL);
+
 	Order order = {.command = call->command,
-	               .request = request,
+	               .request = limited,
 	               .name = call->holder->name,
 	               .flags = (call->changes ? VMQ_ASK_MAY_CHANGE : 0) |
 	                        access_get_ask_flags(call->holder)};

@@ -277,6 +277,7 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 	}
 	name = take(request, "command");
 	request->node = take(request, NODE);
+	request->allowed_topics = take(request, REQUEST_ALLOWED_TOPICS);
 	request->command = name != NULL ? commands_find(name) : NULL;
 	request->changes =
 		request->command != NULL && request->command->command->flags & VMQ_COMMAND_CHANGES;
@@ -339,6 +340,7 @@ request_clear(VmqRequest *request)
 {
 	request_end_state(request);
 	g_free((char *) request->node);
+	g_free(request->allowed_topics);
 	g_clear_pointer(&request->carried, g_bytes_unref);
 	g_clear_pointer(&request->values, g_hash_table_unref);
 }

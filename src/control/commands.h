@@ -20,6 +20,9 @@ const Command *commands_find(const char *name);
 extern const VmqCommand commands_list[];
 
 /* A request, as it was sent. */
+/* The member of a request that vmq_request_limit_topics() adds: escaped filters with commas. */
+#define REQUEST_ALLOWED_TOPICS "allowed_topics"
+
 struct VmqRequest {
 	GHashTable    *values; /* argument -> its value */
 	const Command *command;
@@ -28,6 +31,7 @@ struct VmqRequest {
 	uint64_t       n_lines; /* the most that are wanted */
 	GBytes        *carried; /* what the command leaves for its calls on later workers */
 	bool           may_see_payloads;
+	char          *allowed_topics; /* see vmq_request_limit_topics(); NULL: all */
 
 	/* What the command keeps on the current worker; see vmq_request_get_state(). */
 	void          *state;

@@ -8,7 +8,9 @@
 #include "control/messages.h"
 #include "core/core.h"
 #include "core/hold.h"
+#include "core/hooks.h"
 #include "core/publish.h"
+#include "core/publish_hook.h"
 #include "core/throttle.h"
 #include "journal/journal.h"
 #include "net/conn.h"
@@ -19,6 +21,16 @@
 /* The work for one part, in messages and in publish_steps(): about a millisecond. */
 #define CHECKS_AT_ONCE 100
 #define STEPS_AT_ONCE  10000
+
+static void
+put_published(VmqAnswer *answer, const VmqDraft *draft)
+{
+	vmq_answer_line(answer, "published");
+	vmq_answer_bytes(answer, "topic", draft->topic);
+	vmq_answer_number(answer, "qos", draft->qos);
+	vmq_answer_switch(answer, "retained", draft->retain);
+	vmq_answer_number(answer, "payload_bytes", (int64_t) draft->payload.size);
+}
 
 /* Adds the line of the message, or returns why the broker cannot take it now. */
 static const char *
@@ -35,11 +47,7 @@ submit(const VmqDraft *draft, VmqAnswer *answer)
 
 	if (vmq_reason_is_failure(reason))
 		return vmq_reason_name(reason);
-	vmq_answer_line(answer, "published");
-	vmq_answer_bytes(answer, "topic", draft->topic);
-	vmq_answer_number(answer, "qos", draft->qos);
-	vmq_answer_switch(answer, "retained", draft->retain);
-	vmq_answer_number(answer, "payload_bytes", (int64_t) draft->payload.size);
+	put_published(answer, draft);
 	if (!draft->retain || core.node_id == NULL) /* other nodes take all retained messages */
 		vmq_answer_switch(answer, "has_subscribers", reason == VMQ_REASON_SUCCESS);
 	return NULL;
@@ -52,7 +60,69 @@ typedef struct {
 	unsigned    n_published;
 	int64_t     until_ms; /* it waits no longer for slow receivers */
 	const char *refusal;  /* of the next message */
+
+	/* If a plugin has caused the refusal: its text, and whether a repetition would be useless. */
+	char *plugin_refusal;
+	bool  is_final;
 } Batch;
+
+char *
+vmq_request_limit_topics(const char *request, char *const *filters)
+{
+	GString *text = g_string_new(request);
+
+	if (filters == NULL || !hooks_has_publish() || strrchr(request, '}') == NULL)
+		return g_string_free(text, FALSE);
+	g_string_truncate(text, (gsize) (strrchr(request, '}') - request));
+	g_string_append(text, ",\"" REQUEST_ALLOWED_TOPICS "\":\"");
+	for (; *filters != NULL; filters++) {
+		g_string_append_uri_escaped(text, *filters, "/+#", FALSE);
+		g_string_append_c(text, ',');
+	}
+	return g_string_free(g_string_append(text, "\"}"), FALSE);
+}
+
+static bool
+is_allowed_topic(const VmqRequest *request, VmqBytes topic)
+{
+	g_auto(GStrv) list = request->allowed_topics != NULL
+	                             ? g_strsplit(request->allowed_topics, ",", -1)
+	                             : NULL;
+
+	for (char **at = list; at != NULL && *at != NULL; at++) {
+		g_autofree char *filter = g_uri_unescape_string(*at, NULL);
+
+		if (filter != NULL && vmq_filter_is_valid(filter) &&
+		    vmq_filter_matches(filter, topic))
+			return true;
+	}
+	return list == NULL;
+}
+
+/* As submit(), but first passes the message to the hook on_publish. */
+static const char *
+submit_hooked(Batch *batch, const VmqRequest *request, const VmqDraft *draft, VmqAnswer *answer)
+{
+	g_autoptr(HookedMessage) message = publish_hook_run(draft);
+
+	if (message->outcome == HOOKED_REFUSED) {
+		batch->is_final = message->reason != VMQ_REASON_QUOTA_EXCEEDED;
+		batch->plugin_refusal =
+			g_strdup_printf("%s: %s", vmq_reason_name(message->reason), message->why);
+		return batch->plugin_refusal;
+	}
+	if (message->outcome == HOOKED_TAKEN) {
+		message->original.retain = false;
+		put_published(answer, &message->original);
+		vmq_answer_switch(answer, "taken", true);
+		return NULL;
+	}
+	if (!publish_hook_needs_rights(message) || is_allowed_topic(request, message->draft.topic))
+		return submit(&message->draft, answer);
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	batch->is_final = true;
+	return "a plugin has changed the topic to one that this token may not publish to";
+}
 
 static void
 add_message(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
@@ -105,7 +175,7 @@ explain_wait(void)
 }
 
 static VmqAnswerState
-publish_some(Batch *batch, VmqAnswer *answer)
+publish_some(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
 {
 	uint64_t first_step = publish_steps();
 
@@ -117,7 +187,12 @@ publish_some(Batch *batch, VmqAnswer *answer)
 			return VMQ_ANSWER_MORE;
 		if (wait != NULL && vmq_now_ms() < batch->until_ms)
 			return VMQ_ANSWER_LATER;
-		batch->refusal = wait != NULL ? wait : submit(&message->draft, answer);
+		if (wait != NULL)
+			batch->refusal = wait;
+		else if (hooks_has_publish())
+			batch->refusal = submit_hooked(batch, request, &message->draft, answer);
+		else
+			batch->refusal = submit(&message->draft, answer);
 		/* a part with an error would not wait for the journal */
 		if (batch->refusal != NULL)
 			return VMQ_ANSWER_MORE;
@@ -129,6 +204,7 @@ static void
 clear_batch(void *data)
 {
 	g_ptr_array_unref(((Batch *) data)->messages);
+	g_free(((Batch *) data)->plugin_refusal);
 }
 
 static VmqAnswerState
@@ -147,13 +223,14 @@ run_batch(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 	if (answer->has_error)
 		return VMQ_ANSWER_DONE;
 	if (batch->refusal == NULL)
-		return publish_some(batch, answer);
+		return publish_some(batch, request, answer);
 	if (batch->n_published == 0)
 		vmq_answer_error(answer, "nothing was published: %s", batch->refusal);
 	else
 		vmq_answer_error(answer, "messages[%u] and those after it were not published: %s",
 		                 batch->n_published, batch->refusal);
-	vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+	if (!batch->is_final)
+		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 	return VMQ_ANSWER_DONE;
 }
 

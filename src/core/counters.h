@@ -79,6 +79,10 @@
 	        "Bytes of payload sent to clients") \
 	COUNTER(publishes_refused, "vibemq_publishes_refused_total", \
 	        "PUBLISH packets refused, for example because they were not authorized") \
+	COUNTER(plugin_refused, "vibemq_publishes_refused_by_plugin_total", \
+	        "Messages and wills that the hook on_publish of a plugin has refused") \
+	COUNTER(plugin_taken, "vibemq_publishes_taken_by_plugin_total", \
+	        "Messages that the hook on_publish of a plugin has taken") \
 	COUNTER(subscribes_refused, "vibemq_subscribes_refused_total", \
 	        "Subscriptions refused because of a limit") \
 	COUNTER(publishes_denied, "vibemq_publishes_denied_total", \

@@ -11,8 +11,6 @@
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
-#define MAX_PLUGINS 32
-
 typedef struct {
 	const char *plugin;
 	VmqHooks    hooks; /* a plugin that was built with fewer hooks has NULL in the others */
@@ -22,7 +20,7 @@ typedef struct {
 typedef enum { HOOKS_FILLING, HOOKS_OPEN, HOOKS_CLOSED } Stage;
 
 static _Atomic Stage stage;
-static Entry         entries[MAX_PLUGINS]; /* all workers read them after hooks_open() */
+static Entry         entries[HOOKS_MAX_PLUGINS]; /* all workers read them after hooks_open() */
 static unsigned      n_entries;
 
 /* Whether any plugin has each of these hooks. If none has, the hook costs a PUBLISH nothing. */
@@ -30,6 +28,8 @@ static struct {
 	atomic_bool authorize, rewrite, filter_changed, group_changed, retained_changed, auth,
 		claim, review, subscribed;
 } any;
+
+atomic_bool hooks_any_publish;
 
 static unsigned
 n_open(void)
@@ -40,7 +40,7 @@ n_open(void)
 void
 hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 {
-	g_assert(n_entries < MAX_PLUGINS && stage == HOOKS_FILLING);
+	g_assert(n_entries < HOOKS_MAX_PLUGINS && stage == HOOKS_FILLING);
 	Entry *entry = &entries[n_entries++];
 
 	*entry = (Entry){.plugin = plugin, .state = state};
@@ -55,6 +55,7 @@ hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 	any.claim |= entry->hooks.on_claim != NULL;
 	any.review |= entry->hooks.on_review != NULL;
 	any.subscribed |= entry->hooks.on_subscribed != NULL;
+	hooks_any_publish |= entry->hooks.on_publish != NULL;
 }
 
 void
@@ -347,6 +348,21 @@ vmq_choose_node(const char *task)
 }
 
 /* ---- changes to a message ---- */
+
+bool
+hooks_next_publish(int *plugin)
+{
+	while (++*plugin < (int) n_open())
+		if (entries[*plugin].hooks.on_publish != NULL)
+			return true;
+	return false;
+}
+
+VmqVerdict
+hooks_publish(int plugin, VmqPublish *publish)
+{
+	return entries[plugin].hooks.on_publish(entries[plugin].state, publish);
+}
 
 bool
 hooks_rewrite(VmqDraft *draft)

@@ -15,6 +15,8 @@
 #include <stdatomic.h>
 #include <vibemq/hooks.h>
 
+#define HOOKS_MAX_PLUGINS 32
+
 void hooks_add(const char *plugin, const VmqHooks *hooks, void *state); /* NULL hooks: none */
 void hooks_open(void);
 void hooks_close(void);
@@ -67,6 +69,18 @@ bool hooks_claim(VmqClaim *claim, VmqTicket ticket);
 /* Likewise for SUBACK. Control. */
 bool hooks_subscribed(const char *const *filters, VmqTicket ticket);
 bool hooks_has_subscribed(void); /* on any worker */
+
+extern atomic_bool hooks_any_publish;
+
+static inline bool
+hooks_has_publish(void)
+{
+	return G_UNLIKELY(atomic_load_explicit(&hooks_any_publish, memory_order_relaxed));
+}
+
+/* Advances *plugin, which begins at -1, to the next plugin with on_publish. False: there is none. */
+bool       hooks_next_publish(int *plugin);
+VmqVerdict hooks_publish(int plugin, VmqPublish *publish);
 
 bool hooks_rewrite(VmqDraft *draft); /* returns whether a plugin has this hook */
 

@@ -193,8 +193,13 @@ vmq_subscribe(VmqAddr addr, const char *filter, const VmqGrant *grant)
 	PluginSink *self = find(addr);
 	VmqGrant    granted = *grant;
 
-	if (self == NULL)
+	if (self == NULL) {
+		vmq_error_limited(10000, "plugin",
+		                  "vmq_subscribe() is ignored, because its address is not an open "
+		                  "sink of a plugin on this worker: filter=%s",
+		                  filter);
 		return;
+	}
 	if (self->name != NULL)
 		granted.flags |= MATCH_DURABLE;
 	if (g_hash_table_add(self->filters, g_strdup(filter)))

@@ -521,6 +521,7 @@ rare_free(ConnRare *rare)
 	pause_watch_free(rare->watch);
 	g_free(rare->rate);
 	g_free(rare->refusals);
+	publish_hook_free(rare->hooked.message);
 	g_free(rare);
 }
 

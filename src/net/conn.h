@@ -23,7 +23,7 @@
 typedef struct {
 	uint32_t  n;
 	VmqReason reason;
-	const char *why;        /* what the rights service has to do with it; NULL: nothing */
+	const char *why; /* what the rights service or a plugin has to do with it; NULL: nothing */
 	char      topic[128]; /* or its beginning */
 } ConnRefusals;
 

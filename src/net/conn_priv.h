@@ -13,8 +13,7 @@
  *   | conn_subacks.c  SUBACKs that wait for other nodes
  *   | conn.c          states, the timer, closing; the owner of the pauses (pause.h)
  *     conn_shed.c     load shedding
- *     connect.c       from a plugin's consent to CONNACK
- *     authenticate.c  CONNECT and AUTH, and the plugins' answers
+ *     conn_api.c      what plugins can do with a connection
  *     conn_rights.c   packets that wait for the rights service
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
@@ -22,6 +21,8 @@
  *     conn_large.c    large messages that are read without a copy
  *     conn_ahead.c    acknowledgements that overtake a waiting PUBLISH
  *     conn_publish.c  PUBLISH and its acknowledgement
+ *     connect.c       from a plugin's consent to CONNACK
+ *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -30,6 +31,8 @@
 #include "core/core.h"
 #include "core/gate.h"
 #include "core/hooks.h"
+#include "core/publish_hook.h"
+#include "core/tap.h"
 #include "core/trace.h"
 #include "journal/journal.h"
 #include "mqtt/packet.h"
@@ -107,6 +110,20 @@ typedef struct {
 	size_t n_seen; /* Of the bytes that the stream keeps, this many have to wait. */
 } ConnAhead;
 
+typedef enum {
+	HOOKED_UNCONFIRMED,   /* the rights service may have to agree to a change */
+	HOOKED_AWAITS_RIGHTS, /* it has been asked */
+	HOOKED_CONFIRMED,
+} HookedStage;
+
+/* The PUBLISH that is being processed, after the hook on_publish. It is kept while the message waits. */
+typedef struct {
+	HookedMessage *message; /* NULL: there is none */
+	HookedStage    stage;
+	uint16_t       packet_id;
+	bool           dup;
+} ConnHooked;
+
 /* What most connections never need. */
 typedef struct {
 	Conn        *conn;
@@ -124,6 +141,7 @@ typedef struct {
 	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
 	ConnAhead     ahead;
+	ConnHooked    hooked;
 	DiskWait     *disk_wait;   /* NULL: no message waits for room on the disk */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
@@ -212,6 +230,13 @@ conn_is_patient(const Conn *conn)
 {
 	return G_UNLIKELY(core_limits()->hide_outages) && conn->client.protocol == MQTT_V5 &&
 	       !client_is_inside(&conn->client);
+}
+
+/* Whether it is the connection of an export. No other client inside the broker has such an identifier. */
+static inline bool
+conn_is_export(const Conn *conn)
+{
+	return client_is_inside(&conn->client) && tap_owns(vmq_bytes(conn->client.id));
 }
 
 /* Whether it is paused for a cause that has no end of its own. */
@@ -444,6 +469,9 @@ bool conn_rights_admit(Conn *conn, const MqttPacket *packet);
 /* As inquiry_decide(). With VMQ_RULING_UNKNOWN the client is paused, and `subscribing` goes on after that. */
 VmqRuling conn_decide(Conn *conn, VmqAccess *access, bool may_ask);
 
+/* The same, but wake() is called instead, which has to end PAUSE_RIGHTS. NULL: nothing is asked. */
+VmqRuling conn_decide_then(Conn *conn, VmqAccess *access, InquiryWake wake);
+
 /* ---- conn_large.c: for packets of at least MSG_LARGE_BYTES ---- */
 
 /* `bytes` are the beginning of a packet of this size, and have its fixed header. */
@@ -466,6 +494,10 @@ void conn_read_ahead(Conn *conn, void (*dispatch)(Conn *, const MqttPacket *));
 /* ---- conn_publish.c ---- */
 
 VmqReason conn_on_publish(Conn *conn, const MqttPacket *packet);
+
+/* SessionOutlet.hook_publish; `data` is a Conn. */
+VmqReason conn_hook_publish(void *data, const VmqDraft *draft,
+                            VmqReason (*submit)(const VmqDraft *));
 
 /* ---- conn_filters.c ---- */
 

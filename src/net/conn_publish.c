@@ -8,6 +8,9 @@
  * If the client leaves meanwhile, the rest of its packets is read, since they may end with
  * DISCONNECT. The waiting message and all later ones with QoS 1 and 2 are skipped without an
  * answer, so that the client sends them again in their order.
+ *
+ * A message that has waited is processed again from the start. ConnRare.hooked keeps what the hook
+ * on_publish has made of it, so that the hook runs only once.
  */
 #include "net/conn_priv.h"
 
@@ -164,7 +167,7 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 }
 
 static void
-note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
+remember_refusal(Conn *conn, VmqBytes topic, VmqReason reason, const char *why)
 {
 	if (conn->rare->refusals == NULL)
 		conn_change_rare(conn)->refusals = g_new0(ConnRefusals, 1);
@@ -173,10 +176,15 @@ note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
 	const char   *text = (const char *) topic.data, *end;
 
 	g_utf8_validate_len(text, MIN(topic.size, sizeof(refusals->topic) - 1), &end);
-	*refusals = (ConnRefusals){.n = MIN(refusals->n, UINT32_MAX - 1) + 1,
-	                           .reason = reason,
-	                           .why = conn->rare->ruling_why};
+	*refusals = (ConnRefusals){
+		.n = MIN(refusals->n, UINT32_MAX - 1) + 1, .reason = reason, .why = why};
 	memcpy(refusals->topic, text, (size_t) (end - text));
+}
+
+static void
+note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
+{
+	remember_refusal(conn, topic, reason, conn->rare->ruling_why);
 	mount_strip(conn->mount, &topic);
 	if (reason == VMQ_REASON_NOT_AUTHORIZED)
 		denial_stats_add(DENIED_PUBLISH, &conn->client, topic);
@@ -269,6 +277,41 @@ receive_patiently(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 	return reason;
 }
 
+/*
+ * Answers a message that the plugins have seen, unless it has to wait. Returns as handle_refusal().
+ * A plugin's refusal never closes the connection, or a client of MQTT 3 would repeat it for ever.
+ */
+static VmqReason
+finish_hooked(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is_written)
+{
+	ConnHooked    *hooked = &conn_change_rare(conn)->hooked;
+	HookedMessage *message = hooked->message;
+	bool           waits = hooked->stage == HOOKED_AWAITS_RIGHTS;
+
+	if (message->outcome == HOOKED_REFUSED) {
+		remember_refusal(conn, message->original.topic, reason, "a plugin has refused it");
+		if (publish->qos > 0)
+			conn_send_ack(conn, publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
+			              (Promise){.packet_id = publish->packet_id}, reason,
+			              reason != VMQ_REASON_NOT_AUTHORIZED ? message->why : NULL);
+		reason = VMQ_REASON_SUCCESS;
+	} else if (!waits && vmq_reason_is_failure(reason)) {
+		reason = handle_refusal(conn, &message->draft, publish, reason);
+	} else {
+		reason = !waits && publish->qos > 0
+		                 ? answer_publish(conn, publish, reason, is_written)
+		                 : VMQ_REASON_SUCCESS;
+	}
+	if (waits || reason == VMQ_REASON_SERVER_BUSY) {
+		publish_hook_keep(message);
+		hooked->packet_id = publish->packet_id;
+		hooked->dup = publish->dup;
+	} else {
+		g_clear_pointer(&hooked->message, publish_hook_free);
+	}
+	return reason;
+}
+
 /* Returns as handle_refusal(). */
 static VmqReason
 process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
@@ -276,7 +319,7 @@ process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 	uint64_t n_written = journal_bytes();
 	bool     is_patient = publish->qos > 0 && conn_is_patient(conn);
 
-	if (is_patient && conn->skips_messages) {
+	if (is_patient && conn->skips_messages && conn->rare->hooked.message == NULL) {
 		count_refusal(conn, draft, HAS_LEFT);
 		return VMQ_REASON_SUCCESS;
 	}
@@ -289,6 +332,8 @@ process(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 	publish_set_resent(false);
 	if (G_UNLIKELY(conn->rare->gate != NULL) && !pause_has(conn->paused, PAUSE_DISK))
 		gate_finish(conn->rare->gate, is_written);
+	if (G_UNLIKELY(conn->rare->hooked.message != NULL))
+		return finish_hooked(conn, publish, reason, is_written);
 	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
 		return handle_refusal(conn, draft, publish, reason);
 	return publish->qos > 0 ? answer_publish(conn, publish, reason, is_written)
@@ -350,6 +395,89 @@ await_disk(Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 	                 "a message waits, because the disk of the journal is full: client=%s at "
 	                 "%s, %zu bytes. Free some space",
 	                 conn->client.id, conn->client.address, draft->payload.size);
+}
+
+/* ---- the hook on_publish ---- */
+
+/* The rights service has answered the question about a changed message, or should be asked again. */
+static void
+on_ruling_for_change(void *data)
+{
+	Conn       *conn = data;
+	ConnHooked *hooked = &conn_change_rare(conn)->hooked;
+	VmqDraft    draft = hooked->message->original;
+	MqttPublish head = {.qos = draft.qos,
+	                    .retain = draft.retain,
+	                    .dup = hooked->dup,
+	                    .packet_id = hooked->packet_id};
+
+	hooked->stage = HOOKED_UNCONFIRMED;
+
+	VmqReason reason = process(conn, &draft, &head);
+
+	if (reason == VMQ_REASON_SERVER_BUSY)
+		await_disk(conn, &hooked->message->original, &head);
+	else if (vmq_reason_is_failure(reason))
+		conn_close(conn, reason, vmq_reason_name(reason));
+	if (conn->state != CONN_ACTIVE)
+		return;
+	if (hooked->stage != HOOKED_AWAITS_RIGHTS)
+		conn_resume(conn, PAUSE_RIGHTS);
+	else if (conn_waits_in_outage(conn))
+		stream_watch_ahead(conn->stream);
+}
+
+/* Returns a failure if the client may not publish the message as it is now, or if that is not known yet. */
+static VmqReason
+authorize_change(Conn *conn, const VmqDraft *draft)
+{
+	ConnRare        *rare = conn_change_rare(conn);
+	g_autofree char *topic = g_strndup((const char *) draft->topic.data, draft->topic.size);
+	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
+	                           .topic = topic,
+	                           .qos = draft->qos,
+	                           .retain = draft->retain};
+	VmqRuling        ruling = rare->inquiry != NULL && rare->hooked.stage == HOOKED_UNCONFIRMED
+	                                  ? conn_decide_then(conn, &access, on_ruling_for_change)
+	                                  : VMQ_RULING_ALLOW;
+
+	rare->hooked.stage = ruling == VMQ_RULING_UNKNOWN ? HOOKED_AWAITS_RIGHTS : HOOKED_CONFIRMED;
+	if (ruling == VMQ_RULING_UNKNOWN)
+		return VMQ_REASON_SERVER_BUSY;
+	if (ruling != VMQ_RULING_ALLOW) {
+		rare->ruling = (uint8_t) ruling;
+		rare->ruling_why = access.why;
+		return refuse_by_ruling(conn, draft);
+	}
+	if (publish_is_allowed(draft, &conn->client))
+		return VMQ_REASON_SUCCESS;
+	count_refusal(conn, draft, "the client may not publish it as a plugin has changed it");
+	return VMQ_REASON_NOT_AUTHORIZED;
+}
+
+VmqReason
+conn_hook_publish(void *data, const VmqDraft *draft, VmqReason (*submit)(const VmqDraft *))
+{
+	Conn *conn = data;
+
+	/* submit() refuses the topics of exports. */
+	if (conn_is_export(conn) || tap_owns(draft->topic))
+		return submit(draft);
+	if (conn->rare->hooked.message == NULL)
+		conn_change_rare(conn)->hooked = (ConnHooked){.message = publish_hook_run(draft)};
+
+	const HookedMessage *message = conn->rare->hooked.message;
+	VmqReason            reason = VMQ_REASON_SUCCESS;
+
+	if (message->outcome != HOOKED_PASSED)
+		return message->outcome == HOOKED_TAKEN ? VMQ_REASON_SUCCESS : message->reason;
+	if (publish_hook_needs_rights(message))
+		reason = authorize_change(conn, &message->draft);
+	if (vmq_reason_is_failure(reason))
+		return reason;
+	if (draft->qos > 0 && conn_is_patient(conn) && !conn->blocks_backlog)
+		publish_set_patient(&message->draft);
+	return submit(&message->draft);
 }
 
 /* ---- the packet ---- */

@@ -31,24 +31,29 @@ is_will_due(const Conn *conn)
 }
 
 VmqRuling
-conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
+conn_decide_then(Conn *conn, VmqAccess *access, InquiryWake wake)
 {
 	Inquiry *inquiry = conn_get_inquiry(conn);
 
 	/* Each packet that a client has left behind would wait for a timeout, and its will for all. */
 	if (G_UNLIKELY(inquiry_has_just_failed(inquiry)) && conn_has_left(conn) &&
 	    (!inquiry_is_retry(inquiry) || is_will_due(conn)))
-		may_ask = false;
+		wake = NULL;
 
 	bool is_patient = conn_is_patient(conn) && access->kind == VMQ_ACCESS_PUBLISH &&
 	                  access->qos > 0 && !conn_has_left(conn);
-	VmqRuling ruling =
-		inquiry_decide(inquiry, access, is_patient ? VMQ_ASK_PATIENTLY : VMQ_ASK_FOR_PACKET,
-	                       may_ask ? on_wake : NULL);
+	VmqRuling ruling = inquiry_decide(
+		inquiry, access, is_patient ? VMQ_ASK_PATIENTLY : VMQ_ASK_FOR_PACKET, wake);
 
 	if (ruling == VMQ_RULING_UNKNOWN)
 		conn_pause(conn, PAUSE_RIGHTS);
 	return ruling;
+}
+
+VmqRuling
+conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
+{
+	return conn_decide_then(conn, access, may_ask ? on_wake : NULL);
 }
 
 /* Without the mount point. Empty: the packet breaks the protocol. */

@@ -12,7 +12,6 @@
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/reserve.h"
-#include "core/tap.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
 #include "session/inspect.h"
@@ -244,6 +243,7 @@ static const SessionOutlet outlet = {
 	.is_held_up = is_held_up,
 	.get_silence_ms = get_silence_ms,
 	.close = on_close,
+	.hook_publish = conn_hook_publish,
 	.review = on_review,
 	.evict = on_evict,
 };
@@ -263,7 +263,7 @@ set_limits(Conn *conn, const ConnectRequest *request)
 		(uint16_t) MIN(options->topic_alias_maximum, limits->topic_alias_maximum);
 	conn->alias_maximum_out = (uint16_t) MIN(alias_maximum_out, limits->topic_alias_maximum);
 	conn->max_qos = MIN(options->max_qos, limits->max_qos);
-	if (client_is_inside(&conn->client) && tap_owns(vmq_bytes(conn->client.id)))
+	if (conn_is_export(conn))
 		conn->max_qos = 1;
 	conn->may_retain = limits->retained_available;
 	conn->may_use_wildcards = limits->wildcard_available;
@@ -717,6 +717,61 @@ drop_will(Conn *conn)
 	g_clear_pointer(&conn->request->will, will_free);
 }
 
+/* The client has not chosen a will that a plugin has changed, so it connects without that. */
+static void
+drop_changed_will(Conn *conn)
+{
+	vmq_warn_limited(
+		10000, "conn",
+		"a will is discarded, because the client may not publish it as a plugin has "
+		"changed it: client=%s topic=%s",
+		conn->client.id, conn->request->will_topic);
+	drop_will(conn);
+}
+
+/* Passes the will to on_publish, and stores the result. Returns whether that has to be authorized. */
+static bool
+hook_will(Conn *conn)
+{
+	ConnectRequest *request = conn->request;
+	Will           *old = request->will;
+
+	if (old == NULL || !hooks_has_publish() || request->is_will_hooked || conn_is_export(conn))
+		return false;
+
+	VmqDraft draft = *will_draft(old);
+
+	draft.client = &conn->client;
+	draft.is_will = true;
+
+	g_autoptr(HookedMessage) message = publish_hook_run(&draft);
+	bool is_passed = message->outcome == HOOKED_PASSED;
+	bool needs_rights = is_passed && publish_hook_needs_rights(message);
+
+	draft = message->draft;
+	draft.is_will = false; /* as in a will that was never changed */
+	request->is_will_hooked = true;
+	request->will = is_passed ? will_new(&draft, will_delay_s(old)) : NULL;
+	if (needs_rights) {
+		g_free(request->will_topic);
+		request->will_topic = g_strndup((const char *) draft.topic.data, draft.topic.size);
+		request->will_retain = draft.retain;
+	}
+	will_free(old);
+	return needs_rights;
+}
+
+static void authorize_will(Conn *conn);
+
+static void
+accept_will(Conn *conn)
+{
+	if (hook_will(conn))
+		authorize_will(conn);
+	else
+		go_to_session(conn);
+}
+
 static void
 ask_service_about_will(void *data)
 {
@@ -730,10 +785,12 @@ ask_service_about_will(void *data)
 		return;
 	}
 	conn_end_inquiry(conn);
-	if (ruling == VMQ_RULING_DENY && hooks_get_terms(&conn->client).drops_will)
+	if (ruling == VMQ_RULING_DENY && conn->request->is_will_hooked)
+		drop_changed_will(conn);
+	else if (ruling == VMQ_RULING_DENY && hooks_get_terms(&conn->client).drops_will)
 		drop_will(conn);
 	if (ruling == VMQ_RULING_ALLOW || conn->request->will == NULL) {
-		go_to_session(conn);
+		accept_will(conn);
 		return;
 	}
 
@@ -746,26 +803,34 @@ ask_service_about_will(void *data)
 	conn_deny(conn, is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_SERVER_UNAVAILABLE, why);
 }
 
+/* Runs for the will of CONNECT, and a second time if a plugin has changed its topic or RETAIN flag. */
+static void
+authorize_will(Conn *conn)
+{
+	VmqAccess access = describe_will(conn);
+
+	if (conn->request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
+		if (conn->request->is_will_hooked) {
+			drop_changed_will(conn);
+		} else if (access.is_tolerated) {
+			drop_will(conn);
+		} else {
+			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
+			return;
+		}
+	}
+	if (conn->request->will != NULL && hooks_get_service() != NULL)
+		ask_service_about_will(conn);
+	else
+		accept_will(conn);
+}
+
 void
 conn_allow(Conn *conn, GBytes *reply)
 {
 	stream_set_rationed(conn->stream, false);
 	if (reply != NULL)
 		conn_change_rare(conn)->auth_reply = reply;
-	if (!mount_user(conn))
-		return;
-
-	VmqAccess access = describe_will(conn);
-
-	if (conn->request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
-		if (!access.is_tolerated) {
-			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
-			return;
-		}
-		drop_will(conn);
-	}
-	if (conn->request->will != NULL && hooks_get_service() != NULL)
-		ask_service_about_will(conn);
-	else
-		go_to_session(conn);
+	if (mount_user(conn))
+		authorize_will(conn);
 }

@@ -35,6 +35,7 @@ typedef struct {
 	bool wants_problem_info;
 	bool wants_response_info;
 
+	bool is_will_hooked; /* the hook on_publish has had the will */
 	bool ends_durable; /* its Clean Start found a session that is in the journal */
 
 	const char *added_mount; /* of vmq_client_add_mount(), interned; NULL: none */

@@ -44,6 +44,8 @@ typedef struct {
 
 void tls_describe(const Certificate *certificate, CertificateText *text);
 
+GBytes *tls_encode(const Certificate *certificate); /* in DER; NULL if that fails */
+
 /* A client whose certificate or pre-shared key was refused. It has chosen the names, and proved none. */
 typedef struct {
 	const char *address, *why;

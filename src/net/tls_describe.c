@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls_describe.c - a certificate as text for operators */
+/* tls_describe.c - a certificate as text for operators, and as bytes for plugins */
 #include "net/tls_priv.h"
 
 #include "mqtt/utf8.h"
@@ -31,4 +31,15 @@ tls_describe(const Certificate *certificate, CertificateText *text)
 	format_name(X509_get_subject_name(certificate), text->subject);
 	format_name(X509_get_issuer_name(certificate), text->issuer);
 	text->end_s = tls_expiry_to_unix(X509_get0_notAfter(certificate));
+}
+
+GBytes *
+tls_encode(const Certificate *certificate)
+{
+	uint8_t *der = NULL;
+	int      size = i2d_X509(certificate, &der);
+	GBytes  *bytes = size > 0 ? g_bytes_new(der, (gsize) size) : NULL;
+
+	OPENSSL_free(der);
+	return bytes;
 }

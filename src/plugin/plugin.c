@@ -12,7 +12,7 @@
 #include <internal/control.h>
 #include <internal/logins.h>
 
-#define MAX_PLUGINS 32
+#define MAX_PLUGINS HOOKS_MAX_PLUGINS
 
 struct VmqHost {
 	const VmqPlugin *plugin;
@@ -181,6 +181,16 @@ open_module(const VmqConf *section, const char *file, GModuleFlags flags, GError
 	return module;
 }
 
+/* Whether the plugin sets a hook that was added after this broker was built. */
+static bool
+has_unknown_hook(const VmqHooks *hooks)
+{
+	for (size_t i = sizeof(VmqHooks); hooks != NULL && i < hooks->size; i++)
+		if (((const uint8_t *) hooks)[i] != 0)
+			return true;
+	return false;
+}
+
 /* Returns the VmqPlugin of an open file, or NULL with `error` set if this broker cannot use it. */
 static const VmqPlugin *
 find_plugin(const VmqConf *section, const char *file, GModule *module, GError **error)
@@ -207,6 +217,12 @@ find_plugin(const VmqConf *section, const char *file, GModule *module, GError **
 		                   file, plugin->size, sizeof(VmqPlugin));
 	else if (plugin->init == NULL)
 		vmq_conf_set_error(section, error, "name", "%s has no init()", file);
+	else if (has_unknown_hook(plugin->hooks))
+		vmq_conf_set_error(section, error, "name",
+		                   "%s sets a hook that this vibemqd does not know, and that may "
+		                   "keep clients or messages out: upgrade vibemqd, or install the "
+		                   "plugin's version for this one",
+		                   file);
 	else
 		return plugin;
 	return NULL;
@@ -333,10 +349,53 @@ call_on_check(const VmqHost *host, const VmqConf *conf, const VmqConf *section, 
 	return is_valid;
 }
 
+static bool
+is_auth(const VmqHost *host)
+{
+	return g_strcmp0(host->plugin->name, "auth") == 0;
+}
+
+/* `auth` is the first such plugin, or NULL. It is the only one of ours that has these hooks. */
+static void
+warn_of_traps(const VmqHost *host, const VmqHost *auth)
+{
+	const VmqHooks *own = host->plugin->hooks;
+	VmqHooks        hooks = {0};
+
+	if (own == NULL || is_auth(host))
+		return;
+	memcpy(&hooks, own, MIN(own->size, sizeof(hooks)));
+	if (own->size == 0)
+		vmq_warn("plugin", "%s: none of its hooks is called: begin their table with %s",
+		         host->name, "VMQ_HOOKS_INIT");
+	if (auth != NULL && host > auth && (hooks.on_connect != NULL || hooks.on_authorize != NULL))
+		vmq_warn(
+			"plugin",
+			"%s is listed after %s, so its %s is skipped for what %s allows: move it "
+			"before %s in \"plugins\"; the files in conf.d add to the end of that list",
+			host->name, auth->name,
+			hooks.on_authorize == NULL ? "on_connect"
+			: hooks.on_connect == NULL ? "on_authorize"
+						   : "on_connect and on_authorize",
+			auth->name, auth->name);
+	if (auth != NULL && host < auth && hooks.on_connect != NULL && hooks.on_review == NULL)
+		vmq_warn("plugin",
+		         "%s has on_connect but no on_review, so %s cannot stop the queue of a "
+		         "removed user or free its client identifier: give the plugin an on_review "
+		         "that returns VMQ_NEXT, as in vibemq_plugin(3)",
+		         host->name, auth->name);
+}
+
 bool
 plugins_check(const VmqConf *conf, bool is_all, GError **error)
 {
+	const VmqHost *auth = NULL;
+
 	checks_all = is_all;
+	for (unsigned i = 0; i < n_hosts && auth == NULL; i++)
+		auth = is_auth(&hosts[i]) ? &hosts[i] : NULL;
+	for (unsigned i = 0; i < n_hosts; i++)
+		warn_of_traps(&hosts[i], auth);
 	for (unsigned i = 0; i < n_hosts; i++)
 		if (!call_on_check(&hosts[i], conf, hosts[i].section, error))
 			return false;

@@ -33,9 +33,14 @@ submit(Session *session, const VmqDraft *draft)
 	}
 
 	uint64_t  n_written = journal_bytes();
-	VmqReason reason = draft->qos == 2 && session->is_durable ? publish_submit_once(draft)
-	                                                          : publish_submit(draft);
+	bool      keeps_id = draft->qos == 2 && session->is_durable;
+	VmqReason reason;
 
+	if (hooks_has_publish())
+		reason = session->outlet->hook_publish(
+			session->conn, draft, keeps_id ? publish_submit_once : publish_submit);
+	else
+		reason = keeps_id ? publish_submit_once(draft) : publish_submit(draft);
 	if (journal_bytes() != n_written)
 		session->unit = journal_unit();
 	return reason;

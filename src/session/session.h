@@ -57,6 +57,13 @@ typedef struct {
 	 */
 	void (*close)(void *conn, VmqReason reason, const char *why);
 
+	/*
+	 * Passes a new, authorized message of the client to the hook on_publish, and what is left of it to
+	 * submit(). Returns the reason for the acknowledgement. Only called if a plugin has that hook.
+	 */
+	VmqReason (*hook_publish)(void *conn, const VmqDraft *draft,
+	                          VmqReason (*submit)(const VmqDraft *draft));
+
 	/* The rights service has to be asked: see rights_next_revalidation(). */
 	void (*review)(void *conn);
 

@@ -66,6 +66,14 @@ def a_plugin_of_another_size_is_refused():
 
 
 @test
+def a_plugin_that_sets_an_unknown_hook_is_refused():
+    with refused(section("later_hook", "later")) as broker:
+        broker.refuses(path("later_hook"), "sets a hook that this vibemqd does not know")
+    with Daemon(plugins(section("later_table", "later"))) as broker:
+        broker.client("anna").pinged()
+
+
+@test
 def a_plugin_without_init_is_refused():
     with refused(section("no_init", "n")) as broker:
         broker.refuses(path("no_init"), "has no init()")

@@ -105,3 +105,16 @@ tests_plugins_too_small_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_unresolved_la_SOURCES = tests/plugins/unresolved.c
 tests_plugins_unresolved_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 dist_check_SCRIPTS += tests/plugins/export_journal.py
+
+dist_check_SCRIPTS += tests/plugins/publish_hook.py tests/plugins/traps.py
+check_LTLIBRARIES += tests/plugins/certificate.la tests/plugins/on_publish.la
+check_LTLIBRARIES += tests/plugins/later_hook.la tests/plugins/later_table.la
+tests_plugins_certificate_la_SOURCES = tests/plugins/certificate.c
+tests_plugins_certificate_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
+tests_plugins_on_publish_la_SOURCES = tests/plugins/on_publish.c
+tests_plugins_on_publish_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
+tests_plugins_later_hook_la_SOURCES = tests/plugins/later_hook.c
+tests_plugins_later_hook_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
+tests_plugins_later_table_la_SOURCES = tests/plugins/later_hook.c
+tests_plugins_later_table_la_CPPFLAGS = $(AM_CPPFLAGS) -DUNUSED_HOOKS
+tests_plugins_later_table_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)

@@ -31,7 +31,8 @@ export function show({topic}) {
 	const earlier = h('div');
 	const draw = () => patch(earlier, published.length > 0 && section('Published from here', null, h('div.card.list', table([
 		{title: 'Topic', kind: 'main.code', get: (line) => h('a', {href: link('topics', {topic: line.topic})}, line.topic)},
-		{title: 'Result', kind: 'bare', get: (line) => line.retained ? pill('good', 'retained') :
+		{title: 'Result', kind: 'bare', get: (line) => line.taken ? pill('good', 'taken by a plugin') :
+			line.retained ? pill('good', 'retained') :
 			line.has_subscribers ? pill('good', 'has subscribers') : pill('warn', 'no subscribers')},
 		{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
 		{title: 'Size', kind: 'number', get: (line) => bytes(line.payload_bytes)},
