@@ -86,6 +86,10 @@ EXTRA_DIST += \
 	tests/contrib/mosquitto/factory.conf \
 	tests/contrib/mosquitto/home.conf
 
+EXTRA_DIST += contrib/allowlist/Makefile contrib/allowlist/allowlist.c
+EXTRA_DIST += contrib/timestamp/Makefile contrib/timestamp/timestamp.c
+EXTRA_DIST += contrib/validate/Makefile contrib/validate/validate.c
+
 dist_check_SCRIPTS += tests/contrib/auth_service.py
 EXTRA_DIST += tests/contrib/backups.py
 dist_check_SCRIPTS += tests/contrib/dashboard.py

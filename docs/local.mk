@@ -21,6 +21,7 @@ dist_manual_DATA += docs/switching.md
 dist_manual_DATA += docs/troubleshooting.md
 dist_manual_DATA += docs/tutorial.md
 dist_manual_DATA += docs/users-and-tls.md
+dist_manual_DATA += docs/writing-a-plugin.md
 
 # For those who change the code; not installed.
 EXTRA_DIST += .github/CONTRIBUTING.md

@@ -20,7 +20,7 @@ RUN cd .. && ./bootstrap && cd build \
         --prefix=/usr --sysconfdir=/etc --localstatedir=/var \
  && make -s -j"$(nproc)" \
  && make -s install-strip DESTDIR=/out \
- && rm -rf /out/usr/include /out/usr/share /out/usr/lib/pkgconfig \
+ && rm -rf /out/usr/share \
  && find /out -name '*.la' -delete
 
 
@@ -36,6 +36,7 @@ RUN apt-get update \
         --shell /usr/sbin/nologin vibemq \
  && install -d -o vibemq -g vibemq -m 1777 /var/lib/vibemq /run/vibemq # for any `docker run --user`
 
+# With the headers and vibemq.pc, against which users build plugins: docs/writing-a-plugin.md.
 COPY --from=build /out/ /
 COPY contrib/docker/health contrib/docker/drain contrib/docker/rebalance /usr/lib/vibemq/
 

@@ -16,8 +16,9 @@ from lib.secure import Authority
 from lib.tap import run, skip, test
 
 ETC = "/etc/vibemq/"
-# These pages set up containers that share no file with the other guides.
-SEPARATE = ("kubernetes.md", "tutorial.md")
+# These pages set up containers that share no file with the other guides, or need a plugin that the reader
+# writes. tests/plugins/examples.py builds that plugin, and loads it with the file of its guide.
+SEPARATE = ("kubernetes.md", "tutorial.md", "writing-a-plugin.md")
 
 
 def files_of(text):

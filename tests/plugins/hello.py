@@ -5,80 +5,12 @@ Everything is installed into a folder of the test's own; the vibemq.pc there is 
 """
 import os
 import re
-import shutil
 import signal
-import subprocess
-import tempfile
 
-from lib.daemon import BUILD, Daemon
-from lib.tap import run, skip, test, within
+from lib.installed import SOURCE, Installed, call, make_variable
+from lib.tap import run, test, within
+from lib.users import resume, write_users
 from lib.wait import wait_until
-
-SOURCE = os.environ.get("VMQ_TOP_SRCDIR", os.path.join(os.path.dirname(__file__), "..", ".."))
-
-
-def make_variable(name):
-    """A variable of the Makefile with which the broker was built."""
-    with open(os.path.join(BUILD, "Makefile"), encoding="utf-8") as file:
-        return re.search(r"^%s *= *(.*)$" % name, file.read(), re.M).group(1)
-
-
-def call(*arguments, **environment):
-    """Runs a program without the variables of the make that runs this test."""
-    clean = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS")}
-    done = subprocess.run(arguments, env=dict(clean, **environment), text=True, check=False,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    assert done.returncode == 0, "%s\n%s" % (" ".join(arguments), done.stdout)
-    return done.stdout
-
-
-class Installed:
-    """The broker in a folder of its own, and the plugin built and installed beside it."""
-
-    def __enter__(self):
-        for tool in ("make", "nm", "pkg-config"):
-            if not shutil.which(tool):
-                skip("there is no " + tool)
-        self.dir = tempfile.mkdtemp(prefix="vibemq-")
-        try:
-            self.install()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        shutil.rmtree(self.dir, ignore_errors=True)
-
-    def install(self):
-        call("make", "-s", "-C", BUILD, "install", "DESTDIR=" + self.dir)
-        self.vibemqd, config = self.find("vibemqd"), self.find("vibemq.pc")
-        with open(config, encoding="utf-8") as file:
-            moved = re.sub(r"^(\w+)=/", r"\1=%s/" % self.dir, file.read(), flags=re.M)
-        with open(config, "w", encoding="utf-8") as file:
-            file.write(moved)
-        self.pkg_config_path = os.path.dirname(config)
-        self.source = os.path.join(self.dir, "hello")
-        shutil.copytree(os.path.join(SOURCE, "contrib", "hello"), self.source)
-        os.chmod(self.source, 0o755)    # it may be read-only in a tarball
-
-    def find(self, name):
-        (found,) = [os.path.join(folder, name) for folder, _, files in os.walk(self.dir) if name in files]
-        return found
-
-    def tool(self, *arguments):
-        path = os.pathsep.join(filter(None, [self.pkg_config_path, os.environ.get("PKG_CONFIG_PATH")]))
-        return call(*arguments, PKG_CONFIG_PATH=path)
-
-    def make(self, *goals):
-        return self.tool("make", "-C", self.source, "CC=" + make_variable("CC"),
-                         "SANITIZE=" + make_variable("SANITIZE"), "CFLAGS=-g -O2 -Werror", *goals)
-
-    def daemon(self, **options):
-        broker = Daemon({"plugins": [dict({"name": "hello"}, **options)]})
-        broker.binary = self.vibemqd
-        broker.plugin_dir = self.tool("pkg-config", "--variable=plugindir", "vibemq").strip()
-        return broker
 
 
 @test
@@ -148,6 +80,14 @@ def the_example_of_the_manual_page_works(installed):
         mallory.connect("mallory")
         mallory.expect_refused(0x8A, None)
         assert broker.logged("this client is banned"), broker.log()
+    broker = installed.daemon(name="ban", file=built, client="mallory")
+    broker.settings["plugins"].append({"name": "auth", "users": write_users(broker, "ann", "bob")})
+    with broker:
+        resume(broker, "bob", 0, "device").disconnect()
+        write_users(broker, "ann")
+        broker.reload()
+        resume(broker, "ann", 0, "device")      # the identifier of the removed user is free
+        assert not broker.logged("warn +plugin: "), broker.log()
 
 
 @test
