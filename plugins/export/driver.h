@@ -156,10 +156,6 @@ struct Driver {
 extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver,
 	republish_driver;
 
-/* The User Properties of a republished message: the input's identifier, and a count against loops. */
-#define ID_PROPERTY   "vibemq-id"
-#define HOPS_PROPERTY "vibemq-hops"
-
 /*
  * The options of the two optional drivers. They are defined here so that a build without these
  * drivers still recognises them, and rejects them for other targets.

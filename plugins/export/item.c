@@ -52,6 +52,41 @@ read_label(Item *item, VmqBytes label)
 	return true;
 }
 
+static uint64_t
+add_to_hash(uint64_t hash, VmqBytes bytes) /* FNV-1a */
+{
+	for (size_t i = 0; i < bytes.size; i++)
+		hash = (hash ^ bytes.data[i]) * UINT64_C(0x100000001b3);
+	return hash;
+}
+
+/*
+ * A message that another export has republished gets an identifier that follows from that export's
+ * input, so that a repetition has the same one. It also depends on the export's name, because two
+ * rules can republish one input. No other client has this address and such a name.
+ */
+static void
+inherit_id(Item *item)
+{
+	MqttProperty one;
+
+	if (!text_equals(item->address, "unix:inside") ||
+	    item->client_id.size < strlen(VMQ_TAP_PREFIX) ||
+	    memcmp(item->client_id.data, VMQ_TAP_PREFIX, strlen(VMQ_TAP_PREFIX)) != 0)
+		return;
+	for (VmqBytes rest = item->properties; mqtt_property_next(&rest, &one);) {
+		if (one.id != MQTT_PROP_USER || !text_equals(one.name, ID_PROPERTY) ||
+		    one.value.size != VMQ_TAP_ID_SIZE)
+			continue;
+
+		uint64_t hash = add_to_hash(UINT64_C(0xcbf29ce484222325), one.value);
+
+		g_snprintf(item->id, sizeof(item->id),
+		           "%016" G_GINT64_MODIFIER "x%016" G_GINT64_MODIFIER "x",
+		           read_hex(one.value.data, 16), add_to_hash(hash, item->client_id));
+	}
+}
+
 static VmqBytes
 copy_to(uint8_t *to, VmqBytes bytes)
 {
@@ -76,6 +111,7 @@ item_new(const MqttPublish *publish)
 		item->topic = item->client_id = item->properties = vmq_bytes("");
 		item_refuse(item, "it was published directly to the topic of the queue");
 	}
+	inherit_id(item);
 	return item;
 }
 

@@ -11,6 +11,10 @@
 
 #include <internal/tap.h>
 
+/* The User Properties of a republished message: the input's identifier, and a count against loops. */
+#define ID_PROPERTY   "vibemq-id"
+#define HOPS_PROPERTY "vibemq-hops"
+
 /* Counts the values of a message that the target cannot store, such as text for a number column. */
 typedef struct {
 	unsigned n;

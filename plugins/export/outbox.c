@@ -3,6 +3,7 @@
 #include "outbox.h"
 
 #include <internal/compose.h>
+#include <vibemq/journal.h>
 #include <vibemq/loop.h>
 
 #define FIRST_PAUSE_MS   100u
@@ -158,7 +159,8 @@ outbox_take_puback(Outbox *outbox, const MqttAck *ack)
 		              ? g_strndup((const char *) detail.data, detail.size)
 		              : g_strdup(vmq_reason_name(ack->reason));
 	/* The limit of retained messages may never pass, and must not hold up other messages. */
-	if (ack->reason == VMQ_REASON_QUOTA_EXCEEDED && !item->rewrite->output.retain) {
+	if (ack->reason == VMQ_REASON_QUOTA_EXCEEDED &&
+	    (!item->rewrite->output.retain || vmq_journal_is_full())) {
 		take_back(outbox, item, why);
 		return;
 	}

@@ -87,8 +87,8 @@ struct Plan {
 	int64_t     resume_ms, repeat_ms;
 	/* Retries do not pause until then, as an unclear error was just traced to a message. */
 	int64_t     hurry_ms;
-	size_t      max_bytes;
-	int64_t     too_long_ms; /* how long the last batch took that was too much */
+	size_t      bytes, max_bytes; /* of all entries; of a batch */
+	int64_t     too_long_ms;      /* how long the last batch took that was too much */
 };
 
 static bool
@@ -245,6 +245,7 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
 	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
 	lane->bytes += weigh(item);
+	plan->bytes += weigh(item);
 	if (lane->state == LANE_NEW)
 		go_on(plan, lane);
 	else if (lane->state == LANE_GATHERING ? has_gathered(lane)
@@ -260,6 +261,7 @@ remove_entry(Plan *plan, Lane *lane, Entry *entry)
 	g_queue_unlink(&plan->entries, &entry->in_plan);
 	g_queue_unlink(&lane->entries, &entry->in_lane);
 	lane->bytes -= weigh(entry->item);
+	plan->bytes -= weigh(entry->item);
 	g_free(entry);
 	lane->pause_ms = 0;
 }
@@ -595,6 +597,12 @@ plan_is_blocked(const Plan *plan, int64_t now_ms)
 {
 	return (plan->target == TARGET_REFUSES || plan->n_stuck > 0) && now_ms >= plan->resume_ms &&
 	       plan->n_running + plan->ready.length == 0;
+}
+
+bool
+plan_wants_more(const Plan *plan, int64_t now_ms)
+{
+	return plan->bytes < GATHER_BYTES || plan_is_blocked(plan, now_ms);
 }
 
 /* ---- for operators ---- */

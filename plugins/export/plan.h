@@ -67,6 +67,12 @@ int64_t plan_get_due_ms(const Plan *plan);
  */
 bool plan_is_blocked(const Plan *plan, int64_t now_ms);
 
+/*
+ * Returns whether further items would be of use now. Outputs of a rule take memory beside their
+ * originals, so they are made only then, and not for a whole window while the target is down.
+ */
+bool plan_wants_more(const Plan *plan, int64_t now_ms);
+
 unsigned    plan_count_running(const Plan *plan);
 TargetState plan_get_target(const Plan *plan);
 

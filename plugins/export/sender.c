@@ -240,6 +240,12 @@ compile_rule(Sender *sender)
 	return sender->rule != NULL;
 }
 
+static bool
+has_work_for_rule(const Sender *sender, int64_t steady_ms)
+{
+	return sender->unruled.length > 0 && plan_wants_more(sender->plan, steady_ms);
+}
+
 /*
  * Gives waiting items to the rule for a slice of time, and its outputs to the plan. Sending then
  * gets as much time, so that slow queries do not hold up the outputs that are ready.
@@ -247,7 +253,7 @@ compile_rule(Sender *sender)
 static void
 run_rule(Sender *sender)
 {
-	if (sender->unruled.length == 0 || now_ms() < sender->rule_due_ms ||
+	if (!has_work_for_rule(sender, now_ms()) || now_ms() < sender->rule_due_ms ||
 	    (sender->rule == NULL && !compile_rule(sender)))
 		return;
 
@@ -256,7 +262,7 @@ run_rule(Sender *sender)
 	int64_t    begun_us = g_get_monotonic_time();
 	RuleWork   work = {0};
 
-	while (sender->unruled.length > 0 && work.time_us < RULE_SLICE_US) {
+	while (has_work_for_rule(sender, begun_us / 1000) && work.time_us < RULE_SLICE_US) {
 		Item *item = g_queue_peek_head(&sender->unruled);
 
 		item->time_ns = vmq_tap_correct_ns(item->label_ns, item->label_clock, clock);
@@ -324,8 +330,9 @@ carry_out(void *data)
 			continue;
 		if (plan_count_running(sender->plan) == 0)
 			sender->rule_due_ms = 0;
-		await(sender, MIN(plan_get_due_ms(sender->plan),
-		                  sender->unruled.length > 0 ? sender->rule_due_ms : INT64_MAX));
+		await(sender,
+		      MIN(plan_get_due_ms(sender->plan),
+		          has_work_for_rule(sender, now_ms()) ? sender->rule_due_ms : INT64_MAX));
 	}
 }
 

@@ -273,6 +273,15 @@ def a_republished_message_keeps_its_remaining_expiry(hook):
 
 @test
 def an_input_stays_in_the_queue_while_the_journal_cannot_take_its_output(hook):
+    wait_for_a_full_disk(hook, "SELECT 0 AS out_retain")
+
+
+@test
+def a_retained_output_waits_for_a_full_disk_too(hook):
+    wait_for_a_full_disk(hook, "SELECT 1 AS out_retain")
+
+
+def wait_for_a_full_disk(hook, select):
     hook.always(503)
     broker = Exporter(webhook=hook.url, topics=["in/+"], batch_size=100)
     stalled = with_stallable_journal(broker)
@@ -284,7 +293,7 @@ def an_input_stays_in_the_queue_while_the_journal_cannot_take_its_output(hook):
         broker.await_line(backlog=20, state="retrying")
         stalled.touch()
         del broker.export["webhook"]
-        broker.change(republish="out/+")
+        broker.change(republish="out/+", select=select)
         broker.await_error("no room")
         broker.await_line(backlog=20, state="retrying", exported=0, dead_letters=0)
         assert ask(broker, "health")[0]["health"] != "ok"
@@ -326,6 +335,60 @@ def a_new_query_repeats_and_loses_no_republished_message(_):
         assert [one["n"] for one in seen] == list(range(900, 5401))
         versions = [one["version"] for one in seen]
         assert versions == sorted(versions) and versions[-1] == 5
+
+
+@test
+def a_repeat_has_the_same_identifier_at_the_end_of_a_chain(hook):
+    """The same backlog is restored into two brokers, as if a crash had repeated it."""
+    hook.always(503)
+    with Exporter(webhook=hook.url, topics=["in/+"]) as old:
+        old.send(b"1", b"2", topic="in/a")
+        old.await_line(backlog=2)
+        vibemqctl(old, "backup", old.dir + "/backup")
+        ids = []
+        for _ in range(2):
+            with Hook() as target:
+                new = republisher(True)
+                new.exports += [{"name": name, "topics": ["out/+"], "republish": "end"} for name in "ab"]
+                new.exports.append({"name": "end", "topics": ["end"], "webhook": target.url})
+                with new:
+                    vibemqctl(new, "restore", old.dir + "/backup")
+                    new.await_line("end", exported=4)
+                    ids.append({event["id"] for event in target.events()})
+                    forged = [("vibemq-id", "0" * 32)]
+                    new.client("$export/a").published("end", b"3", 1, properties={"user_property": forged})
+                    new.await_line("end", exported=5)
+                    assert not target.events()[-1]["id"].startswith("0" * 16)
+        assert ids[0] == ids[1] and len(ids[0]) == 4, ids
+
+
+@test
+def a_restored_backlog_is_republished_after_its_subscribers_are_restored(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url, topics=["in/+"]) as old, republisher(True) as new:
+        for i in range(600):
+            client = old.client("c%d" % i, version=4, clean=False)
+            client.subscribed("out/a", qos=1)
+            client.disconnect()
+        old.send(b"1", topic="in/a")
+        vibemqctl(old, "backup", old.dir + "/backup")
+        vibemqctl(new, "restore", old.dir + "/backup")
+        new.await_line(exported=1, backlog=0)
+        new.await_idle()
+        assert [line["queued"] for line in ask(new, "clients", client="c*")] == [1] * 600
+
+
+@test
+def few_outputs_are_made_while_the_target_is_down(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url, select="SELECT payload FROM message WHERE payload != 'skip'") as broker:
+        broker.send(*[b"x" * 100000] * 30, b"skip")
+        broker.await_line(backlog=31, state="retrying")
+        n = broker.line()["failures"]
+        wait_until(lambda: broker.line()["failures"] > n + 1, 20)
+        assert broker.line()["skipped"] == 0
+        hook.always(200)
+        broker.await_line(exported=30, skipped=1, backlog=0)
 
 
 # ---- export try

@@ -15,6 +15,7 @@
 
 #include <signal.h>
 #include <stdlib.h>
+#include <vibemq/tap.h>
 
 /* A request has 64 KiB at most, and these bytes are in base64 there. */
 #define PIECE_BYTES (44 * 1024)
@@ -58,6 +59,7 @@ typedef struct {
 typedef enum {
 	RESTORE_CHECKING, /* nothing has changed yet */
 	RESTORE_LOADING,
+	RESTORE_LOADING_EXPORTS,
 } RestoreState;
 
 typedef struct {
@@ -77,6 +79,7 @@ typedef struct {
 	GHashTable *skipped;  /* a set of the clients whose sessions were left out */
 	uint64_t    n_kept;   /* users, roles and bans that a merge has not restored */
 	bool        is_only_in_memory;
+	bool        has_exports; /* whose queues are left for RESTORE_LOADING_EXPORTS */
 
 	unsigned n_open_homes; /* the first ones, which accept clients */
 
@@ -379,12 +382,33 @@ check_session(const Restore *restore, const BackupEntry *entry, GError **error)
 	                  escaped);
 }
 
-/* Retained messages are stored before there are sessions, which would get them as new ones. */
+static bool
+is_export(const BackupEntry *entry)
+{
+	if (entry->kind != BACKUP_SESSION && entry->kind != BACKUP_MORE)
+		return false;
+
+	Record first = backup_first_record(entry);
+	size_t size = strlen(VMQ_TAP_PREFIX);
+
+	return first.mount.size > 0 && first.mount.data[0] == '$' && first.client_id.size > size &&
+	       memcmp(first.client_id.data, VMQ_TAP_PREFIX, size) == 0;
+}
+
+/*
+ * Retained messages are stored before there are sessions, which would get them as new ones. The queues
+ * of exports come last, because a rule would republish its backlog before the subscribers exist.
+ */
 static bool
 on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
 {
 	Restore *restore = data;
 
+	if (restore->state != RESTORE_CHECKING &&
+	    is_export(entry) != (restore->state == RESTORE_LOADING_EXPORTS)) {
+		restore->has_exports |= restore->state == RESTORE_LOADING;
+		return true;
+	}
 	report_progress(restore->state == RESTORE_CHECKING ? "checking" : "restoring", offset,
 	                restore->summary.size, offset);
 	if (entry->kind != restore->kind && !send_batch(restore, &restore->shared, error))
@@ -403,6 +427,18 @@ on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
 /* ---- all of it ---- */
 
 static bool
+load_entries(Restore *restore, RestoreState state, GError **error)
+{
+	restore->state = state;
+	if (!archive_foreach(restore->file, on_entry, restore, error))
+		return false;
+	for (unsigned i = 0; i < restore->homes->len; i++)
+		if (!send_batch(restore, &g_array_index(restore->homes, Batch, i), error))
+			return false;
+	return nodes_ask(&restore->nodes, nodes_request("restore-sync", NULL), NULL, NULL, error);
+}
+
+static bool
 load(Restore *restore, const char *socket, GError **error)
 {
 	restore->nodes.connection = connection_open(socket, error);
@@ -415,13 +451,8 @@ load(Restore *restore, const char *socket, GError **error)
 	if ((count_settings(restore) > 0 || restore->patterns->len > 0) &&
 	    !archive_foreach(restore->file, on_entry, restore, error))
 		return false;
-	restore->state = RESTORE_LOADING;
-	if (!archive_foreach(restore->file, on_entry, restore, error))
-		return false;
-	for (unsigned i = 0; i < restore->homes->len; i++)
-		if (!send_batch(restore, &g_array_index(restore->homes, Batch, i), error))
-			return false;
-	return nodes_ask(&restore->nodes, nodes_request("restore-sync", NULL), NULL, NULL, error);
+	return load_entries(restore, RESTORE_LOADING, error) &&
+	       (!restore->has_exports || load_entries(restore, RESTORE_LOADING_EXPORTS, error));
 }
 
 static void
