@@ -57,15 +57,26 @@ give_json(sqlite3_context *context, const GString *json)
 	sqlite3_result_subtype(context, SQL_JSON_SUBTYPE);
 }
 
+/* Most payloads are a valid object as they are, and need not pass payload_read(). */
+static const char *
+read_data(GString *data, VmqBytes bytes)
+{
+	if (value_has_children(bytes) && bytes.data[bytes.size - 1] == '}' &&
+	    text_is_valid(bytes) && json_disambiguate(data, bytes) == NULL)
+		return NULL;
+
+	g_auto(Payload) payload = payload_read(bytes);
+
+	g_string_truncate(data, 0);
+	return payload.json.size > 0 ? json_disambiguate(data, payload.json) : NULL;
+}
+
 static void
 give_data(sqlite3_context *context, MessageTable *table)
 {
 	if (table->data == NULL) {
-		g_auto(Payload) payload = payload_read(table->item->payload);
-
-		table->data = g_string_sized_new(payload.json.size);
-		table->data_fault =
-			payload.json.size > 0 ? json_disambiguate(table->data, payload.json) : NULL;
+		table->data = g_string_sized_new(table->item->payload.size);
+		table->data_fault = read_data(table->data, table->item->payload);
 	}
 	if (table->data_fault != NULL) {
 		g_autofree char *why = g_strconcat("the payload ", table->data_fault, NULL);
