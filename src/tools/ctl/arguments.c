@@ -40,6 +40,8 @@ arguments_read(const char *command, const char *description, char **words,
 	g_autoptr(GError) error = NULL;
 	g_auto(GStrv) all = NULL;
 	g_autoptr(JsonArray) arguments = describe(entries);
+	gboolean           is_wide; /* every command accepts it */
+	const GOptionEntry common[] = {{"wide", .arg_data = &is_wide}, {NULL}};
 
 	*status = EXIT_SUCCESS;
 	if (g_strv_contains((const char *const *) words, "--help")) {
@@ -54,6 +56,7 @@ arguments_read(const char *command, const char *description, char **words,
 	all = g_strv_builder_end(builder);
 	g_option_context_set_help_enabled(context, FALSE);
 	g_option_context_add_main_entries(context, entries, NULL);
+	g_option_context_add_main_entries(context, common, NULL);
 	if (!g_option_context_parse_strv(context, &all, &error))
 		*status = arguments_refuse(command, error->message);
 	else if (g_strv_length(all) != 2 || *all[1] == '\0')

@@ -37,6 +37,16 @@ static const struct {
 	 "config limits reload drain rebalance backup restore confirm-damage commands help"},
 };
 
+/* A broker has the plugin if it knows the command `sign`. */
+static const struct {
+	const char *plugin, *sign, *names;
+} plugins[] = {
+	{"auth", "user-list", "^(user|role)s?(-|$)"},
+	{"bridge", "bridges", "^bridges?$"},
+	{"cluster", "peers", "^(cluster(-|$)|peers$)"},
+	{"export", "exports", "^exports?(-|$)"},
+};
+
 /* tests/cluster/help.py runs each of them. */
 static const struct {
 	const char *name, *arguments, *purpose;
@@ -74,6 +84,27 @@ help_get_words(const char *name)
 	return words;
 }
 
+const char *
+help_find_missing_plugin(JsonObject *known, const char *name)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(plugins); i++)
+		if (g_regex_match_simple(plugins[i].names, name, 0, 0) &&
+		    (known == NULL || !json_object_has_member(known, plugins[i].sign)))
+			return plugins[i].plugin;
+	return NULL;
+}
+
+static void
+print_examples(const char *name, const char *title, int indent)
+{
+	g_autofree char *words = help_get_words(name);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(examples); i++)
+		if (g_str_equal(examples[i].name, name))
+			printf("%s%*s# %s.\n%*svibemqctl %s %s\n", title, indent, "",
+			       examples[i].purpose, indent, "", words, examples[i].arguments);
+}
+
 /* ---- all commands ---- */
 
 void
@@ -107,6 +138,32 @@ help_print_groups(JsonObject *known)
 	for (const GList *at = left; at != NULL; at = at->next)
 		help_print_row(at->data, line_text(known, at->data));
 	putchar('\n');
+}
+
+void
+help_print_offline(const char *name)
+{
+	g_autofree char *prefix = g_strconcat(name != NULL ? name : "", "-", NULL);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(groups); i++) {
+		g_auto(GStrv) names = g_strsplit(groups[i].names, " ", -1);
+
+		if (name == NULL)
+			printf("%s:\n", groups[i].title);
+		for (char **at = names; *at != NULL; at++) {
+			if (name != NULL && !g_str_equal(*at, name) &&
+			    !g_str_has_prefix(*at, prefix))
+				continue;
+
+			const char      *plugin = help_find_missing_plugin(NULL, *at);
+			g_autofree char *words = help_get_words(*at);
+
+			printf(plugin != NULL ? "  %-20s (plugin %s)\n" : "  %s\n", words, plugin);
+			print_examples(*at, "", 6);
+		}
+		if (name == NULL)
+			putchar('\n');
+	}
 }
 
 char *
@@ -198,8 +255,5 @@ help_print_command(const char *name, const char *description, JsonArray *argumen
 	if (json_array_get_length(arguments) > 0)
 		puts("\nArguments:");
 	help_print_arguments(arguments);
-	for (size_t i = 0; i < G_N_ELEMENTS(examples); i++)
-		if (g_str_equal(examples[i].name, name))
-			printf("\nExample:\n  # %s.\n  vibemqctl %s %s\n", examples[i].purpose,
-			       words, examples[i].arguments);
+	print_examples(name, "\nExample:\n", 2);
 }

@@ -26,5 +26,11 @@ void help_print_groups(JsonObject *known);
 void help_print_usage(FILE *out, const char *name, JsonArray *arguments);
 void help_print_command(const char *name, const char *description, JsonArray *arguments);
 
+/* Without a broker: lists our commands that begin with this name, or all for NULL, and their examples. */
+void help_print_offline(const char *name);
+
+/* Returns our plugin that would add the command, if the broker lacks it; otherwise NULL. */
+const char *help_find_missing_plugin(JsonObject *known, const char *name);
+
 /* Returns the command, or the first word of some, that was probably meant; or NULL. The caller frees it. */
 char *help_find_nearest(JsonObject *known, const char *typed);

@@ -11,13 +11,15 @@ vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl
 vibemqctl_SOURCES += src/tools/ctl/help.c src/tools/ctl/help.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
 vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
+vibemqctl_SOURCES += src/tools/ctl/lists.c src/tools/ctl/lists.h \
+	src/tools/ctl/terminal.c src/tools/ctl/terminal.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
 	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c
 vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 
-dist_check_SCRIPTS += tests/cluster/backup.py tests/cluster/help.py tests/wire/backup.py
+dist_check_SCRIPTS += tests/cluster/backup.py tests/cluster/help.py tests/cluster/terminal.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
 
 check_PROGRAMS += tests/fuzz/fuzz-backup

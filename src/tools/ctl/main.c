@@ -14,10 +14,12 @@
 #include "tools/ctl/history.h"
 #include "tools/ctl/import.h"
 #include "tools/ctl/line.h"
+#include "tools/ctl/lists.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/reload.h"
 #include "tools/ctl/status.h"
 #include "tools/ctl/table.h"
+#include "tools/ctl/terminal.h"
 #include "tools/ctl/top.h"
 #include "tools/ctl/warnings.h"
 
@@ -36,7 +38,7 @@
 
 static struct {
 	char    *socket, *node, *sort;
-	gboolean is_json, is_version, is_help;
+	gboolean is_json, is_version, is_help, is_wide;
 
 	const char *topic; /* after "help": the name of a command, or ""; otherwise NULL */
 	const char *usage; /* of this program, with these options */
@@ -66,6 +68,7 @@ typedef struct {
 	JsonObject *written;        /* the argument --written, if this program has added it */
 	bool        hides_defaults; /* that argument was given */
 	bool        is_misused;     /* the line of usage follows the error */
+	int64_t     n_queues;       /* the total in the answer of "queues" */
 } Command;
 
 /* ---- the command line ---- */
@@ -98,6 +101,15 @@ find_argument(const Command *command, const char *name)
 			return argument;
 	}
 	return NULL;
+}
+
+/* --wide is not among `entries`, because a command may have an argument or a value of that name. */
+static void
+skip_wide(const Command *command, char ***words)
+{
+	for (; g_strcmp0(**words, "--wide") == 0 && find_argument(command, "wide") == NULL;
+	     ++*words)
+		options.is_wide = true;
 }
 
 /* Adds the commands and arguments that this program handles itself. */
@@ -193,6 +205,11 @@ take_word(const Command *command, char ***words, JsonObject *request, GError **e
 		            "type it when asked, or write it to the standard input");
 	if (argument == NULL)
 		return fail(error, word, "the command has no such argument");
+	if (!has_name && g_str_equal(command->name, "publish") &&
+	    json_object_has_member(request, "topic"))
+		return fail(error, "publish",
+		            "give one topic, and the message with --payload, as in: publish a/b "
+		            "--payload 'hello world'");
 	if (equals != NULL)
 		return json_object_has_member(argument, "value")
 		               ? set_value(request, argument, equals + 1, error)
@@ -228,6 +245,12 @@ lacks_argument(const Command *command, JsonObject *request)
 }
 
 /* ---- answers ---- */
+
+static bool
+is_for_people(void)
+{
+	return !options.is_json && terminal_get_width() > 0;
+}
 
 /* An option that was written since the start, and waits for a restart, still has the source "default". */
 static bool
@@ -281,10 +304,22 @@ add_by_type(Table *table, GPtrArray *lines)
 }
 
 /* These lines of all nodes make one table, although other lines have come between them. */
-static void
-add_gathered(Table *table, const Command *command, GPtrArray *lines)
+static bool
+is_gathered(const Command *command, JsonObject *line)
 {
-	if (g_str_equal(command->name, "status"))
+	return g_str_equal(command->name, "status") || g_str_equal(command->name, "groups") ||
+	       line_is(line, "denied") || line_is(line, "refused_login") ||
+	       (is_for_people() &&
+	        (lists_is_paged(command->name) || line_is(line, "export_filter")));
+}
+
+static void
+add_gathered(Table *table, const Command *command, JsonObject *request, GPtrArray *lines,
+             GString *notes)
+{
+	if (is_for_people() && lists_is_paged(command->name))
+		lists_add_pages(table, request, lines, notes);
+	else if (g_str_equal(command->name, "status"))
 		status_add_tables(table, lines);
 	else if (g_str_equal(command->name, "groups"))
 		groups_add_tables(table, lines);
@@ -313,9 +348,41 @@ explain_empty_answer(const Command *command)
 		      stderr);
 }
 
+/* Of a client without a session, only a table of connections is left. */
+static void
+add_line(Table *table, const Command *command, JsonObject *line, const char **first_type)
+{
+	const char *type = line_text(line, "type");
+
+	if (*first_type == NULL && !g_str_equal(type, "connection"))
+		*first_type = g_intern_string(type);
+	table_add(table, line,
+	          (command->is_record &&
+	           (g_strcmp0(type, *first_type) == 0 || g_str_equal(type, "problem"))) ||
+	                  (is_for_people() && g_str_equal(type, "export_query")));
+}
+
+/* Prints the rest of the answer and what people are told about it. Returns 0 if the answer was empty. */
+static unsigned
+end_table(Table *table, Connection *connection, const Command *command, JsonObject *request,
+          GPtrArray *gathered, GError **error)
+{
+	g_autoptr(GString) notes = g_string_new(NULL);
+
+	add_gathered(table, command, request, gathered, notes);
+
+	unsigned n = table_end(table, error);
+
+	if (is_for_people() && error != NULL)
+		lists_note_cut(connection, request, n, command->n_queues, notes);
+	if (notes->len > 0)
+		printf("%s%s", n > 0 ? "\n" : "", notes->str);
+	return n + (notes->len > 0); /* an empty page is a success */
+}
+
 /* Returns the exit status. */
 static int
-print_answer(Connection *connection, const Command *command, JsonObject *request, GError **error)
+print_answer(Connection *connection, Command *command, JsonObject *request, GError **error)
 {
 	Table      *table = table_new(options.sort, UINT_MAX);
 	GError     *problem = NULL;
@@ -331,6 +398,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
+	if (is_for_people() && !options.is_wide)
+		lists_fit(table, request);
 	warn_of_artifacts(command, request, warnings);
 	while ((line = connection_read(connection, &text, &problem)) != NULL) {
 		const char *type = line_text(line, "type");
@@ -339,6 +408,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			continue;
 		if (options.is_json)
 			n += fputs(text, stdout) > 0;
+		if (g_str_equal(type, "all_queues"))
+			command->n_queues = line_number(line, "queues");
 		if (g_str_equal(type, "health"))
 			status = status_of_health(line);
 		if (g_str_equal(type, "reloaded") && options.node == NULL)
@@ -356,20 +427,14 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 			n++;
 		} else if (g_str_equal(command->name, "timeline")) {
 			history_add_row(table, line);
-		} else if (is_status || g_str_equal(command->name, "groups") ||
-		           g_str_equal(type, "denied") || g_str_equal(type, "refused_login")) {
+		} else if (is_gathered(command, line)) {
 			g_ptr_array_add(gathered, json_object_ref(line));
 		} else {
-			/* Of a client without a session, only a table of connections is left. */
-			if (first_type == NULL && !g_str_equal(type, "connection"))
-				first_type = g_intern_string(type);
-			table_add(table, line,
-			          command->is_record && (g_strcmp0(type, first_type) == 0 ||
-			                                 g_str_equal(type, "problem")));
+			add_line(table, command, line, &first_type);
 		}
 	}
-	add_gathered(table, command, gathered);
-	n += table_end(table, problem == NULL ? &problem : NULL);
+	n += end_table(table, connection, command, request, gathered,
+	               problem == NULL ? &problem : NULL);
 	if (problem == NULL)
 		status_compare_nodes(connection, answered, warnings);
 	warnings_print(warnings);
@@ -395,6 +460,7 @@ learn_words(Connection *connection, Command *command, char ***words, GError **er
 
 	g_auto(GStrv) verbs = g_strsplit(command->verbs->str, ", ", -1);
 
+	skip_wide(command, words);
 	if (**words == NULL || !g_strv_contains((const char *const *) verbs, **words))
 		return true;
 
@@ -411,6 +477,7 @@ learn_words(Connection *connection, Command *command, char ***words, GError **er
 static bool
 learn_history(Connection *connection, Command *command, char ***words, GError **error)
 {
+	skip_wide(command, words);
 	if (g_strcmp0(**words, "--samples") == 0) {
 		++*words;
 	} else if (**words == NULL && !options.is_json && options.sort == NULL) {
@@ -435,6 +502,7 @@ refuse_unknown(const Command *command, const char *verb, GError **error)
 		verb != NULL ? text_find_nearest(verb, (const char *const *) verbs) : NULL;
 	g_autofree char *typed = g_strjoin(" ", command->name, *verbs != NULL ? verb : NULL, NULL);
 	g_autofree char *nearest = help_find_nearest(command->known, command->name);
+	const char      *plugin = help_find_missing_plugin(command->known, command->name);
 	g_autoptr(GString) why = g_string_new(command->is_found ? "the command has no such argument"
 	                                                        : "there is no such command");
 
@@ -444,9 +512,9 @@ refuse_unknown(const Command *command, const char *verb, GError **error)
 		g_string_append_printf(why, "; try one of these: %s", command->verbs->str);
 	else if (*verbs != NULL)
 		g_string_printf(why, "add one of these: %s", command->verbs->str);
-	else if (g_regex_match_simple("^(user|role)s?(-|$)", command->name, 0, 0) &&
-	         !json_object_has_member(command->known, "user-list"))
-		g_string_append(why, " without the plugin auth; see vibemq-auth(7)");
+	else if (plugin != NULL)
+		g_string_append_printf(why, " without the plugin %s; see vibemq-%s(7)", plugin,
+		                       plugin);
 	else if (nearest != NULL)
 		g_string_append_printf(why, "; did you mean \"%s\"?", nearest);
 	else
@@ -456,9 +524,10 @@ refuse_unknown(const Command *command, const char *verb, GError **error)
 }
 
 static int
-run_reload_all(Connection *connection, char **words, GError **error)
+run_reload_all(Connection *connection, const Command *command, char **words, GError **error)
 {
-	if (words[1] == NULL && options.node == NULL)
+	skip_wide(command, &words);
+	if (*words == NULL && options.node == NULL)
 		return reload_all(connection, options.is_json, error) ? EXIT_SUCCESS : EXIT_FAILURE;
 	fail(error, "--all", "it takes neither --node nor other arguments");
 	return EXIT_USAGE;
@@ -507,6 +576,7 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	if (g_str_equal(command->name, "user-import"))
 		return import_run(&(ImportOptions){connection, options.node, options.is_json},
 		                  words);
+	skip_wide(command, &words);
 
 	const char *verb = *words != NULL && **words != '-' ? *words : NULL;
 
@@ -518,7 +588,7 @@ run(Connection *connection, Command *command, char **words, GError **error)
 		return EXIT_SUCCESS;
 	}
 	if (g_str_equal(command->name, "reload") && g_strcmp0(*words, "--all") == 0)
-		return run_reload_all(connection, words, error);
+		return run_reload_all(connection, command, words + 1, error);
 	if (g_str_equal(command->name, "top") && !options.is_json && *words == NULL)
 		return top_run(connection, options.node, error) ? EXIT_SUCCESS : EXIT_FAILURE;
 	json_object_set_string_member(request, "command", command->name);
@@ -530,6 +600,7 @@ run(Connection *connection, Command *command, char **words, GError **error)
 		command->is_misused = !take_word(command, &words, request, error);
 		if (command->is_misused)
 			return EXIT_USAGE;
+		skip_wide(command, &words);
 	}
 	command->hides_defaults = command->written != NULL && line_switch(request, "written");
 	if (command->hides_defaults)
@@ -537,6 +608,9 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	if (!password_add(command->arguments, request, error))
 		return EXIT_FAILURE;
 	command->is_misused = lacks_argument(command, request); /* the broker says which one */
+	if (is_for_people() && !command->is_misused) {
+		lists_pass_sort(request, options.sort);
+	}
 	return connection_ask(connection, request, error)
 	               ? print_answer(connection, command, request, error)
 	               : EXIT_FAILURE;
@@ -557,8 +631,11 @@ run_help(const char *path, Command *command, GError **error)
 
 	command->name = *options.topic != '\0' ? options.topic : NULL;
 	if (connection == NULL)
+		help_print_offline(command->name);
+	fflush(stdout);
+	if (connection == NULL)
 		g_prefix_error(error,
-		               "only a running broker can tell its commands; the manual page "
+		               "only a running broker can tell the arguments; the manual page "
 		               "vibemqctl(1) has them, too: \"man vibemqctl\"\nvibemqctl: ");
 	else if (!learn_command(connection, command, error))
 		status = EXIT_FAILURE;
@@ -581,12 +658,21 @@ parse(int *argc, char ***argv, GError **error)
 	g_option_context_set_summary(
 		context, "Looks into a broker that is running, and gives it commands.\n"
 			 "\"vibemqctl help\" lists them, and \"vibemqctl help COMMAND\" "
-			 "explains one.");
+			 "explains one.\n"
+			 "On a terminal, --wide shows all columns and whole values.");
 	g_option_context_add_main_entries(context, entries, NULL);
 	g_option_context_set_ignore_unknown_options(context, TRUE);
 	g_option_context_set_help_enabled(context, FALSE); /* a command has a help of its own */
 	if (!g_option_context_parse(context, argc, argv, error))
 		return false;
+	/* Before the command, and after "help", --wide can only be ours. */
+	for (int i = 1; i < *argc && (i == 1 || g_str_equal((*argv)[1], "help")); i++) {
+		if (!g_str_equal((*argv)[i], "--wide"))
+			continue;
+		options.is_wide = true;
+		memmove(*argv + i, *argv + i + 1, (size_t) ((*argc)-- - i) * sizeof(char *));
+		i--;
+	}
 	options.is_help =
 		*argc > 1 && (g_str_equal((*argv)[1], "--help") || g_str_equal((*argv)[1], "-h"));
 	if (g_strcmp0((*argv)[1], "help") == 0) {

@@ -11,6 +11,9 @@
 #define SETTLE_S        30
 #define SETTLE_PAUSE_MS 100
 
+/* So many fit into a pattern of the broker, even with four bytes each. */
+#define PATTERN_CHARACTERS 60
+
 bool
 line_has_code(JsonObject *line, const char *code)
 {
@@ -115,6 +118,24 @@ GPtrArray *
 nodes_collect(Connection *connection, const char *command, const char *node, GError **error)
 {
 	g_autoptr(JsonObject) request = nodes_request(command, node);
+
+	return nodes_collect_answer(connection, request, error);
+}
+
+void
+nodes_set_pattern(JsonObject *request, const char *argument, const char *name)
+{
+	g_autofree char *valid = g_utf8_make_valid(name, -1);
+	g_autofree char *start =
+		g_utf8_substring(valid, 0, MIN(g_utf8_strlen(valid, -1), PATTERN_CHARACTERS));
+	g_autofree char *pattern = g_strconcat(start, g_str_equal(start, valid) ? "" : "*", NULL);
+
+	json_object_set_string_member(request, argument, pattern);
+}
+
+GPtrArray *
+nodes_collect_answer(Connection *connection, JsonObject *request, GError **error)
+{
 	g_autoptr(GPtrArray) lines =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	GError *problem = NULL;

@@ -64,6 +64,10 @@ bool nodes_ask(const Nodes *nodes, JsonObject *request, NodesFunc func, void *da
  */
 GPtrArray *nodes_collect(Connection *connection, const char *command, const char *node,
                          GError **error);
+GPtrArray *nodes_collect_answer(Connection *connection, JsonObject *request, GError **error);
+
+/* Sets the argument to a pattern that matches the name, and perhaps others. */
+void nodes_set_pattern(JsonObject *request, const char *argument, const char *name);
 
 /* False if the line is an error of a node that counts. */
 bool nodes_check_line(const Nodes *nodes, JsonObject *line, GError **error);

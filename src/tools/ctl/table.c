@@ -2,6 +2,8 @@
 /* table.c - prints the lines of an answer for people */
 #include "tools/ctl/table.h"
 
+#include "tools/ctl/terminal.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +11,14 @@
 #define ROWS_AT_ONCE 1000
 
 #define GAP "  "
+
+/* The width of a table that is made to fit. */
+#define FIT_LEAST 80
+#define FIT_MOST  120
+
+/* Texts are shortened to the first width before columns are left out, and to the second one at most. */
+#define TEXT_WIDTH       32
+#define TEXT_LEAST_WIDTH 12
 
 struct Table {
 	const char *sort;
@@ -19,6 +29,10 @@ struct Table {
 	GPtrArray  *keys; /* of the columns */
 	GArray     *widths;
 	unsigned    n_printed;
+
+	const char *optional, *kept; /* see table_fit() */
+	int         width;           /* 0: any */
+	bool        is_narrowed;
 };
 
 /* ---- values ---- */
@@ -176,7 +190,7 @@ sort_rows(Table *table)
 {
 	const char *key = table->sort != NULL ? find_key(table, table->sort) : "node";
 
-	if (key == NULL ||
+	if (key == NULL || (table->sort == NULL && g_str_equal(table->type, TABLE_SORTED)) ||
 	    (table->sort == NULL && (table->keys->len > 0 || g_str_equal(table->type, "queue"))))
 		return;
 	g_ptr_array_sort_with_data(table->rows, compare_rows, (gpointer) key);
@@ -190,7 +204,7 @@ sort_rows(Table *table)
 static void
 print_padded(const char *text, int width, bool is_right, bool is_last)
 {
-	int padding = MAX(0, width - (int) g_utf8_strlen(text, -1));
+	int padding = MAX(0, width - terminal_measure(text));
 
 	printf("%*s%s%*s%s", is_right ? padding : 0, "", text, is_right || is_last ? 0 : padding,
 	       "", is_last ? "\n" : GAP);
@@ -224,10 +238,65 @@ find_columns(Table *table)
 		for (unsigned i = 0; i < table->rows->len; i++) {
 			g_autofree char *text = format_value(table->rows->pdata[i], key);
 
-			width = MAX(width, (int) g_utf8_strlen(text, -1));
+			width = MAX(width, terminal_measure(text));
 		}
 		g_array_append_val(table->widths, width);
 	}
+}
+
+/* The width of a column if its texts are shortened to `most`. Headings and numbers never are. */
+static int
+limit_column(const Table *table, unsigned k, int most)
+{
+	const char      *key = table->keys->pdata[k];
+	g_autofree char *head = format_key(key);
+	int              width = g_array_index(table->widths, int, k);
+
+	for (unsigned i = 0; width > most && i < table->rows->len; i++)
+		if (json_object_has_member(table->rows->pdata[i], key))
+			return is_number(table->rows->pdata[i], key)
+			               ? width
+			               : MAX(most, (int) strlen(head));
+	return width;
+}
+
+static bool
+fits(const Table *table, int most)
+{
+	int width = -(int) strlen(GAP);
+
+	for (unsigned k = 0; k < table->keys->len; k++)
+		width += limit_column(table, k, most) + (int) strlen(GAP);
+	return width <= table->width;
+}
+
+static void
+leave_out(Table *table, const char *key)
+{
+	unsigned k;
+
+	if (g_str_equal(key, table->kept) || (table->sort != NULL && is_column(key, table->sort)) ||
+	    !g_ptr_array_find_with_equal_func(table->keys, key, g_str_equal, &k))
+		return;
+	g_ptr_array_remove_index(table->keys, k);
+	g_array_remove_index(table->widths, k);
+}
+
+static void
+fit_columns(Table *table)
+{
+	g_auto(GStrv) optional = g_strsplit(table->optional, " ", -1);
+	int most = table->width;
+
+	table->is_narrowed |= !fits(table, INT_MAX);
+	for (char **key = optional; *key != NULL && !fits(table, TEXT_WIDTH); key++)
+		leave_out(table, *key);
+	for (unsigned k = table->keys->len; k > 0 && !fits(table, TEXT_LEAST_WIDTH); k--)
+		leave_out(table, table->keys->pdata[k - 1]);
+	while (most > TEXT_LEAST_WIDTH && !fits(table, most))
+		most--;
+	for (unsigned k = 0; k < table->keys->len; k++)
+		g_array_index(table->widths, int, k) = limit_column(table, k, most);
 }
 
 static void
@@ -252,19 +321,38 @@ print_rows(Table *table)
 	sort_rows(table);
 	if (table->keys->len == 0) {
 		find_columns(table);
+		if (table->width > 0)
+			fit_columns(table);
 		print_head(table);
 	}
 	for (unsigned i = 0; i < table->rows->len; i++)
 		for (unsigned k = 0; k < table->keys->len; k++) {
 			const char      *key = table->keys->pdata[k];
 			g_autofree char *text = format_value(table->rows->pdata[i], key);
+			int              width = g_array_index(table->widths, int, k);
+			/* Names often differ only at their end. */
+			bool is_name = !g_str_has_prefix(key, "last_") && !g_str_equal(key, "why");
+			g_autofree char *shown =
+				terminal_shorten(text, table->width > 0 ? width : INT_MAX, is_name);
 
-			print_padded(text, g_array_index(table->widths, int, k),
-			             is_number(table->rows->pdata[i], key),
+			print_padded(shown, width, is_number(table->rows->pdata[i], key),
 			             k + 1 == table->keys->len);
 		}
 	table->n_printed += table->rows->len;
 	g_ptr_array_set_size(table->rows, 0);
+}
+
+/* A query keeps its lines. */
+static void
+print_query(const char *query, int indent)
+{
+	g_auto(GStrv) lines = g_regex_split_simple("\\r?\\n(?!\\z)", query, 0, 0);
+
+	for (char **line = lines; *line != NULL; line++) {
+		g_autofree char *text = format_text(g_strchomp(*line));
+
+		printf("%*s%s\n", line > lines ? indent : 0, "", text);
+	}
 }
 
 static void
@@ -277,6 +365,9 @@ print_record(Table *table, JsonObject *line)
 		puts("");
 	for (const GList *link = members; link != NULL; link = link->next)
 		width = MAX(width, (int) strlen(link->data));
+
+	int indent = width + (int) strlen(GAP);
+
 	for (const GList *link = members; link != NULL; link = link->next) {
 		g_autofree char *head = format_key(link->data),
 				*text = format_value(line, link->data);
@@ -284,7 +375,11 @@ print_record(Table *table, JsonObject *line)
 		if (g_str_equal(link->data, "type"))
 			continue;
 		print_padded(head, width, false, false);
-		puts(text);
+		if (terminal_get_width() > 0 && g_str_equal(link->data, "select"))
+			print_query(json_object_get_string_member(line, "select"), indent);
+		else
+			terminal_print_wrapped(text, indent,
+			                       table->width > 0 ? table->width : INT_MAX);
 	}
 }
 
@@ -301,6 +396,14 @@ table_new(const char *sort, unsigned most)
 	table->keys = g_ptr_array_new_with_free_func(g_free);
 	table->widths = g_array_new(FALSE, FALSE, sizeof(int));
 	return table;
+}
+
+void
+table_fit(Table *table, const char *optional, const char *kept)
+{
+	table->optional = optional;
+	table->kept = kept;
+	table->width = CLAMP(terminal_get_width(), FIT_LEAST, FIT_MOST);
 }
 
 static void
@@ -343,7 +446,7 @@ table_add(Table *table, JsonObject *line, bool is_record)
 		begin_table(table);
 	table->type = type;
 	g_ptr_array_add(table->rows, json_object_ref(line));
-	if (table->sort == NULL && table->rows->len == ROWS_AT_ONCE)
+	if (table->sort == NULL && table->width == 0 && table->rows->len == ROWS_AT_ONCE)
 		print_rows(table);
 }
 
@@ -403,6 +506,8 @@ table_end(Table *table, GError **error)
 
 	print_rows(table);
 	n = table->n_printed;
+	if (table->is_narrowed)
+		puts("\n--wide shows all columns and whole values.");
 	if (table->sort != NULL && !table->is_sorted && n > 0)
 		g_set_error(error, G_OPTION_ERROR, G_OPTION_ERROR_BAD_VALUE,
 		            "--sort %s: there is no such column", table->sort);

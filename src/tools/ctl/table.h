@@ -18,6 +18,15 @@ typedef struct Table Table;
  */
 Table *table_new(const char *sort, unsigned most);
 
+/*
+ * Makes the table fit the terminal, and 120 columns. `optional` has the keys of the columns that may be left out for that, in this
+ * order and with spaces between them. The columns `kept` and `sort` stay. Texts are shortened, and records are wrapped.
+ */
+void table_fit(Table *table, const char *optional, const char *kept);
+
+/* Lines of this type keep their order, unless `sort` is given. */
+#define TABLE_SORTED "sorted"
+
 /* Takes a reference to the line. */
 void table_add(Table *table, JsonObject *line, bool is_record);
 

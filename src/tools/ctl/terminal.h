@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* terminal.h - measures, shortens and quotes text for the terminal at the standard output */
+#pragma once
+
+#include <glib.h>
+#include <stdbool.h>
+
+/* 0: there is no terminal, or it reports no width. Scripts may then read the output, so it must not change. */
+int terminal_get_width(void);
+
+/* The columns that the text takes. Without a terminal, each character counts as one. */
+int terminal_measure(const char *text);
+
+/* Replaces the middle or the end of a text that is wider than `width` with an ellipsis. The caller frees the result. */
+char *terminal_shorten(const char *text, int width, bool keeps_end);
+
+/* Prints the text and a newline. It is broken to `width` columns, and further lines are indented. */
+void terminal_print_wrapped(const char *text, int indent, int width);

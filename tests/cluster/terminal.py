@@ -1,0 +1,171 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""terminal.py - vibemqctl on a terminal that has a width: tables that fit, lists that were cut, and changes"""
+import contextlib
+import os
+import pty
+import re
+import termios
+import unicodedata
+
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.dead_nodes import Nodes, connect
+from lib.tap import config, run, test
+from lib.wait import wait_until
+
+QUERY = r"SELECT topic,\n  data->'deg' AS deg\nFROM message\n"      # YAML reads the escapes
+EXPORT = {"name": "export", "to": [{"name": "out", "topics": ["out/#"], "select": QUERY,
+                                    "webhook": "http://127.0.0.1:1/" + "path" * 30}]}
+AUTH = {"name": "auth", "allow_anonymous": True}
+
+
+def for_test(one):
+    nodes = Nodes(n=one.config.get("n", 1))
+    for node in nodes.nodes:
+        node.settings["plugins"] += one.config.get("plugins", [])
+        node.settings["workers"] = 3
+    return nodes
+
+
+def shown(node, *words, status=0, width=200):
+    ours, theirs = pty.openpty()
+    termios.tcsetwinsize(theirs, (50, width))
+    output = b""
+    with start_vibemqctl(node, *words, stdout=theirs, stderr=theirs) as process, open(ours, "rb", 0) as terminal:
+        os.close(theirs)
+        with contextlib.suppress(OSError):      # a terminal ends with EIO
+            while part := terminal.read(4096):
+                output += part
+    text = output.decode().replace("\r\n", "\n")
+    assert process.returncode == status, (words, process.returncode, text)
+    assert not re.search("[\0-\t\v-\x1f\x7f-\x9f]", text), text
+    return text
+
+
+def column(text, heading):
+    """For tables without wide characters, and cells without spaces."""
+    head, *rows = text.partition("\n\n")[0].splitlines()
+    end = re.search(r"(^|  )%s(  |$)" % heading, head).end(1) + len(heading)
+    return [next(cell[0] for cell in re.finditer(r"\S+", row) if cell.end() > end - len(heading)) for row in rows]
+
+
+def measure(line):
+    return sum(1 + (unicodedata.east_asian_width(c) in "WF") for c in line)
+
+
+@test
+@config(n=3)
+def pages_of_all_workers_become_one_table(nodes):
+    node = nodes[1]
+    assert "first call" in shown(node, "traffic") and "Nothing found" in shown(node, "find")
+    clients = [connect(nodes[1 + i % 3], "c%d" % i) for i in range(12)]
+    for i, client in enumerate(clients):
+        client.subscribed(*["f%d" % k for k in range(i + 1)])
+        client.published("all", b"%d" % i, 1)
+        client.published("r/%d" % i, b"x", 1, retain=True)
+    text = shown(node, "find", "--count", "4")
+    assert column(text, "client") == ["c0", "c1", "c2", "c3"] and "4 of 12. To see more, add --count 12" in text, text
+    assert not re.search("key|total|[0-9a-f]{12}", text), text
+    for words in (["--reverse"], ["--by", "subscriptions"], ["--sort", "subscriptions"]):
+        assert column(shown(node, "find", "--count", "2", *words), "client") == ["c11", "c10"], words
+    assert "Showing" not in shown(node, "find", "--count", "12")
+    wait_until(lambda: "3 of 12" in shown(node, "topics", "r", "--count", "3"))
+    assert column(shown(node, "topics", "r", "--count", "3"), "topic") == ["r/0", "r/1", "r/2"]
+    text = shown(node, "traffic", "--count", "1")
+    assert column(text, "topic") == ["all"] and column(text, "messages") == ["12"], text
+    assert "To see more" in text
+    assert column(shown(node, "traffic", "--topic", "all"), "messages") == ["12"]
+
+
+@test
+def a_list_that_was_cut_says_how_to_see_more(nodes):
+    node = nodes[1]
+    for name in "q*", "q2", "q" * 300:
+        client = connect(node, name)
+        client.subscribed("t/#", qos=1)
+        client.disconnect()
+    ask(node, "bulk-publish", messages="\n".join('{"topic":"t/%d","payload":"x","qos":1,"retain":true}' % i
+                                                 for i in range(510)))
+    for name in "q*", "q" * 300:
+        wait_until(lambda: "Showing 10 of 510. To see more, add --count 500" in shown(node, "queue", "show", name))
+    assert "500 of 510" in shown(node, "queue", "show", "q2", "--count", "500")
+    assert "2 of 3" in shown(node, "queues", "--count", "2") and "Showing" not in shown(node, "queues", "--count", "3")
+    more = re.search("To see more, add (.*)", shown(node, "topics", "t", "--count", "500"))[1]
+    assert column(shown(node, "topics", "t", *more.split()), "topic") == ["t/%d" % i for i in range(500, 510)]
+
+
+@test
+@config(n=2, plugins=[EXPORT])
+def wide_tables_fit(nodes):
+    node, names = nodes[1], ["x" * 300 + "-end", "温度" * 60, "short"]
+    clients = [connect(node, name) for name in names]
+    clients[0].published("out/a", b'{"deg":1}', 1)
+    wait_until(lambda: any("last_error" in line for line in ask(node, "exports")))
+    for command in "exports", "find", "clients", "status":
+        for width in 80, 200:
+            text = shown(node, command, width=width)
+            lines = [line for line in text.splitlines() if not line.startswith("vibemqctl: warning")]
+            assert max(map(measure, lines)) <= min(width, 120), text
+        assert "--wide" in text or command == "status"
+    text = shown(node, "clients")
+    assert re.search("x…x+-end", text) and re.search("[温度]…[温度]", text), text
+    assert len({measure(line.partition("  yes")[0]) for line in text.splitlines() if "  yes" in line}) == 1, text
+    assert all(name in shown(node, "find", "--wide") for name in names)
+    assert "last error" in shown(node, "exports") and "query ms" in shown(node, "--wide", "exports")
+    assert "listener" in shown(node, "--sort", "listener", "clients")
+    assert re.search(r"SELECT topic,\n +data->'deg' AS deg\n +FROM message\n", shown(node, "export", "queries"))
+    assert '"deg":1' in shown(node, "export", "try", "out", "--topic", "out/a", "--payload", '{"deg":1}')
+    assert shown(node, "export", "show").count("filter") == 1
+
+
+@test
+@config(plugins=[{"name": "export", "to": [dict(EXPORT["to"][0], select="SELECT json(topic) AS j FROM message")]}])
+def dead_letters_say_how_many_there_are(nodes):
+    for _ in range(3):
+        ask(nodes[1], "publish", topic="out/a", payload="x", qos=1)
+    wait_until(lambda: sum(line["letters"] for line in ask(nodes[1], "dead-letters")) == 3)
+    assert "2 of 3" in shown(nodes[1], "dead-letters", "show", "$export/out", "--count", "2")
+    assert "2 of 3" in shown(nodes[1], "queue", "show", "dead letters of $export/out", "--count", "2")
+
+
+@test
+@config(plugins=[AUTH])
+def output_for_programs_stays(nodes):
+    node = nodes[1]
+    for words in ["find"], ["topics"], ["ban", "x"], ["publish", "a"], ["--json", "find"]:
+        piped = vibemqctl(node, *words)
+        assert shown(node, *words, width=0).startswith(piped) and "undo" not in piped, words
+        assert vibemqctl(node, *words, "--wide") == piped
+    assert "total" in vibemqctl(node, "find") and shown(node, "--json", "find") == vibemqctl(node, "--json", "find")
+    for verb in "add", "passwd":
+        assert "undo" not in shown(node, "user", verb, "ann", "--generate")
+
+
+@test
+@config(plugins=[AUTH])
+def every_command_accepts_wide(nodes):
+    node = nodes[1]
+    for words in ("--wide", "--wide status", "user --wide list --wide --help", "reload --wide --all --wide",
+                  "history --wide", "help --wide ban --wide", "backup --wide " + node.dir + "/backup"):
+        vibemqctl(node, *words.split())
+    assert vibemqctl(node, "history", "--wide", "--help") == vibemqctl(node, "history", "--help")
+    vibemqctl(node, "publish", "--wide", "a", "--payload", "--wide", "--retain")
+    assert ask(node, "retained", filter="a", values=True)[0]["value"] == "--wide"
+
+
+@test
+def errors_and_help_name_what_is_missing(nodes):
+    node = nodes[1]
+    assert "--payload" in vibemqctl(node, "publish", "a/b", "hello", status=2).splitlines()[0]
+    node.stop()
+    assert re.search("(?s)Start here:\n  status\n.*  user add .* vibemqctl user add ann", vibemqctl(node, "help"))
+    assert "vibemqctl user add ann" in shown(node, "help", "user", "add", status=1)
+    with with_control(Daemon()) as alone:
+        for words, plugin in (("cluster", "cluster"), ("cluster remove a", "cluster"), ("peers", "cluster"),
+                              ("bridges", "bridge"), ("exports", "export"), ("help export try", "export"),
+                              ("user add a", "auth")):
+            assert "without the plugin %s;" % plugin in vibemqctl(alone, *words.split(), status=2), words
+
+
+run(for_test)
