@@ -5,6 +5,7 @@ import contextlib
 import os
 import pty
 import re
+import subprocess
 import termios
 import unicodedata
 
@@ -54,6 +55,13 @@ def measure(line):
     return sum(1 + (unicodedata.east_asian_width(c) in "WF") for c in line)
 
 
+def paste(node, text):
+    """Gives the command that ends the text to a shell."""
+    subprocess.run(["bash", "-c", re.search(r": (vibemqctl .*)", text)[1]], check=True, stdout=subprocess.DEVNULL,
+                   env=dict(os.environ, VIBEMQ_CONTROL=node.control, LC_ALL="C.UTF-8",
+                            PATH=os.path.dirname(node.binary) + ":" + os.environ["PATH"]))
+
+
 @test
 @config(n=3)
 def pages_of_all_workers_become_one_table(nodes):
@@ -93,6 +101,9 @@ def a_list_that_was_cut_says_how_to_see_more(nodes):
     assert "2 of 3" in shown(node, "queues", "--count", "2") and "Showing" not in shown(node, "queues", "--count", "3")
     more = re.search("To see more, add (.*)", shown(node, "topics", "t", "--count", "500"))[1]
     assert column(shown(node, "topics", "t", *more.split()), "topic") == ["t/%d" % i for i in range(500, 510)]
+    assert "Deleted 510 messages. This cannot be undone" in shown(node, "queue", "purge", "q2")
+    assert "Cleared 510 retained messages" in shown(node, "retained", "t/#", "--clear")
+    assert "nothing found" in shown(node, "retained", "t/#", "--clear", status=1)
 
 
 @test
@@ -127,6 +138,47 @@ def dead_letters_say_how_many_there_are(nodes):
     wait_until(lambda: sum(line["letters"] for line in ask(nodes[1], "dead-letters")) == 3)
     assert "2 of 3" in shown(nodes[1], "dead-letters", "show", "$export/out", "--count", "2")
     assert "2 of 3" in shown(nodes[1], "queue", "show", "dead letters of $export/out", "--count", "2")
+    assert "Deleted 3 dead letters" in shown(nodes[1], "dead-letters", "discard", "$export/out")
+
+
+@test
+@config(n=2, plugins=[AUTH])
+def the_suggested_command_undoes_a_change(nodes):
+    node = nodes[1]
+    bystander = connect(node, "it's $(x) other")
+    for name in "it's $(x) *", "-n", "é" * 300:
+        client = connect(nodes[2], name)
+        text = shown(node, "ban", "--client=" + name)
+        assert re.search(r"Disconnected 1 client:\n.*\nnode2  " + re.escape(name), text), text
+        client.expect_closed(0x98, 0x87, 0x8a)
+        paste(node, text)
+        assert not ask(node, "bans")
+        wait_until(lambda: not ask(nodes[2], "bans"))
+    bystander.pinged()
+    text = shown(node, "ban", "--user", "a\x1b[2J'b")
+    assert "Disconnected 0 clients" in text
+    paste(node, text)
+    assert not ask(node, "bans")
+
+    made = shown(node, "role", "set", "r", "--publish", "a/#,b c")
+    vibemqctl(node, "user", "add", "ann", "--roles", "r", "--generate")
+    vibemqctl(node, "user", "console", "ann", "--rights", "read")
+    for words in (["role", "set", "r", "--deny", "x"], ["user", "roles", "ann", "--roles", ""],
+                  ["user", "console", "ann", "--rights", "change"]):
+        paste(node, shown(node, *words))
+    (role,), (user,) = ask(node, "role-list"), ask(node, "user-list")
+    assert (role["publish"], role["deny"], user["roles"], user["console"]) == ("a/#,b c", "", "r", "read")
+    assert "Removed the user" in shown(node, "user", "remove", "ann")
+    paste(node, made)
+    assert not ask(node, "role-list")
+
+    paste(node, shown(node, "publish", "a b", "--payload", "x", "--retain"))
+    assert not ask(node, "retained", filter="a b")
+    assert "Disconnected 1 client." in shown(node, "kick", "it's $(x) other")
+    text = shown(node, "drain", "--node", "node2")
+    assert ask(node, "status", node="node2")[0]["code"] == "draining"
+    paste(node, text)
+    assert ask(node, "status", node="node2")[0]["code"] != "draining"
 
 
 @test

@@ -11,7 +11,7 @@ vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl
 vibemqctl_SOURCES += src/tools/ctl/help.c src/tools/ctl/help.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
 vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
-vibemqctl_SOURCES += src/tools/ctl/lists.c src/tools/ctl/lists.h \
+vibemqctl_SOURCES += src/tools/ctl/changes.c src/tools/ctl/changes.h src/tools/ctl/lists.c src/tools/ctl/lists.h \
 	src/tools/ctl/terminal.c src/tools/ctl/terminal.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
 	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c

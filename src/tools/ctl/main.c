@@ -8,6 +8,7 @@
  */
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/backup.h"
+#include "tools/ctl/changes.h"
 #include "tools/ctl/connection.h"
 #include "tools/ctl/groups.h"
 #include "tools/ctl/help.h"
@@ -69,6 +70,7 @@ typedef struct {
 	bool        hides_defaults; /* that argument was given */
 	bool        is_misused;     /* the line of usage follows the error */
 	int64_t     n_queues;       /* the total in the answer of "queues" */
+	Change     *change;         /* NULL: nothing is said about what has changed */
 } Command;
 
 /* ---- the command line ---- */
@@ -377,6 +379,8 @@ end_table(Table *table, Connection *connection, const Command *command, JsonObje
 		lists_note_cut(connection, request, n, command->n_queues, notes);
 	if (notes->len > 0)
 		printf("%s%s", n > 0 ? "\n" : "", notes->str);
+	if (command->change != NULL)
+		change_print(command->change, options.socket);
 	return n + (notes->len > 0); /* an empty page is a success */
 }
 
@@ -408,6 +412,8 @@ print_answer(Connection *connection, Command *command, JsonObject *request, GErr
 			continue;
 		if (options.is_json)
 			n += fputs(text, stdout) > 0;
+		if (command->change != NULL)
+			change_see(command->change, line);
 		if (g_str_equal(type, "all_queues"))
 			command->n_queues = line_number(line, "queues");
 		if (g_str_equal(type, "health"))
@@ -610,6 +616,7 @@ run(Connection *connection, Command *command, char **words, GError **error)
 	command->is_misused = lacks_argument(command, request); /* the broker says which one */
 	if (is_for_people() && !command->is_misused) {
 		lists_pass_sort(request, options.sort);
+		command->change = change_new(connection, request);
 	}
 	return connection_ask(connection, request, error)
 	               ? print_answer(connection, command, request, error)
@@ -748,6 +755,7 @@ main(int argc, char **argv)
 		status = EXIT_FAILURE;
 	}
 	connection_close(connection);
+	g_clear_pointer(&command.change, change_free);
 	json_array_unref(command.arguments);
 	json_object_unref(command.known);
 	g_string_free(command.verbs, TRUE);

@@ -73,3 +73,23 @@ terminal_print_wrapped(const char *text, int indent, int width)
 	}
 	puts(text);
 }
+
+void
+terminal_append_quoted(GString *out, const char *text)
+{
+	g_autofree char *quoted = g_shell_quote(text);
+
+	if (g_regex_match_simple("^[A-Za-z0-9_./:@,-]+\\z", text, G_REGEX_RAW, 0)) {
+		g_string_append(out, text);
+	} else if (g_utf8_validate(text, -1, NULL) && !g_regex_match_simple("\\p{C}", text, 0, 0)) {
+		g_string_append(out, quoted);
+	} else {
+		g_string_append(out, "$'");
+		for (; *text != '\0'; text++)
+			g_string_append_printf(
+				out,
+				g_ascii_isprint(*text) && !strchr("'\\!", *text) ? "%c" : "\\%03o",
+				(guchar) *text);
+		g_string_append_c(out, '\'');
+	}
+}

@@ -16,3 +16,6 @@ char *terminal_shorten(const char *text, int width, bool keeps_end);
 
 /* Prints the text and a newline. It is broken to `width` columns, and further lines are indented. */
 void terminal_print_wrapped(const char *text, int indent, int width);
+
+/* Appends the text as one word of a shell, which has no control characters. */
+void terminal_append_quoted(GString *out, const char *text);
