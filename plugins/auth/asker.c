@@ -2,8 +2,7 @@
 #include "asker.h"
 
 #include "answers.h"
-#include "http.h"
-#include "http_rights.h"
+#include "service.h"
 
 #include <internal/bucket.h>
 #include <vibemq/hash.h>
@@ -29,6 +28,7 @@
 typedef struct {
 	Guest          guest; /* the first member */
 	RightsQuestion text;
+	const ServiceTexts *texts;
 	unsigned       worker;
 	bool           is_patient;  /* VMQ_ASK_PATIENTLY */
 	bool           is_in_grace; /* its failure would be a yes */
@@ -60,10 +60,15 @@ struct VmqAsker {
 	int64_t  down_until_ms; /* rights_grace applies without a question until then */
 	unsigned grace_ms;
 
+	const ServiceTexts *texts; /* of the last service that was asked */
+
 	Query        *query; /* NULL: none */
 	VmqRulingFunc done;
 	void         *data;
 };
+
+/* For an asker whose service was removed before its first question. */
+static const ServiceTexts http_texts = HTTP_TEXTS;
 
 static struct {
 	VmqCounter asked, delayed, late, repeated, graced;
@@ -135,7 +140,7 @@ fail_into_grace(Query *query)
 	if (!query->is_in_grace || !http_rights_is_down(query->rights))
 		return false;
 	checks_remove_guest(query->checks, &query->guest);
-	end_query(query, RIGHTS_UNUSABLE, "the HTTP service is down");
+	end_query(query, RIGHTS_UNUSABLE, query->texts->is_down);
 	return true;
 }
 
@@ -154,11 +159,11 @@ start_query(Guest *guest)
 	vmq_counter_add(counters.late, 1);
 	vmq_warn_limited(
 		10000, "auth",
-		"a question about client=%s fails, because it has waited %d s for the HTTP "
-		"service at %s: make the service faster, or raise max_connections",
-		query->text.client_id, MAX_WAIT_MS / 1000,
-		http_rights_get_options(query->rights)->host);
-	end_query(query, RIGHTS_UNUSABLE, "too many questions wait for the HTTP service");
+		"a question about client=%s fails, because it has waited %d s for %s "
+		"at %s: make %s faster, or raise max_connections",
+		query->text.client_id, MAX_WAIT_MS / 1000, query->texts->name,
+		http_rights_get_options(query->rights)->host, query->texts->short_name);
+	end_query(query, RIGHTS_UNUSABLE, query->texts->is_crowded);
 	return false;
 }
 
@@ -169,7 +174,7 @@ on_new(void *data)
 
 	query->added_ms = vmq_now_ms();
 	if (query->rights == NULL) {
-		end_query(query, RIGHTS_UNUSABLE, "a reload has removed the HTTP service");
+		end_query(query, RIGHTS_UNUSABLE, query->texts->was_removed);
 		return;
 	}
 	g_atomic_rc_box_acquire(query); /* it may end in there */
@@ -249,9 +254,9 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 		asker->down_until_ms = now_ms + choose_pause_ms(PAUSE_MOST_MS);
 		vmq_counter_add(counters.graced, 1);
 		vmq_warn_limited(10000, "auth",
-		                 "the HTTP service is down, so client=%s publishes by its last "
+		                 "%s is down, so client=%s publishes by its last "
 		                 "answer until rights_grace ends",
-		                 query->text.client_id);
+		                 query->texts->name, query->text.client_id);
 		return VMQ_RULING_ALLOW;
 	}
 	if (asker->last_failed_ms == 0 || query->added_ms - asker->last_failed_ms > RETRY_MS)
@@ -264,10 +269,10 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 	if (failing_ms < RETRY_MS)
 		return retry_later(asker, MIN(pause_ms, RETRY_MS - failing_ms));
 	vmq_warn_limited(10000, "auth",
-	                 "packets of client=%s %s, because the HTTP service has failed for %d s: "
-	                 "repair it, or see rights_grace in vibemq-auth-http(7)",
+	                 "packets of client=%s %s, because %s has failed for %d s: "
+	                 "repair it, or see rights_grace in %s",
 	                 query->text.client_id, waits ? "keep waiting" : "are refused",
-	                 RETRY_MS / 1000);
+	                 query->texts->name, RETRY_MS / 1000, query->texts->manual);
 	if (waits)
 		return retry_later(asker, pause_ms);
 	answers_remove(asker->answers, access);
@@ -322,7 +327,7 @@ on_timer(void *data)
 	if (job == TIMER_SENDS)
 		vmq_invoke(0, on_new, asker->query, NULL);
 	else if (job == TIMER_RETRIES)
-		asker->done(asker->data, VMQ_RULING_UNKNOWN, "the HTTP service is asked again");
+		asker->done(asker->data, VMQ_RULING_UNKNOWN, asker->texts->is_asked_again);
 }
 
 /* What clients have used of their rate, for their next connection. A place keeps the client that has used more. */
@@ -389,6 +394,7 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	query->text.blocks_client = query->is_patient && !query->is_in_grace;
 	query->worker = vmq_worker_here();
 	query->asker = asker;
+	query->texts = asker->texts;
 	if (source != NULL) {
 		query->rights = http_rights_ref(http_get_rights(source));
 		query->checks = checks_ref(http_get_checks(source));
@@ -407,6 +413,7 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 	if (*own == NULL) {
 		*own = g_new0(VmqAsker, 1);
 		(*own)->answers = answers_new(options.cache_ms, options.cache_size);
+		(*own)->texts = &http_texts;
 		(*own)->timer = vmq_timer_new(on_timer, *own);
 	}
 
@@ -416,6 +423,8 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 	answers_set_limits(asker->answers, options.cache_ms, options.cache_size);
 	answers_set_ignores_groups(asker->answers, options.ignores_groups);
 	asker->grace_ms = options.grace_ms;
+	if (source != NULL)
+		asker->texts = options.texts;
 	asker->query = query_new(asker, source, access, purpose);
 	asker->done = done;
 	asker->data = data;
@@ -433,10 +442,11 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 	vmq_counter_add(counters.delayed, 1);
 	vmq_warn_limited(
 		10000, "auth",
-		"slowed down: client=%s at %s causes more questions to the HTTP service than "
+		"slowed down: client=%s at %s causes more questions to %s than "
 		"rights_rate allows; if it needs so many topics, raise that or "
 		"rights_cache_size",
-		vmq_client_get_id(access->client), vmq_client_get_address(access->client));
+		vmq_client_get_id(access->client), vmq_client_get_address(access->client),
+		asker->texts->name);
 }
 
 VmqRuling

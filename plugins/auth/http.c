@@ -1,79 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "http.h"
 
-#include "approvals.h"
-#include "forms.h"
 #include "http_options.h"
-#include "http_rights.h"
-#include "outage.h"
-#include "suspects.h"
-#include "wall_clock.h"
-#include "wipe.h"
 
-#include <internal/rights_service.h>
-#include <vibemq/hash.h>
 #include <vibemq/plugin.h>
 
-#include <string.h>
-
 #define MAX_ANSWER 65536u
-#define NO_ANSWER  "no useful answer from the HTTP service"
-
-/* The bounds of Service.own_controls. Without an entry, a bad topic may get its error later. */
-#define MAX_OWN_CONTROLS  20000
-#define MAX_CONTROL_BYTES 512
-
-/* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
-typedef struct Service {
-	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
-	HttpRightsOptions options;
-	const FormTraits *traits;
-	VmqLogLimit       log_limit;
-
-	/* Worker 0 only. */
-	Form      *form;
-	Requests  *requests; /* NULL before the first request */
-	Approvals *approvals, *superusers;
-	Outage     outages[N_ASK_KINDS];
-	Suspects   suspects[N_ASK_KINDS];
-	bool was_unclear; /* the last failure about publishing had a body that was not understood */
-
-	/* The last two different questions about a topic that got a yes; all zero: none. */
-	Question controls[N_ASK_KINDS][2];
-	AskKind  last_yes; /* the kind of the newest one */
-
-	/* The last such Question of each user, by name_user(). */
-	GHashTable *own_controls[N_ASK_KINDS];
-
-	/* One question for which a client waits, and its first and last failure. */
-	Question blocking;
-	int64_t  blocking_first_ms, blocking_last_ms; /* the latter is 0 if there is none */
-} Service;
 
 typedef struct {
-	Source   source;
-	Service *service;
-	Checks  *checks;
-	bool     checks_certified, checks_passwordless;
-	bool     is_check_written; /* the configuration has check_certified */
+	Backend       backend;
+	RequestTarget targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
+	bool          is_check_written;     /* the configuration has check_certified */
+
+	/* Worker 0 only. */
+	Form     *form;
+	Requests *requests; /* NULL before the first request */
 } Http;
 
-/* A question about a topic, or the data of a Check. */
-struct HttpAsk {
-	Service         *service;
-	Question         question; /* owns its strings */
-	Request         *request;
-	char            *identity; /* of a login, for the cache */
-	bool             is_review, is_recheck, needs_cause, blocks_client;
-	bool             is_certified;
-	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
-	RightsAnswer     failure; /* of its own question, while it asks a control */
-	char            *user;    /* name_user() of its own question, if that is about a topic */
-	guint            key, client; /* of that question, for suspects.h */
-	bool             is_last_control;
-	RightsAnswerFunc done;
-	void            *data;
-};
+/* One request. */
+typedef struct {
+	const Http     *http;
+	const Question *question;
+	Request        *request;
+	ReplyFunc       done;
+	void           *data;
+} Call;
 
 static VmqCounter failures;
 
@@ -84,729 +35,156 @@ http_start(void)
 	                                "Requests to which the HTTP service gave no useful answer");
 }
 
-/* ---- questions, on worker 0 ---- */
+/* ---- requests, on worker 0 ---- */
 
+/* The body is never logged: it may repeat the password. */
 static void
-send_question(HttpAsk *ask, AskKind kind, RequestFunc done, void *data)
+on_response(void *data, unsigned status, VmqBytes body, const char *error)
 {
-	Service       *service = ask->service;
-	RequestContent content;
+	g_autofree Call *call = data;
+	g_autofree char *answer = NULL;
+	Reply reply = {.verdict = form_read(call->http->form, call->question, status, body)};
 
-	ask->question.kind = kind;
-	content = form_write(service->form, &ask->question, true);
-	if (service->requests == NULL)
-		service->requests = requests_new();
-	ask->request =
-		requests_post(service->requests, &service->targets[kind], &content, done, data);
-}
-
-/* A user can take any client identifier, so for topics that does not make it another sender. */
-static void
-note_failure(const HttpAsk *ask)
-{
-	const Question *question = &ask->question;
-	guint           sender = vmq_str_hash(question->username != NULL ? question->username : "");
-
-	if (question->kind == ASK_LOGIN || question->was_granted)
-		sender = sender * 31 + vmq_str_hash(question->client_id);
-	outage_note(&ask->service->outages[question->kind], sender,
-	            ask->is_review || !request_was_sent(ask->request), vmq_now_ms());
-}
-
-/* Logs and counts what is not understood. The body is never logged: it may repeat the password. */
-static Verdict
-read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *error)
-{
-	static const char *const subjects[N_ASK_KINDS] = {
-		"may connect", "is a superuser", "may publish", "may subscribe", "may read"};
-	Service *service = ask->service;
-	AskKind  kind = ask->question.kind;
-	Verdict  verdict = form_read(service->form, &ask->question, status, body);
-
-	if (verdict.kind != VERDICT_UNCLEAR) {
-		service->outages[kind] = (Outage){0};
-		return verdict;
+	if (reply.verdict.kind == VERDICT_UNCLEAR) {
+		answer = g_strdup_printf("it answered with status %u%s", status,
+		                         status == 204 ? "; set allow_204 if that means yes" : "");
+		reply.error = status != 0 ? answer : error;
+		reply.was_sent = request_was_sent(call->request);
 	}
-	note_failure(ask);
-
-	g_autofree char *answer =
-		g_strdup_printf("it answered with status %u%s", status,
-	                        status == 204 ? "; set allow_204 if that means yes" : "");
-	const char *why = status != 0 ? answer : error;
-	const char *effect =
-		kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet";
-
-	if (kind == ASK_PUBLISH)
-		service->was_unclear = verdict.doubt != NULL;
-	if (ask->is_recheck)
-		effect = "its subscription keeps delivering";
-	vmq_counter_add(failures, 1);
-	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
-	                "the HTTP service at %s does not say whether a client %s, so %s: %s",
-	                service->targets[kind].host, subjects[kind], effect,
-	                verdict.doubt != NULL ? verdict.doubt : why);
-	return verdict;
+	call->done(call->data, &reply);
 }
 
-static HttpAsk *
-ask_new(Service *service, const char *client_id, const char *username, const char *address)
+static void *
+send_request(Backend *backend, const Question *question, ReplyFunc done, void *data)
 {
-	HttpAsk *ask = g_new0(HttpAsk, 1);
+	Http          *http = (Http *) backend;
+	Call          *call = g_new(Call, 1);
+	RequestContent content = form_write(http->form, question, true);
 
-	ask->service = http_rights_ref(service);
-	ask->question.client_id = g_strdup(client_id);
-	ask->question.username = g_strdup(username);
-	ask->question.address = g_strdup(address);
-	return ask;
-}
-
-static void
-question_clear(Question *question)
-{
-	g_free(question->client_id);
-	g_free(question->username);
-	g_free(question->address);
-	g_free(question->mount);
-	g_free((char *) question->about.topic);
-	wipe_free(question->password);
-}
-
-static void
-question_free(void *question)
-{
-	question_clear(question);
-	g_free(question);
-}
-
-/* The same name at another mount point is another user. No mount point has a "#". */
-static char *
-name_user(const Question *question)
-{
-	return g_strconcat(question->mount, "#", question->username, NULL);
-}
-
-/* For a question about a topic, which the service has granted. */
-static void
-question_copy(Question *to, const Question *from)
-{
-	question_clear(to);
-	*to = (Question){
-		.kind = from->kind,
-		.client_id = g_strdup(from->client_id),
-		.username = g_strdup(from->username),
-		.address = g_strdup(from->address),
-		.about = {g_strdup(from->about.topic), from->about.qos, from->about.retain},
-		.mount = g_strdup(from->mount),
-		.was_granted = true};
-}
-
-static guint
-question_hash(const Question *question)
-{
-	return vmq_str_hash(question->client_id) * 31 + vmq_str_hash(question->about.topic) +
-	       question->about.qos * 2u + question->about.retain;
-}
-
-static void
-ask_free(void *data)
-{
-	HttpAsk *ask = data;
-
-	question_clear(&ask->question);
-	g_free(ask->user);
-	wipe_free(ask->identity);
-	http_rights_unref(ask->service);
-	g_free(ask);
-}
-
-static void
-finish_ask(HttpAsk *ask, RightsAnswer answer, const char *why)
-{
-	ask->done(ask->data, answer, why);
-	ask_free(ask);
+	if (http->requests == NULL)
+		http->requests = requests_new();
+	*call = (Call){.http = http, .question = question, .done = done, .data = data};
+	call->request = requests_post(http->requests, &http->targets[question->kind], &content,
+	                              on_response, call);
+	return call;
 }
 
 static bool
-is_same_question(const Question *control, const Question *question)
+cancel_request(void *data)
 {
-	return control->about.topic != NULL && question_hash(control) == question_hash(question);
-}
+	Call *call = data;
 
-/* Finds a control of any user that is neither the failed question nor its first control. */
-static const Question *
-find_second_control(const HttpAsk *ask)
-{
-	const Question *controls = ask->service->controls[ask->question.kind];
-
-	for (unsigned i = 0; i < 2 && !ask->is_last_control; i++)
-		if (controls[i].about.topic != NULL && question_hash(&controls[i]) != ask->key &&
-		    !is_same_question(&controls[i], &ask->question))
-			return &controls[i];
-	return NULL;
-}
-
-/* A no proves nothing, as a service may give it without its database. */
-static void
-on_control_answer(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
-{
-	HttpAsk    *ask = data;
-	Service    *service = ask->service;
-	AskKind     kind = ask->question.kind;
-	VerdictKind verdict = form_read(service->form, &ask->question, status, body).kind;
-	const Question  *second = find_second_control(ask);
-	g_autofree char *user = name_user(&ask->question);
-
-	if (verdict == VERDICT_NO && !ask->is_last_control)
-		g_hash_table_remove(service->own_controls[kind], user);
-	if (verdict != VERDICT_YES && second != NULL) {
-		ask->is_last_control = true;
-		question_copy(&ask->question, second);
-		send_question(ask, kind, on_control_answer, ask);
-		return;
-	}
-	if (verdict != VERDICT_NO)
-		suspects_note_control(&service->suspects[kind], verdict == VERDICT_YES,
-		                      g_str_equal(user, ask->user) ? ask->client : 0);
-	if (verdict == VERDICT_UNCLEAR)
-		outage_note(&service->outages[kind], 0, true, vmq_now_ms());
-	finish_ask(ask, ask->failure, NO_ANSWER);
-}
-
-/* The topic of a control, as long as the service has allowed no other one to the user. */
-#define CONTROL_TOPIC "vibemq/probe"
-
-static void
-send_control(HttpAsk *ask)
-{
-	const Question *own =
-		g_hash_table_lookup(ask->service->own_controls[ask->question.kind], ask->user);
-
-	if (own != NULL && !g_str_equal(own->about.topic, ask->question.about.topic)) {
-		question_copy(&ask->question, own);
-	} else {
-		g_free((char *) ask->question.about.topic);
-		ask->question.about.topic = g_strdup(CONTROL_TOPIC);
-		ask->question.was_granted = false;
-	}
-	send_question(ask, ask->question.kind, on_control_answer, ask);
-}
-
-static void
-on_control_of_404(void *data, unsigned status, VmqBytes body, G_GNUC_UNUSED const char *error)
-{
-	HttpAsk *ask = data;
-
-	if (form_read(ask->service->form, &ask->question, status, body).kind == VERDICT_YES)
-		finish_ask(ask, RIGHTS_NOT_FOUND,
-		           "the HTTP service answers 404, and says yes to others");
-	else
-		finish_ask(ask, RIGHTS_MAYBE_AWAY, NO_ANSWER);
-}
-
-/* A bare 404 comes from the service itself if the same URL says yes to a control right afterwards. */
-static void
-send_control_of_404(HttpAsk *ask)
-{
-	const Service *service = ask->service;
-	AskKind        own = ask->question.kind, kind = service->last_yes;
-
-	if (g_strcmp0(service->targets[kind].url, service->targets[own].url) != 0)
-		kind = own;
-
-	const Question *controls = service->controls[kind];
-	const Question *other =
-		&controls[kind == own && is_same_question(controls, &ask->question)];
-
-	if (other->about.topic == NULL) {
-		finish_ask(ask, RIGHTS_MAYBE_AWAY, NO_ANSWER);
-		return;
-	}
-	question_copy(&ask->question, other);
-	send_question(ask, kind, on_control_of_404, ask);
-}
-
-/* The client may reconnect between two attempts, and each of them may take until its timeout. */
-static bool
-is_blocking(const Service *service)
-{
-	return service->blocking_last_ms != 0 &&
-	       vmq_now_ms() - service->blocking_last_ms <=
-	               RETRY_MS + service->targets[ASK_PUBLISH].timeout_ms;
-}
-
-static void
-note_blocking(const HttpAsk *ask, bool blocks)
-{
-	Service *service = ask->service;
-
-	if (blocks && !is_blocking(service)) {
-		question_copy(&service->blocking, &ask->question);
-		service->blocking_first_ms = vmq_now_ms();
-	}
-	if (ask->question.kind == ASK_PUBLISH &&
-	    is_same_question(&service->blocking, &ask->question))
-		service->blocking_last_ms = blocks ? vmq_now_ms() : 0;
-}
-
-static void
-add_own_control(const HttpAsk *ask)
-{
-	const Question *question = &ask->question;
-	GHashTable     *table = ask->service->own_controls[question->kind];
-
-	if (strlen(ask->user) + strlen(question->client_id) + strlen(question->about.topic) >
-	    MAX_CONTROL_BYTES)
-		return;
-	if (g_hash_table_size(table) >= MAX_OWN_CONTROLS)
-		g_hash_table_remove_all(table);
-
-	Question *copy = g_new0(Question, 1);
-
-	question_copy(copy, question);
-	g_hash_table_replace(table, g_strdup(ask->user), copy);
-}
-
-static void
-note_topic_answer(const HttpAsk *ask, bool is_yes)
-{
-	const Question *question = &ask->question;
-	Question       *controls = ask->service->controls[question->kind];
-
-	note_blocking(ask, false);
-	if (is_yes) {
-		ask->service->last_yes = question->kind;
-		add_own_control(ask);
-	}
-	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
-	                     is_yes);
-	if (!is_yes || is_same_question(&controls[0], question))
-		return;
-	question_clear(&controls[1]);
-	controls[1] = controls[0];
-	controls[0] = (Question){0};
-	question_copy(&controls[0], question);
-}
-
-static void
-handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
-{
-	Suspects    *suspects = &ask->service->suspects[ask->question.kind];
-	SuspectState state = SUSPECT_UNPROVEN;
-
-	ask->failure = failure;
-	ask->key = question_hash(&ask->question);
-	ask->client = vmq_str_hash(ask->user) * 31 + vmq_str_hash(ask->question.client_id);
-	if (ask->needs_cause)
-		state = suspects_note_failure(suspects, ask->key, ask->client, vmq_now_ms());
-	if (ask->blocks_client)
-		note_blocking(ask, state != SUSPECT_CONVICTED);
-	if (state == SUSPECT_NEEDS_CONTROL)
-		send_control(ask);
-	else if (state == SUSPECT_CONVICTED)
-		finish_ask(ask, RIGHTS_BAD_TOPIC, RULING_BAD_TOPIC_TEXT);
-	else
-		finish_ask(ask, failure, NO_ANSWER);
-}
-
-static void
-on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
-{
-	HttpAsk    *ask = data;
-	Verdict     verdict = read_answer(ask, status, body, error);
-	VerdictKind kind = verdict.kind;
-
-	if (verdict.is_bare_404 && ask->is_review) {
-		send_control_of_404(ask);
-		return;
-	}
-	if (kind == VERDICT_UNCLEAR) {
-		handle_topic_failure(ask, verdict.doubt != NULL ? RIGHTS_UNCLEAR : RIGHTS_UNUSABLE);
-		return;
-	}
-	note_topic_answer(ask, kind == VERDICT_YES);
-	if (kind == VERDICT_YES && ask->question.kind == ASK_SUBSCRIBE &&
-	    form_has(ask->service->form, ASK_READ)) {
-		g_autofree char *filter = (char *) ask->question.about.topic;
-
-		/* This question stands for those about the messages, whose topics have no group. */
-		ask->question.about.topic = g_strdup(filter + ask->group_size);
-		send_question(ask, ASK_READ, on_topic_answer, ask);
-		return;
-	}
-	if (kind == VERDICT_YES)
-		finish_ask(ask, RIGHTS_ALLOW, NULL);
-	else
-		finish_ask(ask, RIGHTS_DENY, "the HTTP service denies it");
-}
-
-HttpAsk *
-http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswerFunc done,
-                void *data)
-{
-	HttpAsk *ask = ask_new(rights, question->client_id, question->username, question->address);
-	bool     is_publish = question->kind == VMQ_ACCESS_PUBLISH;
-	size_t   group = rights_measure_group(question->kind, question->topic);
-	GString *topic = g_string_new(question->topic);
-
-	if (rights->traits->hides_mount && g_str_has_prefix(topic->str + group, question->mount))
-		g_string_erase(topic, (gssize) group, (gssize) strlen(question->mount));
-	if (rights->traits->sends_group && !rights->options.ignores_groups)
-		ask->group_size = group;
-	else
-		g_string_erase(topic, 0, (gssize) group);
-	ask->question.was_granted = question->was_granted;
-	ask->question.mount = g_strdup(question->mount);
-	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
-	                                     is_publish && question->retain};
-	ask->user = name_user(&ask->question);
-	ask->is_review = question->is_review;
-	ask->is_recheck = question->is_recheck;
-	ask->needs_cause = question->needs_cause;
-	ask->blocks_client = question->blocks_client;
-	ask->done = done;
-	ask->data = data;
-	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
-	return ask;
-}
-
-bool
-http_rights_is_down(const HttpRights *rights)
-{
-	return outage_is_lasting(&rights->outages[ASK_PUBLISH], vmq_now_ms()) &&
-	       !rights->was_unclear;
-}
-
-bool
-http_rights_cancel(HttpAsk *ask)
-{
-	if (!request_cancel(ask->request))
+	if (!request_cancel(call->request))
 		return false;
-	ask_free(ask);
+	g_free(call);
 	return true;
 }
 
-/* ---- logins ---- */
-
-/* The cache has no room for rules, and does not know when a yes ends. */
-static void
-let_in(Check *check, bool is_superuser)
+static char *
+identify(const Backend *backend, const Question *question)
 {
-	const HttpAsk *ask = check->data;
-
-	if (check->client_data == NULL && check->valid_ms == 0)
-		approvals_add(is_superuser ? ask->service->superusers : ask->service->approvals,
-		              ask->identity, vmq_now_ms());
-	if (is_superuser)
-		check->client_data = login_rights_make_superuser(check->client_data);
-	check_finish(check, VMQ_REASON_SUCCESS, NULL);
-}
-
-/*
- * A certificate suffices if the service abstains, unless the client would miss its mount point. That
- * is not cached, since a client without a certificate can cause the same question.
- */
-static void
-finish_after_no(Check *check, bool abstains)
-{
-	const HttpAsk *ask = check->data;
-	VmqReason      reason = check->username != NULL ? VMQ_REASON_BAD_USER_NAME_OR_PASSWORD
-	                                                : VMQ_REASON_NOT_AUTHORIZED;
-
-	if (!ask->is_certified)
-		check_finish(check, reason, "the HTTP service says no");
-	else if (abstains && !form_gives_mounts(ask->service->form))
-		check_finish(check, VMQ_REASON_SUCCESS, NULL);
-	else
-		check_finish(
-			check, VMQ_REASON_NOT_AUTHORIZED,
-			"TLS has identified it, but the HTTP service says no (check_certified)");
-}
-
-static void
-on_login_answer(void *data, unsigned status, VmqBytes body, const char *error)
-{
-	Check               *check = data;
-	HttpAsk             *ask = check->data;
-	const RequestTarget *targets = ask->service->targets;
-	int64_t              now_s = g_get_real_time() / G_USEC_PER_SEC;
-	Verdict              verdict = read_answer(ask, status, body, error);
-
-	if (ask->question.kind == ASK_LOGIN)
-		check->client_data = verdict.rights;
-	else
-		login_rights_free(verdict.rights);
-	if (verdict.expires_s != 0 && check->valid_ms == 0)
-		check->valid_ms = CLAMP(verdict.expires_s - now_s, 1, (int64_t) INT32_MAX) * 1000;
-	if (verdict.kind == VERDICT_UNCLEAR)
-		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, NO_ANSWER);
-	else if (ask->question.kind == ASK_SUPERUSER)
-		let_in(check, verdict.kind == VERDICT_YES);
-	else if (verdict.kind == VERDICT_NO)
-		finish_after_no(check, verdict.abstains);
-	else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s))
-		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
-	else if (targets[ASK_SUPERUSER].url != NULL)
-		send_question(ask, ASK_SUPERUSER, on_login_answer, check);
-	else
-		let_in(check, verdict.is_superuser && targets[ASK_PUBLISH].url != NULL);
-}
-
-static bool
-is_approved(Check *check)
-{
-	HttpAsk *ask = check->data;
-
-	if (ask->identity == NULL)
-		ask->identity = form_write(ask->service->form, &ask->question, false).members;
-	if (!approvals_have(ask->service->superusers, ask->identity, vmq_now_ms()))
-		return approvals_have(ask->service->approvals, ask->identity, vmq_now_ms());
-	check->client_data = login_rights_make_superuser(NULL);
-	return true;
-}
-
-static void
-start(Check *check)
-{
-	send_question(check->data, ASK_LOGIN, on_login_answer, check);
-}
-
-static bool
-cancel(Check *check)
-{
-	const HttpAsk *ask = check->data;
-
-	return request_cancel(ask->request);
-}
-
-/* ---- the source ---- */
-
-static void
-clear_service(void *data)
-{
-	Service *service = data;
-
-	requests_free(service->requests);
-	approvals_free(service->approvals);
-	approvals_free(service->superusers);
-	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
-		request_target_clear(&service->targets[kind]);
-		suspects_clear(&service->suspects[kind]);
-		g_clear_pointer(&service->own_controls[kind], g_hash_table_unref);
-		question_clear(&service->controls[kind][0]);
-		question_clear(&service->controls[kind][1]);
-	}
-	question_clear(&service->blocking);
-	form_free(service->form);
-}
-
-HttpRights *
-http_rights_ref(HttpRights *rights)
-{
-	return g_atomic_rc_box_acquire(rights);
-}
-
-void
-http_rights_unref(HttpRights *rights)
-{
-	g_atomic_rc_box_release_full(rights, clear_service);
-}
-
-HttpRights *
-http_get_rights(const Source *source)
-{
-	Service *service = ((const Http *) source)->service;
-
-	return service->targets[ASK_PUBLISH].url != NULL ? service : NULL;
-}
-
-Checks *
-http_get_checks(const Source *source)
-{
-	return ((const Http *) source)->checks;
-}
-
-const char *
-http_find_outage(const Source *source)
-{
-	const Service *service = ((const Http *) source)->service;
-
-	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
-		if (outage_is_lasting(&service->outages[kind], vmq_now_ms()))
-			return service->targets[kind].host;
-	return NULL;
-}
-
-char *
-http_describe_blocked(const Source *source)
-{
-	const Service *service = ((const Http *) source)->service;
-
-	if (!is_blocking(service) ||
-	    service->blocking_last_ms - service->blocking_first_ms < RETRY_MS)
-		return NULL;
-
-	g_autofree char *text = g_strdup_printf(
-		"client %.120s waits, because the HTTP service keeps failing for its topic %.200s",
-		service->blocking.client_id, service->blocking.about.topic);
-
-	return g_utf8_make_valid(text, -1);
-}
-
-const FormTraits *
-http_get_traits(const Source *source)
-{
-	return ((const Http *) source)->service->traits;
-}
-
-bool
-http_gives_mounts(const Source *source)
-{
-	return form_gives_mounts(((const Http *) source)->service->form);
-}
-
-bool
-http_checks_certified(const Source *source)
-{
-	return ((const Http *) source)->checks_certified;
-}
-
-bool
-http_checks_passwordless(const Source *source)
-{
-	return ((const Http *) source)->checks_passwordless;
-}
-
-const HttpRightsOptions *
-http_rights_get_options(const HttpRights *rights)
-{
-	return &rights->options;
+	return form_write(((const Http *) backend)->form, question, false).members;
 }
 
 static const char *
-find_password_fault(const Http *http, const VmqBytes *password)
+find_password_fault(const Backend *backend, const VmqBytes *password)
 {
 	if (password->data == NULL)
-		return http->checks_passwordless ? NULL : "user name without a password";
+		return backend->checks_passwordless ? NULL : "user name without a password";
 	if (!g_utf8_validate_len((const char *) password->data, password->size, NULL))
 		return "a password for the HTTP service must be UTF-8 without NUL";
 	return NULL;
 }
 
-static VmqVerdict
-on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
-{
-	const Http *http = (const Http *) source;
-	VmqBytes    password = vmq_client_get_password(connect);
-	const char *fault = find_password_fault(http, &password);
-
-	if (checks_use_permit(connect, ticket) == VMQ_ALLOW) {
-		if (connect->client_data != NULL)
-			vmq_client_set_narrowed(connect);
-		if (login_rights_get_mount(connect->client_data) != NULL)
-			vmq_client_add_mount(connect, login_rights_get_mount(connect->client_data));
-		return VMQ_ALLOW;
-	}
-	if (fault != NULL && !vmq_client_is_certified(connect->client))
-		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
-
-	const VmqClient *client = connect->client;
-	HttpAsk         *ask = ask_new(http->service, vmq_client_get_id(client),
-	                               vmq_client_get_username(client), vmq_client_get_address(client));
-	GString         *mount = g_string_new(vmq_client_get_mount(client));
-
-	if (ask->question.username != NULL)
-		g_string_replace(mount, "%u", ask->question.username, 0);
-	ask->question.mount = g_string_free(mount, FALSE);
-	if (fault == NULL)
-		ask->question.password = g_strndup((const char *) password.data, password.size);
-	ask->is_certified = vmq_client_is_certified(client);
-	ask->question.is_clean_start = vmq_client_is_clean_start(client);
-	return checks_add(http->checks,
-	                  &(Check){.is_approved = is_approved,
-	                           .start = start,
-	                           .cancel = cancel,
-	                           .data = ask,
-	                           .free_data = ask_free,
-	                           .free_client_data = login_rights_free},
-	                  connect, ticket);
-}
-
 static void
-on_free(Source *source)
+free_http(Backend *backend)
 {
-	Http *http = (Http *) source;
+	Http *http = (Http *) backend;
 
-	checks_free(http->checks);
-	http_rights_unref(http->service);
+	requests_free(http->requests);
+	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
+		request_target_clear(&http->targets[kind]);
+	form_free(http->form);
 	g_free(http);
 }
+
+static const BackendType http_type = {
+	.texts = HTTP_TEXTS,
+	.failures = &failures,
+	.send = send_request,
+	.cancel = cancel_request,
+	.identify = identify,
+	.find_password_fault = find_password_fault,
+	.free = free_http,
+};
 
 /* ---- options ---- */
 
 static bool
-read_target(Service *service, const VmqConf *conf, AskKind kind, GError **error)
+read_target(Http *http, const VmqConf *conf, AskKind kind, GError **error)
 {
 	bool        is_own = kind <= ASK_PUBLISH || vmq_conf_has(conf, http_url_keys[kind]);
 	const char *key = is_own ? http_url_keys[kind] : "rights_url";
 
-	service->targets[kind].timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
-	if (!vmq_conf_has(conf, "timeout") && service->traits->timeout_ms != 0)
-		service->targets[kind].timeout_ms = service->traits->timeout_ms;
-	service->targets[kind].max_answer = MAX_ANSWER;
+	http->targets[kind].timeout_ms = http->backend.timeout_ms;
+	http->targets[kind].max_answer = MAX_ANSWER;
 	if (!vmq_conf_has(conf, key))
 		return true;
 	if (kind != ASK_LOGIN && !vmq_conf_has(conf, "rights_url"))
 		vmq_conf_set_error(conf, error, key, "it has no effect: add rights_url");
-	else if (kind == ASK_SUPERUSER && !form_has(service->form, kind))
+	else if (kind == ASK_SUPERUSER && !form_has(http->form, kind))
 		vmq_conf_set_error(conf, error, key, "it needs a form of go-auth, or emqx4");
 	else
-		return request_target_read(&service->targets[kind], conf, key, error);
+		return request_target_read(&http->targets[kind], conf, key, error);
 	return false;
 }
 
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
-	Http    *http = g_new0(Http, 1);
-	Service *service = g_atomic_rc_box_new0(Service);
+	Form *form = form_new(conf, error);
 
-	service->form = form_new(conf, error);
-	service->traits = form_get_traits(conf);
-	service->approvals = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));
-	service->superusers = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));
-	http->source = (Source){.connect = on_connect, .free = on_free};
-	http->service = service;
-	http->checks_certified =
-		service->traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified");
-	http->checks_passwordless =
-		service->traits->asks_all_logins && vmq_conf_get_bool(conf, "check_passwordless");
+	if (form == NULL)
+		return NULL;
+
+	Http             *http = g_new0(Http, 1);
+	const FormTraits *traits = form_get_traits(conf);
+
+	http->form = form;
 	http->is_check_written = vmq_conf_has(conf, "check_certified");
-	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
+	http->backend = (Backend){
+		.type = &http_type,
+		.traits = traits,
+		.timeout_ms = !vmq_conf_has(conf, "timeout") && traits->timeout_ms != 0
+	                              ? traits->timeout_ms
+	                              : (unsigned) vmq_conf_get_int(conf, "timeout"),
+		.login_cache_ms = (unsigned) vmq_conf_get_int(conf, "cache"),
+		.asks_reads = form_has(form, ASK_READ),
+		.gives_mounts = form_gives_mounts(form),
+		.ignores_groups = !vmq_conf_get_bool(conf, "send_group"),
+		.checks_certified =
+			traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified"),
+		.checks_passwordless =
+			traits->asks_all_logins && vmq_conf_get_bool(conf, "check_passwordless"),
+	};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
-		service->own_controls[kind] =
-			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, question_free);
-		if (service->form == NULL || !read_target(service, conf, kind, error)) {
-			on_free(&http->source);
+		if (!read_target(http, conf, kind, error)) {
+			free_http(&http->backend);
 			return NULL;
 		}
+		http->backend.routes[kind] = http->targets[kind].url;
+		http->backend.hosts[kind] = http->targets[kind].host;
 	}
-	service->options = (HttpRightsOptions){
-		.host = service->targets[ASK_PUBLISH].host,
-		.cache_ms = (unsigned) vmq_conf_get_int(conf, "rights_cache"),
-		.grace_ms = (unsigned) vmq_conf_get_int(conf, "rights_grace"),
-		.rate = (unsigned) vmq_conf_get_int(conf, "rights_rate"),
-		.cache_size = (unsigned) vmq_conf_get_int(conf, "rights_cache_size"),
-		.ignores_groups = !vmq_conf_get_bool(conf, "send_group"),
-	};
-	return &http->source;
+	return service_new(&http->backend, conf, limits);
 }
 
 void
 http_warn_of_certified(const Source *source, const char *listener)
 {
-	const Http *http = (const Http *) source;
+	const Backend *backend = service_get_backend(source);
 
-	if (http->checks_certified && !http->is_check_written)
+	if (backend->type == &http_type && backend->checks_certified &&
+	    !((const Http *) backend)->is_check_written)
 		vmq_warn("auth",
 		         "the HTTP service can refuse clients that a certificate or pre-shared key "
 		         "identifies at listener %s: write check_certified: false to let them in "

@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "backend.h"
 #include "source.h"
 
 /* A connection repeats its failed questions for so long. One that waits longer changes the verdict. */
@@ -24,6 +25,8 @@ typedef struct {
 	unsigned    rate;           /* rights_rate; 0: no limit */
 	unsigned    cache_size;     /* rights_cache_size: answers for each client */
 	bool        ignores_groups; /* send_group is false */
+
+	const ServiceTexts *texts;
 } HttpRightsOptions;
 
 typedef struct {

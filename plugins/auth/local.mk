@@ -44,6 +44,7 @@ libauth_la_SOURCES = \
 	plugins/auth/salted.c plugins/auth/salted.h \
 	plugins/auth/saslprep.c plugins/auth/saslprep.h \
 	plugins/auth/scram.c plugins/auth/scram.h \
+	plugins/auth/service.c plugins/auth/service.h plugins/auth/backend.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
 	plugins/auth/signature.c plugins/auth/signature.h \
 	plugins/auth/suspects.c plugins/auth/suspects.h \
