@@ -35,127 +35,37 @@ fail(PGconn *conn, Attempt *attempt)
 	return false;
 }
 
-static void
-ignore_notice(void *unused, const char *text)
-{
-	(void) unused;
-	(void) text;
-}
-
-static const char *
-find_option(const PQconninfoOption *url, const char *key)
-{
-	for (; url != NULL && url->keyword != NULL; url++)
-		if (g_str_equal(url->keyword, key) && url->val != NULL)
-			return url->val;
-	return "";
-}
-
 char *
 pq_describe_target(const Settings *settings, GPtrArray *hosts)
 {
-	PQconninfoOption *url = PQconninfoParse(settings->target, NULL);
-	const char       *key = *find_option(url, "hostaddr") != '\0' ? "hostaddr" : "host";
-	const char       *host = find_option(url, key), *port = find_option(url, "port");
-	g_auto(GStrv) names = g_strsplit(*host != '\0' ? host : "localhost", ",", -1);
-	char *text = g_strjoin(" ", "port", *port != '\0' ? port : "5432",
-	                       find_option(url, "service"), find_option(url, "dbname"), NULL);
-
-	for (char **name = names; *name != NULL; name++)
-		g_ptr_array_add(hosts, g_strdup(*name));
-	PQconninfoFree(url);
-	return text;
+	return libpq_describe_url(settings->target, hosts);
 }
 
-/* A list with commas that begins with its entry `first`; NULL: it has none such. */
-static char *
-rotate(const PQconninfoOption *url, const char *key, unsigned first)
-{
-	const char *list = find_option(url, key), *at = list;
-
-	for (unsigned i = 0; i < first; i++, at++) {
-		at = strchr(at, ',');
-		if (at == NULL)
-			return NULL;
-	}
-	return first == 0 ? g_strdup(list)
-	                  : g_strdup_printf("%s,%.*s", at, (int) (at - list - 1), list);
-}
-
-/* The URL overrides what comes before it. NULL: it has no host with the index `first`. */
-static PGconn *
-begin_connecting(const Settings *settings, const PQconninfoOption *url, unsigned first)
-{
-	g_autofree char *hosts = rotate(url, "host", first);
-	g_autofree char *addresses = rotate(url, "hostaddr", first);
-	g_autofree char *ports = rotate(url, "port", first);
-	g_autofree char *name = g_strconcat("vibemq export ", settings->name, NULL);
-	const char      *pairs[][2] = {
-		     {"sslmode", settings->has_tls ? "verify-full" : NULL},
-		     {"keepalives_idle", "30"},
-		     {"tcp_user_timeout", "20000"},
-		     {"target_session_attrs", "read-write"},
-		     {"dbname", settings->target},
-		     {"host", hosts},
-		     {"hostaddr", addresses},
-		     {"port", ports},
-		     {"application_name", name},
-		     {"client_encoding", "UTF8"},
-		     {"user", settings->username},
-		     {"password", settings->password},
-		     {"sslrootcert", settings->ca_file},
-		     {"sslcert", settings->cert},
-		     {"sslkey", settings->key},
-		     {NULL, NULL},
-        };
-	const char *keys[G_N_ELEMENTS(pairs)], *values[G_N_ELEMENTS(pairs)];
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(pairs); i++) {
-		keys[i] = pairs[i][0];
-		values[i] = pairs[i][1];
-	}
-	return hosts != NULL || addresses != NULL ? PQconnectStartParams(keys, values, true) : NULL;
-}
-
-static PGconn *
-finish_connecting(PGconn *conn, Attempt *attempt)
-{
-	PostgresPollingStatusType status =
-		PQstatus(conn) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
-
-	PQsetNoticeProcessor(conn, ignore_notice, NULL);
-	while (status != PGRES_POLLING_OK && status != PGRES_POLLING_FAILED &&
-	       await(conn, attempt, status == PGRES_POLLING_READING ? POLLIN : POLLOUT))
-		status = PQconnectPoll(conn);
-	if (status == PGRES_POLLING_OK && PQsetnonblocking(conn, true) == 0)
-		return conn;
-	if (status == PGRES_POLLING_OK || status == PGRES_POLLING_FAILED)
-		fail(conn, attempt);
-	PQfinish(conn);
-	return NULL;
-}
-
-/* Without blocking, libpq leaves a host that refuses, but knows no timeout for a silent one. */
 PGconn *
 pq_connect(Attempt *attempt)
 {
-	PQconninfoOption *url = PQconninfoParse(attempt->settings->target, NULL);
-	gint64            limit_s = g_ascii_strtoll(find_option(url, "connect_timeout"), NULL, 10);
-	PGconn           *conn;
+	const Settings   *settings = attempt->settings;
+	g_autofree char  *name = g_strconcat("vibemq export ", settings->name, NULL);
+	g_autofree char  *error = NULL;
+	const LibpqTarget target = {.url = settings->target,
+	                            .sslmode = settings->has_tls ? "verify-full" : NULL,
+	                            .session_attrs = "read-write",
+	                            .application = name,
+	                            .user = settings->username,
+	                            .password = settings->password,
+	                            .ca = settings->ca_file,
+	                            .cert = settings->cert,
+	                            .key = settings->key,
+	                            .timeout_ms = settings->timeout_ms,
+	                            .is_cancelled = attempt->is_cancelled};
+	PGconn           *conn = libpq_connect(&target, &error);
 
-	for (unsigned i = 0; (conn = begin_connecting(attempt->settings, url, i)) != NULL; i++) {
-		attempt->was_too_much = false;
-		attempt_extend(attempt);
-		if (limit_s > 0 && limit_s < attempt->settings->timeout_ms / 1000)
-			attempt->due_us = g_get_monotonic_time() + limit_s * G_USEC_PER_SEC;
-		conn = finish_connecting(conn, attempt);
-		if (!attempt->was_too_much)
-			break;
-	}
-	if (conn == NULL && (attempt->was_too_much || attempt->error == NULL))
-		attempt_fail(attempt, "no server has accepted the connection (timeout)");
+	attempt->was_too_much = conn == NULL && error == NULL && !*attempt->is_cancelled;
+	if (conn == NULL)
+		attempt_fail(attempt, "%s",
+		             error != NULL ? error
+		                           : "no server has accepted the connection (timeout)");
 	attempt_extend(attempt);
-	PQconninfoFree(url);
 	return conn;
 }
 

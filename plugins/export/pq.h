@@ -5,9 +5,7 @@
 #include "driver.h"
 #include "rows.h"
 
-#include <libpq-fe.h>
-
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(PGresult, PQclear)
+#include <internal/libpq.h>
 
 /* Like vmq_digest_url(), but for a URL or a connection string of libpq. */
 char *pq_describe_target(const Settings *settings, GPtrArray *hosts);
