@@ -26,13 +26,13 @@
 
 /* Reference-counted: by its asker, by each call to another worker, and by worker 0 while it has `rights`. */
 typedef struct {
-	Guest          guest; /* the first member */
-	RightsQuestion text;
+	Guest               guest; /* the first member */
+	RightsQuestion      text;
 	const ServiceTexts *texts;
-	unsigned       worker;
-	bool           is_patient;  /* VMQ_ASK_PATIENTLY */
-	bool           is_in_grace; /* its failure would be a yes */
-	VmqAsker      *asker;       /* NULL: it was freed. That worker only */
+	unsigned            worker;
+	bool                is_patient;  /* VMQ_ASK_PATIENTLY */
+	bool                is_in_grace; /* its failure would be a yes */
+	VmqAsker           *asker;       /* NULL: it was freed. That worker only */
 
 	/* Worker 0 only, until the question has ended. */
 	HttpRights  *rights; /* NULL: it has */
@@ -157,12 +157,11 @@ start_query(Guest *guest)
 		return true;
 	}
 	vmq_counter_add(counters.late, 1);
-	vmq_warn_limited(
-		10000, "auth",
-		"a question about client=%s fails, because it has waited %d s for %s "
-		"at %s: make %s faster, or raise max_connections",
-		query->text.client_id, MAX_WAIT_MS / 1000, query->texts->name,
-		http_rights_get_options(query->rights)->host, query->texts->short_name);
+	vmq_warn_limited(10000, "auth",
+	                 "a question about client=%s fails, because it has waited %d s for %s "
+	                 "at %s: make %s faster, or raise max_connections",
+	                 query->text.client_id, MAX_WAIT_MS / 1000, query->texts->name,
+	                 http_rights_get_options(query->rights)->host, query->texts->short_name);
 	end_query(query, RIGHTS_UNUSABLE, query->texts->is_crowded);
 	return false;
 }
@@ -440,13 +439,12 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 	asker->timer_job = TIMER_SENDS;
 	vmq_timer_set(asker->timer, (unsigned) wait_ms);
 	vmq_counter_add(counters.delayed, 1);
-	vmq_warn_limited(
-		10000, "auth",
-		"slowed down: client=%s at %s causes more questions to %s than "
-		"rights_rate allows; if it needs so many topics, raise that or "
-		"rights_cache_size",
-		vmq_client_get_id(access->client), vmq_client_get_address(access->client),
-		asker->texts->name);
+	vmq_warn_limited(10000, "auth",
+	                 "slowed down: client=%s at %s causes more questions to %s than "
+	                 "rights_rate allows; if it needs so many topics, raise that or "
+	                 "rights_cache_size",
+	                 vmq_client_get_id(access->client), vmq_client_get_address(access->client),
+	                 asker->texts->name);
 }
 
 VmqRuling

@@ -16,10 +16,12 @@
 #include "login_rights.h"
 #include "manage.h"
 #include "operators.h"
+#include "postgresql.h"
 #include "settings.h"
 #include "tokens.h"
 #include "verified.h"
 
+#include <internal/service_name.h>
 #include <vibemq/plugin.h>
 
 #include <stdatomic.h>
@@ -168,7 +170,8 @@ has_taken_name(const Policy *policy, const VmqClient *client)
 	const char *username = vmq_client_get_username(client);
 
 	return username != NULL &&
-	       (policy->service != NULL || policy_has_user(policy, policy->sources->len, username));
+	       ((policy->service != NULL && policy->service->find_hash == NULL) ||
+	        policy_has_user(policy, policy->sources->len, username));
 }
 
 static VmqVerdict
@@ -344,6 +347,29 @@ get_terms(void *state, const VmqClient *client)
 	                        .rate = options->rate};
 }
 
+static const BackendType *
+get_backend_type(const Policy *policy)
+{
+	return service_get_backend(policy->service)->type;
+}
+
+/* Commands do not know whose listener they speak of, so they name all backends that give rights. */
+static void
+name_service(const Settings *settings)
+{
+	const char *name = NULL;
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+		const char   *own =
+                        policy->has_rights_url ? get_backend_type(policy)->texts.name : name;
+
+		name = name == NULL || name == own ? own : SERVICE_NAME_HTTP " or the database";
+	}
+	if (name != NULL)
+		vmq_rights_service_set_name(name);
+}
+
 static void
 offer_service(Auth *auth)
 {
@@ -357,6 +383,7 @@ offer_service(Auth *auth)
 		if (policy->service != NULL && http_gives_mounts(policy->service))
 			vmq_expect_mounts();
 	}
+	name_service(settings);
 	vmq_rights_service_set(has_rights_url ? &auth->service : NULL);
 }
 
@@ -367,18 +394,21 @@ check_health(void *state, VmqHealth *health)
 
 	for (unsigned i = 0; i < settings->all->len; i++) {
 		const Policy *policy = settings->all->pdata[i];
-		const char   *host =
-                        policy->has_rights_url ? http_find_outage(policy->service) : NULL;
-		g_autofree char *blocked =
-			policy->has_rights_url ? http_describe_blocked(policy->service) : NULL;
-		const char *remedy = "repair the service; the broker's log says how it fails";
+
+		if (policy->service == NULL ||
+		    (!policy->has_rights_url && !get_backend_type(policy)->reports_logins))
+			continue;
+
+		const ServiceTexts *texts = &get_backend_type(policy)->texts;
+		const char      *host = http_find_outage(policy->service), *remedy = texts->remedy;
+		g_autofree char *blocked = http_describe_blocked(policy->service);
 
 		if (host != NULL)
-			vmq_health_report(
-				health, VMQ_DEGRADED, "auth_service", remedy,
-				"the HTTP service at %s keeps failing, so logins or new topics are "
-				"refused, and messages for clients may be held%s%s",
-				host, blocked != NULL ? "; " : "", blocked != NULL ? blocked : "");
+			vmq_health_report(health, VMQ_DEGRADED, "auth_service", remedy,
+			                  "%s at %s keeps failing, so logins or new topics are "
+			                  "refused, and messages for clients may be held%s%s",
+			                  texts->name, host, blocked != NULL ? "; " : "",
+			                  blocked != NULL ? blocked : "");
 		else if (blocked != NULL)
 			vmq_health_report(health, VMQ_DEGRADED, "auth_service", remedy, "%s",
 			                  blocked);
@@ -512,6 +542,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	checks_start();
 	verified_start();
 	http_start();
+	postgresql_start();
 	askers_start();
 	auth->service = (VmqRightsService){.state = auth,
 	                                   .look_up = look_up_ruling,
@@ -535,6 +566,7 @@ auth_exit(void *state)
 	Auth *auth = state;
 
 	vmq_rights_service_set(NULL);
+	postgresql_stop();
 	operators_stop();
 	accounts_stop();
 	settings_free(atomic_load(&auth->settings));

@@ -20,17 +20,16 @@ typedef struct {
 	const char *is_down, *is_crowded, *is_asked_again, *was_removed, *remedy;
 } ServiceTexts;
 
-#define SERVICE_TEXTS(NAME, SHORT_NAME, MANUAL) \
-	{.name = NAME, .short_name = SHORT_NAME, .manual = MANUAL, \
-	 .no_answer = "no useful answer from " NAME, \
-	 .says_no = NAME " says no", \
-	 .denies = NAME " denies it", \
-	 .bad_topic = NAME " works, but fails for this topic", \
-	 .is_down = NAME " is down", \
-	 .is_crowded = "too many questions wait for " NAME, \
-	 .is_asked_again = NAME " is asked again", \
-	 .was_removed = "a reload has removed " NAME, \
-	 .remedy = "repair " SHORT_NAME "; the broker's log says how it fails"}
+#define SERVICE_TEXTS(NAME, SHORT_NAME, MANUAL)                                                    \
+	{                                                                                          \
+		.name = NAME, .short_name = SHORT_NAME, .manual = MANUAL,                          \
+		.no_answer = "no useful answer from " NAME, .says_no = NAME " says no",            \
+		.denies = NAME " denies it", .bad_topic = NAME " works, but fails for this topic", \
+		.is_down = NAME " is down", .is_crowded = "too many questions wait for " NAME,     \
+		.is_asked_again = NAME " is asked again",                                          \
+		.was_removed = "a reload has removed " NAME,                                       \
+		.remedy = "repair " SHORT_NAME "; the broker's log says how it fails"              \
+	}
 
 #define HTTP_TEXTS SERVICE_TEXTS("the HTTP service", "the service", "vibemq-auth-http(7)")
 
@@ -51,6 +50,9 @@ typedef struct Backend Backend;
 typedef struct {
 	ServiceTexts      texts;
 	const VmqCounter *failures; /* counts the replies with VERDICT_UNCLEAR */
+
+	/* The health status shows its outages also if it is only asked about logins. */
+	bool reports_logins;
 
 	/*
 	 * Returns a handle for cancel(). Calls done() once, but never from within this function. The question

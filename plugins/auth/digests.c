@@ -2,6 +2,8 @@
 /* digests.c - has the nodes compare their logins, password files and ACL files */
 #include "digests.h"
 
+#include "pg_pool.h"
+
 #include <internal/digest.h>
 #include <vibemq/control.h>
 
@@ -58,6 +60,13 @@ describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 
 		if (vmq_conf_has(source, "users"))
 			continue;
+
+		if (vmq_conf_has(source, "postgresql")) {
+			source = vmq_conf_get(source, "postgresql");
+			append_taken(text, vmq_digest_section(source, "*_query !max_connections"));
+			append_taken(text, pg_pool_describe(source, hosts));
+			continue;
+		}
 
 		bool is_jwt = vmq_conf_has(source, "jwt");
 

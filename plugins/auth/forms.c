@@ -96,9 +96,8 @@ form_gives_mounts(const Form *form)
 
 /* ---- questions and answers ---- */
 
-/* Without the port, and as inet_pton() reads it. */
-static char *
-strip_address(const char *address)
+char *
+form_strip_address(const char *address)
 {
 	if (*address != '[')
 		return g_strndup(address, strcspn(address, ":"));
@@ -115,7 +114,7 @@ list_facts(const Question *question, bool has_port)
 		[ASK_READ] = 1, [ASK_PUBLISH] = 2, [ASK_SUBSCRIBE] = 4};
 	const VerdictTopic *about = &question->about;
 	const char         *port = has_port ? strrchr(question->address, ':') : NULL;
-	g_autofree char    *address = strip_address(question->address);
+	g_autofree char    *address = form_strip_address(question->address);
 	const char         *mount = question->mount != NULL ? question->mount : "";
 	g_autofree char    *tenant = g_strndup(mount, strlen(mount) - g_str_has_suffix(mount, "/"));
 	bool                is_publish = question->kind == ASK_PUBLISH;

@@ -63,4 +63,7 @@ RequestContent form_write(const Form *form, const Question *question, bool has_p
 /* With VERDICT_UNCLEAR, `doubt` is NULL if the status is the cause. */
 Verdict form_read(const Form *form, const Question *question, unsigned status, VmqBytes body);
 
+/* Returns a new copy of a client's address without the port, and as inet_pton() reads it. */
+char *form_strip_address(const char *address);
+
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Form, form_free)

@@ -1,6 +1,6 @@
 # plugins/auth: where users come from, and their rights; includes <vibemq/*.h> and base/json.h only
 AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
-AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
+AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS) $(PQ_LIBS)
 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
@@ -37,7 +37,11 @@ libauth_la_SOURCES = \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/pace.c plugins/auth/pace.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
+	plugins/auth/pg_pool.c plugins/auth/pg_pool.h \
+	plugins/auth/pg_query.c plugins/auth/pg_query.h \
+	plugins/auth/pg_rows.c plugins/auth/pg_rows.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
+	plugins/auth/postgresql.c plugins/auth/postgresql.h \
 	plugins/auth/requests.c plugins/auth/requests.h \
 	plugins/auth/rights.c plugins/auth/rights.h \
 	plugins/auth/roles.c plugins/auth/roles.h \
@@ -55,7 +59,10 @@ libauth_la_SOURCES = \
 	plugins/auth/verified.c plugins/auth/verified.h \
 	plugins/auth/source.h plugins/auth/wall_clock.h plugins/auth/wipe.h
 libauth_la_LIBADD = libjson.la
-libauth_la_CFLAGS = $(AUTH_CFLAGS)
+libauth_la_CFLAGS = $(AUTH_CFLAGS) $(PQ_CFLAGS)
+if !HAVE_PQ
+libauth_la_CFLAGS += -DWITHOUT_PQ
+endif
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += auth.la
@@ -80,7 +87,7 @@ dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/ac
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
 dist_check_SCRIPTS += tests/wire/password_change.py
 dist_check_SCRIPTS += tests/wire/certified.py tests/wire/strangers.py tests/cluster/plain_links.py
-EXTRA_DIST += include/internal/logins.h
+EXTRA_DIST += include/internal/logins.h include/internal/libpq.h include/internal/service_name.h
 
 # The broker's functions are not linked into the tests, which use small fakes instead.
 AUTH_FAKES = $(FAKE_CONF) $(FAKE_PLUGIN_HOST)

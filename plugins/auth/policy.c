@@ -5,6 +5,7 @@
 #include "http.h"
 #include "http_options.h"
 #include "http_rights.h"
+#include "postgresql.h"
 #include "tokens.h"
 #include "users.h"
 
@@ -20,6 +21,10 @@ const VmqOption policy_source_options[] = {
          .type = VMQ_OPTION_SECTION,
          .section = http_options,
          .help = "an HTTP service that is asked about each client"},
+	{.key = "postgresql",
+         .type = VMQ_OPTION_SECTION,
+         .section = postgresql_options,
+         .help = "a database with users and rights"},
 	VMQ_OPTIONS_END,
 };
 
@@ -60,16 +65,19 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLi
            GError **error)
 {
 	bool has_jwt = vmq_conf_has(conf, "jwt"), has_http = vmq_conf_has(conf, "http");
+	const VmqConf *database = vmq_conf_get(conf, "postgresql");
 
-	if (vmq_conf_has(conf, "users") + has_jwt + has_http != 1) {
-		vmq_conf_set_error(conf, error, NULL, "a source has one key: users, jwt or http");
+	if (vmq_conf_has(conf, "users") + has_jwt + has_http + (database != NULL) != 1) {
+		vmq_conf_set_error(conf, error, NULL,
+		                   "a source has one key: users, jwt, http or postgresql");
 		return false;
 	}
 	if (vmq_conf_has(conf, "users"))
 		return add_users(policy, conf, passwords, error);
 
-	Source *source = has_jwt ? tokens_new(vmq_conf_get(conf, "jwt"), error)
-	                         : http_new(vmq_conf_get(conf, "http"), limits, error);
+	Source *source = has_jwt    ? tokens_new(vmq_conf_get(conf, "jwt"), error)
+	                 : has_http ? http_new(vmq_conf_get(conf, "http"), limits, error)
+	                            : postgresql_new(database, passwords, limits, error);
 
 	if (source == NULL)
 		return false;
@@ -79,11 +87,11 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLi
 		if (earlier->kind == CHECKED_BY_TOKEN)
 			tokens_note_later(earlier, source);
 	}
-	policy->has_users = true;
+	policy->has_users |= source->find_hash == NULL;
 	if (has_jwt && vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim") &&
 	    policy->rights_at == 0)
 		policy->rights_at = policy->sources->len + 1;
-	if (has_http) {
+	if (!has_jwt) {
 		policy->service = source;
 		policy->has_rights_url = http_get_rights(source) != NULL;
 	}
@@ -158,6 +166,11 @@ add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckL
 			vmq_conf_set_error(
 				vmq_conf_at(list, i), error, NULL,
 				"no source after http is ever asked: put http at the end");
+			return false;
+		}
+		if (policy->service != NULL) {
+			vmq_conf_set_error(vmq_conf_at(list, i), error, NULL,
+			                   "postgresql must be the last source, and excludes http");
 			return false;
 		}
 		if (!add_source(policy, vmq_conf_at(list, i), passwords, limits, error))
@@ -282,6 +295,8 @@ policy_warn(const Policy *policy, const VmqConf *conf, const char *where)
 			file_warn_if_public(vmq_conf_get_string(source, "users"));
 		else if (vmq_conf_has(source, "http"))
 			http_warn(vmq_conf_get(source, "http"));
+		else if (vmq_conf_has(source, "postgresql"))
+			postgresql_warn(vmq_conf_get(source, "postgresql"));
 		else if (tokens_warn(vmq_conf_get(source, "jwt")))
 			who = "every client without a token";
 	}

@@ -16,7 +16,7 @@
 typedef struct {
 	GPtrArray    *sources;   /* of Source, in the order in which they are asked */
 	const Passwd *scram;     /* the first password file among them; NULL: there is none */
-	Source       *service;   /* the last of them, if that is an HTTP service; else NULL */
+	Source       *service;   /* the last of them, if that is of service.h; else NULL */
 	bool          has_rights_url;
 	unsigned      n_users;   /* in password files */
 	bool          has_users; /* false: no source can know any user */

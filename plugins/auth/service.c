@@ -57,8 +57,8 @@ struct HttpAsk {
 	bool             is_review, is_recheck, needs_cause, blocks_client;
 	bool             is_certified;
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
-	RightsAnswer     failure; /* of its own question, while it asks a control */
-	char            *user;    /* name_user() of its own question, if that is about a topic */
+	RightsAnswer     failure;    /* of its own question, while it asks a control */
+	char            *user;       /* name_user() of its own question, if that is about a topic */
 	guint            key, client; /* of that question, for suspects.h */
 	bool             is_last_control;
 	RightsAnswerFunc done;
@@ -91,8 +91,8 @@ note_failure(const HttpAsk *ask, bool was_sent)
 
 	if (question->kind == ASK_LOGIN || question->was_granted)
 		sender = sender * 31 + vmq_str_hash(question->client_id);
-	outage_note(&ask->service->outages[question->kind], sender,
-	            ask->is_review || !was_sent, vmq_now_ms());
+	outage_note(&ask->service->outages[question->kind], sender, ask->is_review || !was_sent,
+	            vmq_now_ms());
 }
 
 /* Logs and counts what is not understood. */
@@ -227,10 +227,10 @@ find_second_control(const HttpAsk *ask)
 static void
 on_control_answer(void *data, const Reply *reply)
 {
-	HttpAsk    *ask = data;
-	Service    *service = ask->service;
-	AskKind     kind = ask->question.kind;
-	VerdictKind verdict = reply->verdict.kind;
+	HttpAsk         *ask = data;
+	Service         *service = ask->service;
+	AskKind          kind = ask->question.kind;
+	VerdictKind      verdict = reply->verdict.kind;
 	const Question  *second = find_second_control(ask);
 	g_autofree char *user = name_user(&ask->question);
 
@@ -308,8 +308,7 @@ static bool
 is_blocking(const Service *service)
 {
 	return service->blocking_last_ms != 0 &&
-	       vmq_now_ms() - service->blocking_last_ms <=
-	               RETRY_MS + service->backend->timeout_ms;
+	       vmq_now_ms() - service->blocking_last_ms <= RETRY_MS + service->backend->timeout_ms;
 }
 
 static void
@@ -414,7 +413,8 @@ on_topic_answer(void *data, const Reply *reply)
 	if (kind == VERDICT_YES)
 		finish_ask(ask, RIGHTS_ALLOW, NULL);
 	else
-		finish_ask(ask, RIGHTS_DENY, reply->why != NULL ? reply->why : get_texts(ask)->denies);
+		finish_ask(ask, RIGHTS_DENY,
+		           reply->why != NULL ? reply->why : get_texts(ask)->denies);
 }
 
 HttpAsk *
@@ -426,7 +426,8 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	size_t   group = rights_measure_group(question->kind, question->topic);
 	GString *topic = g_string_new(question->topic);
 
-	if (rights->backend->traits->hides_mount && g_str_has_prefix(topic->str + group, question->mount))
+	if (rights->backend->traits->hides_mount &&
+	    g_str_has_prefix(topic->str + group, question->mount))
 		g_string_erase(topic, (gssize) group, (gssize) strlen(question->mount));
 	if (rights->backend->traits->sends_group && !rights->options.ignores_groups)
 		ask->group_size = group;
@@ -497,7 +498,8 @@ finish_after_no(Check *check, const Reply *reply)
 	                                                : VMQ_REASON_NOT_AUTHORIZED;
 
 	if (!ask->is_certified)
-		check_finish(check, reason, reply->why != NULL ? reply->why : get_texts(ask)->says_no);
+		check_finish(check, reason,
+		             reply->why != NULL ? reply->why : get_texts(ask)->says_no);
 	else if (reply->verdict.abstains && !ask->service->backend->gives_mounts)
 		check_finish(check, VMQ_REASON_SUCCESS, NULL);
 	else
@@ -509,11 +511,11 @@ finish_after_no(Check *check, const Reply *reply)
 static void
 on_login_answer(void *data, const Reply *reply)
 {
-	Check               *check = data;
-	HttpAsk             *ask = check->data;
+	Check         *check = data;
+	HttpAsk       *ask = check->data;
 	const Backend *backend = ask->service->backend;
-	int64_t              now_s = g_get_real_time() / G_USEC_PER_SEC;
-	Verdict              verdict = read_answer(ask, reply);
+	int64_t        now_s = g_get_real_time() / G_USEC_PER_SEC;
+	Verdict        verdict = read_answer(ask, reply);
 
 	if (ask->question.kind == ASK_LOGIN)
 		check->client_data = verdict.rights;
@@ -628,7 +630,8 @@ http_describe_blocked(const Source *source)
 
 	g_autofree char *text = g_strdup_printf(
 		"client %.120s waits, because %s keeps failing for its topic %.200s",
-		service->blocking.client_id, service->backend->type->texts.name, service->blocking.about.topic);
+		service->blocking.client_id, service->backend->type->texts.name,
+		service->blocking.about.topic);
 
 	return g_utf8_make_valid(text, -1);
 }
@@ -673,10 +676,12 @@ static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const ServiceSource *own = (const ServiceSource *) source;
-	const Backend *backend = own->service->backend;
-	VmqBytes    password = vmq_client_get_password(connect);
-	const char *fault = backend->type->find_password_fault(backend, &password);
+	const Backend       *backend = own->service->backend;
+	VmqBytes             password = vmq_client_get_password(connect);
+	const char          *fault = backend->type->find_password_fault(backend, &password);
 
+	if (backend->routes[ASK_LOGIN] == NULL)
+		return VMQ_NEXT;
 	if (checks_use_permit(connect, ticket) == VMQ_ALLOW) {
 		if (connect->client_data != NULL)
 			vmq_client_set_narrowed(connect);
@@ -699,14 +704,22 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 		ask->question.password = g_strndup((const char *) password.data, password.size);
 	ask->is_certified = vmq_client_is_certified(client);
 	ask->question.is_clean_start = vmq_client_is_clean_start(client);
-	return checks_add(own->checks,
-	                  &(Check){.is_approved = backend->type->identify != NULL ? is_approved : NULL,
-	                           .start = start,
-	                           .cancel = cancel,
-	                           .data = ask,
-	                           .free_data = ask_free,
-	                           .free_client_data = login_rights_free},
-	                  connect, ticket);
+	return checks_add(
+		own->checks,
+		&(Check){.is_approved = backend->type->identify != NULL ? is_approved : NULL,
+	                 .start = start,
+	                 .cancel = cancel,
+	                 .data = ask,
+	                 .free_data = ask_free,
+	                 .free_client_data = login_rights_free},
+		connect, ticket);
+}
+
+/* For a service that only gives rights. A source without this function might know every name. */
+static const char *
+find_no_hash(G_GNUC_UNUSED const Source *source, G_GNUC_UNUSED const char *username)
+{
+	return NULL;
 }
 
 static void
@@ -741,6 +754,8 @@ service_new(Backend *backend, const VmqConf *conf, const CheckLimits *limits)
 		.ignores_groups = backend->ignores_groups,
 	};
 	own->source = (Source){.connect = on_connect, .free = on_free};
+	if (backend->routes[ASK_LOGIN] == NULL)
+		own->source.find_hash = find_no_hash;
 	own->service = service;
 	own->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
 	return &own->source;

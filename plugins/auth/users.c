@@ -10,9 +10,6 @@
 
 #include <string.h>
 
-/* A hash of so many rounds costs about as much as a TLS handshake, so the client's worker computes it. */
-#define MAX_FAST_ROUNDS 1000u
-
 typedef struct {
 	Source  source;
 	Passwd *passwd; /* NULL: the users are those of accounts.h */
@@ -97,9 +94,8 @@ password_check_free(void *data)
 	g_free(mine);
 }
 
-/* Why the password cannot be right, whatever the hash is; NULL: it can. */
-static const char *
-find_password_fault(const VmqBytes *password)
+const char *
+users_find_password_fault(const VmqBytes *password)
 {
 	if (password->data == NULL)
 		return "user name without a password";
@@ -148,7 +144,7 @@ check_at_once(const Users *users, PasswordCheck *mine, VmqConnect *connect)
 {
 	bool  is_limited = checks_limits(users->checks)->max_pending_per_address != CHECKS_NO_LIMIT;
 	char *password = g_strndup((const char *) connect->password.data, connect->password.size);
-	bool  is_known = verify(mine, password, is_limited ? 1 : MAX_FAST_ROUNDS);
+	bool  is_known = verify(mine, password, is_limited ? 1 : USERS_MAX_FAST_ROUNDS);
 
 	wipe_free(password);
 	if (!is_known)
@@ -163,7 +159,7 @@ static VmqVerdict
 check_password(const Users *users, const char *hash, bool is_user, VmqConnect *connect,
                VmqTicket ticket)
 {
-	const char *fault = find_password_fault(&connect->password);
+	const char *fault = users_find_password_fault(&connect->password);
 
 	if (fault != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
@@ -191,8 +187,8 @@ users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *wh
 	VmqLoginAttempt checked = *attempt;
 	VmqBytes        password = vmq_bytes(attempt->password);
 
-	if (find_password_fault(&password) != NULL) {
-		why_not = find_password_fault(&password);
+	if (users_find_password_fault(&password) != NULL) {
+		why_not = users_find_password_fault(&password);
 		checked.password = "";
 	}
 

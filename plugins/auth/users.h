@@ -17,3 +17,9 @@ Source *users_new(Passwd *passwd, const Decoys *of_files, Checks *checks);
  * not exist, and is refused as if the password were wrong.
  */
 void *users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *why_not);
+
+/* A hash of so many rounds costs about as much as a TLS handshake, so it does not wait in the queue. */
+#define USERS_MAX_FAST_ROUNDS 1000u
+
+/* Why the password cannot be right, whatever the hash is; NULL: it can. */
+const char *users_find_password_fault(const VmqBytes *password);

@@ -18,6 +18,7 @@
 #include "session/rights.h"
 
 #include <internal/control.h>
+#include <internal/service_name.h>
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -359,8 +360,9 @@ put_details(VmqAnswer *answer, const Session *session)
 		vmq_answer_number(answer, "payload_out_bytes", (int64_t) info.client->sent_bytes);
 		vmq_answer_switch(answer, "reads", info.is_reading);
 		if (rights_awaits_service(session))
-			vmq_answer_text(answer, "held",
-			                "until the HTTP service has confirmed its subscriptions");
+			vmq_answer_text(
+				answer, "held",
+				service_name_insert("until ", " has confirmed its subscriptions"));
 		put_publishing(answer, &info);
 		put_certificate(answer, conn_inspect(info.client).certificate);
 	}

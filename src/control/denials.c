@@ -9,6 +9,7 @@
 #include "net/conn.h"
 #include "session/inspect.h"
 
+#include <internal/service_name.h>
 #include <vibemq/loop.h>
 
 /* The most clients that a node lists for each action. */
@@ -88,8 +89,10 @@ put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bo
 	vmq_answer_text(answer, "filter", filter);
 	vmq_answer_switch(answer, "allowed", ruling != VMQ_RULING_DENY);
 	vmq_answer_text(answer, "why", ruling == VMQ_RULING_DENY ? access.why : NULL);
-	if (ruling == VMQ_RULING_UNKNOWN)
+	if (ruling == VMQ_RULING_UNKNOWN) {
 		vmq_answer_switch(answer, "service_decides", true);
+		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
+	}
 }
 
 static VmqAnswerState

@@ -10,6 +10,7 @@
 #include "session/inspect.h"
 
 #include <internal/control.h>
+#include <internal/service_name.h>
 #include <internal/survey.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
@@ -81,8 +82,10 @@ put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 	vmq_answer_text(answer, "topic", topic);
 	vmq_answer_switch(answer, "allowed", refusal == NULL);
 	vmq_answer_text(answer, "why", refusal);
-	if (is_unasked)
+	if (is_unasked) {
 		vmq_answer_switch(answer, "service_decides", true);
+		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
+	}
 	vmq_answer_text(answer, "hold_text", hold_explain());
 }
 
@@ -100,8 +103,10 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 	vmq_answer_text(answer, "topic", topic);
 	vmq_answer_switch(answer, "allowed", refusal == NULL);
 	vmq_answer_text(answer, "why", refusal);
-	if (refusal == NULL && hooks_get_service() != NULL)
+	if (refusal == NULL && hooks_get_service() != NULL) {
 		vmq_answer_switch(answer, "service_decides", true);
+		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
+	}
 }
 
 /* The most groups that are looked at for one part. */

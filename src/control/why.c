@@ -27,6 +27,7 @@
 #include "session/waiting.h"
 
 #include <internal/control.h>
+#include <internal/service_name.h>
 #include <vibemq/loop.h>
 
 #include <string.h>
@@ -105,11 +106,11 @@ get_argument(const Question *question, const char *name)
 static void
 leave_to_service(Question *question, VmqAnswer *answer)
 {
-	put_check(
-		answer, "publisher", GRADE_MAYBE,
-		"the HTTP service decides whether it may publish to %s, and is asked when it does",
-		question->topic);
-	worsen(&question->arrival, GRADE_MAYBE, "delivered only if the HTTP service allows it");
+	put_check(answer, "publisher", GRADE_MAYBE,
+	          "%s decides whether it may publish to %s, and is asked when it does",
+	          vmq_rights_service_get_name(), question->topic);
+	worsen(&question->arrival, GRADE_MAYBE,
+	       service_name_insert("delivered only if ", " allows it"));
 }
 
 /* Such as mosquitto_pub, which has gone when the operator asks. */
@@ -366,7 +367,8 @@ check_access(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 		          "the client is not allowed to subscribe to this topic: %s", access.why);
 	else if (ruling == VMQ_RULING_UNKNOWN)
 		put_check(answer, "access", GRADE_MAYBE,
-		          "the HTTP service decides to which filters the client may subscribe");
+		          "%s decides to which filters the client may subscribe",
+		          vmq_rights_service_get_name());
 }
 
 static void
@@ -555,13 +557,15 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
 		if (rights_is_withdrawn(session, vmq_bytes(question->topic)))
 			put_check(answer, "access", GRADE_BAD,
-			          "the HTTP service has denied the subscription, and is asked "
-			          "again about once a minute");
+			          "%s has denied the subscription, and is asked "
+			          "again about once a minute",
+			          vmq_rights_service_get_name());
 		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
 	} else if (rights_awaits_service(session)) {
 		put_check(answer, "access", GRADE_MAYBE,
-		          "the HTTP service has not confirmed all subscriptions of the client yet");
-		worsen(&result, GRADE_MAYBE, "queued until the HTTP service has answered");
+		          "%s has not confirmed all subscriptions of the client yet",
+		          vmq_rights_service_get_name());
+		worsen(&result, GRADE_MAYBE, service_name_insert("queued until ", " has answered"));
 		worsen(&result, question->choice.grade, question->choice.text);
 	} else {
 		Outcome own = decide(question, answer, session, &info);

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/service_name.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
@@ -244,6 +245,20 @@ void
 vmq_rights_service_set(const VmqRightsService *service)
 {
 	atomic_store(&hooks_service, service);
+}
+
+static _Atomic(const char *) service_name = SERVICE_NAME_HTTP;
+
+void
+vmq_rights_service_set_name(const char *name)
+{
+	service_name = name;
+}
+
+const char *
+vmq_rights_service_get_name(void)
+{
+	return service_name;
 }
 
 VmqRightsTerms

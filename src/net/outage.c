@@ -6,6 +6,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/service_name.h>
 #include <vibemq/log.h>
 
 static const struct {
@@ -17,7 +18,7 @@ static const struct {
 	[OUTAGE_CUT_OFF] = {.text = "this node is cut off from the others"},
 	[OUTAGE_LOGIN] = {.text = "its login cannot be checked now"},
 	[OUTAGE_SESSION] = {.text = "its session cannot come from another node now"},
-	[OUTAGE_SERVICE] = {.text = "the HTTP service gives no useful answer"},
+	[OUTAGE_SERVICE] = {.text = " gives no useful answer"}, /* after its name */
 	[OUTAGE_DISK] = {.text = "the disk is full"},
 	[OUTAGE_MEMORY] = {.text = "this node lacks memory"},
 };
@@ -45,10 +46,11 @@ outage_suggest_option(OutageCause cause, const VmqClient *client)
 	    atomic_flag_test_and_set(&has_suggested))
 		return;
 	vmq_warn("conn",
-	         "client=%s is refused because %s. Many client libraries take that as final, and "
+	         "client=%s is refused because %s%s. Many client libraries take that as final, and "
 	         "give up or drop the message: set limits.hide_outages, so that they wait or try "
 	         "again",
-	         client->id != NULL ? client->id : "-", causes[cause].text);
+	         client->id != NULL ? client->id : "-",
+	         cause == OUTAGE_SERVICE ? vmq_rights_service_get_name() : "", causes[cause].text);
 }
 
 OutageCause

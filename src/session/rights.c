@@ -9,6 +9,7 @@
 #include "core/hooks.h"
 #include "run/worker.h"
 
+#include <internal/service_name.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
@@ -285,11 +286,10 @@ rights_settle(Session *session, const char *filter, VmqRuling ruling)
 		consent_note(rights_need_consent(session), filter, ruling, vmq_now_ms());
 
 	if (next == CONSENT_SUSPENDED && was != next)
-		vmq_warn_limited(
-			10000, "session",
-			"messages for client=%s are queued until the HTTP service grants its "
-			"subscription to filter=%s again, or confirms that it is denied",
-			session->owner.client_id, filter);
+		vmq_warn_limited(10000, "session",
+		                 "messages for client=%s are queued until %s grants its "
+		                 "subscription to filter=%s again, or confirms that it is denied",
+		                 session->owner.client_id, vmq_rights_service_get_name(), filter);
 	if ((was == CONSENT_WITHDRAWN) != (next == CONSENT_WITHDRAWN) &&
 	    session->rights.state != RIGHTS_REVOKED) {
 		queue_recheck_all(&session->queue);

@@ -5,6 +5,7 @@
 
 #include <internal/digest.h>
 #include <internal/rights_service.h>
+#include <internal/service_name.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
 #include <vibemq/registry.h>
@@ -35,6 +36,37 @@ vmq_registry_add_kind(G_GNUC_UNUSED const VmqRegistryKind *kind, G_GNUC_UNUSED v
 void
 vmq_registry_remove_kind(G_GNUC_UNUSED const VmqRegistryKind *kind)
 {
+}
+
+void
+vmq_rights_service_set_name(G_GNUC_UNUSED const char *name)
+{
+}
+
+/* No unit test sends a query to a database. */
+VmqSerial *
+vmq_serial_new(void)
+{
+	g_assert_not_reached();
+}
+
+uint64_t
+vmq_serial_add(G_GNUC_UNUSED VmqSerial *serial, G_GNUC_UNUSED VmqInvokeFunc work,
+               G_GNUC_UNUSED VmqInvokeFunc done, G_GNUC_UNUSED void *data)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_serial_wait(G_GNUC_UNUSED VmqSerial *serial, G_GNUC_UNUSED uint64_t job)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_serial_free(VmqSerial *serial)
+{
+	g_assert(serial == NULL);
 }
 
 void

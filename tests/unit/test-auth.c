@@ -532,7 +532,7 @@ START_TEST(mistakes_in_sources_and_listeners_name_the_line)
 	static const char *const wrong[][2] = {
 		{"users: x\nsources: [{users: x}]\n", "section.yaml:1:8: users: there are also"},
 		{"sources:\n  - {}\n",
-	         "section.yaml:2:5: a source has one key: users, jwt or http"},
+	         "section.yaml:2:5: a source has one key: users, jwt, http or postgresql"},
 		{"sources:\n  - users: /nowhere\n",
 	         "section.yaml:2:12: users: cannot read \"/nowhere\""},
 		{"sources: [{users: x, jwt: {}}]\n", "section.yaml:1:11: a source has one key"},

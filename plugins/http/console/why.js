@@ -58,7 +58,8 @@ async function check_right(action, client, {topic, user}) {
 	const lines = [...new Map(answer.of(type).map((line) => [line[key] + line.why, line])).values()];
 	return [errors(answer), await Promise.all(lines.map(async (line) => {
 		const [level, title] = !line.allowed ? ['bad', `The client may not ${action} there`] :
-			line.service_decides ? ['warn', 'The HTTP service decides'] : ['good', `The client may ${action} there`];
+			line.service_decides ? ['warn', `T${(line.service ?? 'the HTTP service').slice(1)} decides`] :
+				['good', `The client may ${action} there`];
 		return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
 			h('p.soft.name', line.node && `At ${line.node}: `, line[key], line.why && ': ' + line.why),
 			is_gone && h('p.soft.name', `It has no session, so it was checked as ${user ? 'the user ' + user : 'an anonymous client'}, ` +

@@ -1,0 +1,442 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "pg_pool.h"
+
+#ifndef WITHOUT_PQ
+#	include <internal/libpq.h>
+#endif
+
+#ifdef LIBPQ_HAS_PIPELINING
+
+#	include "wipe.h"
+
+#	include <vibemq/log.h>
+#	include <vibemq/loop.h>
+#	include <vibemq/text.h>
+
+#	define MAX_PASSWORD_BYTES 65536u
+#	define MAX_ERROR_BYTES    400u
+
+/* The server gets this time to report its own timeout, after which the connection is still usable. */
+#	define SLACK_MS 250
+
+#	define STOP_WAIT_MS (5 * LIBPQ_POLL_MS)
+
+#	define LIMITS_SQL                                                      \
+		"SELECT pg_catalog.set_config('statement_timeout', $1, true), " \
+		"pg_catalog.set_config('transaction_read_only', 'on', true)"
+
+struct PgPool {
+	LibpqTarget target; /* owns its strings, except for the static ones */
+	unsigned    max_rows;
+	GQueue      idle; /* of Link; the last one that was used comes first */
+};
+
+typedef enum {
+	LINK_IDLE,
+	LINK_WORKS,
+	LINK_REPORTS,   /* the thread has finished the job, and tells worker 0 */
+	LINK_ABANDONED, /* the broker has stopped during the job */
+} LinkState;
+
+typedef struct {
+	PgPool           *pool;
+	VmqSerial        *thread;
+	PGconn           *conn; /* NULL: it is not connected */
+	PgJob            *job;
+	uint64_t          job_number;
+	_Atomic LinkState state;
+} Link;
+
+static GQueue      busy; /* of Link, from all pools */
+static atomic_bool is_stopping;
+
+/* ---- on the thread of a connection ---- */
+
+/* Takes `error`. The first failure of a job counts. */
+static void
+fail(PgJob *job, PgOutcome outcome, char *error)
+{
+	g_autofree char *whole = error;
+
+	if (job->outcome != PG_ROWS)
+		return;
+	job->outcome = outcome;
+	job->error = g_utf8_make_valid(whole, (gssize) MIN(strlen(whole), MAX_ERROR_BYTES));
+	for (char *at = job->error; *at != '\0'; at++)
+		*at = g_ascii_iscntrl(*at) ? ' ' : *at;
+	g_strchomp(job->error);
+}
+
+/* libpq's own message is not used, because it repeats the last errors of the server. */
+static bool
+fail_as_lost(PgJob *job)
+{
+	fail(job, PG_UNREACHABLE, g_strdup("the connection was lost"));
+	return false;
+}
+
+/* Only the messages of class 42 are about the query itself. Others can quote a row, and so a hash. */
+static void
+note_error(PgJob *job, const PGresult *result)
+{
+	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+
+	if (code == NULL || message == NULL) {
+		fail_as_lost(job);
+		return;
+	}
+
+	PgOutcome   outcome = g_str_has_prefix(code, "22")    ? PG_BAD_VALUE
+	                      : g_str_has_prefix(code, "57P") ? PG_UNREACHABLE
+	                                                      : PG_FAILED;
+	const char *text = g_str_has_prefix(code, "42") ? message
+	                   : g_str_equal(code, "57014") ? "the query took longer than timeout"
+	                   : g_str_equal(code, "25006") ? "the query must not write"
+	                                                : "the log of PostgreSQL has the message";
+
+	fail(job, outcome, g_strdup_printf("SQLSTATE %.5s: %s", code, text));
+}
+
+/* False: there are too many. */
+static bool
+add_rows(const Link *link, const PGresult *result)
+{
+	PgRows *rows = &link->job->rows;
+	int     fields[PG_N_COLUMNS] = {0};
+
+	for (PgColumn column = 0; column < PG_N_COLUMNS; column++) {
+		rows->n_named[column] = 0;
+		for (int field = 0; field < PQnfields(result); field++) {
+			if (g_str_equal(PQfname(result, field), pg_column_names[column])) {
+				rows->n_named[column]++;
+				fields[column] = field;
+			}
+		}
+	}
+	for (int row = 0; row < PQntuples(result); row++) {
+		if (pg_rows_count(rows) == link->pool->max_rows) {
+			fail(link->job, PG_TOO_MANY_ROWS,
+			     g_strdup_printf("the query returns more than %u rows: narrow it, or "
+			                     "raise max_rows",
+			                     link->pool->max_rows));
+			return false;
+		}
+		for (PgColumn column = 0; column < PG_N_COLUMNS; column++)
+			g_ptr_array_add(
+				rows->cells,
+				rows->n_named[column] == 0 ||
+						PQgetisnull(result, row, fields[column])
+					? NULL
+					: g_strdup(PQgetvalue(result, row, fields[column])));
+	}
+	return true;
+}
+
+/* Waits until PQgetResult() would not block. */
+static bool
+await_result(const Link *link, int64_t due_us)
+{
+	for (int unsent; (unsent = PQflush(link->conn)) != 0 || PQisBusy(link->conn);) {
+		if (unsent < 0)
+			return fail_as_lost(link->job);
+		if (is_stopping || g_get_monotonic_time() >= due_us ||
+		    !libpq_await(link->conn, unsent > 0 ? POLLIN | POLLOUT : POLLIN, due_us,
+		                 &is_stopping)) {
+			fail(link->job, PG_FAILED,
+			     g_strdup_printf("it has not answered for %u ms (timeout)",
+			                     link->pool->target.timeout_ms));
+			return false;
+		}
+		if (!PQconsumeInput(link->conn))
+			return fail_as_lost(link->job);
+	}
+	return true;
+}
+
+/* The limits and the query are one transaction, so they also work behind a pooler such as PgBouncer. */
+static bool
+send_query(const Link *link)
+{
+	const PgQuery          *query = link->job->query;
+	g_autofree char        *timeout = g_strdup_printf("%u", link->pool->target.timeout_ms);
+	const char             *limits[] = {timeout};
+	g_autofree const char **values = g_new(const char *, query->names->len);
+
+	for (unsigned i = 0; i < query->names->len; i++)
+		values[i] = link->job->values[query->names->data[i]];
+	return (PQenterPipelineMode(link->conn) &&
+	        PQsendQueryParams(link->conn, LIMITS_SQL, 1, NULL, limits, NULL, NULL, 0) &&
+	        PQsendQueryParams(link->conn, query->sql, (int) query->names->len, NULL, values,
+	                          NULL, NULL, 0) &&
+	        PQpipelineSync(link->conn)) ||
+	       fail_as_lost(link->job);
+}
+
+/* Returns whether the connection can take another query. Rows come one by one, so max_rows limits the memory. */
+static bool
+read_results(const Link *link)
+{
+	int64_t due_us = g_get_monotonic_time() +
+	                 (int64_t) (link->pool->target.timeout_ms + SLACK_MS) * 1000;
+	unsigned n_ended = 0; /* of the two statements */
+
+	while (await_result(link, due_us)) {
+		g_autoptr(PGresult) result = PQgetResult(link->conn);
+		ExecStatusType status = PQresultStatus(result);
+
+		if (result == NULL) {
+			if (++n_ended > 2)
+				return fail_as_lost(link->job);
+			if (n_ended == 1)
+				PQsetSingleRowMode(link->conn);
+		} else if (status == PGRES_PIPELINE_SYNC) {
+			/* A query such as BEGIN would leave its transaction open. */
+			return PQtransactionStatus(link->conn) == PQTRANS_IDLE;
+		} else if (status == PGRES_FATAL_ERROR) {
+			note_error(link->job, result);
+		} else if (status != PGRES_SINGLE_TUPLE && status != PGRES_TUPLES_OK) {
+			fail(link->job, PG_FAILED, g_strdup("the query is no SELECT statement"));
+			return false;
+		} else if (n_ended == 1 && !add_rows(link, result)) {
+			return false;
+		}
+	}
+	return false;
+}
+
+static void
+attempt(Link *link)
+{
+	PgJob *job = link->job;
+	char  *error = NULL;
+
+	job->outcome = PG_ROWS;
+	g_clear_pointer(&job->error, g_free);
+	g_ptr_array_set_size(job->rows.cells, 0);
+	if (link->conn == NULL)
+		link->conn = libpq_connect(&link->pool->target, &error);
+	if (link->conn == NULL)
+		fail(job, PG_UNREACHABLE,
+		     error != NULL ? error
+		                   : g_strdup("no server has accepted the connection (timeout)"));
+	else if (!send_query(link) || !read_results(link))
+		g_clear_pointer(&link->conn, PQfinish);
+}
+
+static void
+on_done(void *data)
+{
+	Link  *link = data;
+	PgJob *job = link->job;
+
+	if (is_stopping)
+		return;
+	g_assert(link->state == LINK_REPORTS);
+	link->state = LINK_IDLE;
+	g_queue_remove(&busy, link);
+	g_queue_push_head(&link->pool->idle, link);
+	job->done(job);
+}
+
+static void
+on_work(void *data)
+{
+	Link     *link = data;
+	PgJob    *job = link->job;
+	bool      was_connected = link->conn != NULL;
+	LinkState works = LINK_WORKS;
+
+	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
+	attempt(link);
+	if (was_connected && job->outcome == PG_UNREACHABLE) { /* it has died while it was idle */
+		g_clear_pointer(&link->conn, PQfinish);
+		attempt(link);
+	}
+	job->read(job);
+	g_clear_pointer(&job->rows.cells, g_ptr_array_unref);
+	if (atomic_compare_exchange_strong(&link->state, &works, LINK_REPORTS))
+		vmq_invoke(0, on_done, link, NULL);
+}
+
+/* ---- on worker 0 ---- */
+
+void
+pg_pool_run(PgPool *pool, PgJob *job)
+{
+	Link *link = g_queue_pop_head(&pool->idle);
+
+	if (link == NULL) {
+		link = g_new0(Link, 1);
+		link->pool = pool;
+		link->thread = vmq_serial_new();
+	}
+	link->job = job;
+	g_queue_push_tail(&busy, link);
+	if (is_stopping)
+		return;
+	link->state = LINK_WORKS;
+	link->job_number = vmq_serial_add(link->thread, on_work, NULL, link);
+}
+
+void
+pg_pools_start(void)
+{
+	is_stopping = false;
+}
+
+void
+pg_pools_stop(void)
+{
+	int64_t due_us = g_get_monotonic_time() + STOP_WAIT_MS * 1000;
+
+	is_stopping = true;
+	for (const GList *item = busy.head; item != NULL; item = item->next) {
+		Link     *link = item->data;
+		LinkState works = LINK_WORKS;
+
+		while (link->state == LINK_WORKS && g_get_monotonic_time() < due_us)
+			poll(NULL, 0, 1);
+		if (!atomic_compare_exchange_strong(&link->state, &works, LINK_ABANDONED))
+			vmq_serial_wait(link->thread, link->job_number);
+	}
+}
+
+/* Nothing here blocks: the threads are idle, and PQfinish() waits for no answer. */
+void
+pg_pool_free(PgPool *pool)
+{
+	if (pool == NULL)
+		return;
+	for (Link *link; (link = g_queue_pop_head(&pool->idle)) != NULL; g_free(link)) {
+		vmq_serial_free(link->thread);
+		PQfinish(link->conn);
+	}
+	wipe_free((char *) pool->target.url);
+	wipe_free((char *) pool->target.password);
+	g_free((char *) pool->target.ca);
+	g_free((char *) pool->target.cert);
+	g_free((char *) pool->target.key);
+	g_free(pool);
+}
+
+/* ---- options ---- */
+
+/* An "@" or "/" in a password makes a part of it the host, port or database, which messages show. */
+static bool
+check_url(const VmqConf *conf, GError **error)
+{
+	const char *text = vmq_conf_get_string(conf, "url");
+	g_autoptr(PQconninfoOption) url = PQconninfoParse(text, NULL);
+	const char *port = libpq_find_option(url, "port");
+
+	if (url != NULL && *text != '\0' && port[strspn(port, G_CSET_DIGITS ",")] == '\0' &&
+	    strchr(libpq_find_option(url, "host"), '@') == NULL &&
+	    strchr(libpq_find_option(url, "dbname"), '@') == NULL)
+		return true;
+	vmq_conf_set_error(conf, error, "url",
+	                   "write it as postgresql://USER@HOST:PORT/DATABASE, and put the password "
+	                   "into password_file");
+	return false;
+}
+
+static bool
+read_password(LibpqTarget *target, const VmqConf *conf, GError **error)
+{
+	if (!vmq_conf_has(conf, "password_file"))
+		return true;
+
+	g_autoptr(GError) cause = NULL;
+	g_autofree char *warning = NULL;
+	g_autoptr(VmqText) text = vmq_text_load(vmq_conf_get_string(conf, "password_file"),
+	                                        VMQ_TEXT_PLAIN, MAX_PASSWORD_BYTES, &cause);
+
+	target->password = text != NULL ? g_strdup(vmq_text_get_secret(text, &warning)) : NULL;
+	if (warning != NULL)
+		vmq_warn_limited(1000, "auth", "%s", warning);
+	if (text != NULL && *target->password != '\0')
+		return true;
+	vmq_conf_set_error(conf, error, "password_file", "%s",
+	                   text == NULL ? cause->message
+	                                : "the file is empty; write the password into it");
+	return false;
+}
+
+/* libpq reads the file again whenever it connects. */
+static bool
+read_pem(const char **path, const VmqConf *conf, const char *key, GError **error)
+{
+	if (!vmq_conf_has(conf, key))
+		return true;
+
+	g_autoptr(GError) cause = NULL;
+	g_autoptr(VmqText) text = vmq_text_load_pem(vmq_conf_get_string(conf, key), &cause);
+
+	*path = g_strdup(vmq_conf_get_string(conf, key));
+	if (text == NULL)
+		vmq_conf_set_error(conf, error, key, "%s", cause->message);
+	return text != NULL;
+}
+
+PgPool *
+pg_pool_new(const VmqConf *conf, GError **error)
+{
+	if (vmq_conf_has(conf, "cert") != vmq_conf_has(conf, "key")) {
+		vmq_conf_set_error(conf, error, NULL, "set both cert and key, or neither");
+		return NULL;
+	}
+
+	PgPool      *pool = g_new0(PgPool, 1);
+	LibpqTarget *target = &pool->target;
+
+	pool->max_rows = (unsigned) vmq_conf_get_int(conf, "max_rows");
+	*target = (LibpqTarget){.url = g_strdup(vmq_conf_get_string(conf, "url")),
+	                        .sslmode = vmq_conf_has(conf, "ca") ? "verify-full" : NULL,
+	                        .application = "vibemq auth",
+	                        .timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout"),
+	                        .is_cancelled = &is_stopping};
+	if (check_url(conf, error) && read_password(target, conf, error) &&
+	    read_pem(&target->ca, conf, "ca", error) &&
+	    read_pem(&target->cert, conf, "cert", error) &&
+	    read_pem(&target->key, conf, "key", error))
+		return pool;
+	pg_pool_free(pool);
+	return NULL;
+}
+
+char *
+pg_pool_describe(const VmqConf *conf, GPtrArray *hosts)
+{
+	return libpq_describe_url(vmq_conf_get_string(conf, "url"), hosts);
+}
+
+bool
+pg_pool_verifies_server(const VmqConf *conf)
+{
+	g_autoptr(PQconninfoOption) url = PQconninfoParse(vmq_conf_get_string(conf, "url"), NULL);
+	const char *mode = libpq_find_option(url, "sslmode");
+
+	return *mode == '\0' ? vmq_conf_has(conf, "ca") : g_str_equal(mode, "verify-full");
+}
+
+#else /* Without a pool, the other functions have nothing to do. */
+
+PgPool *
+pg_pool_new(const VmqConf *conf, GError **error)
+{
+	vmq_conf_set_error(conf, error, NULL,
+	                   "this build lacks the source postgresql: install libpq 14 or later with "
+	                   "its headers, and build vibemq again");
+	return NULL;
+}
+
+/* clang-format off */
+void  pg_pool_free(G_GNUC_UNUSED PgPool *pool) {}
+void  pg_pool_run(G_GNUC_UNUSED PgPool *pool, G_GNUC_UNUSED PgJob *job) {}
+void  pg_pools_start(void) {}
+void  pg_pools_stop(void) {}
+char *pg_pool_describe(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED GPtrArray *hosts) { return NULL; }
+bool  pg_pool_verifies_server(G_GNUC_UNUSED const VmqConf *conf) { return false; }
+/* clang-format on */
+
+#endif

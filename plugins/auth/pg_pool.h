@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pg_pool.h - connections to PostgreSQL, each with a thread of its own
+ *
+ * A query takes an idle connection, or opens a new one. So the caller's limit for queries at the same time
+ * is also that of the connections. A query may only read, and the server ends it after `timeout`.
+ *
+ * Threads: worker 0, unless a comment says otherwise.
+ */
+#pragma once
+
+#include "pg_query.h"
+#include "pg_rows.h"
+
+#include <vibemq/conf.h>
+
+typedef struct PgPool PgPool;
+
+typedef enum {
+	PG_ROWS,          /* `rows` has the result */
+	PG_BAD_VALUE,     /* SQLSTATE class 22, such as a name that is no valid integer */
+	PG_TOO_MANY_ROWS, /* max_rows */
+	PG_FAILED,        /* the server has reported another error, or the time is over */
+	PG_UNREACHABLE,   /* there is no connection, or it was lost */
+} PgOutcome;
+
+typedef struct PgJob PgJob;
+struct PgJob {
+	const PgQuery *query;
+	char          *values[PG_N_NAMES]; /* NULL is SQL's NULL */
+
+	void (*read)(PgJob *job); /* on the connection's thread, after the query */
+	void (*done)(PgJob *job); /* on worker 0, after read() */
+
+	PgOutcome outcome;
+	PgRows    rows; /* valid during read() */
+	char *error; /* unless the outcome is PG_ROWS: one line that quotes no row. To be freed */
+};
+
+/* Reads the options for connections, and their files. It does not connect. NULL with `error`. Any thread. */
+PgPool *pg_pool_new(const VmqConf *conf, GError **error);
+void    pg_pool_free(PgPool *pool); /* it has no job; accepts NULL */
+
+/* A job cannot be cancelled, since that would let clients make the broker reconnect at will. */
+void pg_pool_run(PgPool *pool, PgJob *job);
+
+/*
+ * Call them in init() and exit(). After the stop, no job is done(), and no thread calls the broker. The stop
+ * does not wait for a thread that looks up a name.
+ */
+void pg_pools_start(void);
+void pg_pools_stop(void);
+
+/* For a section that pg_pool_new() has accepted. Any thread. */
+char *pg_pool_describe(const VmqConf *conf, GPtrArray *hosts); /* like vmq_digest_url() */
+bool  pg_pool_verifies_server(const VmqConf *conf);            /* sslmode is verify-full */

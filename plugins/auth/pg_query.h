@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pg_query.h - turns the names in an operator's query, such as $username, into bound parameters
+ *
+ * Strings, quoted identifiers, dollar quotes and comments stay as they are. Each occurrence gets its own
+ * parameter, so that PostgreSQL can choose another type for each.
+ *
+ * Threads: any.
+ */
+#pragma once
+
+#include <vibemq/types.h>
+
+typedef enum { PG_USERNAME, PG_CLIENTID, PG_PEERHOST, PG_MOUNTPOINT, PG_N_NAMES } PgName;
+
+typedef struct {
+	char       *sql;             /* with $1, $2 and so on */
+	GByteArray *names;           /* the PgName of each parameter */
+	bool        has_quoted_name; /* such as '$username', which is probably a mistake */
+} PgQuery;
+
+/* Returns a static string that says what is wrong, or NULL. The query must be cleared in either case. */
+const char *pg_query_parse(PgQuery *query, const char *text);
+void        pg_query_clear(PgQuery *query);
