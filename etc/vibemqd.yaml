@@ -259,6 +259,13 @@
     #  - jwt: { keys: /etc/vibemq/jwks.json, acl_claim: acl }
     #  - jwt: { keys: "https://id.example.org/jwks.json", audience: mqtt }
     #  - http: { url: "https://auth.example.org/mqtt", timeout: 2s, cache: 30s }
+    # Instead of http, the last source may be a database: vibemq-auth-postgresql(7).
+    #sources:
+    #  - postgresql:
+    #      url: postgresql://mqtt@127.0.0.1/iot
+    #      hash: sha256
+    #      login_query: SELECT password_hash, salt FROM mqtt_user WHERE username = $username
+    #      rights_query: SELECT permission, action, topic FROM mqtt_acl WHERE username = $username ORDER BY id
     # Whether the users of "vibemqctl user add" are accepted, too.
 #    cluster_users: true
 #    acl: /etc/vibemq/acl.yaml

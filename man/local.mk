@@ -8,6 +8,7 @@ dist_man_MANS += \
 	man/vibemqd.yaml.5 \
 	man/vibemq-auth.7 \
 	man/vibemq-auth-http.7 \
+	man/vibemq-auth-postgresql.7 \
 	man/vibemq-bridge.7 \
 	man/vibemq-cluster.7 \
 	man/vibemq-control.7 \

@@ -426,7 +426,7 @@ pg_pool_new(const VmqConf *conf, GError **error)
 {
 	vmq_conf_set_error(conf, error, NULL,
 	                   "this build lacks the source postgresql: install libpq 14 or later with "
-	                   "its headers, and build vibemq again");
+	                   "its headers, and configure vibemq with --with-postgresql");
 	return NULL;
 }
 

@@ -75,12 +75,14 @@ def options_of_pages():
         if line.startswith("option\t"):
             _, owner, *fields = line.split("\t")
             pages["man/vibemqd.yaml.5" if owner == "vibemqd" else "man/vibemq-%s.7" % owner].append(describe(*fields))
-    # The options of the section `http` follow it directly, and `cluster_users` is the first one after them.
-    in_service = False
-    for option in pages.pop("man/vibemq-auth.7"):
-        in_service &= option.key != "cluster_users"
-        pages.setdefault("man/vibemq-auth-http.7" if in_service else "man/vibemq-auth.7", []).append(option)
-        in_service |= option.key == "http"
+    # The options of the sections `http` and `postgresql` follow them directly, and `cluster_users` comes after them.
+    page = "man/vibemq-auth.7"
+    for option in pages.pop(page):
+        if option.key in ("postgresql", "cluster_users"):
+            page = "man/vibemq-auth.7"
+        pages.setdefault(page, []).append(option)
+        if option.key in ("http", "postgresql"):
+            page = "man/vibemq-auth-%s.7" % option.key
     return pages
 
 
