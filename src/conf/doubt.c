@@ -56,6 +56,14 @@ check_host(VmqConf *node, const VmqOption *option)
 		warn(node, option, "a host name has a comma", "; separate servers with spaces");
 }
 
+/* SQL is written in several lines. A list gets a better warning of its own. */
+static bool
+may_have_lines(const VmqOption *option)
+{
+	return option->type == VMQ_OPTION_LIST || g_str_equal(option->key, "select") ||
+	       g_str_has_suffix(option->key, "_query");
+}
+
 static bool
 check_text(VmqConf *node, const VmqOption *option, GError **error)
 {
@@ -68,7 +76,7 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 		return false;
 	}
 	odd = is_free_text ? vmq_text_find_artifact(text) : NULL;
-	if (odd != NULL && (option->type != VMQ_OPTION_LIST || strchr(text, '\n') == NULL))
+	if (odd != NULL && (!may_have_lines(option) || strchr(text, '\n') == NULL))
 		warn(node, option, "a part of this value is ", odd);
 	if (option->type == VMQ_OPTION_STRING)
 		check_host(node, option);
