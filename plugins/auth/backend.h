@@ -35,7 +35,8 @@ typedef struct {
 
 typedef struct {
 	Verdict     verdict;
-	const char *why; /* with VERDICT_NO: a static string; NULL: that of ServiceTexts */
+	const char *why;     /* with VERDICT_NO: a static string; NULL: that of ServiceTexts */
+	int64_t     took_us; /* as in Check */
 
 	/* With VERDICT_UNCLEAR. */
 	const char *error;    /* for the log, if the verdict has no `doubt` */

@@ -403,7 +403,9 @@ leave_running(Pending *pending)
 	Checks *checks = g_atomic_rc_box_acquire(pending->checks);
 
 	if (!pending->is_forgotten)
-		pace_note_answer(&checks->pace, vmq_now_ms() - pending->began_ms);
+		pace_note_answer(&checks->pace, pending->check.took_us != 0
+		                                        ? pending->check.took_us / 1000
+		                                        : vmq_now_ms() - pending->began_ms);
 	pending_end(pending);
 	set_running(checks, checks->n_running - 1);
 	start_checks(checks);

@@ -68,6 +68,7 @@ struct Check {
 
 	void (*start)(Check *check); /* begins the check; check_finish() ends it */
 	uint64_t work_bytes;         /* the memory that it takes while it runs */
+	int64_t took_us; /* may be set before check_finish(), for pace.h; 0: all the time since start() */
 
 	/* The client has left. True: the check was stopped. False, or NULL: check_finish() has to end it. */
 	bool (*cancel)(Check *check);

@@ -28,8 +28,12 @@
 struct PgPool {
 	LibpqTarget target; /* owns its strings, except for the static ones */
 	unsigned    max_rows;
-	GQueue      idle; /* of Link; the last one that was used comes first */
+	atomic_bool has_pooler; /* such as PgBouncer, which has mixed up prepared statements */
+	GQueue      idle;       /* of Link; the last one that was used comes first */
 };
+
+/* The limits and the query, and before each of them perhaps its preparation. */
+#	define MAX_STEPS 4
 
 typedef enum {
 	LINK_IDLE,
@@ -45,6 +49,13 @@ typedef struct {
 	PgJob            *job;
 	uint64_t          job_number;
 	_Atomic LinkState state;
+
+	/* Its thread only. */
+	GSList     *prepared;         /* the SQL texts that `conn` has prepared */
+	const char *steps[MAX_STEPS]; /* of the pipeline: the text that each prepares, or NULL */
+	unsigned    n_steps;
+	int64_t     sent_us;
+	bool may_be_stale; /* the error may be that of a statement that was prepared earlier */
 } Link;
 
 static GQueue      busy; /* of Link, from all pools */
@@ -77,8 +88,9 @@ fail_as_lost(PgJob *job)
 
 /* Only the messages of class 42 are about the query itself. Others can quote a row, and so a hash. */
 static void
-note_error(PgJob *job, const PGresult *result)
+note_error(Link *link, const PGresult *result)
 {
+	PgJob      *job = link->job;
 	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 
@@ -95,6 +107,15 @@ note_error(PgJob *job, const PGresult *result)
 	                   : g_str_equal(code, "25006") ? "the query must not write"
 	                                                : "the log of PostgreSQL has the message";
 
+	/* The statement does not exist, or exists already. */
+	bool is_mixed_up = g_str_equal(code, "26000") || g_str_equal(code, "42P05");
+
+	if (is_mixed_up)
+		link->pool->has_pooler = true;
+	/* After ALTER TABLE, the types of its result or of its parameters may be wrong. */
+	link->may_be_stale =
+		is_mixed_up || (!link->pool->has_pooler && link->steps[link->n_steps - 2] == NULL &&
+	                        (g_str_equal(code, "0A000") || g_str_has_prefix(code, "42")));
 	fail(job, outcome, g_strdup_printf("SQLSTATE %.5s: %s", code, text));
 }
 
@@ -154,9 +175,29 @@ await_result(const Link *link, int64_t due_us)
 	return true;
 }
 
+/* The name depends on the text, so that a pooler cannot make it mean the statement of another broker. */
+static bool
+send_statement(Link *link, const char *sql, int n_values, const char *const *values)
+{
+	if (link->pool->has_pooler) {
+		link->steps[link->n_steps++] = NULL;
+		return PQsendQueryParams(link->conn, sql, n_values, NULL, values, NULL, NULL, 0);
+	}
+
+	g_autofree char *name = g_compute_checksum_for_string(G_CHECKSUM_SHA1, sql, -1);
+
+	if (g_slist_find_custom(link->prepared, sql, (GCompareFunc) strcmp) == NULL) {
+		link->steps[link->n_steps++] = sql;
+		if (!PQsendPrepare(link->conn, name, sql, n_values, NULL))
+			return false;
+	}
+	link->steps[link->n_steps++] = NULL;
+	return PQsendQueryPrepared(link->conn, name, n_values, values, NULL, NULL, 0);
+}
+
 /* The limits and the query are one transaction, so they also work behind a pooler such as PgBouncer. */
 static bool
-send_query(const Link *link)
+send_query(Link *link)
 {
 	const PgQuery          *query = link->job->query;
 	g_autofree char        *timeout = g_strdup_printf("%u", link->pool->target.timeout_ms);
@@ -165,44 +206,57 @@ send_query(const Link *link)
 
 	for (unsigned i = 0; i < query->names->len; i++)
 		values[i] = link->job->values[query->names->data[i]];
-	return (PQenterPipelineMode(link->conn) &&
-	        PQsendQueryParams(link->conn, LIMITS_SQL, 1, NULL, limits, NULL, NULL, 0) &&
-	        PQsendQueryParams(link->conn, query->sql, (int) query->names->len, NULL, values,
-	                          NULL, NULL, 0) &&
+	link->n_steps = 0;
+	link->sent_us = g_get_monotonic_time();
+	return (PQenterPipelineMode(link->conn) && send_statement(link, LIMITS_SQL, 1, limits) &&
+	        send_statement(link, query->sql, (int) query->names->len, values) &&
 	        PQpipelineSync(link->conn)) ||
 	       fail_as_lost(link->job);
 }
 
 /* Returns whether the connection can take another query. Rows come one by one, so max_rows limits the memory. */
 static bool
-read_results(const Link *link)
+read_results(Link *link)
 {
-	int64_t due_us = g_get_monotonic_time() +
-	                 (int64_t) (link->pool->target.timeout_ms + SLACK_MS) * 1000;
-	unsigned n_ended = 0; /* of the two statements */
+	int64_t due_us =
+		link->sent_us + (int64_t) (link->pool->target.timeout_ms + SLACK_MS) * 1000;
+	unsigned n_ended = 0; /* of the steps */
 
 	while (await_result(link, due_us)) {
 		g_autoptr(PGresult) result = PQgetResult(link->conn);
 		ExecStatusType status = PQresultStatus(result);
 
 		if (result == NULL) {
-			if (++n_ended > 2)
+			if (++n_ended > link->n_steps)
 				return fail_as_lost(link->job);
-			if (n_ended == 1)
+			if (n_ended == link->n_steps - 1)
 				PQsetSingleRowMode(link->conn);
 		} else if (status == PGRES_PIPELINE_SYNC) {
 			/* A query such as BEGIN would leave its transaction open. */
 			return PQtransactionStatus(link->conn) == PQTRANS_IDLE;
 		} else if (status == PGRES_FATAL_ERROR) {
-			note_error(link->job, result);
+			note_error(link, result);
+		} else if (status == PGRES_PIPELINE_ABORTED) {
+			fail_as_lost(link->job); /* unless it has the error of an earlier step */
+		} else if (status == PGRES_COMMAND_OK && n_ended < link->n_steps &&
+		           link->steps[n_ended] != NULL) {
+			link->prepared =
+				g_slist_prepend(link->prepared, (char *) link->steps[n_ended]);
 		} else if (status != PGRES_SINGLE_TUPLE && status != PGRES_TUPLES_OK) {
 			fail(link->job, PG_FAILED, g_strdup("the query is no SELECT statement"));
 			return false;
-		} else if (n_ended == 1 && !add_rows(link, result)) {
+		} else if (n_ended == link->n_steps - 1 && !add_rows(link, result)) {
 			return false;
 		}
 	}
 	return false;
+}
+
+static void
+disconnect(Link *link)
+{
+	g_clear_pointer(&link->conn, PQfinish);
+	g_clear_pointer(&link->prepared, g_slist_free);
 }
 
 static void
@@ -211,6 +265,8 @@ attempt(Link *link)
 	PgJob *job = link->job;
 	char  *error = NULL;
 
+	link->may_be_stale = false;
+	link->sent_us = 0;
 	job->outcome = PG_ROWS;
 	g_clear_pointer(&job->error, g_free);
 	g_ptr_array_set_size(job->rows.cells, 0);
@@ -221,7 +277,7 @@ attempt(Link *link)
 		     error != NULL ? error
 		                   : g_strdup("no server has accepted the connection (timeout)"));
 	else if (!send_query(link) || !read_results(link))
-		g_clear_pointer(&link->conn, PQfinish);
+		disconnect(link);
 }
 
 static void
@@ -249,11 +305,13 @@ on_work(void *data)
 
 	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
 	attempt(link);
-	if (was_connected && job->outcome == PG_UNREACHABLE) { /* it has died while it was idle */
-		g_clear_pointer(&link->conn, PQfinish);
+	/* An idle connection may have died. */
+	if ((was_connected && job->outcome == PG_UNREACHABLE) || link->may_be_stale) {
+		disconnect(link);
 		attempt(link);
 	}
 	job->read(job);
+	job->took_us = link->sent_us != 0 ? g_get_monotonic_time() - link->sent_us : 0;
 	g_clear_pointer(&job->rows.cells, g_ptr_array_unref);
 	if (atomic_compare_exchange_strong(&link->state, &works, LINK_REPORTS))
 		vmq_invoke(0, on_done, link, NULL);
@@ -310,7 +368,7 @@ pg_pool_free(PgPool *pool)
 		return;
 	for (Link *link; (link = g_queue_pop_head(&pool->idle)) != NULL; g_free(link)) {
 		vmq_serial_free(link->thread);
-		PQfinish(link->conn);
+		disconnect(link);
 	}
 	wipe_free((char *) pool->target.url);
 	wipe_free((char *) pool->target.password);

@@ -33,7 +33,8 @@ struct PgJob {
 	void (*done)(PgJob *job); /* on worker 0, after read() */
 
 	PgOutcome outcome;
-	PgRows    rows; /* valid during read() */
+	int64_t   took_us; /* by the query and read(), without connecting; 0: it was not sent */
+	PgRows    rows;    /* valid during read() */
 	char *error; /* unless the outcome is PG_ROWS: one line that quotes no row. To be freed */
 };
 

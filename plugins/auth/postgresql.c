@@ -227,6 +227,8 @@ on_query_done(PgJob *job)
 		database->decoy = g_strdup(call->hash);
 	}
 	if (!call->is_slow) {
+		/* With the time for connecting, the first logins of a storm would get the last refused. */
+		call->reply.took_us = job->took_us;
 		finish(call);
 		return;
 	}

@@ -517,6 +517,7 @@ on_login_answer(void *data, const Reply *reply)
 	int64_t        now_s = g_get_real_time() / G_USEC_PER_SEC;
 	Verdict        verdict = read_answer(ask, reply);
 
+	check->took_us = reply->took_us;
 	if (ask->question.kind == ASK_LOGIN)
 		check->client_data = verdict.rights;
 	else

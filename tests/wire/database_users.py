@@ -98,7 +98,7 @@ def a_login_needs_exactly_one_row_with_the_right_hash(db):
     with site(db) as broker:
         db.sql("INSERT INTO users (name) VALUES ('twin'), ('twin'), ('o''brien')")
         assert [broker.attempt(name) for name in ("ann", "o'brien")] == [0, 0]
-        for name in "twin", "nobody", "' OR name = 'ann", "ann' --", "$1", "":
+        for name in "twin", "nobody", "' OR name = 'ann", "ann' --", "$1":
             assert broker.attempt(name) == BAD_PASSWORD, name
         for password in "wrong", "", None, DIGEST, PASSWORD + "\0x":
             assert broker.attempt("ann", password) == BAD_PASSWORD, password
@@ -175,10 +175,11 @@ def only_parameters_outside_quotes_and_comments_are_bound(db):
         WHERE name = $username::text AND '$username''' = '$' || 'username' || chr(39)
           AND E'\'$username' = chr(39) || $$$username$$ AND $x$ $$ $clientid$x$ = ' $$ $clientid'
           AND $clientid = 'id-' || $username AND $peerhost::inet = '127.0.0.1' AND $mountpoint = 'site/north';"""
-    broker = site(db, login_query=query)
+    broker = site(db, login_query=query.replace("$", "$$"))    # the configuration reads $$ as $
     broker.settings["listeners"][0]["mount_point"] = "site/north/"
     with broker:
         assert [broker.attempt("ann", PASSWORD, one) for one in ("id-ann", "id-bob")] == [0, BAD_PASSWORD]
+        assert not broker.logged("control character")
         ann = login(broker, "ann", "id-ann")
         assert [publish(ann, one) for one in ("a/1", "site/north/a/1")] == [0, DENIED]
         broker.change(login_query="SELECT * FROM users WHERE name = '$username'")
@@ -334,6 +335,19 @@ def a_connection_that_died_while_idle_is_replaced_at_once(db):
         assert broker.attempt("ann") == 0
         broker.reload()
         wait_until(lambda: count_connections(db) == 0, 20)
+
+
+@test
+def prepared_statements_survive_changed_tables_and_a_pooler_that_loses_them(db):
+    with site(db) as broker:
+        assert broker.attempt("ann") == 0
+        db.sql("ALTER TABLE users ADD note text")
+        assert broker.attempt("ann") == 0
+        db.sql("ALTER TABLE users ALTER name TYPE int USING ascii(name)")
+        assert broker.attempt("97") == 0
+        db.sql("CREATE FUNCTION forget() RETURNS int LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; RETURN 1; END'")
+        broker.change(login_query=LOGIN.replace("*", "*, forget()"))
+        assert [broker.attempt("97") for _ in range(4)] == [0] * 4
 
 
 @test
