@@ -138,6 +138,15 @@ def each_kind_of_hash_admits_only_its_password(db):
 
 
 @test
+def a_remembered_slow_hash_admits_neither_a_wrong_password_nor_a_removed_user(db):
+    with site(db, hash="auto") as broker:
+        db.sql("UPDATE users SET password_hash = '%s'" % BCRYPT)
+        assert [broker.attempt("ann", one) for one in ("x", "x", "walnut", "walnut")] == [BAD_PASSWORD] * 2 + [0, 0]
+        db.sql("DELETE FROM users")
+        assert broker.attempt("ann", "walnut") == BAD_PASSWORD
+
+
+@test
 def an_empty_or_unknown_hash_admits_nobody(db):
     def of_go_auth(mix, key):
         return "PBKDF2$sha256$%s$c2FsdA==$%s" % (mix, base64.b64encode(key).decode())
