@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "acl.h"
 
+static void
+clear_prefix(void *data)
+{
+	AclPrefix *prefix = data;
+
+	g_free(prefix->text);
+	g_ptr_array_unref(prefix->roles);
+}
+
 Acl *
 acl_new(void)
 {
@@ -10,6 +19,8 @@ acl_new(void)
 	acl->users = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                   (GDestroyNotify) g_ptr_array_unref);
 	acl->roles = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	acl->prefixes = g_array_new(FALSE, FALSE, sizeof(AclPrefix));
+	g_array_set_clear_func(acl->prefixes, clear_prefix);
 	acl->anonymous = g_ptr_array_new();
 	acl->authenticated = g_ptr_array_new();
 	return acl;
@@ -22,6 +33,7 @@ acl_free(Acl *acl)
 		return;
 	g_ptr_array_unref(acl->anonymous);
 	g_ptr_array_unref(acl->authenticated);
+	g_array_unref(acl->prefixes);
 	g_hash_table_unref(acl->users);
 	g_hash_table_unref(acl->roles);
 	g_ptr_array_unref(acl->all);
@@ -37,24 +49,77 @@ acl_add_rights(Acl *acl)
 	return rights;
 }
 
-static bool
-any_denies(const GPtrArray *all, const char *topic, const FilterNames *names)
+/* What is asked of each role of a client. */
+typedef enum { TEST_EXISTS, TEST_DENIES, TEST_DENIES_ALL, TEST_GRANTS, TEST_GRANTS_SOME } Test;
+
+typedef struct {
+	const Acl         *acl;
+	const GPtrArray   *own; /* the roles of the user name; NULL: none */
+	VmqAccessKind      kind;
+	const char        *topic;
+	const FilterNames *names;
+} Query;
+
+static Query
+make_query(const Acl *acl, VmqAccessKind kind, const char *topic, const FilterNames *names)
 {
-	for (unsigned i = 0; i < all->len; i++) {
-		if (rights_deny(all->pdata[i], topic, names))
+	const GPtrArray *own =
+		names->username != NULL ? g_hash_table_lookup(acl->users, names->username) : NULL;
+
+	return (Query){acl, own, kind, topic, names};
+}
+
+static inline bool
+passes(const Rights *rights, Test test, const Query *query)
+{
+	switch (test) {
+	case TEST_DENIES:
+		return rights_deny(rights, query->topic, query->names);
+	case TEST_DENIES_ALL:
+		return rights_deny_all(rights, query->topic, query->names);
+	case TEST_GRANTS:
+		return rights_grant(rights, query->kind, query->topic, query->names);
+	case TEST_GRANTS_SOME:
+		return rights_grant_some(rights, query->topic, query->names);
+	case TEST_EXISTS:
+		break;
+	}
+	return true;
+}
+
+static inline bool
+any_of(const GPtrArray *roles, Test test, const Query *query)
+{
+	for (unsigned i = 0; roles != NULL && i < roles->len; i++) {
+		if (passes(roles->pdata[i], test, query))
 			return true;
 	}
 	return false;
 }
 
 static bool
-any_grants(const GPtrArray *all, VmqAccessKind kind, const char *topic, const FilterNames *names)
+any_of_prefixes(Test test, const Query *query)
 {
-	for (unsigned i = 0; i < all->len; i++) {
-		if (rights_grant(all->pdata[i], kind, topic, names))
+	for (unsigned i = 0; i < query->acl->prefixes->len; i++) {
+		const AclPrefix *prefix = &g_array_index(query->acl->prefixes, AclPrefix, i);
+
+		if (g_str_has_prefix(query->names->username, prefix->text) &&
+		    any_of(prefix->roles, test, query))
 			return true;
 	}
 	return false;
+}
+
+/* Whether one of the client's roles passes the test. Each caller gets a copy without the switch. */
+static inline __attribute__((always_inline)) bool
+any_role(Test test, const Query *query)
+{
+	const Acl *acl = query->acl;
+	bool       has_name = query->names->username != NULL;
+
+	return any_of(has_name ? acl->authenticated : acl->anonymous, test, query) ||
+	       any_of(query->own, test, query) || any_of(acl->given, test, query) ||
+	       (has_name && acl->prefixes->len > 0 && any_of_prefixes(test, query));
 }
 
 /* Mosquitto lets no such client use a pattern, whether or not the pattern has its name. */
@@ -76,39 +141,21 @@ ask_patterns(const Rights *patterns, VmqAccessKind kind, const char *topic,
 	return rights_grant(patterns, kind, topic, names) ? NULL : "the acl does not grant it";
 }
 
-/* Rights of all clients with a user name, or of all without. */
-static const GPtrArray *
-get_common(const Acl *acl, const FilterNames *names)
-{
-	return names->username != NULL ? acl->authenticated : acl->anonymous;
-}
-
-/* Rights of the user; NULL: none. */
-static const GPtrArray *
-get_own(const Acl *acl, const FilterNames *names)
-{
-	return names->username != NULL ? g_hash_table_lookup(acl->users, names->username) : NULL;
-}
-
 bool
 acl_denies(const Acl *acl, const char *topic, const FilterNames *names)
 {
-	const GPtrArray *own = get_own(acl, names);
+	const Query query = make_query(acl, VMQ_ACCESS_SUBSCRIBE, topic, names);
 
-	return any_denies(get_common(acl, names), topic, names) ||
-	       (own != NULL && any_denies(own, topic, names)) ||
-	       (acl->given != NULL && any_denies(acl->given, topic, names));
+	return any_role(TEST_DENIES, &query);
 }
 
 bool
 acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *topic,
            const FilterNames *names, const char **why)
 {
-	const GPtrArray *common = get_common(acl, names);
-	const GPtrArray *own = get_own(acl, names);
+	const Query query = make_query(acl, kind, topic, names);
 
-	if (any_denies(common, topic, names) || (own != NULL && any_denies(own, topic, names)) ||
-	    (acl->given != NULL && any_denies(acl->given, topic, names))) {
+	if (any_role(TEST_DENIES, &query)) {
 		*why = "the acl denies it";
 		return false;
 	}
@@ -116,52 +163,28 @@ acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *
 		*why = "the client's token denies it";
 		return false;
 	}
-	if (any_grants(common, kind, topic, names) ||
-	    (own != NULL && any_grants(own, kind, topic, names)) ||
-	    (acl->given != NULL && any_grants(acl->given, kind, topic, names)) ||
+	if (any_role(TEST_GRANTS, &query) ||
 	    (extra != NULL && rights_grant(extra, kind, topic, names)))
 		return true;
 	if (acl->patterns != NULL) {
 		*why = ask_patterns(acl->patterns, kind, topic, names);
 		return *why == NULL;
 	}
-	*why = common->len == 0 && own == NULL && extra == NULL && acl->given == NULL
+	*why = query.own == NULL && extra == NULL && acl->given == NULL &&
+	                       !any_role(TEST_EXISTS, &query)
 	               ? "the acl has nothing for this client"
 	               : "the acl does not grant it";
-	return false;
-}
-
-static bool
-any_grants_some(const GPtrArray *all, const char *filter, const FilterNames *names)
-{
-	for (unsigned i = 0; all != NULL && i < all->len; i++) {
-		if (rights_grant_some(all->pdata[i], filter, names))
-			return true;
-	}
-	return false;
-}
-
-static bool
-any_denies_all(const GPtrArray *all, const char *filter, const FilterNames *names)
-{
-	for (unsigned i = 0; all != NULL && i < all->len; i++) {
-		if (rights_deny_all(all->pdata[i], filter, names))
-			return true;
-	}
 	return false;
 }
 
 bool
 acl_allows_some(const Acl *acl, const Rights *extra, const char *filter, const FilterNames *names)
 {
-	const GPtrArray *common = get_common(acl, names);
-	const GPtrArray *own = get_own(acl, names);
+	const Query query = make_query(acl, VMQ_ACCESS_SUBSCRIBE, filter, names);
 
-	if (any_denies_all(common, filter, names) || any_denies_all(own, filter, names) ||
-	    any_denies_all(acl->given, filter, names))
+	if (any_role(TEST_DENIES_ALL, &query))
 		return false;
-	return any_grants_some(common, filter, names) || any_grants_some(own, filter, names) ||
-	       any_grants_some(acl->given, filter, names) ||
+	return any_role(TEST_GRANTS_SOME, &query) ||
 	       (extra != NULL && rights_grant_some(extra, filter, names)) ||
 	       (acl->patterns != NULL && rights_grant_some(acl->patterns, filter, names));
 }

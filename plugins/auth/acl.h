@@ -14,10 +14,17 @@
 
 #include "rights.h"
 
+/* The roles of all user names that begin with `text`. */
+typedef struct {
+	char      *text;
+	GPtrArray *roles; /* of Rights */
+} AclPrefix;
+
 typedef struct {
 	GPtrArray  *all;           /* owns the Rights that the others refer to */
 	GHashTable *roles;         /* the name of a role to its Rights */
 	GHashTable *users;         /* user name to GPtrArray of Rights */
+	GArray     *prefixes;      /* of AclPrefix, which it owns */
 	GPtrArray  *anonymous;     /* Rights of clients without a user name */
 	GPtrArray  *authenticated; /* Rights of all clients with a user name */
 	Rights     *patterns;      /* of all clients; NULL: there is no second step */

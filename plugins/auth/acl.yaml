@@ -40,6 +40,8 @@ users:
     roles: [sensor]
   - name: wall
     roles: [dashboard, monitor]
+  - prefix: meter-                    # every user name that begins like this
+    roles: [sensor]
 
 # Roles of every client with a user name, in addition to those above.
 authenticated: [own, public]

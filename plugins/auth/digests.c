@@ -124,6 +124,12 @@ describe_acl(const Acl *acl)
 
 		g_ptr_array_add(lines, g_strconcat("user ", roles, name, NULL));
 	}
+	for (unsigned i = 0; i < acl->prefixes->len; i++) {
+		const AclPrefix *prefix = &g_array_index(acl->prefixes, AclPrefix, i);
+		g_autofree char *roles = digest_roles(known, prefix->roles);
+
+		g_ptr_array_add(lines, g_strconcat("prefix ", roles, prefix->text, NULL));
+	}
 	append_taken(text, vmq_digest_set(lines));
 	append_taken(text, digest_roles(known, acl->anonymous));
 	append_taken(text, digest_roles(known, acl->authenticated));

@@ -86,7 +86,7 @@ EXTRA_DIST += tests/lib/foreign_services.py tests/lib/habits.py
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
-dist_check_SCRIPTS += tests/wire/password_change.py
+dist_check_SCRIPTS += tests/wire/password_change.py tests/wire/user_prefixes.py
 dist_check_SCRIPTS += tests/wire/certified.py tests/wire/strangers.py tests/cluster/plain_links.py
 EXTRA_DIST += include/internal/logins.h include/internal/libpq.h include/internal/service_name.h
 

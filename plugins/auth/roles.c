@@ -27,7 +27,8 @@ static const VmqOption role_options[] = {
 };
 
 static const VmqOption user_options[] = {
-	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .help = "the user name"},
+	{.key = "name", .type = VMQ_OPTION_STRING, .help = "the user name"},
+	{.key = "prefix", .type = VMQ_OPTION_STRING, .help = "or what user names begin with"},
 	{.key = "roles", .type = VMQ_OPTION_LIST, .required = true, .help = "names of roles"},
 	VMQ_OPTIONS_END,
 };
@@ -138,10 +139,32 @@ read_role_names(const Reader *reader, const VmqConf *conf, const char *key, GPtr
 }
 
 static bool
+read_prefix(Reader *reader, const VmqConf *conf, GError **error)
+{
+	AclPrefix prefix = {g_strdup(vmq_conf_get_string(conf, "prefix")), g_ptr_array_new()};
+
+	g_array_append_val(reader->acl->prefixes, prefix);
+	if (prefix.text == NULL || *prefix.text == '\0') {
+		vmq_conf_set_error(conf, error, "prefix",
+		                   "it is empty: \"authenticated\" gives roles to every user name");
+		return false;
+	}
+	return read_role_names(reader, conf, "roles", prefix.roles, error);
+}
+
+static bool
 read_user(Reader *reader, const VmqConf *conf, GError **error)
 {
 	const char *name = vmq_conf_get_string(conf, "name");
-	GPtrArray  *roles = g_ptr_array_new();
+
+	if ((name != NULL) == vmq_conf_has(conf, "prefix")) {
+		vmq_conf_set_error(conf, error, NULL, "a user needs either \"name\" or \"prefix\"");
+		return false;
+	}
+	if (name == NULL)
+		return read_prefix(reader, conf, error);
+
+	GPtrArray *roles = g_ptr_array_new();
 
 	if (!g_hash_table_insert(reader->acl->users, g_strdup(name), roles)) {
 		vmq_conf_set_error(conf, error, "name", "there is a user \"%s\" already", name);

@@ -157,6 +157,7 @@ def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
         ({"sources": sources("e")[:1]}, "auth"), ({"allow_anonymous": True}, "auth"),
         ({"cluster_users": False}, "auth"), ({"listeners": [dict(own, allow_unknown_users=True)]}, "auth"),
         ({"acl": None}, "acl_files"), ({"acl": write(node, "other", ACL.replace("deny", "publish"))}, "acl_files"),
+        ({"acl": write(node, "prefixed", ACL + "  - {prefix: b, roles: [a]}\n")}, "acl_files"),
     ])
 
 
