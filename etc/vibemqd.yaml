@@ -257,6 +257,7 @@
     #sources:
     #  - users: /etc/vibemq/passwd
     #  - jwt: { keys: /etc/vibemq/jwks.json, acl_claim: acl }
+    #  - jwt: { secret: /etc/vibemq/token-secret, clientid_claim: clientid, acl_claim: acl, allow_emqx_acl: true }
     #  - jwt: { keys: "https://id.example.org/jwks.json", audience: mqtt }
     #  - http: { url: "https://auth.example.org/mqtt", timeout: 2s, cache: 30s }
     # Instead of http, the last source may be a database: vibemq-auth-postgresql(7).

@@ -159,7 +159,7 @@ acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *
 		*why = "the acl denies it";
 		return false;
 	}
-	if (extra != NULL && rights_deny(extra, topic, names)) {
+	if (extra != NULL && rights_deny_kind(extra, kind, topic, names)) {
 		*why = "the client's token denies it";
 		return false;
 	}

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "claims.h"
 
+#include "login_rights.h"
+
 #include <string.h>
 
 /* Appends the compiled filters of a list of strings; false if it is something else. */
@@ -83,6 +85,42 @@ claims_find_mismatch(JsonObject *object, const char *issuer, const char *audienc
 	return NULL;
 }
 
+const char *
+claims_check_client_id(JsonObject *object, const ClaimRules *rules, const char *client_id)
+{
+	if (rules->clientid_claim == NULL)
+		return NULL;
+
+	const char *own = json_get_string(object, rules->clientid_claim);
+
+	if (own == NULL || *own == '\0')
+		return "the token has no client identifier (clientid_claim)";
+	return strcmp(own, client_id) != 0
+	               ? "the client identifiers in CONNECT and in the token differ"
+	               : NULL;
+}
+
+/* Sets *why if it returns NULL. */
+static Rights *
+read_acl_claim(JsonNode *node, const ClaimRules *rules, const char **why)
+{
+	Rights *rights = read_rights(node);
+
+	if (rights == NULL && rules->allows_emqx_acl)
+		rights = login_rights_read_for_token(node);
+	if (rights != NULL)
+		return rights;
+	if (!JSON_NODE_HOLDS_ARRAY(node))
+		*why = "the rights in the token are not valid (acl_claim)";
+	else if (rules->allows_emqx_acl)
+		*why = "the rights in the token are not valid (acl_claim), or have qos, retain, eq, "
+		       "or a deny after an allow";
+	else
+		*why = "the rights in the token are not valid (acl_claim): a list needs "
+		       "allow_emqx_acl";
+	return NULL;
+}
+
 Claims *
 claims_read(JsonObject *object, const ClaimRules *rules, const char **why)
 {
@@ -94,10 +132,9 @@ claims_read(JsonObject *object, const ClaimRules *rules, const char **why)
 		return NULL;
 	if (username == NULL || *username == '\0')
 		*why = "the token has no user name (user_claim)";
-	else if (rules->acl_claim != NULL &&
-	         (claims->rights = read_rights(json_object_get_member(object, rules->acl_claim))) ==
-	                 NULL)
-		*why = "the rights in the token are not valid (acl_claim)";
+	else if (rules->acl_claim != NULL)
+		claims->rights =
+			read_acl_claim(json_object_get_member(object, rules->acl_claim), rules, why);
 	if (*why != NULL)
 		return NULL;
 	claims->username = g_strdup(username);

@@ -15,6 +15,8 @@ typedef struct {
 	const char *user_claim;
 	const char *acl_claim;         /* NULL: tokens say nothing about rights */
 	const char *issuer, *audience; /* NULL: any */
+	const char *clientid_claim;    /* NULL: a token is for any client identifier */
+	bool        allows_emqx_acl;
 } ClaimRules;
 
 typedef struct {
@@ -27,6 +29,10 @@ Claims *claims_read(JsonObject *object, const ClaimRules *rules, const char **wh
 void    claims_free(void *claims); /* a GDestroyNotify; accepts NULL */
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Claims, claims_free)
+
+/* Why the token is not for a client with this identifier; NULL: it is. */
+const char *claims_check_client_id(JsonObject *object, const ClaimRules *rules,
+                                   const char *client_id);
 
 /* Why the token is not of this issuer and for this audience, each of which may be NULL; NULL: it is. */
 const char *claims_find_mismatch(JsonObject *object, const char *issuer, const char *audience);

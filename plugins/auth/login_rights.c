@@ -274,6 +274,43 @@ login_rights_read(LoginRights **rights, const char *name, JsonNode *value)
 	return (*rights)->rules->len == 0 && read_emqx((*rights)->rules, rule, value);
 }
 
+static void
+copy_rule(Rights *rights, const Rule *rule, VmqAccessKind kind)
+{
+	GPtrArray **list = rule->denies                 ? &rights->deny_only[kind]
+	                   : kind == VMQ_ACCESS_PUBLISH ? &rights->publish
+	                                                : &rights->subscribe;
+
+	if (!(rule->kinds & 1u << kind))
+		return;
+	if (*list == NULL)
+		*list = g_ptr_array_new_with_free_func(g_free);
+	g_ptr_array_add(*list, g_strdup(rule->filter));
+}
+
+Rights *
+login_rights_read_for_token(JsonNode *acl)
+{
+	g_autoptr(GArray) rules = g_array_new(FALSE, FALSE, sizeof(Rule));
+	g_autoptr(Rights) rights = rights_new();
+	bool has_grant = false;
+
+	g_array_set_clear_func(rules, clear_rule);
+	if (!read_emqx(rules, (Rule){.qos = ANY, .retains = ANY}, acl))
+		return NULL;
+	for (unsigned i = 0; i < rules->len; i++) {
+		const Rule *rule = &g_array_index(rules, Rule, i);
+
+		if (rule->qos != ANY || rule->retains != ANY || rule->is_exact ||
+		    (rule->denies && has_grant))
+			return NULL;
+		has_grant |= !rule->denies;
+		copy_rule(rights, rule, VMQ_ACCESS_PUBLISH);
+		copy_rule(rights, rule, VMQ_ACCESS_SUBSCRIBE);
+	}
+	return g_steal_pointer(&rights);
+}
+
 LoginRights *
 login_rights_make_superuser(LoginRights *rights)
 {

@@ -13,8 +13,8 @@
  */
 #pragma once
 
-#include "filter.h"
 #include "json.h"
+#include "rights.h"
 
 #include <vibemq/hooks.h>
 
@@ -44,6 +44,12 @@ bool login_rights_is_superuser(const LoginRights *rights);
 
 /* Adds the rules that a member of the answer has; *rights begins as NULL. False: one cannot be applied. */
 bool login_rights_read(LoginRights **rights, const char *name, JsonNode *value);
+
+/*
+ * Reads an "acl" of EMQX in a token. NULL if it is not valid, or if Rights cannot say the same: they know
+ * neither QoS, RETAIN nor "eq", and their denials come before all grants.
+ */
+Rights *login_rights_read_for_token(JsonNode *acl);
 
 /* Takes `rights`, which may be NULL. */
 LoginRights *login_rights_make_superuser(LoginRights *rights);

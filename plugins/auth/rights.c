@@ -22,6 +22,8 @@ rights_free(void *data)
 	g_ptr_array_unref(rights->publish);
 	g_ptr_array_unref(rights->subscribe);
 	g_ptr_array_unref(rights->deny);
+	g_clear_pointer(&rights->deny_only[VMQ_ACCESS_PUBLISH], g_ptr_array_unref);
+	g_clear_pointer(&rights->deny_only[VMQ_ACCESS_SUBSCRIBE], g_ptr_array_unref);
 	g_free(rights);
 }
 
@@ -33,6 +35,15 @@ rights_deny(const Rights *rights, const char *topic, const FilterNames *names)
 			return true;
 	}
 	return false;
+}
+
+bool
+rights_deny_kind(const Rights *rights, VmqAccessKind kind, const char *topic,
+                 const FilterNames *names)
+{
+	return rights_deny(rights, topic, names) ||
+	       (rights->deny_only[kind] != NULL &&
+	        rights_deny(&(Rights){.deny = rights->deny_only[kind]}, topic, names));
 }
 
 bool

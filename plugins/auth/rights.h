@@ -16,12 +16,17 @@
 
 typedef struct {
 	GPtrArray *publish, *subscribe, *deny; /* of compiled filters, which they own */
+
+	/* Only in a token: what is denied for one VmqAccessKind. NULL: nothing. */
+	GPtrArray *deny_only[2];
 } Rights;
 
 Rights *rights_new(void);          /* three empty lists */
 void    rights_free(void *rights); /* a GDestroyNotify; accepts NULL */
 
 bool rights_deny(const Rights *rights, const char *topic, const FilterNames *names);
+bool rights_deny_kind(const Rights *rights, VmqAccessKind kind, const char *topic,
+                      const FilterNames *names); /* also by `deny_only` */
 bool rights_grant(const Rights *rights, VmqAccessKind kind, const char *topic,
                   const FilterNames *names);
 

@@ -54,6 +54,12 @@ const VmqOption tokens_options[] = {
 	{.key = "acl_claim",
          .type = VMQ_OPTION_STRING,
          .help = "the claim that has lists of topic filters: publish, subscribe and deny"},
+	{.key = "clientid_claim",
+         .type = VMQ_OPTION_STRING,
+         .help = "the claim that must equal the client identifier"},
+	{.key = "allow_emqx_acl",
+         .type = VMQ_OPTION_BOOL,
+         .help = "acl_claim may have the rules of EMQX; by default only with clientid_claim"},
 	{.key = "issuer", .type = VMQ_OPTION_STRING, .help = "what the claim iss must be"},
 	{.key = "audience", .type = VMQ_OPTION_STRING, .help = "what the claim aud must contain"},
 	VMQ_OPTIONS_END,
@@ -120,6 +126,9 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 
 	if (claims != NULL && username != NULL && strcmp(username, claims->username) != 0)
 		why = "the user names in CONNECT and in the token differ";
+	else if (claims != NULL)
+		why = claims_check_client_id(object, &tokens->rules,
+		                             vmq_client_get_id(connect->client));
 	if (why != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
 	connect->username = claims->username;
@@ -140,6 +149,7 @@ on_free(Source *source)
 	key_url_free(tokens->url);
 	g_free((char *) tokens->rules.user_claim);
 	g_free((char *) tokens->rules.acl_claim);
+	g_free((char *) tokens->rules.clientid_claim);
 	g_free((char *) tokens->rules.issuer);
 	g_free((char *) tokens->rules.audience);
 	g_free(tokens);
@@ -202,6 +212,11 @@ tokens_new(const VmqConf *conf, GError **error)
 		.acl_claim = g_strdup(vmq_conf_get_string(conf, "acl_claim")),
 		.issuer = g_strdup(vmq_conf_get_string(conf, "issuer")),
 		.audience = g_strdup(vmq_conf_get_string(conf, "audience")),
+		.clientid_claim = g_strdup(vmq_conf_get_string(conf, "clientid_claim")),
+		/* Earlier releases refuse such tokens, so only a new option lets them in. */
+		.allows_emqx_acl = vmq_conf_has(conf, "allow_emqx_acl")
+	                                   ? vmq_conf_get_bool(conf, "allow_emqx_acl")
+	                                   : vmq_conf_has(conf, "clientid_claim"),
 	};
 	return &tokens->source;
 }

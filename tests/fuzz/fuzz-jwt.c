@@ -30,7 +30,8 @@ static void
 try_claims(VmqBytes text)
 {
 	static const ClaimRules rules[] = {{.user_claim = "sub", .acl_claim = "acl"},
-	                                   {"sub", "acl", "issuer", "audience"}};
+	                                   {"sub", "acl", "issuer", "audience", NULL, false},
+	                                   {"sub", "acl", .allows_emqx_acl = true}};
 	g_autoptr(JsonObject) object = json_read_object(text);
 
 	for (unsigned i = 0; object != NULL && i < G_N_ELEMENTS(rules); i++) {

@@ -129,6 +129,66 @@ def the_acl_is_applied_again_to_retained_messages_of_clients_with_tokens(broker)
         jwt.pop("acl_claim", None)      # in the second round the acl decides alone
 
 
+def set_jwt(broker, **options):
+    broker.settings["plugins"][0]["sources"][1]["jwt"].update(options)
+    broker.reload()
+
+
+def try_token(broker, client_id="c", **claims):
+    """The reason in CONNACK."""
+    conversation = broker.open(5)
+    conversation.connect(client_id, password=make_token(**claims))
+    return conversation.expect(p.CONNACK).reason
+
+
+def rule(permission, action, topic, **more):
+    return {"permission": permission, "action": action, "topic": topic, **more}
+
+
+@test
+def a_token_can_be_bound_to_a_client_identifier(broker):
+    assert try_token(broker, "other", cid="7") == 0
+    set_jwt(broker, clientid_claim="cid")
+    assert try_token(broker, "7", cid="7") == 0
+    for client_id, claims in (("77", {"cid": "7"}), ("", {"cid": "7"}), ("7", {}), ("", {"cid": ""}), ("7", {"cid": 7}),
+                              ("7", {"cid": ["7"]}), ("7", {"cid": None})):
+        assert try_token(broker, client_id, **claims) == 0x86, (client_id, claims)
+
+
+@test
+def only_a_new_option_admits_tokens_with_the_rules_of_emqx(broker):
+    for options, reason in (({}, 0x86), ({"clientid_claim": "cid"}, 0), ({"allow_emqx_acl": False}, 0x86),
+                            ({"allow_emqx_acl": True}, 0)):
+        set_jwt(broker, **options)
+        for acl in [rule("allow", "all", "#")], [], {"pub": ["#"]}:
+            assert try_token(broker, cid="c", acl=acl) == reason, (options, acl)
+
+
+@test
+def the_rules_of_emqx_grant_and_deny_for_their_action(broker):
+    set_jwt(broker, allow_emqx_acl=True)
+    topics = ["a/p", "a/s", "a/both", "a/free", "up/c", "down/alice", "up/d"]
+    rules = [rule("deny", "publish", "a/p"), rule("deny", "subscribe", "a/s"), rule("deny", "all", "a/both"),
+             rule("allow", "all", "a/#"), rule("allow", "publish", "up/${clientid}"),
+             rule("allow", "subscribe", "down/${username}")]
+    for acl, written, read in ((rules, ["a/s", "a/free", "up/c"], ["a/p", "a/free", "down/alice"]), ([], [], []),
+                               ({"pub": ["up/+"], "all": ["a/p"]}, ["a/p", "up/c", "up/d"], ["a/p"])):
+        client = broker.client("c", password=make_token(acl=acl))
+        assert [t for t in topics if client.expect(p.PUBACK, id=client.publish(t, b"", 1)).reason < 0x80] == written
+        assert [t for t in topics if client.expect(p.SUBACK, id=client.subscribe(t)).reasons == [0]] == read
+        client.disconnect()
+
+
+@test
+def a_rule_of_emqx_that_cannot_be_applied_refuses_the_token(broker):
+    set_jwt(broker, allow_emqx_acl=True)
+    for acl in ([rule("allow", "all", "a", qos=[0])], [rule("allow", "publish", "a", retain=False)],
+                [rule("allow", "subscribe", "eq a/#")], [rule("allow", "all", "a/#"), rule("deny", "all", "a/b")],
+                [rule("allow", "all", "a", ipaddr="::1")], [rule("allow", "all", "${cert_subject}")], ["#"], "#", None,
+                {"pub": ["a"], "deny": ["b"]}):
+        assert try_token(broker, acl=acl) == 0x86, acl
+
+
 def expect_of_two_sources(broker, first, second, *tries):
     """Each try has the number of the source whose secret signs, the claims, and the reason in CONNACK."""
     secrets = [SECRET, SECRET[::-1]]
