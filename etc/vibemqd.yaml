@@ -270,6 +270,8 @@
     # Whether the users of "vibemqctl user add" are accepted, too.
 #    cluster_users: true
 #    acl: /etc/vibemq/acl.yaml
+    # Whether a topic needs a grant of both the acl and a service or database, or of either.
+#    combine_rights: both
 #    allow_anonymous: false
     # Other users, rights or allow_anonymous for clients of some listeners.
     #listeners: [{ address: 127.0.0.1:1883, allow_anonymous: true }]

@@ -72,6 +72,7 @@ typedef enum {
 typedef struct {
 	bool     drops_will;       /* a client whose will is denied connects without it */
 	bool     rechecks_granted; /* withdrawn subscriptions are always rechecked */
+	bool     depends_on_roles; /* so each vmq_review_sessions() causes a revalidation */
 	unsigned cache_ms;         /* how long a ruling holds */
 	unsigned rate;             /* questions a second; 0: no limit */
 } VmqRightsTerms;
@@ -79,7 +80,10 @@ typedef struct {
 typedef struct {
 	void *state; /* that of the plugin's hooks */
 
-	/* What is known without a question. Sets access->why with a denial. `asker` may be NULL. */
+	/*
+	 * What is known without a question. Sets access->why with a denial. `asker` may be NULL.
+	 * Only an operator's question may have is_absent.
+	 */
 	VmqRuling (*look_up)(void *state, VmqAsker *asker, VmqAccess *access);
 
 	/*

@@ -178,6 +178,41 @@ acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *
 }
 
 bool
+acl_grants(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *topic,
+           const FilterNames *names)
+{
+	const Query query = make_query(acl, kind, topic, names);
+
+	return any_role(TEST_GRANTS, &query) ||
+	       (extra != NULL && rights_grant(extra, kind, topic, names)) ||
+	       (acl->patterns != NULL && !is_wildcard_name(names->client_id) &&
+	        !is_wildcard_name(names->username) &&
+	        rights_grant(acl->patterns, kind, topic, names));
+}
+
+const char *
+acl_find_denial(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *topic,
+                const FilterNames *names)
+{
+	const char *why = NULL;
+
+	if (!acl_denies(acl, topic, names) &&
+	    (extra == NULL || !rights_deny_kind(extra, kind, topic, names)) &&
+	    (acl->patterns == NULL || !rights_deny(acl->patterns, topic, names)))
+		return NULL;
+	/* A grant of the first step comes before the denial of a pattern. */
+	return acl_allows(acl, extra, kind, topic, names, &why) ? NULL : why;
+}
+
+bool
+acl_denies_all(const Acl *acl, const char *filter, const FilterNames *names)
+{
+	const Query query = make_query(acl, VMQ_ACCESS_SUBSCRIBE, filter, names);
+
+	return any_role(TEST_DENIES_ALL, &query);
+}
+
+bool
 acl_allows_some(const Acl *acl, const Rights *extra, const char *filter, const FilterNames *names)
 {
 	const Query query = make_query(acl, VMQ_ACCESS_SUBSCRIBE, filter, names);

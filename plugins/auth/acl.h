@@ -52,6 +52,18 @@ bool acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const c
 /* Whether the client may not do it, whatever `extra` rights it has. */
 bool acl_denies(const Acl *acl, const char *topic, const FilterNames *names);
 
+/*
+ * The two halves of acl_allows(), for combine_rights: either. The first ignores denials. The second returns
+ * why the access is denied explicitly, or NULL.
+ */
+bool        acl_grants(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *topic,
+                       const FilterNames *names);
+const char *acl_find_denial(const Acl *acl, const Rights *extra, VmqAccessKind kind,
+                            const char *topic, const FilterNames *names);
+
+/* Whether one denial of the client's roles covers the whole filter. */
+bool acl_denies_all(const Acl *acl, const char *filter, const FilterNames *names);
+
 /* False only if the client may read no topic that the filter matches. */
 bool acl_allows_some(const Acl *acl, const Rights *extra, const char *filter,
                      const FilterNames *names);

@@ -138,7 +138,33 @@ get_login_rights(const VmqAccess *access)
 	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_TLS ? access->client_data : NULL;
 }
 
+/* With combine_rights: either, on_authorize applies only the denials. is_granted_here() has the grants. */
+static VmqVerdict
+ask_denials(const Acl *acl, const Rights *own, VmqAccess *access, const FilterNames *names)
+{
+	const char *why = acl_find_denial(acl, own, access->kind, access->topic, names);
+
+	if (why == NULL)
+		return VMQ_NEXT;
+	access->why = why;
+	access->is_tolerated = acl->is_tolerant;
+	if (access->kind == VMQ_ACCESS_SUBSCRIBE && !access->is_delivery)
+		access->is_partial |= !acl_denies_all(acl, access->topic, names);
+	return VMQ_DENY;
+}
+
 /* `acl` is that of the policy, perhaps with the roles of an account. */
+typedef VmqVerdict (*AclFunc)(const Policy *policy, const Acl *acl, VmqAccess *access);
+
+static VmqVerdict
+ask_grants(G_GNUC_UNUSED const Policy *policy, const Acl *acl, VmqAccess *access)
+{
+	const FilterNames names = get_names(access->client);
+	const Rights     *own = get_login_rights(access) == NULL ? access->client_data : NULL;
+
+	return acl_grants(acl, own, access->kind, access->topic, &names) ? VMQ_ALLOW : VMQ_NEXT;
+}
+
 static VmqVerdict
 ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 {
@@ -150,6 +176,8 @@ ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 
 	if (had_token && !acl_denies(acl, access->topic, &names))
 		return VMQ_ALLOW; /* its token may have granted it */
+	if (policy->is_either)
+		return ask_denials(acl, own, access, &names);
 	if (!had_token && !policy->has_acl && own == NULL && acl->given == NULL)
 		return VMQ_NEXT;
 	if (acl_allows(acl, own, access->kind, access->topic, &names, &access->why))
@@ -174,8 +202,8 @@ has_taken_name(const Policy *policy, const VmqClient *client)
 	        policy_has_user(policy, policy->sources->len, username));
 }
 
-static VmqVerdict
-ask_acl_and_roles(const Policy *policy, VmqAccess *access)
+static inline VmqVerdict
+ask_acl_and_roles(const Policy *policy, VmqAccess *access, AclFunc ask)
 {
 	const Account *account = policy->accounts_at != 0
 	                                 ? accounts_find(vmq_client_get_username(access->client))
@@ -198,7 +226,7 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 	    vmq_client_get_checked_by(access->client) == CHECKED_BY_TLS)
 		account = accounts_find_former(vmq_client_get_username(access->client));
 	if (account == NULL || !account->is_limited)
-		return ask_acl(policy, policy->acl, access);
+		return ask(policy, policy->acl, access);
 	if (!accounts_get_rights(account, policy->acl, &rights)) {
 		access->why = "one of its roles is not known at this node";
 		return VMQ_DENY;
@@ -207,7 +235,7 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 	Acl acl = *policy->acl;
 
 	acl.given = &rights.all;
-	return ask_acl(policy, &acl, access);
+	return ask(policy, &acl, access);
 }
 
 /* A login's rules are about topics as the client writes them. A service that hears others may deny those, too. */
@@ -252,7 +280,7 @@ ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *acc
 static VmqVerdict
 authorize(const Policy *policy, VmqAccess *access)
 {
-	VmqVerdict verdict = ask_acl_and_roles(policy, access);
+	VmqVerdict verdict = ask_acl_and_roles(policy, access, ask_acl);
 
 	if (policy->service == NULL && access->client_data == NULL)
 		return verdict;
@@ -296,18 +324,46 @@ auth_on_authorize(void *state, VmqAccess *access)
 
 /* ---- rights_url ---- */
 
+/* Whether the acl, a role or a token takes the place of the service's yes. This is never cached. */
+static bool
+is_granted_here(const Policy *policy, const VmqAccess *access)
+{
+	VmqAccess plain = rights_strip_group(*access);
+
+	return policy->is_either && ask_acl_and_roles(policy, &plain, ask_grants) == VMQ_ALLOW;
+}
+
+/* For an operator's question about a client that may come at any listener. */
+static VmqRuling
+look_up_absent(const Settings *settings, const VmqAccess *access)
+{
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->has_rights_url && !is_granted_here(policy, access))
+			return VMQ_RULING_UNKNOWN;
+	}
+	return VMQ_RULING_ALLOW;
+}
+
 /* The service is asked about all clients of its policy, whichever source has let them in. */
 static VmqRuling
 look_up_ruling(void *state, VmqAsker *asker, VmqAccess *access)
 {
 	VmqRuling ruling = asker_look_up(asker, access);
 
-	if (ruling != VMQ_RULING_UNKNOWN)
+	if (ruling == VMQ_RULING_ALLOW)
 		return ruling;
+	if (access->is_absent)
+		return look_up_absent(get_settings(state), access);
 
 	const Policy      *policy = settings_get_policy(get_settings(state), access->client);
 	const LoginRights *rights = get_login_rights(access);
 
+	if (policy != NULL && is_granted_here(policy, access))
+		return VMQ_RULING_ALLOW;
+	if (ruling == VMQ_RULING_DENY)
+		return ruling;
 	/* Without a policy, on_authorize denies everything. */
 	if (policy == NULL || !policy->has_rights_url || login_rights_is_superuser(rights))
 		return VMQ_RULING_ALLOW;
@@ -341,7 +397,12 @@ get_terms(void *state, const VmqClient *client)
 	const HttpRightsOptions *options =
 		http_rights_get_options(http_get_rights(policy->service));
 
+	/* This also finds a user that was removed. */
+	bool has_roles = policy->is_either && policy->accounts_at != 0 &&
+	                 accounts_find_former(vmq_client_get_username(client)) != NULL;
+
 	return (VmqRightsTerms){.drops_will = traits->drops_will,
+	                        .depends_on_roles = has_roles,
 	                        .rechecks_granted = traits->asks_deliveries,
 	                        .cache_ms = options->cache_ms,
 	                        .rate = options->rate};
@@ -509,6 +570,8 @@ auth_on_reload(void *state, const VmqConf *conf)
 	key_url_start_all();
 	checks_set_limits(settings->passwords, &settings->limits);
 	settings_close_removed(settings, atomic_load(&auth->settings));
+	if (settings->has_either) /* its policies must not be in force without the service */
+		vmq_rights_service_set(&auth->service);
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
 	offer_service(auth);
 	digests_tell(settings, conf);

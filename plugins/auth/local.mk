@@ -75,6 +75,7 @@ auth_la_LIBADD = libauth.la $(AUTH_LIBS)
 dist_examples_DATA += plugins/auth/acl.yaml
 
 dist_check_SCRIPTS += tests/wire/topic_service.py tests/cluster/topic_service.py
+dist_check_SCRIPTS += tests/wire/combined_rights.py tests/plugins/combined_rights_postgresql.py
 EXTRA_DIST += tests/lib/deciding.py
 
 dist_check_SCRIPTS += tests/wire/http_forms.py tests/wire/service_habits.py tests/plugins/emqx_routes.py

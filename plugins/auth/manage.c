@@ -182,7 +182,7 @@ may_use_every_topic(const Settings *settings, const Account *account)
 	     i++) {
 		const Policy *policy = settings->all->pdata[i];
 
-		if (policy->accounts_at != 0 && !policy->has_acl)
+		if (policy->accounts_at != 0 && !policy->has_acl && !policy->is_either)
 			return true;
 	}
 	return false;

@@ -28,6 +28,8 @@ const VmqOption policy_source_options[] = {
 	VMQ_OPTIONS_END,
 };
 
+const char *const policy_combinations[] = {"both", "either", NULL};
+
 static void
 append(Policy *policy, Source *source, CheckedBy kind)
 {
@@ -185,6 +187,12 @@ policy_names_users(const VmqConf *conf)
 	return vmq_conf_has(conf, "users") || vmq_conf_has(conf, "sources");
 }
 
+bool
+policy_says_either(const VmqConf *conf)
+{
+	return g_str_equal(vmq_conf_get_string(conf, "combine_rights"), "either");
+}
+
 Policy *
 policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
             const CheckLimits *limits, GError **error)
@@ -203,6 +211,10 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	policy->asks_anonymous =
 		policy->service != NULL && http_checks_passwordless(policy->service) &&
 		!vmq_conf_has(conf, "allow_anonymous") && !vmq_conf_has(common, "allow_anonymous");
+	/* Without a service, nobody would decide on what the acl does not name. */
+	policy->is_either =
+		policy->has_rights_url &&
+		policy_says_either(vmq_conf_has(conf, "combine_rights") ? conf : common);
 	if (wants_accounts(conf, common))
 		add_accounts(policy, passwords);
 	if (conf != common && vmq_conf_get_bool(conf, "allow_unknown_users"))

@@ -18,6 +18,7 @@ typedef struct {
 	const Passwd *scram;     /* the first password file among them; NULL: there is none */
 	Source       *service;   /* the last of them, if that is of service.h; else NULL */
 	bool          has_rights_url;
+	bool          is_either; /* combine_rights; never without has_rights_url */
 	unsigned      n_users;   /* in password files */
 	bool          has_users; /* false: no source can know any user */
 	unsigned
@@ -56,12 +57,19 @@ typedef struct {
 	                 "may "                                                                  \
 	                 "do everything",                                                        \
 	         .reload = true},                                                                \
+		{.key = "combine_rights",                                                        \
+	         .type = VMQ_OPTION_ENUM,                                                        \
+	         .fallback = "both",                                                             \
+	         .choices = policy_combinations,                                                 \
+	         .help = "whether a topic needs a grant of both the acl and the service",        \
+	         .reload = true},                                                                \
 	{                                                                                        \
 		.key = "allow_anonymous", .type = VMQ_OPTION_BOOL, .fallback = "false",          \
 		.help = "accept clients without a user name", .reload = true                     \
 	}
 
-extern const VmqOption policy_source_options[];
+extern const VmqOption   policy_source_options[];
+extern const char *const policy_combinations[];
 
 /*
  * Reads a section and the files that it names; NULL with `error` if one of them is wrong. What `conf` leaves out is
@@ -73,6 +81,8 @@ void    policy_free(Policy *policy); /* accepts NULL */
 
 /* Whether the section says where users come from. */
 bool policy_names_users(const VmqConf *conf);
+
+bool policy_says_either(const VmqConf *conf); /* in combine_rights */
 
 /* Whether a password file among the first sources has the user. */
 bool policy_has_user(const Policy *policy, unsigned n_sources, const char *username);

@@ -77,6 +77,16 @@ const VmqOption settings_options[] = {
 };
 
 static bool
+check_either(const VmqConf *conf, bool has_effect, GError **error)
+{
+	if (has_effect || !policy_says_either(conf))
+		return true;
+	vmq_conf_set_error(conf, error, "combine_rights",
+	                   "\"either\" needs a source with rights_url or rights_query");
+	return false;
+}
+
+static bool
 load_listeners(Settings *settings, const VmqConf *conf, GError **error)
 {
 	const VmqConf *list = vmq_conf_get(conf, "listeners");
@@ -96,8 +106,11 @@ load_listeners(Settings *settings, const VmqConf *conf, GError **error)
 			return false;
 		}
 		g_ptr_array_add(settings->all, policy);
+		settings->has_either |= policy->is_either;
+		if (!check_either(item, policy->is_either, error))
+			return false;
 	}
-	return true;
+	return check_either(conf, settings->has_either, error);
 }
 
 static unsigned
@@ -137,6 +150,7 @@ settings_load(const VmqConf *conf, const Settings *old, GError **error)
 	if (settings->policy == NULL)
 		return NULL;
 	settings->n_users = settings->policy->n_users;
+	settings->has_either = settings->policy->is_either;
 	g_ptr_array_add(settings->all, settings->policy);
 	return load_listeners(settings, conf, error) ? g_steal_pointer(&settings) : NULL;
 }

@@ -17,6 +17,7 @@ typedef struct {
 	GPtrArray  *all;       /* `policy` and those of `listeners` */
 	GHashTable *closed;    /* the addresses of listeners that nobody may use */
 	unsigned    n_users;   /* in all password files */
+	bool        has_either; /* some policy is_either */
 	bool        replaces_idle;
 	bool        disconnects_on_change; /* of a password */
 } Settings;

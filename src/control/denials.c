@@ -82,8 +82,11 @@ put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bo
 		access_ask(client, is_absent, &access) ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 
 	access.topic = with_group;
-	if (ruling == VMQ_RULING_ALLOW && hooks_get_service() != NULL)
-		ruling = is_absent ? VMQ_RULING_UNKNOWN : conn_peek_ruling(client, &access);
+	if (ruling == VMQ_RULING_ALLOW && hooks_get_service() != NULL && !is_absent)
+		ruling = conn_peek_ruling(client, &access);
+	else if (ruling == VMQ_RULING_ALLOW &&
+	         access_needs_service(client, access.kind, with_group))
+		ruling = VMQ_RULING_UNKNOWN;
 	vmq_answer_line(answer, "subscriber");
 	vmq_answer_text(answer, "client", client->id);
 	vmq_answer_text(answer, "filter", filter);

@@ -2,6 +2,7 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/publisher.h"
 
+#include "core/access.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
@@ -47,6 +48,14 @@ publisher_refuse_absent(const char *client_id, const char *username, const char 
 	              true);
 }
 
+bool
+publisher_needs_service(const char *client_id, const char *username, const char *topic)
+{
+	const VmqClient absent = {.id = client_id, .username = username, .address = "-"};
+
+	return access_needs_service(&absent, VMQ_ACCESS_PUBLISH, topic);
+}
+
 /* Sets *refusal with a denial. */
 static VmqRuling
 peek_ruling(const SessionInfo *info, const char *topic, const char **refusal)
@@ -54,7 +63,9 @@ peek_ruling(const SessionInfo *info, const char *topic, const char **refusal)
 	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH, .topic = topic};
 
 	if (info->client == NULL)
-		return hooks_get_service() != NULL ? VMQ_RULING_UNKNOWN : VMQ_RULING_ALLOW;
+		return publisher_needs_service(info->owner.client_id, info->owner.username, topic)
+		               ? VMQ_RULING_UNKNOWN
+		               : VMQ_RULING_ALLOW;
 
 	VmqRuling ruling = conn_peek_ruling(info->client, &access);
 
@@ -103,7 +114,7 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 	vmq_answer_text(answer, "topic", topic);
 	vmq_answer_switch(answer, "allowed", refusal == NULL);
 	vmq_answer_text(answer, "why", refusal);
-	if (refusal == NULL && hooks_get_service() != NULL) {
+	if (refusal == NULL && publisher_needs_service(id, *user != '\0' ? user : NULL, topic)) {
 		vmq_answer_switch(answer, "service_decides", true);
 		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
 	}

@@ -63,6 +63,9 @@ void publisher_ask_free(PublisherAsk *asking); /* accepts NULL */
  */
 const char *publisher_refuse_absent(const char *client_id, const char *username, const char *topic);
 
+/* If it may: whether the rights service has to agree. */
+bool publisher_needs_service(const char *client_id, const char *username, const char *topic);
+
 /*
  * Returns the prefix that the mount point `mount` adds to a client's topics, or NULL if it adds
  * none, as for the broker's own bridges and exports.

@@ -118,9 +118,9 @@ static void
 check_unknown_publisher(Question *question, VmqAnswer *answer)
 {
 	const char *user = get_argument(question, "user"), *trouble = question->publisher->trouble;
-	const char *refusal = publisher_refuse_absent(get_argument(question, "from"),
-	                                              user != NULL && *user != '\0' ? user : NULL,
-	                                              question->topic);
+	const char *id = get_argument(question, "from");
+	const char *name = user != NULL && *user != '\0' ? user : NULL;
+	const char *refusal = publisher_refuse_absent(id, name, question->topic);
 
 	if (trouble != NULL) {
 		put_check(answer, "publisher", GRADE_MAYBE,
@@ -137,7 +137,7 @@ check_unknown_publisher(Question *question, VmqAnswer *answer)
 		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
 		          question->topic, refusal);
 		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
-	} else if (hooks_get_service() != NULL) {
+	} else if (publisher_needs_service(id, name, question->topic)) {
 		leave_to_service(question, answer);
 	} else {
 		put_check(answer, "publisher", GRADE_GOOD,

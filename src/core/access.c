@@ -33,6 +33,13 @@ access_has_reloaded_since(uint16_t epoch)
 	return (uint16_t) (now - atomic_load(&reloaded_in)) < (uint16_t) (now - epoch);
 }
 
+bool
+access_are_rulings_void(const VmqClient *client, uint16_t epoch)
+{
+	return access_has_reloaded_since(epoch) || (client != NULL && epoch != access_get_epoch() &&
+	                                            hooks_get_terms(client).depends_on_roles);
+}
+
 GArray *
 access_swap_listeners(GArray *all)
 {
@@ -89,6 +96,15 @@ access_ask(const VmqClient *client, bool is_absent, VmqAccess *access)
 
 	access->client = NULL;
 	return is_allowed;
+}
+
+bool
+access_needs_service(const VmqClient *absent, VmqAccessKind kind, const char *topic)
+{
+	VmqAccess access = {.kind = kind, .client = absent, .topic = topic};
+
+	access.is_review = access.is_question = access.is_absent = true;
+	return hooks_look_up(NULL, &access) != VMQ_RULING_ALLOW;
 }
 
 bool

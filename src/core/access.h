@@ -54,6 +54,12 @@ VmqClient access_describe_absent(const char *client_id, const char *username, co
 bool access_is_user_gone(const VmqClient *client, bool is_absent);
 bool access_ask(const VmqClient *client, bool is_absent, VmqAccess *access);
 
+/* For operators: whether the rights service would have to be asked if this client were connected. */
+bool access_needs_service(const VmqClient *absent, VmqAccessKind kind, const char *topic);
+
+/* Whether subscriptions that were granted in that epoch need a revalidation. `client` may be NULL. */
+bool access_are_rulings_void(const VmqClient *client, uint16_t epoch);
+
 /* `is_delivery`: a refusal is counted. */
 bool access_may_read(const VmqClient *client, bool is_absent, VmqBytes topic, bool is_delivery);
 

@@ -272,8 +272,9 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 			reason = (VmqReason) asked.qos;
 		buf_append_u8(&work->reasons, (uint8_t) reason);
 	}
-	if (work->epoch != access_get_epoch() && access_has_reloaded_since(work->epoch))
-		rights_doubt_consent(conn->session); /* its rulings are void */
+	if (work->epoch != access_get_epoch() &&
+	    access_are_rulings_void(&conn->client, work->epoch))
+		rights_doubt_consent(conn->session);
 	if (granted != NULL && granted->len > 0)
 		subacks_await(conn, g_steal_pointer(&granted));
 	if (rest->size > 0)

@@ -332,7 +332,7 @@ rights_awaits_service(const Session *session)
 static void
 enter(Session *session, uint16_t epoch)
 {
-	if (access_has_reloaded_since(session->rights.epoch))
+	if (access_are_rulings_void(session->client, session->rights.epoch))
 		revalidate_after_reload(session);
 	session->rights.has_left_denied &= session->rights.epoch == epoch;
 	session->rights.epoch = epoch;

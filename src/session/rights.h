@@ -18,7 +18,8 @@
  * others. A session takes no messages from others: it is no member of shared groups that it may not read.
  *
  * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
- * in a revalidation (consent.h) when it connects, after a reload, and when a move brings more of them.
+ * in a revalidation (consent.h) when it connects, after a reload, when a move brings more of them, and in each
+ * epoch if roles may have granted them in place of the service.
  * Between revalidations, a recheck (net/recheck.h) asks about single ones. During a revalidation, and while a
  * subscription is suspended, all messages are queued. A withdrawn subscription makes the session PARTIAL.
  * With a service, a message that is checked needs a granted subscription that matches it, so one that was

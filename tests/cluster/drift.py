@@ -175,6 +175,12 @@ def it_matters_whether_other_machines_can_reach_a_listener(nodes):
           [({"address": address}, "listener_logins") for address in ("127.0.0.1:1885", "localhost:1886")])
     public["address"] = "192.0.2.1:1883"
     node.reload()
+    deciding = dict(auth, sources=[{"http": {"url": URL, "rights_url": URL}}])
+    node.settings["plugins"][node.settings["plugins"].index(auth)] = deciding
+    node.reload()
+    check(node, deciding, [{"combine_rights": "both"}], [({"combine_rights": "either"}, "auth")])
+    node.settings["plugins"][node.settings["plugins"].index(deciding)] = auth
+    node.reload()
     check(node, auth, [{"sources": [{"http": {"url": "http://127.0.0.2:%d" % PORT}}]}],
           [({"listeners": [dict(one, allow_anonymous=True) for one in (own, public)]}, "auth")])
 
