@@ -14,6 +14,12 @@ VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 /* In on_connect: the password of CONNECT, which VmqConnect lacks if TLS has identified the client. */
 VMQ_EXPORT VmqBytes vmq_client_get_password(const VmqConnect *connect);
 
+/*
+ * The subject of the certificate that the listener has verified, as in RFC 2253; else an empty string. Free it.
+ * Only for the client of a connection, on its worker.
+ */
+VMQ_EXPORT char *vmq_client_format_subject(const VmqClient *client);
+
 /* In on_connect, with VMQ_ALLOW: appends a valid mount point to that of the client's listener. */
 VMQ_EXPORT void vmq_client_add_mount(VmqConnect *connect, const char *mount);
 

@@ -103,6 +103,8 @@ clear_query(void *data)
 	g_free((char *) query->text.username);
 	g_free((char *) query->text.address);
 	g_free((char *) query->text.topic);
+	g_free((char *) query->text.attributes);
+	g_free((char *) query->text.subject);
 }
 
 static void
@@ -391,6 +393,11 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
 	query->text.blocks_client = query->is_patient && !query->is_in_grace;
+	query->text.attributes =
+		g_strdup(login_rights_get_attributes(source_get_login_rights(access)));
+	query->text.listener = vmq_client_get_listener(access->client);
+	if (source != NULL && service_get_backend(source)->sends_certificate)
+		query->text.subject = vmq_client_format_subject(access->client);
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	query->texts = asker->texts;

@@ -126,18 +126,6 @@ get_names(const VmqClient *client)
 	                     .username = vmq_client_get_username(client)};
 }
 
-/* NULL: it has none. Other client_data are the Rights of a token. */
-static const LoginRights *
-get_login_rights(const VmqAccess *access)
-{
-	if (access->client_data == NULL)
-		return NULL;
-
-	CheckedBy kind = vmq_client_get_checked_by(access->client);
-
-	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_TLS ? access->client_data : NULL;
-}
-
 /* With combine_rights: either, on_authorize applies only the denials. is_granted_here() has the grants. */
 static VmqVerdict
 ask_denials(const Acl *acl, const Rights *own, VmqAccess *access, const FilterNames *names)
@@ -160,7 +148,7 @@ static VmqVerdict
 ask_grants(G_GNUC_UNUSED const Policy *policy, const Acl *acl, VmqAccess *access)
 {
 	const FilterNames names = get_names(access->client);
-	const Rights     *own = get_login_rights(access) == NULL ? access->client_data : NULL;
+	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
 
 	return acl_grants(acl, own, access->kind, access->topic, &names) ? VMQ_ALLOW : VMQ_NEXT;
 }
@@ -169,7 +157,7 @@ static VmqVerdict
 ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 {
 	const FilterNames names = get_names(access->client);
-	const Rights     *own = get_login_rights(access) == NULL ? access->client_data : NULL;
+	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
 	bool              had_token =
 		access->has_lost_data ||
 		(access->is_absent && policy_may_have_token_rights(policy, names.username));
@@ -284,8 +272,9 @@ authorize(const Policy *policy, VmqAccess *access)
 
 	if (policy->service == NULL && access->client_data == NULL)
 		return verdict;
-	if (get_login_rights(access) != NULL)
-		verdict = ask_login_rights(policy, get_login_rights(access), access, verdict);
+	if (source_get_login_rights(access) != NULL)
+		verdict =
+			ask_login_rights(policy, source_get_login_rights(access), access, verdict);
 	/* The acl does not have the last word here, so later plugins may deny, too. */
 	return verdict == VMQ_ALLOW && policy->has_rights_url ? VMQ_NEXT : verdict;
 }
@@ -358,7 +347,7 @@ look_up_ruling(void *state, VmqAsker *asker, VmqAccess *access)
 		return look_up_absent(get_settings(state), access);
 
 	const Policy      *policy = settings_get_policy(get_settings(state), access->client);
-	const LoginRights *rights = get_login_rights(access);
+	const LoginRights *rights = source_get_login_rights(access);
 
 	if (policy != NULL && is_granted_here(policy, access))
 		return VMQ_RULING_ALLOW;

@@ -82,4 +82,5 @@ struct Backend {
 	unsigned           timeout_ms, login_cache_ms;
 	bool               asks_reads; /* ASK_READ follows a yes to ASK_SUBSCRIBE */
 	bool               gives_mounts, ignores_groups, checks_certified, checks_passwordless;
+	bool               sends_certificate;
 };

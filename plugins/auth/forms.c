@@ -108,6 +108,16 @@ form_strip_address(const char *address)
 }
 
 static JsonObject *
+read_attributes(const Question *question)
+{
+	JsonObject *object = question->attributes != NULL
+	                             ? json_read_object(vmq_bytes(question->attributes))
+	                             : NULL;
+
+	return object != NULL ? object : json_object_new();
+}
+
+static JsonObject *
 list_facts(const Question *question, bool has_port)
 {
 	static const int acc[N_ASK_KINDS] = {
@@ -134,6 +144,8 @@ list_facts(const Question *question, bool has_port)
 		  {"mount", mount},
 		  {"any_mount", mount}, /* left out if it is empty */
 		  {"tenant", tenant},
+		  {"cert_subject", question->subject},
+		  {"listener", question->listener},
 		  {"empty", ""}};
 	JsonObject *facts = json_object_new(), *filter = json_object_new();
 	JsonArray  *topics = json_array_new();
@@ -151,6 +163,7 @@ list_facts(const Question *question, bool has_port)
 	json_object_set_int_member(filter, "qos", about->qos);
 	json_array_add_object_element(topics, filter);
 	json_object_set_array_member(facts, "topics", topics);
+	json_object_set_object_member(facts, "client_attrs", read_attributes(question));
 	return facts;
 }
 
@@ -236,6 +249,7 @@ form_read(const Form *form, const Question *question, unsigned status, VmqBytes 
 	if (is_empty_yes || form->ignores_body)
 		return (Verdict){.kind = VERDICT_YES};
 	rule.ignores_attributes |= question->kind != ASK_LOGIN;
+	rule.keeps_attributes &= question->kind == ASK_LOGIN;
 	return verdict_read(body, &rule, question->about.topic != NULL ? &question->about : NULL,
 	                    g_get_real_time() / G_USEC_PER_SEC);
 }
@@ -352,7 +366,7 @@ add_header(Form *form, const VmqConf *item, GError **error)
 }
 
 static void
-begin_question(Form *form, AskKind kind)
+begin_question(Form *form, const VmqConf *conf, AskKind kind)
 {
 	static const char *const types[] = {"Content-Type: application/json",
 	                                    "Content-Type: application/x-www-form-urlencoded"};
@@ -366,6 +380,12 @@ begin_question(Form *form, AskKind kind)
 
 		json_object_set_string_member(form->members[kind], pair[0], pair[pair[1] != NULL]);
 	}
+	if (vmq_conf_get_bool(conf, "send_certificate")) {
+		json_object_set_string_member(form->members[kind], "cert_subject", "cert_subject");
+		json_object_set_string_member(form->members[kind], "listener", "listener");
+	}
+	if (form->rule.keeps_attributes && kind >= ASK_PUBLISH)
+		json_object_set_string_member(form->members[kind], "client_attrs", "client_attrs");
 	form->headers[kind] = g_ptr_array_new_with_free_func(wipe_free);
 	if (dialect->encoding != ENCODING_QUERY)
 		g_ptr_array_add(form->headers[kind], g_strdup(types[dialect->encoding]));
@@ -393,6 +413,10 @@ read_options(Form *form, const VmqConf *conf, GError **error)
 	if (form_gives_mounts(form) && form->ignores_body)
 		return fail(conf, error, "ignore_body",
 		            "mount_point_attribute needs the body: remove one of the two");
+	if (form->rule.keeps_attributes &&
+	    (form->ignores_body || !vmq_conf_has(conf, "rights_url")))
+		return fail(conf, error, "send_attributes",
+		            "it has no effect with ignore_body, or without rights_url");
 	for (unsigned i = 0; members != NULL && i < vmq_conf_length(members); i++)
 		if (!change_member(form, vmq_conf_at(members, i), error))
 			return false;
@@ -423,12 +447,14 @@ form_new(const VmqConf *conf, GError **error)
 		form->dialect.allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	form->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
 	form->bare_4xx_abstains = !vmq_conf_has(conf, "check_certified");
-	form->rule =
-		(VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
-	                      g_strdup(vmq_conf_get_string(conf, "verdict_value")),
-	                      is_none ? NULL : g_strdup(attribute), form->dialect.style, is_none};
+	form->rule = (VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
+	                           g_strdup(vmq_conf_get_string(conf, "verdict_value")),
+	                           is_none ? NULL : g_strdup(attribute),
+	                           form->dialect.style,
+	                           is_none,
+	                           vmq_conf_get_bool(conf, "send_attributes")};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
-		begin_question(form, kind);
+		begin_question(form, conf, kind);
 	if (!read_options(form, conf, error))
 		return NULL;
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)

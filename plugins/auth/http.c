@@ -161,6 +161,7 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 		.login_cache_ms = (unsigned) vmq_conf_get_int(conf, "cache"),
 		.asks_reads = form_has(form, ASK_READ),
 		.gives_mounts = form_gives_mounts(form),
+		.sends_certificate = vmq_conf_get_bool(conf, "send_certificate"),
 		.ignores_groups = !vmq_conf_get_bool(conf, "send_group"),
 		.checks_certified =
 			traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified"),

@@ -31,10 +31,11 @@ typedef struct {
 
 typedef struct {
 	const char   *client_id;
-	const char   *username; /* NULL: none */
-	const char   *address;  /* as vmq_client_get_address() has it */
-	const char   *mount;    /* as vmq_client_get_mount() has it */
-	const char   *topic;    /* with group and mount point */
+	const char   *username;                        /* NULL: none */
+	const char   *address;                         /* as vmq_client_get_address() has it */
+	const char   *mount;                           /* as vmq_client_get_mount() has it */
+	const char   *topic;                           /* with group and mount point */
+	const char   *attributes, *subject, *listener; /* as in Question */
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;

@@ -79,7 +79,7 @@ dist_check_SCRIPTS += tests/wire/combined_rights.py tests/plugins/combined_right
 EXTRA_DIST += tests/lib/deciding.py
 
 dist_check_SCRIPTS += tests/wire/http_forms.py tests/wire/service_habits.py tests/plugins/emqx_routes.py
-dist_check_SCRIPTS += tests/wire/service_options.py
+dist_check_SCRIPTS += tests/wire/service_options.py tests/wire/service_facts.py
 dist_check_SCRIPTS += tests/cluster/login_rights.py
 dist_check_SCRIPTS += tests/wire/wrong_denials.py
 dist_check_SCRIPTS += tests/wire/database_users.py

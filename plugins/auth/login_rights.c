@@ -16,7 +16,7 @@ typedef struct {
 
 struct LoginRights {
 	GArray *rules; /* of Rule; NULL: the answer had none */
-	char   *mount;
+	char   *mount, *attributes;
 	bool    is_superuser;
 };
 
@@ -333,6 +333,20 @@ login_rights_get_mount(const LoginRights *rights)
 	return rights != NULL ? rights->mount : NULL;
 }
 
+LoginRights *
+login_rights_set_attributes(LoginRights *rights, const char *attributes)
+{
+	rights = rights != NULL ? rights : g_new0(LoginRights, 1);
+	rights->attributes = g_strdup(attributes);
+	return rights;
+}
+
+const char *
+login_rights_get_attributes(const LoginRights *rights)
+{
+	return rights != NULL ? rights->attributes : NULL;
+}
+
 void
 login_rights_free(void *data)
 {
@@ -342,5 +356,6 @@ login_rights_free(void *data)
 		return;
 	g_clear_pointer(&rights->rules, g_array_unref);
 	g_free(rights->mount);
+	g_free(rights->attributes);
 	g_free(rights);
 }

@@ -58,4 +58,8 @@ LoginRights *login_rights_make_superuser(LoginRights *rights);
 LoginRights *login_rights_set_mount(LoginRights *rights, const char *mount);
 const char  *login_rights_get_mount(const LoginRights *rights);
 
+/* The same for all of "client_attrs", in JSON, with send_attributes. */
+LoginRights *login_rights_set_attributes(LoginRights *rights, const char *attributes);
+const char  *login_rights_get_attributes(const LoginRights *rights);
+
 void login_rights_free(void *data); /* a GDestroyNotify; accepts NULL */

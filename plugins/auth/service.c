@@ -145,6 +145,8 @@ question_clear(Question *question)
 	g_free(question->username);
 	g_free(question->address);
 	g_free(question->mount);
+	g_free(question->attributes);
+	g_free(question->subject);
 	g_free((char *) question->about.topic);
 	wipe_free(question->password);
 }
@@ -175,6 +177,9 @@ question_copy(Question *to, const Question *from)
 		.address = g_strdup(from->address),
 		.about = {g_strdup(from->about.topic), from->about.qos, from->about.retain},
 		.mount = g_strdup(from->mount),
+		.attributes = g_strdup(from->attributes),
+		.subject = g_strdup(from->subject),
+		.listener = from->listener,
 		.was_granted = true};
 }
 
@@ -330,9 +335,12 @@ add_own_control(const HttpAsk *ask)
 {
 	const Question *question = &ask->question;
 	GHashTable     *table = ask->service->own_controls[question->kind];
+	size_t          size =
+		strlen(ask->user) + strlen(question->client_id) + strlen(question->about.topic);
 
-	if (strlen(ask->user) + strlen(question->client_id) + strlen(question->about.topic) >
-	    MAX_CONTROL_BYTES)
+	size += question->attributes != NULL ? strlen(question->attributes) : 0;
+	size += question->subject != NULL ? strlen(question->subject) : 0;
+	if (size > MAX_CONTROL_BYTES)
 		return;
 	if (g_hash_table_size(table) >= MAX_OWN_CONTROLS)
 		g_hash_table_remove_all(table);
@@ -435,6 +443,9 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 		g_string_erase(topic, 0, (gssize) group);
 	ask->question.was_granted = question->was_granted;
 	ask->question.mount = g_strdup(question->mount);
+	ask->question.attributes = g_strdup(question->attributes);
+	ask->question.subject = g_strdup(question->subject);
+	ask->question.listener = question->listener;
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
 	ask->user = name_user(&ask->question);
@@ -703,6 +714,9 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	ask->question.mount = g_string_free(mount, FALSE);
 	if (fault == NULL)
 		ask->question.password = g_strndup((const char *) password.data, password.size);
+	ask->question.subject =
+		backend->sends_certificate ? vmq_client_format_subject(client) : NULL;
+	ask->question.listener = vmq_client_get_listener(client);
 	ask->is_certified = vmq_client_is_certified(client);
 	ask->question.is_clean_start = vmq_client_is_clean_start(client);
 	return checks_add(

@@ -53,6 +53,18 @@ source_deny(VmqConnect *connect, VmqReason reason, const char *why)
 	return VMQ_DENY;
 }
 
+/* NULL: the client has none. Other client_data are the Rights of a token. */
+static inline const struct LoginRights *
+source_get_login_rights(const VmqAccess *access)
+{
+	if (access->client_data == NULL)
+		return NULL;
+
+	CheckedBy kind = vmq_client_get_checked_by(access->client);
+
+	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_TLS ? access->client_data : NULL;
+}
+
 /* For vmq_client_set_hash_digest(). `hash` may be NULL. */
 static inline uint32_t
 source_digest_hash(const char *hash)

@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+#define MAX_ATTRIBUTES 4096u /* bytes of JSON */
+
 #define UNKNOWN_FORM                                                                             \
 	"its body has no form that the broker knows; say what a yes is with verdict_member and " \
 	"verdict_value, or set ignore_body if status 200 always is one"
@@ -353,6 +355,25 @@ read_mount(JsonObject *object, const char *name, LoginRights **rights)
 	return NULL;
 }
 
+/* Returns why the client must be refused, or NULL. The service may need all of them for its denials. */
+static const char *
+keep_attributes(JsonObject *object, LoginRights **rights)
+{
+	JsonNode *node = object != NULL ? json_object_get_member(object, "client_attrs") : NULL;
+
+	if (node == NULL || json_is_empty(node))
+		return NULL;
+
+	g_autofree char *text = json_to_string(node, FALSE);
+
+	if (!JSON_NODE_HOLDS_OBJECT(node) || strlen(text) > MAX_ATTRIBUTES)
+		return "with send_attributes, client_attrs in its body must be an object of at "
+		       "most "
+		       "4 KiB";
+	*rights = login_rights_set_attributes(*rights, text);
+	return NULL;
+}
+
 /* ---- the whole answer ---- */
 
 /* "result=allow&is_superuser=false"; NULL if it is no form, or repeats a name. */
@@ -402,6 +423,8 @@ read_yes(JsonObject *object, const VerdictRule *rule, const VerdictTopic *about,
 	verdict.is_superuser &= rule->style <= VERDICT_BY_RESULT_ALLOW;
 	if (verdict.kind == VERDICT_YES && about == NULL && !rule->ignores_attributes)
 		doubt = read_mount(object, rule->mount_attribute, &verdict.rights);
+	if (verdict.kind == VERDICT_YES && doubt == NULL && rule->keeps_attributes)
+		doubt = keep_attributes(object, &verdict.rights);
 	if (doubt == NULL)
 		return verdict;
 	login_rights_free(verdict.rights);

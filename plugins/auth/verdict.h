@@ -55,7 +55,8 @@ typedef struct {
 	char *value;           /* NULL: the operator has none */
 	char *mount_attribute; /* the member of "client_attrs" with the mount point; NULL: none */
 	VerdictStyle style;
-	bool         ignores_attributes;
+	bool         ignores_attributes; /* for the mount point */
+	bool         keeps_attributes;   /* in the rights of a login */
 } VerdictRule;
 
 /* What was asked. A yes that changes it is not understood. */

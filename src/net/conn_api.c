@@ -6,6 +6,8 @@
 #include "net/tls.h"
 #include "session/inspect.h"
 
+#include <internal/logins.h>
+
 GBytes *
 vmq_client_get_certificate(const VmqConnect *connect)
 {
@@ -13,6 +15,16 @@ vmq_client_get_certificate(const VmqConnect *connect)
 	const Certificate *certificate = stream_get_certificate(conn->stream);
 
 	return certificate != NULL ? tls_encode(certificate) : NULL;
+}
+
+char *
+vmq_client_format_subject(const VmqClient *client)
+{
+	const Conn        *conn = container_of((VmqClient *) client, Conn, client);
+	const Certificate *certificate =
+		conn->stream != NULL ? stream_get_certificate(conn->stream) : NULL;
+
+	return certificate != NULL ? tls_format_subject(certificate) : g_strdup("");
 }
 
 typedef struct {

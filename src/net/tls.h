@@ -44,6 +44,9 @@ typedef struct {
 
 void tls_describe(const Certificate *certificate, CertificateText *text);
 
+/* For programs: the whole subject as in RFC 2253, in ASCII; empty if that fails. Free it. */
+char *tls_format_subject(const Certificate *certificate);
+
 GBytes *tls_encode(const Certificate *certificate); /* in DER; NULL if that fails */
 
 /* A client whose certificate or pre-shared key was refused. It has chosen the names, and proved none. */

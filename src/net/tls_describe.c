@@ -33,6 +33,21 @@ tls_describe(const Certificate *certificate, CertificateText *text)
 	text->end_s = tls_expiry_to_unix(X509_get0_notAfter(certificate));
 }
 
+char *
+tls_format_subject(const Certificate *certificate)
+{
+	BIO  *bio = BIO_new(BIO_s_mem());
+	char *data = NULL;
+	bool  is_whole =
+		X509_NAME_print_ex(bio, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253) > 0;
+	long  size = BIO_get_mem_data(bio, &data);
+	char *subject = is_whole ? g_strndup(data, (gsize) size) : g_strdup("");
+
+	BIO_free(bio);
+	ERR_clear_error();
+	return subject;
+}
+
 GBytes *
 tls_encode(const Certificate *certificate)
 {

@@ -178,7 +178,9 @@ def it_matters_whether_other_machines_can_reach_a_listener(nodes):
     deciding = dict(auth, sources=[{"http": {"url": URL, "rights_url": URL}}])
     node.settings["plugins"][node.settings["plugins"].index(auth)] = deciding
     node.reload()
-    check(node, deciding, [{"combine_rights": "both"}], [({"combine_rights": "either"}, "auth")])
+    check(node, deciding, [{"combine_rights": "both"}], [({"combine_rights": "either"}, "auth")] + [
+        ({"sources": [{"http": {"url": URL, "rights_url": URL, key: True}}]}, "auth")
+        for key in ("send_attributes", "send_certificate")])
     node.settings["plugins"][node.settings["plugins"].index(deciding)] = auth
     node.reload()
     check(node, auth, [{"sources": [{"http": {"url": "http://127.0.0.2:%d" % PORT}}]}],

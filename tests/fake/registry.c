@@ -197,6 +197,12 @@ vmq_client_get_password(const VmqConnect *connect)
 	return connect->password;
 }
 
+char *
+vmq_client_format_subject(G_GNUC_UNUSED const VmqClient *client)
+{
+	return g_strdup("");
+}
+
 void
 vmq_client_add_mount(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED const char *mount)
 {
