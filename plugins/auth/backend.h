@@ -22,7 +22,7 @@ typedef struct {
 
 #define SERVICE_TEXTS(NAME, SHORT_NAME, MANUAL)                                                    \
 	{                                                                                          \
-		.name = NAME, .short_name = SHORT_NAME, .manual = MANUAL,                          \
+		.name = (NAME), .short_name = (SHORT_NAME), .manual = (MANUAL),                    \
 		.no_answer = "no useful answer from " NAME, .says_no = NAME " says no",            \
 		.denies = NAME " denies it", .bad_topic = NAME " works, but fails for this topic", \
 		.is_down = NAME " is down", .is_crowded = "too many questions wait for " NAME,     \

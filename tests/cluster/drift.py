@@ -165,6 +165,18 @@ def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
 
 @test
 @config(n=1)
+def the_queries_of_a_database_are_compared_but_not_its_login(nodes):
+    url = "postgresql://a:one@127.0.0.1:1/iot"
+    source = {"url": url, "login_query": "SELECT 1"}
+    node = restart_with(nodes[1], {"name": "auth", "sources": [{"postgresql": source}]})
+    check(node, source, [{"url": url.replace("a:one", "b:two")}, {"password_file": write(node, "pw", "three")},
+                         {"max_connections": 3}],
+          [(one, "auth") for one in ({"login_query": "SELECT 2"}, {"rights_query": "SELECT 1"}, {"hash": "md5"},
+                                     {"url": url + "2"})] + [({"url": url.replace("127.0.0.1", "db")}, "auth_hosts")])
+
+
+@test
+@config(n=1)
 def it_matters_whether_other_machines_can_reach_a_listener(nodes):
     own, public = {"address": nodes[1].settings["listeners"][0]["address"]}, {"address": "192.0.2.1:1883"}
     auth = {"name": "auth", "listeners": [dict(own, allow_anonymous=True)], "sources": [{"http": {"url": URL}}]}
