@@ -9,6 +9,7 @@ dist_check_SCRIPTS += tests/docs/programs.py
 dist_check_SCRIPTS += tests/docs/readme.py
 dist_check_SCRIPTS += tests/docs/rules.py
 dist_check_SCRIPTS += tests/docs/settings.py
+dist_check_SCRIPTS += tests/docs/tables.py
 # `./dev compose` runs the first of these, which needs Docker.
 EXTRA_DIST += tests/contrib/one_node.py tests/contrib/postgres/Dockerfile tests/contrib/postgres/start
 EXTRA_DIST += tests/lib/guide.py

@@ -19,6 +19,8 @@ ETC = "/etc/vibemq/"
 # These pages set up containers that share no file with the other guides, or need a plugin that the reader
 # writes. tests/plugins/examples.py builds that plugin, and loads it with the file of its guide.
 SEPARATE = ("kubernetes.md", "tutorial.md", "writing-a-plugin.md")
+# The guide says that a reader can have only one of these files.
+ALTERNATIVES = ("conf.d/auth-service.yaml", "conf.d/auth-sql.yaml")
 
 
 def files_of(text):
@@ -73,8 +75,7 @@ def no_file_overrides_a_value_of_another():
             assert values.setdefault(path, value) == value, (name, path, value, values[path])
 
 
-@test
-def the_broker_accepts_all_files_together():
+def check_all_files_but(omitted):
     with tempfile.TemporaryDirectory() as folder, Authority() as authority:
         etc = pathlib.Path(folder)
         files = {name: os.urandom(22).hex() for _, content in written()
@@ -83,6 +84,7 @@ def the_broker_accepts_all_files_together():
                       for kind, path in authority.certificate("server").items()})
         files.update({"passwd": "", "vibemqd.yaml": "plugins: [{name: persist, path: %s/data}]" % etc})
         files.update(written())
+        del files[omitted]
         (etc / "conf.d").mkdir()
         for name, content in files.items():
             # The check binds the listeners' addresses, and resolves the seeds.
@@ -93,6 +95,12 @@ def the_broker_accepts_all_files_together():
                               env=dict(os.environ, VMQ_PLUGIN_DIR=os.path.join(BUILD, ".libs")),
                               capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
+
+
+@test
+def the_broker_accepts_all_files_together():
+    for omitted in ALTERNATIVES:
+        check_all_files_but(omitted)
 
 
 run()

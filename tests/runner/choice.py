@@ -56,6 +56,7 @@ NOT_QUICK = (
         "claims", "cleaning", "exactly-once", "forged", "gossip", "moves", "remote", "wal-*")),
     *("tests/wire/%s.py" % name for name in ("abuse*", "crashes", "restart", "small_machine")),
     "tests/docs/rules.py",      # needs PostgreSQL and kcat
+    "tests/docs/tables.py",     # needs PostgreSQL
 )
 
 # They wait most of the time, so they begin first, and compilers and other tests use the cores meanwhile.
