@@ -43,6 +43,8 @@ AS_IF([test "x$with_$1" != xno], [PKG_CHECK_MODULES([$2], [$3], [with_$1=yes], [
 	AC_MSG_WARN([$4 was not found: the plugin export is built without $5])])])
 AM_CONDITIONAL([HAVE_$2], [test "x$with_$1" = xyes])])
 VMQ_WITH_LIBRARY([postgresql], [PQ], [libpq >= 12], [libpq 12 or later], [the driver postgresql])
+AS_IF([test "x$with_postgresql" != xno], [PKG_CHECK_EXISTS([libpq >= 14], [],
+	[AC_MSG_WARN([libpq 14 or later was not found: the plugin auth is built without the source postgresql])])])
 VMQ_WITH_LIBRARY([kafka], [KAFKA], [rdkafka >= 2.0], [librdkafka 2.0 or later], [the driver kafka])
 VMQ_WITH_LIBRARY([sqlite], [SQLITE], [sqlite3 >= 3.34], [SQLite 3.34 or later], [the option select])
 

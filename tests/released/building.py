@@ -9,9 +9,10 @@ import shutil
 import subprocess
 import tempfile
 
-from lib.daemon import BUILD
+from lib.daemon import BUILD, Daemon
 from lib.exports import Exporter, Hook
 from lib.tap import run, test, within
+from lib.users import login, write_users
 from lib.wait import wait_until
 from released.releases import SOURCE
 
@@ -44,6 +45,20 @@ def configure(folder, *words, status=0):
                 "CFLAGS=-O0", "PKG_CONFIG=%s/pkg-config" % folder, *words, status=status)
 
 
+def check_auth_without_libpq(folder):
+    assert "libpq" not in call(folder, "readelf", "-d", ".libs/auth.so")
+    source = {"postgresql": {"url": "postgresql://127.0.0.1:1/a", "login_query": "SELECT 'a' AS password_hash"}}
+    with contextlib.closing(Daemon({"plugins": [{"name": "auth", "sources": [source]}]})) as broker:
+        broker.plugin_dir = os.path.join(folder, ".libs")
+        assert broker.spawn().wait_exit() == os.EX_CONFIG
+        assert broker.logged("lacks the source postgresql: install libpq 14"), broker.log()
+    broker = Daemon()
+    broker.settings["plugins"] = [{"name": "auth", "users": write_users(broker, "ann")}]
+    broker.plugin_dir = os.path.join(folder, ".libs")
+    with broker:
+        login(broker, "ann")
+
+
 @test
 @within(600)
 def features_without_their_library_are_left_out_unless_they_are_demanded(folder):
@@ -51,7 +66,7 @@ def features_without_their_library_are_left_out_unless_they_are_demanded(folder)
         said = configure(folder, "--with-" + name, status=1)
         assert "error: --with-%s needs %s" % (name, library) in said, said
     said = configure(folder)
-    call(folder, "make", "-s", "--assume-old=Makefile", "--assume-old=config.h", "export.la")
+    call(folder, "make", "-s", "--assume-old=Makefile", "--assume-old=config.h", "export.la", "auth.la")
     plugin = os.path.join(folder, ".libs", "export.so")
     for name, (library, feature, options) in OPTIONAL.items():
         assert re.search("%s .* without %s" % (library, feature), said), said
@@ -69,6 +84,8 @@ def features_without_their_library_are_left_out_unless_they_are_demanded(folder)
             wait_until(lambda: broker.logged("broker: ready"), 25, broker.log)
             broker.send(b"text", topic="b")
             wait_until(lambda: hook.payloads() == ["text"], 25, broker.log)
+    assert re.search("libpq 14 .* without the source postgresql", said), said
+    check_auth_without_libpq(folder)
 
 
 @contextlib.contextmanager
