@@ -13,6 +13,7 @@ import re
 import shutil
 import socket
 import subprocess
+import textwrap
 
 import yaml
 
@@ -21,7 +22,7 @@ from pod import Pods
 from lib import cluster, coordinated
 from lib.control import ask
 from lib.daemon import BUILD
-from lib.exports import Exporter, Hook, write_file
+from lib.exports import Exporter, Hook, Postgres, write_file
 from lib.secure import Websocket
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -92,6 +93,7 @@ def wrong_values_are_refused_by_name(server):
                           ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
                           ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
                           ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
+                          ({"auth": {"enabled": False, "sourcesSecret": "a"}}, "every client may do everything"),
                           ({"autoscaling": {"enabled": True}, "resources": {"requests": None}}, "needs resources"),
                           ({"rebalance": {"rate": 0}}, "rate"),
                           ({"podDisruptionBudget": {"unhealthyPodEvictionPolicy": "Always"}}, "AlwaysAllow"),
@@ -452,6 +454,42 @@ def two_pods_without_volumes_fail_over_with_a_new_token_and_after_their_role_was
         with coordinated.recovery(pods):
             install(server, namespace, values)
         coordinated.check_failover(pods[2], pods[1])
+
+
+@test
+@within(300)
+def a_pod_reads_its_users_from_postgresql_with_the_password_of_a_secret(server):
+    def set_password(password):
+        db.sql("ALTER USER broker PASSWORD '%s'" % password)
+        db.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'broker'")
+        text = server.kubectl("create", "secret", "generic", "fleet-db", "--from-literal=password=" + password,
+                              "--from-file=ca.crt=" + server.ca_file, "--dry-run=client", "-o", "yaml")
+        server.kubectl("-n", namespace, "apply", "-f", "-", stdin=text)
+
+    def logs_in():
+        client = pod.open()
+        client.connect("pump7", username="pump7", password="PASSWORD")
+        return client.receive(30).reason == 0
+
+    def shown(page, pattern):
+        with open(os.path.join(TOP, "docs", page), encoding="utf-8") as file:
+            return re.search(pattern, file.read().partition("# Users in PostgreSQL")[2])[1]
+
+    namespace, db, pair = server.add_namespace("database"), Postgres(), server.authority.certificate("db")
+    db.settings += ["ssl=on", *("ssl_%s_file=%s" % (kind, db.own(shutil.copy(pair[kind], db.dir))) for kind in pair)]
+    text = textwrap.dedent(shown("kubernetes.md", r"(    auth:\n(?:    .*\n)+)"))
+    values = yaml.safe_load(text.replace("db.example.org/fleet", "localhost:%d/postgres" % db.port))
+    with db:
+        db.sql(shown("users-and-tls.md", r"```sql\n([^`]*)"))
+        set_password("first")
+        install(server, namespace, {**values, "replicaCount": 1, "config": {"watch_interval": "100ms"}})
+        with Pods(server, namespace, "vibemq", ["m1"]) as pods:
+            (pod,) = pods.nodes
+            wait_until(logs_in, 60, pod.log)
+            set_password("second")
+            assert not logs_in()
+            pod.mount()
+            wait_until(logs_in, 60, pod.log)
 
 
 with ApiServer() as shared:

@@ -41,6 +41,9 @@ auth:
   acl: {}
   # More options of vibemq-auth(7). The users above come before its sources.
   options: {}
+  # A Secret with the passwords and certificates of those sources. It is at /run/secrets/sources. Changes of the
+  # files of the source postgresql need no restart.
+  sourcesSecret: ""
 
 # MQTT without encryption, on port 1883.
 mqtt:

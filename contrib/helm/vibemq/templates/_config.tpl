@@ -30,6 +30,12 @@
     {{- $others := concat (list (pick $auth "users") | compact) ($auth.sources | default list) -}}
     {{- $auth = set (omit $auth "users") "sources" (prepend $others (dict "users" "/run/secrets/users/passwd")) -}}
   {{- end -}}
+  {{- range (kindIs "slice" $auth.sources | ternary $auth.sources list) -}}
+    {{- with .postgresql -}}
+      {{- $files := values (pick . "password_file" "ca" "cert" "key") | sortAlpha -}}
+      {{- $watched = concat $watched $files | uniq -}}
+    {{- end -}}
+  {{- end -}}
   {{- $plugins = append $plugins $auth -}}
 {{- end -}}
 

@@ -138,7 +138,7 @@ before the pod starts.
 {{- if and $v.tls.options (not $v.tls.secretName) }}
 {{- fail "tls.options needs tls.secretName" }}
 {{- end }}
-{{- if and (not $v.auth.enabled) (or $v.auth.users $v.auth.existingSecret $v.auth.acl $v.auth.options) }}
+{{- if and (not $v.auth.enabled) (or $v.auth.users $v.auth.existingSecret $v.auth.acl $v.auth.options $v.auth.sourcesSecret) }}
 {{- fail "with auth.enabled: false every client may do everything: enable it, or remove the other values of auth" }}
 {{- end }}
 {{- if and $v.auth.users $v.auth.existingSecret }}

@@ -3,6 +3,7 @@
 {{- /* The Secrets of the pod, by the name of their folder in /run/secrets. */}}
 {{- $secrets := dict "vibemq" ($v.cluster.existingSecret | default (print $name "-cluster")) }}
 {{- if $v.auth.enabled }}{{ $_ := set $secrets "users" ($v.auth.existingSecret | default (print $name "-users")) }}{{ end }}
+{{- with $v.auth.sourcesSecret }}{{ $_ := set $secrets "sources" . }}{{ end }}
 {{- with ($v.exports).existingSecret }}{{ $_ := set $secrets "exports" . }}{{ end }}
 {{- if $v.tls.secretName }}{{ $_ := set $secrets "tls" $v.tls.secretName }}{{ end }}
 {{- if eq $v.console.access "token" }}{{ $_ := set $secrets "console" (include "vibemq.consoleSecret" .) }}{{ end -}}
