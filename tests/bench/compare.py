@@ -37,7 +37,7 @@ OTHER = """
   ./dev bench --export [MESSAGES]           measures an export into PostgreSQL, beside COPY and a script
   ./dev bench --rules [MESSAGES]            measures what a query costs an export, and republishing beside a script
   ./dev bench --logins                      measures how many clients get in when all log in at once
-  ./dev bench --rights [ROW ...]            measures what it costs that an HTTP service decides on topics
+  ./dev bench --rights [ROW ...]            measures what it costs that an HTTP service or PostgreSQL decides on topics
   ./dev bench --viewers                     measures what it costs to watch all messages
 """
 

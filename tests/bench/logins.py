@@ -3,22 +3,27 @@
 
 Each client has a user and an address of its own, and a password with the default hash. It tries until it is in.
 The rate is compared with that of eight clients at a time, which keep the broker busy without a long queue.
-Before that, a fleet with generated passwords returns from one address to a broker that has just restarted.
+Before that, a fleet with generated passwords returns from one address to a broker that has just restarted,
+and a fleet with SHA-256 hashes logs in from PostgreSQL, beside the same from a password file.
 """
 import argparse
 import asyncio
 import concurrent.futures
 import contextlib
+import hashlib
 import os
 import random
 import resource
 import selectors
 import socket
+import statistics
 import subprocess
 import time
 
 from lib import daemon, packet
 from lib.control import ask, with_control
+from lib.exports import Postgres
+from lib.users import write
 from machine import describe
 
 WELCOME = b"\x20\x02\x00\x00"
@@ -114,14 +119,50 @@ def measure_fleet(options):
               "%d refused" % (len(requests), back_s, start_s, cpu_seconds(broker), len(requests) - n_admitted))
 
 
+def log_in_fleet(source, passwords, options):
+    """At a new broker, which has verified no password yet. Returns logins per second, and how many were refused."""
+    requests = [packet.connect(4, name, username=name, password=password) for name, password in passwords.items()]
+    broker = daemon.Daemon({"workers": "auto", "log": {"connections": False}})
+    broker.settings["plugins"] = [{"name": "auth", "sources": [source(broker)]}]
+    with broker:
+        seconds, n_admitted = connect_all(broker.addresses[0], requests, options.patience)
+    return n_admitted / seconds, len(requests) - n_admitted
+
+
+def measure_postgresql(options):
+    passwords = {"device%d" % i: os.urandom(12).hex() for i in range(options.devices)}
+    rows = [(name, salt := os.urandom(8).hex(), hashlib.sha256((password + salt).encode()).hexdigest())
+            for name, password in passwords.items()]
+    lines = "".join("%s:$emqx$sha256$suffix$%s$%s\n" % (name, salt.encode().hex(), hashed)
+                    for name, salt, hashed in rows)
+    with Postgres(settings=()) as db:
+        db.sql("CREATE TABLE devices (name text PRIMARY KEY, salt text, password_hash text);"
+               "INSERT INTO devices VALUES %s; ANALYZE devices" % ", ".join(map(str, rows)))
+        table = {"url": db.url, "hash": "sha256",
+                 "login_query": "SELECT password_hash, salt FROM devices WHERE name = $username"}
+        sources = {"a password file": lambda broker: {"users": write(broker, "passwd", lines)},
+                   "PostgreSQL": lambda _: {"postgresql": table}}
+        rounds = [[log_in_fleet(one, passwords, options) for one in sources.values()] for _ in range(options.rounds)]
+    medians = []
+    for name, runs in zip(sources, zip(*rounds)):
+        rates, refusals = zip(*runs)
+        medians.append(statistics.median(rates))
+        print("%d devices with SHA-256 in %s: %.0f logins a second; %d refused in %d rounds"
+              % (len(rows), name, medians[-1], sum(refusals), len(runs)))
+    print("PostgreSQL reaches %.0f %% of the rate with a password file" % (100 * medians[1] / medians[0]))
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench --logins", description=__doc__.partition(" - ")[2])
     parser.add_argument("--clients", type=int, default=5000, help="more than can get in during the run (5000)")
     parser.add_argument("--seconds", type=float, default=30, help="of the run (30)")
     parser.add_argument("--patience", type=float, default=30, help="seconds that a client waits for CONNACK (30)")
     parser.add_argument("--pause", type=float, default=10, help="mean seconds before it tries again (10)")
-    parser.add_argument("--devices", type=int, default=10000, help="of the fleet with generated passwords (10000)")
-    parser.add_argument("--only-fleet", action="store_true", default=argparse.SUPPRESS, help="measure nothing else")
+    parser.add_argument("--devices", type=int, default=10000, help="of each fleet (10000)")
+    parser.add_argument("--rounds", type=int, default=3, help="of the comparison with PostgreSQL (3)")
+    only = parser.add_mutually_exclusive_group()
+    for name in "--only-fleet", "--only-postgresql":
+        only.add_argument(name, action="store_true", default=argparse.SUPPRESS, help="measure nothing else")
     options = parser.parse_args()
     if min(vars(options).values()) <= 0 or options.clients > 60000:
         parser.error("it needs positive numbers, and at most 60000 clients")
@@ -130,8 +171,11 @@ def main():
         parser.error("a process may open only %d files: raise ulimit -Hn, or lower --devices" % most)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     print(describe())
-    measure_fleet(options)
-    if "only_fleet" in options:
+    if "only_postgresql" not in options:
+        measure_fleet(options)
+    if "only_fleet" not in options:
+        measure_postgresql(options)
+    if "only_fleet" in options or "only_postgresql" in options:
         return
     users = range(N_CALM + options.clients)
     with make_broker(len(users)) as broker:

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""rights.py - what it costs that an HTTP service decides on topics
+"""rights.py - what it costs that an HTTP service or PostgreSQL decides on topics
 
 pairs: QoS 1 pairs with cached answers, beside the same with an ACL file; the medians of runs that take turns.
+postgresql: the same with cached rights from PostgreSQL.
 storm: clients with a stored subscription reconnect at once, and each answer of the service takes some time.
 """
 import argparse
@@ -18,6 +19,7 @@ import time
 
 from brokers import LIMITS
 from lib import daemon, packet
+from lib.exports import Postgres
 from lib.users import roles, write
 from machine import describe
 
@@ -62,8 +64,19 @@ def make_broker(service, asks, **options):
     return broker
 
 
-def run_pairs(service, asks, options):
-    with make_broker(service, asks) as broker:
+def make_database_broker(db, asks):
+    broker = daemon.Daemon({"workers": "auto", "limits": LIMITS, "log": {"connections": False}})
+    source = {"url": db.url, "hash": "sha256", "login_query": "SELECT password_hash FROM users WHERE name = $username"}
+    broker.settings["plugins"] = [{"name": "auth", "sources": [{"postgresql": source}]}]
+    if asks:
+        source["rights_query"] = "SELECT permission, action, topic FROM rights WHERE name = $username"
+    else:
+        broker.settings["plugins"][0]["acl"] = write(broker, "acl", roles(bench=["#"]))
+    return broker
+
+
+def run_pairs(broker, options):
+    with broker:
         report = json.loads(subprocess.run(
             [os.path.join(daemon.BUILD, "vibemq-bench"), "pairs", "-q", "1", "-w", "16", "-u", "bench", "--password",
              "x", "-d", str(options.seconds), "-a", "%s:%d" % broker.addresses[0], "-p", str(broker.process.pid), "-j"],
@@ -71,13 +84,25 @@ def run_pairs(service, asks, options):
     return report["delivered_per_s"], report["broker"]["us_per_delivery"]
 
 
+def compare_pairs(cached, make, options):
+    """make(asks) returns a broker."""
+    rounds = [[run_pairs(make(asks), options) for asks in (False, True)] for _ in range(options.rounds)]
+    medians = [[statistics.median(figures) for figures in zip(*runs)] for runs in zip(*rounds)]
+    for name, (rate, cpu_us) in zip(("ACL file", cached), medians):
+        print("%s: %.0f messages a second, with %.2f µs of CPU time each" % (name, rate, cpu_us))
+    print("%s reach %.0f %% of the rate with an ACL file" % (cached, 100 * medians[1][0] / medians[0][0]))
+
+
 def pairs(options):
     service = Service()
-    rounds = [[run_pairs(service, asks, options) for asks in (False, True)] for _ in range(options.rounds)]
-    medians = [[statistics.median(figures) for figures in zip(*runs)] for runs in zip(*rounds)]
-    for name, (rate, cpu_us) in zip(("ACL file", "cached answers"), medians):
-        print("%s: %.0f messages a second, with %.2f µs of CPU time each" % (name, rate, cpu_us))
-    print("cached answers reach %.0f %% of the rate with an ACL file" % (100 * medians[1][0] / medians[0][0]))
+    compare_pairs("cached answers", lambda asks: make_broker(service, asks), options)
+
+
+def postgresql(options):
+    with Postgres(settings=()) as db:
+        db.sql("CREATE TABLE users AS SELECT 'bench' AS name, encode(sha256('x'), 'hex') AS password_hash;"
+               "CREATE TABLE rights AS SELECT 'bench' AS name, 'allow' AS permission, 'all' AS action, '#' AS topic")
+        compare_pairs("cached rights from PostgreSQL", lambda asks: make_database_broker(db, asks), options)
 
 
 async def attend(address, i, is_first):
@@ -114,17 +139,17 @@ def storm(options):
 
 
 def main():
-    rows = {"pairs": pairs, "storm": storm}
+    rows = {"pairs": pairs, "postgresql": postgresql, "storm": storm}
     parser = argparse.ArgumentParser(prog="./dev bench --rights", description=__doc__.partition(" - ")[2],
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help="pairs or storm (both)")
+    parser.add_argument("rows", nargs="*", metavar="ROW", help="pairs, postgresql or storm (all)")
     parser.add_argument("--rounds", type=int, default=5, help="of pairs (5)")
     parser.add_argument("--seconds", type=float, default=3, help="of each run of pairs (3)")
     parser.add_argument("--clients", type=int, default=5000, help="of the storm (5000)")
     parser.add_argument("--delay", type=float, default=50, help="milliseconds for each answer in the storm (50)")
     options = parser.parse_args()
     if not set(options.rows) <= set(rows):
-        parser.error("a row is pairs or storm")
+        parser.error("a row is pairs, postgresql or storm")
     if min(options.rounds, options.seconds, options.clients, options.delay) <= 0 or options.clients > 60000:
         parser.error("it needs positive numbers, and at most 60000 clients")
     print(describe())
