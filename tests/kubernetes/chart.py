@@ -262,7 +262,9 @@ def the_values_of_released_charts_keep_their_meaning(server):
         assert by_name(server.helm("template", "vibemq", chart)).keys() == render(server, {}).keys(), path
         assert "vibemq/rebalance" not in server.helm("template", "vibemq", chart), path
         objects = by_name(server.helm("template", "vibemq", chart, values=enabled))
-        assert target_of(objects) == 70 and pod_of(objects) == pod_of(render(server, enabled)), path
+        with open(path, encoding="utf-8") as file:
+            target = yaml.safe_load(file)["autoscaling"]["targetCPUUtilization"] or 180     # what 0 stands for
+        assert target_of(objects) == target and pod_of(objects) == pod_of(render(server, enabled)), path
 
 
 @test
