@@ -290,6 +290,12 @@ put_drops(VmqAnswer *answer, const Session *session)
 	}
 }
 
+static const char *const outcomes[] = {
+	[OUTCOME_DELAYED] = "delayed", [OUTCOME_PUBLISHED] = "published",
+	[OUTCOME_DENIED] = "denied",   [OUTCOME_DISCARDED] = "discarded",
+	[OUTCOME_MOVED] = "moved",
+};
+
 static void
 put_connections(VmqAnswer *answer, const char *client_id)
 {
@@ -309,6 +315,9 @@ put_connections(VmqAnswer *answer, const char *client_id)
 		vmq_answer_text(answer, "mount_point", end->mount);
 		vmq_answer_text(answer, "user", end->username);
 		vmq_answer_text(answer, "why", end->why);
+		if (end->lasted_ms >= 0)
+			vmq_answer_text(answer, "will",
+			                end->will != NULL ? outcomes[*end->will] : "none");
 	}
 }
 

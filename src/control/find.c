@@ -6,6 +6,7 @@
 #include "control/clients.h"
 #include "control/paging.h"
 #include "core/core.h"
+#include "net/recent.h"
 
 #include <internal/control.h>
 #include <vibemq/loop.h>
@@ -37,12 +38,25 @@ typedef enum { STATE_ANY, STATE_CONNECTED, STATE_AWAY } State;
 
 static const char *const states[] = {"any", "connected", "away", NULL};
 
+/* A session, or a copy of what is remembered of a client without one. */
 typedef struct {
-	Paging  *paging; /* of VmqAddr */
+	VmqAddr     addr;
+	const char *client_id; /* NULL: a session */
+	const char *mount, *username, *address, *why;
+	int64_t     at_ms;
+	bool        was_refused;
+	char        texts[];
+} Item;
+
+typedef struct {
+	Paging  *paging; /* of Item */
 	Column   column;
 	State    state;
 	uint64_t position; /* of sessions_next() */
 	bool     has_seen_all, omits_exports;
+
+	RecentCursor cursor;
+	bool         has_seen_recent;
 } Search;
 
 /* The place of the argument's value among the choices, 0 without one; -1: it is none of them. */
@@ -71,6 +85,8 @@ begin_search(Search *search, const VmqRequest *request, VmqAnswer *answer)
 
 	*search = (Search){.paging = paging, .column = (Column) column, .state = (State) state};
 	search->omits_exports = vmq_request_get(request, "no_exports") != NULL;
+	search->has_seen_recent =
+		vmq_request_get(request, "recent") == NULL || search->state == STATE_CONNECTED;
 	return paging != NULL;
 }
 
@@ -144,7 +160,7 @@ static size_t
 look_at(Search *search, const Session *session, const char *text)
 {
 	SessionInfo info = session_inspect(session);
-	VmqAddr     addr = session_addr(session);
+	Item        item = {.addr = session_addr(session)};
 	size_t      size = strlen(info.owner.client_id) +
 	              (info.owner.username != NULL ? strlen(info.owner.username) : 0);
 
@@ -154,23 +170,106 @@ look_at(Search *search, const Session *session, const char *text)
 		key_text(search->paging, info.owner.mount);
 		key_text(search->paging, core.node_id);
 		if (paging_wants(search->paging))
-			paging_add(search->paging, g_memdup2(&addr, sizeof(addr)));
+			paging_add(search->paging, g_memdup2(&item, sizeof(item)));
 	}
 	return 1 + size / LOOK_BYTES;
+}
+
+static Item *
+item_of_recent(const char *client_id, const RecentEnd *end)
+{
+	const char *texts[] = {client_id, end->mount, end->username, end->address, end->why};
+	size_t      size = 0;
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
+		size += texts[i] != NULL ? strlen(texts[i]) + 1 : 0;
+
+	Item        *item = g_malloc0(sizeof(Item) + size);
+	const char **copies[] = {&item->client_id, &item->mount, &item->username, &item->address,
+	                         &item->why};
+	char        *at = item->texts;
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++) {
+		if (texts[i] == NULL)
+			continue;
+		*copies[i] = at;
+		at = g_stpcpy(at, texts[i]) + 1;
+	}
+	item->at_ms = end->at_ms;
+	item->was_refused = end->lasted_ms < 0;
+	return item;
+}
+
+/* Whether look_at() has found the client already. It does not know the address of one that is offline. */
+static bool
+is_listed(const Search *search, const char *text)
+{
+	uint64_t position = 0;
+
+	for (const Session *one;
+	     (one = sessions_next_of(search->cursor.client_id, &position)) != NULL;) {
+		SessionInfo info = session_inspect(one);
+
+		if (g_strcmp0(info.owner.mount, search->cursor.mount) == 0)
+			return info.client != NULL || is_wanted(search, &info, text);
+	}
+	return false;
+}
+
+static void
+look_at_recent(Search *search, const RecentEnd *end, const char *text)
+{
+	const char *client_id = search->cursor.client_id;
+
+	if ((!paging_matches(client_id, text) && !paging_matches(end->username, text) &&
+	     !paging_matches(end->address, text)) ||
+	    is_listed(search, text))
+		return;
+	if (search->column == BY_ADDRESS)
+		key_text(search->paging, end->address);
+	else
+		key_column(search->paging, search->column,
+		           &(SessionInfo){.owner.username = (char *) end->username});
+	key_text(search->paging, client_id);
+	key_text(search->paging, end->mount);
+	key_text(search->paging, core.node_id);
+	/* Other workers may know the client, too, and each line needs a key of its own. */
+	paging_key_number(search->paging, vmq_worker_here());
+	if (paging_wants(search->paging))
+		paging_add(search->paging, item_of_recent(client_id, end));
+}
+
+static void
+put_recent(VmqAnswer *answer, const Item *item)
+{
+	SessionInfo info = {.owner = {.client_id = (char *) item->client_id,
+	                              .mount = (char *) item->mount,
+	                              .username = (char *) item->username},
+	                    .away_ms = vmq_now_ms() - item->at_ms};
+
+	clients_put(answer, "client", &info);
+	vmq_answer_text(answer, "address", item->address);
+	vmq_answer_text(answer, "recent", item->was_refused ? "refused" : "disconnected");
+	vmq_answer_text(answer, "why", item->why);
 }
 
 static VmqAnswerState
 put_page(Search *search, VmqAnswer *answer)
 {
 	while (!vmq_answer_is_full(answer)) {
-		const VmqAddr *addr = paging_next(search->paging);
+		const Item *item = paging_next(search->paging);
 
-		if (addr == NULL) {
+		if (item == NULL) {
 			paging_put_total(search->paging, answer);
 			return VMQ_ANSWER_DONE;
 		}
+		if (item->client_id != NULL) {
+			put_recent(answer, item);
+			paging_put_key(search->paging, answer);
+			continue;
+		}
 
-		const Session *session = session_find_at(*addr);
+		const Session *session = session_find_at(item->addr);
 
 		if (session != NULL) {
 			SessionInfo info = session_inspect(session);
@@ -186,6 +285,7 @@ static void
 clear_search(void *data)
 {
 	paging_free(((Search *) data)->paging);
+	recent_cursor_clear(&((Search *) data)->cursor);
 }
 
 static VmqAnswerState
@@ -204,7 +304,16 @@ run_find(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		if (session != NULL)
 			n += look_at(search, session, text);
 	}
-	return search->has_seen_all ? put_page(search, answer) : VMQ_ANSWER_MORE;
+	if (!search->has_seen_all)
+		return VMQ_ANSWER_MORE;
+	for (size_t n = 0; n < LOOK_AT_ONCE / 4 && !search->has_seen_recent; n++) {
+		const RecentEnd *end = recent_next(&search->cursor);
+
+		search->has_seen_recent = end == NULL;
+		if (end != NULL)
+			look_at_recent(search, end, text);
+	}
+	return search->has_seen_recent ? put_page(search, answer) : VMQ_ANSWER_MORE;
 }
 
 static const VmqArgument arguments[] = {
@@ -220,6 +329,8 @@ static const VmqArgument arguments[] = {
          .help = "the order: client, user, address, node, connected, subscriptions, queued, "
                  "dropped, received or sent"},
 	{.name = "no_exports", .help = "leave out the sessions of exports"},
+	{.name = "recent",
+         .help = "also clients that have disconnected or were refused, and have no session"},
 	PAGING_ARGUMENTS,
 	{.name = NULL},
 };

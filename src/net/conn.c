@@ -647,7 +647,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
 		recent_note_end(&conn->client, conn->mount, reason, why,
 		                conn->rare->refusals != NULL ? conn->rare->refusals->n : 0,
-		                outage_is_hidden(conn->outage, &conn->client));
+		                outage_is_hidden(conn->outage, &conn->client), session);
 	else if (conn->client.id != NULL)
 		note_refusal(conn, reason, why);
 	if (trace_is_on())

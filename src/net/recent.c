@@ -72,6 +72,14 @@ compare_names(gconstpointer a, gconstpointer b)
 }
 
 static void
+end_free(RecentEnd *end)
+{
+	if (end != NULL && end->will != NULL)
+		g_atomic_rc_box_release(end->will);
+	g_free(end);
+}
+
+static void
 forget_oldest(Pasts *pasts)
 {
 	Past *past = g_queue_pop_tail_link(&pasts->order)->data;
@@ -79,7 +87,7 @@ forget_oldest(Pasts *pasts)
 	g_tree_remove(pasts->by_name, &past->name);
 	g_free((char *) past->name.mount);
 	for (unsigned i = 0; i < RECENT_ENDS; i++)
-		g_free(past->ends[i]);
+		end_free(past->ends[i]);
 	g_free(past);
 }
 
@@ -112,7 +120,7 @@ add(Pasts *pasts, const char *text, const char *mount, RecentEnd *end, unsigned 
 	for (unsigned i = 0; i < 2 && pasts->order.length >= MAX(most, 1); i++)
 		forget_oldest(pasts); /* two, as a reload may have lowered the limit */
 	g_queue_push_head_link(&pasts->order, &past->link);
-	g_free(past->ends[RECENT_ENDS - 1]);
+	end_free(past->ends[RECENT_ENDS - 1]);
 	for (unsigned i = RECENT_ENDS - 1; i > 0; i--)
 		past->ends[i] = past->ends[i - 1];
 	past->ends[0] = end;
@@ -304,7 +312,7 @@ is_remembered(const VmqClient *client)
 
 void
 recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
-                uint32_t n_refused, bool is_outage)
+                uint32_t n_refused, bool is_outage, Session *session)
 {
 	if (!is_remembered(client))
 		return;
@@ -315,6 +323,7 @@ recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, co
 	                         limits->max_recent_clients / client_workers_count());
 
 	end->n_refused = n_refused;
+	end->will = session_watch_will(session);
 	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
 	/* If a network fails, all clients behind one address go at once, and none is at fault. */
 	if (end->lasted_ms > limits->flapping_window_ms ||
@@ -415,6 +424,54 @@ recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end,
 				return;
 		}
 	}
+}
+
+void
+recent_cursor_clear(RecentCursor *cursor)
+{
+	g_clear_pointer(&cursor->client_id, g_free);
+	g_clear_pointer(&cursor->mount, g_free);
+}
+
+static const Past *
+find(const Pasts *pasts, const Name *name)
+{
+	return pasts->by_name != NULL ? g_tree_lookup(pasts->by_name, name) : NULL;
+}
+
+const RecentEnd *
+recent_next(RecentCursor *cursor)
+{
+	const Pasts *const tables[] = {&connected[vmq_worker_here()], &refused[vmq_worker_here()],
+	                               &uncertified[vmq_worker_here()]};
+
+	while (cursor->table < G_N_ELEMENTS(tables)) {
+		GTree     *tree = tables[cursor->table]->by_name;
+		Name       last = {cursor->client_id, cursor->mount};
+		GTreeNode *node = tree == NULL       ? NULL
+		                  : last.key == NULL ? g_tree_node_first(tree)
+		                                     : g_tree_upper_bound(tree, &last);
+
+		recent_cursor_clear(cursor);
+		if (node == NULL) {
+			cursor->table++;
+			continue;
+		}
+
+		const Past *past = g_tree_node_value(node);
+		const Past *twin =
+			cursor->table < 2 ? find(tables[!cursor->table], &past->name) : NULL;
+
+		cursor->client_id = g_strdup(past->key);
+		cursor->mount = g_strdup(past->name.mount);
+		/* A client that is in both tables counts in the first. */
+		if (twin == NULL)
+			return past->ends[0];
+		if (cursor->table == 0)
+			return (twin->ends[0]->at_ms >= past->ends[0]->at_ms ? twin : past)
+			        ->ends[0];
+	}
+	return NULL;
 }
 
 static void

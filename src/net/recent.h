@@ -14,6 +14,7 @@
 #pragma once
 
 #include "core/client.h"
+#include "session/will_outcome.h"
 
 /* The most connections that are remembered of a client. */
 #define RECENT_ENDS 5
@@ -25,6 +26,8 @@ typedef struct {
 	uint32_t    n_refused; /* of the messages that it has published */
 	const char *address, *why;
 	const char *username, *mount; /* NULL: none */
+
+	WillOutcome *will; /* NULL: it had none at its end */
 } RecentEnd;
 
 /*
@@ -32,7 +35,7 @@ typedef struct {
  * (outage.h) does not count as flapping, since a ban would outlast the outage.
  */
 void recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
-                     uint32_t n_refused, bool is_outage);
+                     uint32_t n_refused, bool is_outage, Session *session);
 void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
 /* A client has sent no certificate although one is required. Such refusals are listed after all others. */
@@ -44,6 +47,19 @@ void recent_collect(const char *client_id, GPtrArray *ends);
 /* The last refusal of each client that this worker remembers, the newest first, until `each` is false. */
 void recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end, void *data),
                             void *data);
+
+/* Where recent_next() goes on. It begins as zeros, and is ended with recent_cursor_clear(). */
+typedef struct {
+	unsigned table;
+	char    *client_id, *mount; /* of the last client that was returned */
+} RecentCursor;
+
+/*
+ * Steps through the clients that this worker remembers; NULL: there are no more. Returns the last
+ * connection or refusal of the client that is then in `cursor`. The cursor may be kept between turns.
+ */
+const RecentEnd *recent_next(RecentCursor *cursor);
+void             recent_cursor_clear(RecentCursor *cursor);
 
 typedef struct {
 	const char      *client_id; /* NULL: an address is flapping */

@@ -6,6 +6,7 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/session_priv.h"
+#include "session/will_outcome.h"
 
 SessionInfo
 session_inspect(const Session *session)
@@ -103,4 +104,10 @@ session_expel(Session *session, const char *why)
 		session_write_will(session);
 	}
 	session->outlet->close(session->conn, VMQ_REASON_ADMINISTRATIVE_ACTION, why);
+}
+
+WillOutcome *
+session_watch_will(Session *session)
+{
+	return session != NULL ? will_watch(session->will) : NULL;
 }

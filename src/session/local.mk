@@ -21,7 +21,7 @@ libsession_la_SOURCES = \
 	src/session/shares.h src/session/snapshot.c src/session/snapshot.h src/session/stored.c \
 	src/session/stored.h src/session/subscriptions.c src/session/successors.c src/session/table.c \
 	src/session/consumer.c src/session/consumer.h \
-	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/window.c \
+	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/will_outcome.h src/session/window.c \
 	src/session/window.h src/session/withhold.c src/session/write.c
 libsession_la_SOURCES += src/session/release.c src/session/release.h
 libsession_la_SOURCES += src/session/consent.c src/session/consent.h

@@ -10,6 +10,7 @@
 #include "session/load.h"
 #include "session/loan.h"
 #include "session/movers.h"
+#include "session/will_outcome.h"
 
 #include <internal/long_queues.h>
 #include <vibemq/log.h>
@@ -223,6 +224,7 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 		return VMQ_LEAVE_FULL;
 	if (!given->is_left_over) /* the client is back [MQTT-3.1.3-9] */
 		g_clear_pointer(&session->will, will_free);
+	will_settle(session->will, OUTCOME_MOVED);
 	describe(session, each, data);
 	loan_end_lending();
 	session_hollow(session, move);

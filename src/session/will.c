@@ -6,6 +6,7 @@
 #include "core/client.h"
 #include "core/core.h"
 #include "core/publish.h"
+#include "session/will_outcome.h"
 
 #include <string.h>
 
@@ -16,6 +17,7 @@ struct Will {
 	bool      is_denied;
 	uint64_t  newest; /* see publish_will() */
 
+	WillOutcome   *outcome; /* NULL: nobody watches it */
 	ConnectionName connection;
 	char           bytes[];
 };
@@ -48,6 +50,7 @@ will_new(const VmqDraft *draft, uint32_t delay_s)
 	will->delay_s = delay_s;
 	will->is_denied = false;
 	will->newest = 0;
+	will->outcome = NULL;
 	will->connection = (ConnectionName){0};
 	return will;
 }
@@ -94,9 +97,31 @@ will_is_denied(const Will *will)
 	return will->is_denied;
 }
 
+WillOutcome *
+will_watch(Will *will)
+{
+	if (will == NULL)
+		return NULL;
+	if (will->outcome == NULL) {
+		will->outcome = g_atomic_rc_box_new(WillOutcome);
+		*will->outcome = OUTCOME_DELAYED;
+	}
+	return g_atomic_rc_box_acquire(will->outcome);
+}
+
+void
+will_settle(const Will *will, WillOutcome outcome)
+{
+	if (will != NULL && will->outcome != NULL && *will->outcome == OUTCOME_DELAYED)
+		*will->outcome = outcome;
+}
+
 void
 will_free(Will *will)
 {
+	will_settle(will, OUTCOME_DISCARDED);
+	if (will != NULL && will->outcome != NULL)
+		g_atomic_rc_box_release(will->outcome);
 	g_free(will);
 }
 
@@ -134,6 +159,7 @@ will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_
 	/* Without the client's data, the plugins would give it the benefit of the doubt. */
 	if ((will->is_denied && client.has_lost_data) || !publish_is_allowed(&draft, &client)) {
 		vmq_counter_add(core.counters.publishes_refused, 1);
+		will_settle(will, OUTCOME_DENIED);
 		return false;
 	}
 	if (presence_forbids_publishing(will->connection))
@@ -142,5 +168,6 @@ will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_
 	publish_will(&draft, will->newest, is_kept);
 	vmq_presence_set_connection((VmqBytes){0});
 	vmq_counter_add(core.counters.wills, 1);
+	will_settle(will, OUTCOME_PUBLISHED);
 	return true;
 }
