@@ -28,7 +28,7 @@ dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/docs/picture.py tests/lib/browser.py tests/lib/console.py tests/lib/viewer.py tests/lib/web.py
 dist_check_SCRIPTS += tests/plugins/console_remedies.py tests/plugins/console_stream.py tests/plugins/console_denials.py
-dist_check_SCRIPTS += tests/plugins/console_exports.py
+dist_check_SCRIPTS += tests/plugins/console_exports.py tests/plugins/console_offline.py tests/plugins/console_usability.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
 tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c
@@ -64,6 +64,7 @@ console_files = plugins/http/console/index.html plugins/http/console/api.js plug
 	plugins/http/console/remedy.js plugins/http/console/difference.js plugins/http/console/message.js \
 	plugins/http/console/message_log.js plugins/http/console/stream.js \
 	plugins/http/console/export.js plugins/http/console/export_settings.js plugins/http/console/trial.js \
+	plugins/http/console/presence.js plugins/http/console/readout.js \
 	plugins/http/console/login.js plugins/http/console/users.js plugins/http/console/why.js
 EXTRA_DIST += $(console_files) plugins/http/embed.sh
 nodist_http_la_SOURCES = plugins/http/page.c

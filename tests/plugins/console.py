@@ -69,7 +69,7 @@ def a_token_is_asked_for_and_decides_what_is_offered(broker):
     browser.click("nav a", "Topics")
     browser.click(".pick", "6 B")
     assert "need the right" in browser.sees(".topic", "Retained") and not browser.texts("main", "secret")
-    assert browser.texts(".topic footer > *") == ["Trace", "Why"]
+    assert browser.texts(".topic footer > *") == ["Trace", "Delivery check"]
     browser.click("nav a", "Publish")
     browser.sees("main", "needs the right")
 
@@ -369,7 +369,7 @@ def a_message_is_published_and_mistakes_are_named(broker):
 @within(240)
 def why_explains_each_step_and_a_session_is_ended(broker):
     leave_session(broker, HTML, HTML)
-    browser = open_page(broker, "Why")
+    browser = open_page(broker, "Delivery check")
     browser.submit("form", topic=HTML, to=HTML)
     assert HTML + ", with QoS 1" in browser.sees(".result", "It depends")
     look(browser, "why")
@@ -483,7 +483,7 @@ def a_client_that_reconnects_again_and_again_is_named_on_the_first_page(broker):
         broker.client(HTML).disconnect()
     wait_until(lambda: ask(broker, "flapping"), 60)
     browser = open_page(broker, "Overview")
-    browser.click(".problems a", HTML + " reconnects again and again")
+    browser.click(".problems a", HTML + " is flapping")
     browser.click(".flapping td a", HTML)
     browser.sees("td", "127.0.0.1:")
 
@@ -520,7 +520,7 @@ def groups_show_their_shares_and_backlogs_as_the_metrics_do(broker):
     for line in ('members{group="$share/g/t"} 2', 'backlog_messages{group="$share/late/t"} 4',
                  'member_sent_total{group="$share/g/t",client="a"} 2'):
         assert "vibemq_group_%s\n" % line in metrics, line
-    browser = open_page(broker, "Groups")
+    browser = open_page(broker, "Shared subscriptions")
     assert "50 %" in browser.sees("tr", HTML)
     assert "Oldest" in browser.sees("article", "0 of 1 connected")
     look(browser, "groups")

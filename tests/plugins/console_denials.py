@@ -34,12 +34,12 @@ def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
     look(browser, "overview-denials")
     for row, texts in enumerate([("may not publish", "sensros/#"), ("may not publish", "as the user sensor"),
                                  ("may not subscribe", "config/+/+"), ("may not subscribe", "as the user sensor")], 1):
-        browser.click(".denials tr:nth-child(%d) a" % row, "Why")
+        browser.click(".denials tr:nth-child(%d) a" % row, "Delivery check")
         assert texts[1] in browser.sees(".result", texts[0])
         look(browser, "why-denied-%d" % row)
         browser.click("nav a", "Overview")
     change(broker, "role-set", role="sensors", publish="sensors/#")
-    browser.click(".denials tr:nth-child(2) a", "Why")
+    browser.click(".denials tr:nth-child(2) a", "Delivery check")
     browser.sees(".result", "may publish there")
     browser.click("nav a", "History")
     assert "Denial" in browser.sees(".events tr", "messages are being denied")

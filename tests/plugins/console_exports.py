@@ -69,7 +69,7 @@ def the_pages_topics_why_and_clients_know_exports(broker):
         browser.lists(".exported td", ["out"])
         assert browser.texts("td a") == ["d7", "out"] and browser.texts(".heading p") == ["1 client"]
         look(browser, "clients-and-exports")
-        browser.click("nav a", "Why")
+        browser.click("nav a", "Delivery check")
         browser.submit("form", topic="cold/test/d7")
         assert "excludes cold/test/#" in browser.sees(".result", "The export would not get it")
         browser.submit("form", topic="cold/d7", to="$export/out")

@@ -55,7 +55,7 @@ REMEDIES = [
     ("the queue of the client `a in m/ is full", "see `vibemqctl queues --by full`",
      "See the page [Queue #/queue?queue=`a&mount_point=m/]."),
     ("the group $share/g/t has no member", "end it with `vibemqctl kick GROUP --end-session`",
-     "End it with “End group” on the page [Groups #/groups?at=$share/g/t]."),
+     "End it with “End group” on the page [Shared subscriptions #/groups?at=$share/g/t]."),
     ("n is down", "see `vibemqctl cluster`, or run `vibemqctl cluster remove NODE`",
      "See the page [Cluster #/cluster], or run <vibemqctl cluster remove NODE> (in a shell)."),
     ("x", "try `vibemqctl groups --all`, or vibemqctl kick '$export/NAME'",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* api.js - asks the broker, with the token that this browser keeps */
-import {sentence} from './format.js';
+import {node_name, sentence} from './format.js';
 
 const STORED = 'vibemq token';
 const PROOFS = 'vibemq proofs', MAX_PROOFS = 20;
@@ -66,7 +66,7 @@ export async function post(path, values) {
 		signal: timeout(path === 'logout' ? PATIENCE_MS : LOGIN_PATIENCE_MS),
 		headers: {'Content-Type': 'application/json', 'Vibemq-Proof': get_proofs().join(',')}
 	});
-	const answer = await response.json().catch(() => ({error: `the answer has the status ${response.status}, and is not understood`}));
+	const answer = await response.json().catch(() => ({error: `unexpected response with HTTP status ${response.status}`}));
 	if (!response.ok || answer.error)
 		throw new Error(sentence(answer.error ?? response.statusText));
 	return answer;
@@ -90,7 +90,7 @@ async function send(path, options) {
 		dispatchEvent(new Event('unauthorized'));
 	}
 	if (!response.ok && response.headers.get('Content-Type') !== 'application/x-ndjson')
-		throw new Error(response.status === 413 ? 'This is too long: a request has at most 64 KiB.' : (await response.text()).trim());
+		throw new Error(response.status === 413 ? 'The request is too large. The limit is 64 KiB.' : (await response.text()).trim());
 	return response;
 }
 
@@ -100,12 +100,18 @@ const parse = (text) => text.split('\n').filter(Boolean).map((line) => JSON.pars
 async function read(response, values) {
 	const lines = parse(await response.text());
 	if (lines.pop()?.type !== 'end')
-		throw new Error('The answer of the broker was cut off.');
+		throw new Error('The broker’s response was incomplete.');
 	const of = (type) => lines.filter((line) => line.type === type);
 	return {lines, of, errors: of('error').map((line) => ({...line, names: Object.values(values ?? {})}))};
 }
 
-export const describe = (error) => (error.node ? error.node + ': ' : '') + error.error;
+export const describe = (error) => (error.node ? node_name(error.node) + ': ' : '') + error.error;
+
+/* In a form, a mistake in the input is the same on every node. So the node is named only if the trouble is its own. */
+export function describe_in_form(error, lines = []) {
+	const is_own = /\b(node|disk|journal)\b/.test(error.error) || lines.some((line) => line.type !== 'error' && line.node !== error.node);
+	return error.error + (error.node && is_own ? ` (${node_name(error.node)})` : '');
+}
 
 /* The lines of an answer, errors included: some nodes may have answered. A command that is missing has no lines. */
 export async function ask(command, values) {
@@ -119,7 +125,7 @@ export async function change(command, values) {
 	const answer = await read(await send('api/' + command,
 		{method: 'POST', body: query(values), headers: {'Content-Type': 'application/x-www-form-urlencoded'}}), values);
 	if (answer.errors.length)
-		throw Object.assign(new Error(describe(answer.errors[0])), {names: answer.errors[0].names});
+		throw Object.assign(new Error(describe_in_form(answer.errors[0], answer.lines)), {names: answer.errors[0].names});
 	return answer;
 }
 

@@ -8,6 +8,9 @@ import {Paging} from './paging.js';
 const RETAINED_MS = 10000;
 const RETAINED_PAUSE = 50;
 
+/* So many values are kept of each topic on the page, for the start of its chart. */
+const MAX_SEEN = 30;
+
 /* Each worker of each node reports what its own clients have published. Undefined: none has a message. */
 export function merge_traffic(lines) {
 	const own = lines.filter((line) => line.messages);
@@ -64,7 +67,12 @@ export class Branch {
 			topics.set(line.topic, [...topics.get(line.topic) || [], line]);
 		this.answers = [stored, live];
 		this.left_out = sum(live.of('page'), 'left_out');
+		const before = new Map(this.page?.rows.map((row) => [row.topic, row.seen]));
 		this.page = this.paging.merge([...topics.values()].map(merge_topic), [...stored.of('page'), ...live.of('page')]);
+		for (const row of this.page.rows) {
+			const seen = before.get(row.topic) ?? [];
+			row.seen = row.live && row.live.messages !== seen[0]?.messages ? [row.live, ...seen].slice(0, MAX_SEEN) : seen;
+		}
 		for (const row of this.page.rows)
 			await this.open.get(row.topic)?.update();
 	}

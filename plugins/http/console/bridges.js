@@ -15,8 +15,8 @@ function card(lines) {
 		facts({Address: line.address, 'Runs on': level !== 'idle' && line.node, Sent: number(line.sent), Received: number(line.received),
 			Backlog: line.backlog != null && number(line.backlog), Oldest: line.backlog > 0 && line.oldest_s != null && duration(line.oldest_s),
 			Dropped: number(line.dropped),
-			'Refused filters': line.refused_filters > 0 && pill('warn', number(line.refused_filters)),
-			'Retained messages': line.retained_synced != null && (line.retained_synced ? 'in step' : 'not compared yet')}),
+			'Refused subscriptions': line.refused_filters > 0 && pill('warn', number(line.refused_filters)),
+			'Retained messages': line.retained_synced != null && (line.retained_synced ? 'in sync' : 'not synchronized yet')}),
 		line.last_error && note(level === 'bad' ? 'bad' : 'idle', h('b', `Last error, ${ago(line.error_ago_s)}: `), line.last_error));
 }
 

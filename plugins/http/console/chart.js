@@ -2,6 +2,7 @@
 /* chart.js - a line through numbers, with its axes */
 import {h} from './dom.js';
 import {duration, sum} from './format.js';
+import {plot} from './readout.js';
 
 /* The time between two lines of the command history. */
 const HISTORY_STEP_S = 5;
@@ -13,6 +14,8 @@ function label(n) {
 	const plain = String(+n.toPrecision(12)), short = compact.format(n);
 	return short.length < plain.length ? short : plain;
 }
+
+const exact = new Intl.NumberFormat('en', {maximumSignificantDigits: 12});
 
 /* Three round numbers at equal distances that enclose the range, the highest first. */
 function ticks(least, most) {
@@ -31,11 +34,12 @@ export function chart(points, colour, range = []) {
 	const marks = ticks(Math.min(...values), Math.max(...values)), [top, , bottom] = marks;
 	const places = points.map(([ago_s, value]) => [1 - ago_s / span_s, (top - value) / (top - bottom)].map((n) => (100 * n || 0).toFixed(2)));
 	const line = places.map((place) => place.join(' ')).join('L');
-	return h('div.plot',
+	const now_ms = Date.now(), time = (ago_s) => new Date(now_ms - 1000 * ago_s)[ago_s < 86400 ? 'toLocaleTimeString' : 'toLocaleString']('en-GB');
+	return plot(points.map(([ago_s, value], i) => ({x: Number(places[i][0]), text: () => `${time(ago_s)} · ${exact.format(value)}`})),
 		h('div.y-axis', marks.map((n) => h('span', label(n)))),
 		h('svg.chart.' + colour, {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
 			h('path.grid', {d: 'M0 0H100M0 50H100M0 100H100'}),
-			places.length > 1 && [h('path.area', {d: `M0 100L${line}V100Z`}), h('path.line', {d: 'M' + line})]),
+			places.length > 0 && [h('path.area', {d: `M0 100L${line}H100V100Z`}), h('path.line', {d: `M${line}H100`})]),
 		h('div.x-axis', h('span', span_s > 0 && duration(span_s < 60 ? Math.ceil(span_s) : span_s + 30) + ' ago'), h('span', 'now')));
 }
 
@@ -60,9 +64,9 @@ export function history_chart(totals, colour) {
 
 /*
  * `values` are steps of equal length, with null where nothing was measured. `marks` are {x, colour}, and `labels` {x, text},
- * with x from 0 to 100.
+ * with x from 0 to 100. time(i) names a step.
  */
-export function step_chart(values, colour, marks, labels) {
+export function step_chart(values, colour, marks, labels, time) {
 	const scale = ticks(0, Math.max(2, ...values)), x = (i) => (100 * i / values.length).toFixed(2);
 	let line = '', area = '', gaps = '';
 	values.forEach((value, i) => {
@@ -74,7 +78,7 @@ export function step_chart(values, colour, marks, labels) {
 			area += `M${x(i)} 100V${y}H${x(i + 1)}V100Z`;
 		}
 	});
-	return h('div.plot',
+	return plot(values.flatMap((value, i) => value === null ? [] : {x: Number(x(i + .5)), text: () => `${time(i)} · ${exact.format(+value.toFixed(2))}`}),
 		h('div.y-axis', scale.map((n) => h('span', label(n)))),
 		h('svg.chart.' + colour, {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
 			h('path.gap', {d: gaps}), h('path.grid', {d: 'M0 0H100M0 100H100' + labels.map((one) => `M${one.x} 0V100`).join('')}),

@@ -7,6 +7,7 @@ import {ago, count, duration, number, sum} from './format.js';
 import {Paging} from './paging.js';
 import {NODE, client_link, errors, heading, search, section, select, table} from './parts.js';
 import {poll} from './poll.js';
+import {plain_reason} from './presence.js';
 import {explain} from './remedy.js';
 
 const amount = (key) => (line) => line[key] > 0 && number(line[key]);
@@ -14,12 +15,14 @@ const amount = (key) => (line) => line[key] > 0 && number(line[key]);
 /* By the names that the command find has for them. */
 const COLUMNS = {
 	client: {title: 'Client', kind: 'main', get: (line) =>
-		[h(line.connected ? 'i.dot.good' : 'i.dot.idle'), client_link(line.client), line.mount_point && h('small.soft', ' in ' + line.mount_point)]},
+		[h(line.connected ? 'i.dot.good' : 'i.dot.idle'), line.client ? client_link(line.client) : h('i.soft', 'no identifier'),
+			line.mount_point && h('small.soft', ' in ' + line.mount_point)]},
 	user: {title: 'User', kind: 'text', get: (line) => line.user},
 	address: {title: 'Address', kind: 'soft', get: (line) => line.address},
-	node: {title: 'Node', kind: 'soft', get: (line) => line.node},
-	connected: {title: 'Connected', kind: 'soft.bare', get: (line) => line.connected ? duration(line.connected_for_s) : 'away for ' + duration(line.away_s)},
-	subscriptions: {title: 'Filters', kind: 'number', get: amount('subscriptions')},
+	node: NODE,
+	connected: {title: 'Connected', kind: 'soft.bare', get: (line) => line.connected ? duration(line.connected_for_s) :
+		line.recent === 'refused' ? 'refused ' + ago(line.away_s) : 'offline for ' + duration(line.away_s)},
+	subscriptions: {title: 'Subscriptions', kind: 'number', get: amount('subscriptions')},
 	received: {title: 'In', kind: 'number', get: amount('received')},
 	sent: {title: 'Out', kind: 'number', get: amount('sent')},
 	queued: {title: 'Queued', kind: 'number', get: amount('queued')},
@@ -31,16 +34,25 @@ function refusals(answer) {
 	return section('Refused', explain(answer.of('warning')[0]?.warning), errors(answer), h('div.card.list.refused', table([
 		{title: 'Client', kind: 'main', get: (line) => line.client ? client_link(line.client) : h('i.soft', 'no identifier')},
 		COLUMNS.user, COLUMNS.address, NODE,
-		{title: 'Why', kind: 'text', get: (line) => explain(line.why)},
+		{title: 'Reason', kind: 'text', get: (line) => explain(plain_reason(line.why))},
 		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
-	], lines, 'No such client was refused lately.')));
+	], lines, 'No matching client was refused recently.')));
 }
 
-/** @type {(asked: object) => Promise<any>} During an upgrade, some nodes may not know the argument no_exports. */
+/** @type {(asked: object) => Promise<any>} During an upgrade, the nodes that do not know an argument are asked again without it. */
 async function find_clients(asked) {
-	const answer = await ask('find', {...asked, no_exports: has('exports')});
-	return answer.errors.some(({error}) => error.endsWith('no_exports')) ? ask('find', asked) : answer;
+	const answer = await ask('find', asked);
+	const unknown = ['recent', 'no_exports'].find((name) => asked[name] && answer.errors.some(({error}) => error.endsWith('no argument ' + name)));
+	if (!unknown)
+		return answer;
+	const older = new Set(answer.errors.map(({node}) => node)), again = await find_clients({...asked, [unknown]: false});
+	const join = (ours, theirs) => older.has(undefined) ? theirs : [...ours.filter(({node}) => !older.has(node)), ...theirs.filter(({node}) => older.has(node))];
+	return {of: (type) => join(answer.of(type), again.of(type)), errors: join([], again.errors)};
 }
+
+/** @type {(rows: any[]) => any[]} Several nodes and workers may remember a client. Its session counts, or else the latest line. */
+const without_repeats = (rows) => rows.filter((row, i) => !row.recent || !rows.some((other, k) => other.client === row.client &&
+	other.mount_point === row.mount_point && (!other.recent || (other.away_s - row.away_s || k - i) < 0)));
 
 /** @type {(names: string[]) => any} */
 const draw_exports = (names) => names.length > 0 && section('Exports', 'They run inside the broker.',
@@ -73,16 +85,17 @@ export function show({text, state, by, reverse}, signal) {
 		list.hidden = trouble.hidden = order.hidden = exports.hidden = only_refused;
 		if (only_refused)
 			return patch(total, count(found.of('refused').length, 'refusal'));
-		const [answer, shown] = await Promise.all([find_clients(asked), ask('export-show')]), n = sum(answer.of('page'), 'total');
+		const [answer, shown] = await Promise.all([find_clients({...asked, no_exports: has('exports'), recent: Boolean(asked.text)}), ask('export-show')]);
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
+		const rows = without_repeats(page.rows), n = sum(answer.of('page'), 'total') - page.rows.length + rows.length;
 		patch(total, count(n, 'client'), asked.text ? ' found' : '');
 		patch(trouble, errors(answer));
 		patch(exports, draw_exports(export_names(shown).filter((name) => ('$export/' + name).toLowerCase().includes(asked.text?.toLowerCase() ?? ''))));
-		patch(list, table(Object.entries(COLUMNS).map(sortable), page.rows,
-			asked.text ? `No identifier, user or address of a session contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
+		patch(list, table(Object.entries(COLUMNS).map(sortable), rows,
+			asked.text ? `No client’s identifier, user or address contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
 	});
 	return [heading('Clients', total, search('Identifier, user or address', text, (text) => choose({text})),
 		select({'aria-label': 'State', onchange: (event) => choose({state: event.target.value})},
-			{any: 'All', connected: 'Connected', away: 'Away', refused: 'Refused'}, state),
+			{any: 'All', connected: 'Connected', away: 'Offline', refused: 'Refused'}, state),
 		order), trouble, list, refused, exports];
 }

@@ -3,7 +3,7 @@
 import {ask} from './api.js';
 import {history_chart} from './chart.js';
 import {h, patch} from './dom.js';
-import {by, bytes, duration, number, sentence} from './format.js';
+import {by, bytes, count, duration, node_name, number, sentence} from './format.js';
 import {bad_verdict, examine, headline, is_held} from './health.js';
 import {NODE, errors, facts, pill, section, table} from './parts.js';
 import {poll} from './poll.js';
@@ -16,30 +16,44 @@ function verdict({health, nodes, peers}, map) {
 	if (health.health !== 'healthy')
 		return bad_verdict(health, ...line ? [sentence(line.verdict.split(':')[0])] : []);
 	if (line?.survives)
-		return headline('good', 'The cluster survives the loss of any one node', 'Each journal has a copy on another node.');
+		return headline('good', 'The cluster survives the loss of any one node', 'The sessions and messages of each node have a replica on another node.');
 	if (line)
 		return headline('warn', 'The cluster may not survive the loss of a node', explain(sentence(line.verdict.replace(/^the cluster may not [^:]*: /, ''))));
 	if (nodes.length === 1 && !peers.length)
-		return headline('warn', 'This broker runs alone', 'No other node has a copy of its sessions and messages.');
-	return headline('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => explain(sentence(error.error))));
+		return headline('warn', 'This broker is a single node', 'No other node has a replica of its sessions and messages.');
+	return headline('warn', 'Failover is not available', ...map.errors.slice(0, 1).map((error) => explain(sentence(error.error))));
 }
 
-function node_card(name, {nodes, peers, history}, member) {
+/* A failover loads the replica of the dead node, and then moves its sessions to the other nodes. */
+function failover(name, {nodes, peers}, journals) {
+	const codes = peers.filter((peer) => node_name(peer.peer) === name).map((peer) => peer.code);
+	const stand_in = nodes.find(({node}) => node !== name && node_name(node) === name);
+	const journal = journals.find((one) => one.origin === name && one.state === 'draining'), who = journal?.writer || 'another node';
+	const [step, text] = stand_in || codes.includes('stand_in') ?
+		[2, `${who} is moving its sessions to the running nodes` + (stand_in ? ` (${count(stand_in.sessions, 'session')} left)` : '')] :
+		journal || codes.includes('failing_over') ? [1, `${who} is loading its replica`] :
+			codes.includes('failed_over') ? [3, 'complete. The other nodes have its sessions'] : [];
+	return step && h('div.failover', h('small', `Failover, step ${step} of 3: ${text}.`), h('progress', {max: 3, value: step, 'aria-label': 'Failover'}));
+}
+
+function node_card(name, {nodes, peers, history}, member, journals) {
+	const progress = failover(name, {nodes, peers}, journals);
 	const node = nodes.find((node) => (node.node || '') === name);
-	const trouble = peers.find((peer) => peer.peer === name && peer.state !== 'connected')?.state;
+	const trouble = peers.find((peer) => (node ? peer.peer : node_name(peer.peer)) === name && peer.state !== 'connected')?.state;
 	const level = trouble || !node || is_held(node) ? 'bad' : node.state === 'ready' ? 'good' : 'warn';
 	const head = h('header', h('h3.name', name || 'This broker'),
-		pill(level, trouble || (node && is_held(node) ? 'on hold' : node?.state) || member?.state || 'does not answer'));
+		pill(level, trouble?.replace('dead; another node stands in', 'failing over') || (node && is_held(node) ? 'on hold' : node?.state) || member?.state || 'not responding'));
 	if (!node)
-		return h('article.card.node', head);
+		return h('article.card.node', head, progress);
 	const own = history.filter((line) => line.node === node.node), last = own.at(-1) || node, limit = node.memory_limit_bytes;
-	const links = peers.filter((peer) => peer.node === node.node);
-	return h('article.card.node', head, history_chart(own.map((line) => line.received_per_s + line.sent_per_s), 'accent'),
+	const links = peers.filter((peer) => peer.node === node.node)
+		.filter((peer, _, all) => peer.peer === node_name(peer.peer) || !all.some((other) => other.peer === node_name(peer.peer)));
+	return h('article.card.node', head, progress, history_chart(own.map((line) => line.received_per_s + line.sent_per_s), 'accent'),
 		facts({Clients: number(node.clients), Received: number(last.received_per_s) + '/s', Sent: number(last.sent_per_s) + '/s'}),
 		h('div.spread.soft', h('small', 'Memory ', bytes(node.memory_bytes), limit && ' of ' + bytes(limit)), h('small', 'up for ', duration(node.uptime_s))),
 		limit && h('meter', {max: limit, high: .9 * limit, value: node.memory_bytes, 'aria-label': 'Memory'}),
 		links.length > 0 && h('footer', h('small.soft', 'Links'), links.map((peer) => h('small', {title: peer.state},
-			h(peer.state === 'connected' ? 'i.dot.good' : 'i.dot.bad'), peer.peer,
+			h(peer.state === 'connected' ? 'i.dot.good' : 'i.dot.bad'), node_name(peer.peer),
 			peer.unacknowledged > 0 && h('span.soft', ` ${number(peer.unacknowledged)} waiting`)))));
 }
 
@@ -54,12 +68,12 @@ function map_sections(map, members) {
 			{title: 'Zone', get: (member) => member.zone},
 			{title: 'Votes', get: (member) => member.votes ? 'yes' : 'no'},
 			{title: 'Storage', get: (member) => member.disk ? 'disk' : 'memory'},
-		], members, 'The map has no members yet.'))),
-		section('Copies', 'a journal has the sessions and messages of one node', h('div.card.list.journals', table([
+		], members, 'The cluster has no members yet.'))),
+		section('Replicas', 'A journal stores the sessions and messages of one node.', h('div.card.list.journals', table([
 			{title: 'Journal of', kind: 'main', get: (journal) => h('span', {title: journal.journal}, journal.origin)},
 			{title: 'State', kind: 'bare', get: (journal) => pill(journal.state === 'active' ? 'good' : 'warn', journal.state)},
 			{title: 'Written by', get: (journal) => journal.writer},
-			{title: 'Copies on', kind: 'text', get: (journal) =>
+			{title: 'Replicas on', kind: 'text', get: (journal) =>
 				(journal.copies || '').split(' ').filter(Boolean).map((name) => h('span.copy', h('i.dot.' + level_of(name)), name))},
 			{title: 'Epoch', kind: 'number', get: (journal) => String(journal.epoch)},
 		], journals, 'There are no journals yet.')))];
@@ -79,7 +93,7 @@ function differing_limits(lines) {
 		limits.set(limit, values.set(value, [...values.get(value) ?? [], node]));
 	}
 	const rows = [...limits].filter(([, values]) => values.size > 1);
-	return rows.length > 0 && section('Limits that differ', 'what a client may do depends on its node', h('div.card.list.limits', table([
+	return rows.length > 0 && section('Limits that differ', 'Clients get different limits depending on their node.', h('div.card.list.limits', table([
 		{title: 'Limit', kind: 'main', get: ([limit]) => limit},
 		{title: 'Values', kind: 'text', get: ([, values]) => [...values].map(([value, nodes]) => h('div', h('b', value), ' on ', nodes.join(', ')))},
 	], rows)));
@@ -91,11 +105,11 @@ export function show(_, signal) {
 		const [state, map, limits] = await Promise.all([examine(), ask('cluster'), ask('limits')]);
 		const members = map.of('member').sort(by('member'));
 		const names = [...new Set([...state.nodes.map((node) => node.node || ''), ...state.peers.map((peer) => peer.peer),
-			...members.map((member) => member.member)])].sort((a, b) => a.localeCompare(b, 'en', {numeric: true}));
+			...members.map((member) => member.member)].map(node_name))].sort((a, b) => a.localeCompare(b, 'en', {numeric: true}));
 		patch(root, verdict(state, map), errors(state.status),
 			section('Nodes', null,
-				h('div.nodes', names.map((name) => node_card(name, state, members.find((member) => member.member === name))))),
-			differing_limits(limits.of('limit')), map_sections(map, members), listeners(state.listeners));
+				h('div.nodes', names.map((name) => node_card(name, state, members.find((member) => member.member === name), map.of('journal'))))),
+			differing_limits(limits.of('limit').filter(({node}) => node === node_name(node))), map_sections(map, members), listeners(state.listeners.filter(({node}) => node === node_name(node))));
 	});
 	return root;
 }

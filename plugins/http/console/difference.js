@@ -50,7 +50,7 @@ function compare_texts(...texts) {
 
 export function difference(previous, message) {
 	if (previous.value === message.value && previous.value_base64 === message.value_base64)
-		return h('p.soft.changes', previous.value_is_cut || message.value_is_cut ? 'The payloads begin alike.' : 'The payload is the same.');
+		return h('p.soft.changes', previous.value_is_cut || message.value_is_cut ? 'The payloads are truncated, and their beginnings are the same.' : 'The payload is the same.');
 	const old = flatten(previous), next = flatten(message);
 	const paths = old && next ? [...new Set([...next.keys(), ...old.keys()])].filter((path) => old.get(path) !== next.get(path)) : [];
 	if (!paths.some(Boolean))

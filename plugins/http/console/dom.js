@@ -35,12 +35,14 @@ function renew(old, next) {
 		if (old.getAttribute(name) !== value)
 			old.setAttribute(name, value);
 	old.onclick = next.onclick;
+	old.onrenew = next.onrenew;
 	patch(old, [...next.childNodes]);
+	old.onrenew?.(old);
 }
 
 /*
  * Gives an element these children, and keeps those that it has where it can: so the focus and selected text outlast
- * an update. An element with another `key` is replaced. Not for inputs.
+ * an update. An element with another `key` is replaced; one that is kept is passed to its `onrenew`. Not for inputs.
  */
 export function patch(parent, ...children) {
 	const wanted = present(children).map((child) => child instanceof Node ? child : new Text(child));

@@ -10,6 +10,9 @@ export const sum = (lines, key) => lines.reduce((total, line) => total + (line[k
 export const by = (key) => (a, b) => (a[key] || '').localeCompare(b[key] || '', 'en', {numeric: true});
 export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.');
 
+/* The process that fails a node over is named after that node and its journal, as in "node3~1a2b3c4d". */
+export const node_name = (label) => label?.replace(/~[0-9a-f]{8}$/, '');
+
 export function bytes(n) {
 	const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 	let i = 0;

@@ -11,7 +11,7 @@ import {explain} from './remedy.js';
 const distinct = (lines, key) => [...new Set(lines.map((line) => line[key]))];
 
 function ask_to_end(group, then) {
-	ask_first({title: `End ${group}?`, text: 'Its backlog will be lost, and members that are away will be unsubscribed from it.',
+	ask_first({title: `End ${group}?`, text: 'Its backlog will be lost, and offline members will be unsubscribed from it.',
 		action: 'End', is_harmful: true, then,
 		run: () => change('kick', {client: group, mount_point: '$share', end_session: true}), done: () => `${group} has ended.`});
 }
@@ -29,7 +29,7 @@ function card(parts, members, update) {
 		members.length > 0 && table([
 			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},
 			NODE,
-			{title: 'State', kind: 'bare', get: (line) => line.connected ? pill('good', 'connected') : pill('idle', 'away')},
+			{title: 'State', kind: 'bare', get: (line) => line.connected ? pill('good', 'connected') : pill('idle', 'offline')},
 			{title: 'In flight', get: (line) => number(line.in_flight)},
 			{title: 'Sent', get: (line) => number(line.sent)},
 			{title: 'Share', get: (line) => sent > 0 && number(100 * line.sent / sent) + ' %'},
@@ -44,7 +44,7 @@ export function show(_, signal) {
 		const of = (lines, group) => lines.filter((line) => line.group === group);
 		patch(root, errors(answer), distinct(answer.of('warning'), 'warning').map((text) => note('warn', explain(sentence(text)))),
 			distinct(parts, 'group').map((group) => card(of(parts, group), of(members, group), update)),
-			!parts.length && note('idle', 'There are no shared groups. Clients form one by subscribing to $share/NAME/FILTER.'));
+			!parts.length && note('idle', 'There are no shared subscriptions. Clients create one by subscribing to $share/NAME/FILTER.'));
 	});
-	return [heading('Groups', 'Clients that share the messages of a subscription.'), root];
+	return [heading('Shared subscriptions', 'Each message goes to one member of the group.'), root];
 }

@@ -2,7 +2,7 @@
 /* health.js - the broker's verdict, and lesser things that need attention */
 import {ask, link} from './api.js';
 import {h} from './dom.js';
-import {by, bytes, count, duration, sentence, sum} from './format.js';
+import {by, bytes, count, duration, node_name, sentence, sum} from './format.js';
 import {sign} from './icons.js';
 import {explain, explain_remedy, explain_report, page_link, title_of} from './remedy.js';
 
@@ -40,7 +40,7 @@ function check_nodes(add, nodes, warnings) {
 
 function find_problems({status, nodes, listeners, bridges, flapping, dropped}, health) {
 	const problems = [];
-	const add = (level, node, text, page) => problems.push({level, node, text, page});
+	const add = (level, node, text, page) => problems.push({level, node: node_name(node), text, page});
 	for (const line of health.of('problem'))
 		add(level_of_health(line), '', explain_problem(line));
 	for (const line of health.of('warning'))
@@ -55,8 +55,8 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	for (const bridge of bridges.filter((bridge) => bridge_level(bridge) === 'bad'))
 		add('bad', bridge.node, `the bridge ${bridge.bridge} is not connected`, 'bridges');
 	if (flapping.length)
-		add('warn', '', flapping.length > 1 ? `${flapping.length} clients reconnect again and again.` :
-			`${flapping[0].client ?? flapping[0].address} reconnects again and again.`, 'bans');
+		add('warn', '', flapping.length > 1 ? `${flapping.length} clients are flapping.` :
+			`${flapping[0].client ?? flapping[0].address} is flapping: it reconnects repeatedly.`, 'bans');
 	if (dropped)
 		add('warn', '', count(dropped, 'message') + ' dropped in the last five minutes');
 	return problems;

@@ -3,13 +3,13 @@
 import {ask, link} from './api.js';
 import {step_chart} from './chart.js';
 import {h, patch} from './dom.js';
-import {number, sentence, sum} from './format.js';
+import {node_name, number, sentence, sum} from './format.js';
 import {button, errors, heading, note, pill, search, select, table} from './parts.js';
 import {poll} from './poll.js';
 import {explain_event} from './remedy.js';
 
 const SPANS = {'1h': 'Last hour', '24h': 'Last day', '7d': 'Last week'};
-const KINDS = {all: 'All events', problem: 'Only problems', node: 'Node', failover: 'Failover', loss: 'Loss', health: 'Verdict',
+const KINDS = {all: 'All events', problem: 'Only problems', node: 'Node', failover: 'Failover', loss: 'Message loss', health: 'Health',
 	run: 'Start or stop', reload: 'Reload', change: 'Command', login: 'Failed login', denial: 'Denial'};
 const COLOURS = {info: 'idle', warn: 'warn', error: 'bad'};
 
@@ -51,22 +51,23 @@ function charts(answer, events, choose) {
 		steps[(line.since_s - span.since_s) / span.step_s] = line;
 	const row = (title, colour, get, summary) => [
 		h('p', h('b', title), h('small.soft', summary || 'up to ' + number(Math.ceil(Math.max(0, ...lines.map(get)))))),
-		step_chart(steps.map((step) => step && get(step)), colour, marks.filter((mark) => mark.colour !== 'idle'), labels)];
+		step_chart(steps.map((step) => step && get(step)), colour, marks.filter((mark) => mark.colour !== 'idle'), labels,
+			(i) => moment(from_ms + 1000 * i * span.step_s).slice(0, -3))];
 	return h('div.card.strips',
 		h('svg.marks', marks.map(({x, event, colour, last_ms}) => h('circle.' + colour, {cx: x + '%', cy: 8, r: colour === 'idle' ? 3.5 : 5.5,
 			onclick: () => choose({until: last_ms})}, h('title', moment(event.at_ms) + ': ' + event.text)))),
 		row('Received/s', 'accent', (step) => step.received / step.measured_s),
 		row('Sent/s', 'good', (step) => step.sent / step.measured_s),
-		row('Waiting', 'warn', (step) => step.waiting),
+		row('Queued', 'warn', (step) => step.waiting),
 		row('Dropped', sum(lines, 'dropped') ? 'bad' : 'idle', (step) => step.dropped, number(sum(lines, 'dropped')) + ' in all'),
 		row('Clients', 'accent', (step) => step.clients),
 		h('svg.times', labels.map(({x, text}) => h('text', {x: x + '%', y: 9}, text))),
-		h('small.soft', `Steps of ${span.step_s / 60} min, in your local time. Grey: nothing was recorded. Choose a dot to list its events.`));
+		h('small.soft', `Steps of ${span.step_s / 60} min, in your local time. Grey: nothing was recorded. Click a dot to list its events.`));
 }
 
 function seen_by({nodes}) {
-	const n = nodes?.split(', ').length;
-	return n > 3 ? h('span', {title: nodes}, n + ' nodes') : nodes;
+	const names = [...new Set(nodes?.split(', ').map(node_name))];
+	return names.length > 3 ? h('span', {title: names.join(', ')}, names.length + ' nodes') : names.join(', ');
 }
 
 function timeline(answer, {until}, choose) {
@@ -74,15 +75,23 @@ function timeline(answer, {until}, choose) {
 	return [until && h('div.pager', h('span.soft', 'Up to ' + moment(until)), button('Latest', () => choose({until: null}), 'small')),
 		table([
 			{title: 'Time', kind: 'soft.bare', get: (event) => moment(event.at_ms)},
-			{title: 'Kind', kind: 'bare', get: (event) => pill(COLOURS[event.level], KINDS[event.kind] || event.kind)},
+			{title: 'Type', kind: 'bare', get: (event) => pill(COLOURS[event.level], KINDS[event.kind] || event.kind)},
 			{title: 'Event', kind: 'main.plain', get: explain_event},
-			{title: 'Seen by', kind: 'soft', get: seen_by},
-		], events, 'No such event was recorded in this time.'),
+			{title: 'Reported by', kind: 'soft', get: seen_by},
+		], events, 'No matching events in this time range.'),
 		has_more && h('div.pager', button('Older', () => choose({until: events.at(-1).at_ms}), 'small'))];
 }
 
+/* The last day, unless all of its data is in the last hour. The last week if only that has any. */
+async function find_range() {
+	const load = await ask('charts', {since: '24h'}), [span] = load.of('span'), steps = load.of('step');
+	if (steps.some((step) => step.since_s + span.step_s < span.at_ms / 1000 - 3600))
+		return '24h';
+	return !steps.length && (await ask('charts', {since: '7d'})).of('step').length ? '7d' : '1h';
+}
+
 export function show({since, kind, text}, signal) {
-	const view = {since: Object.hasOwn(SPANS, since) ? since : '24h', kind, text, until: undefined};
+	const view = {since: Object.hasOwn(SPANS, since) ? since : undefined, kind, text, until: undefined};
 	const top = h('div.loads'), list = h('div.card.list.events');
 	function choose(changes) {
 		Object.assign(view, {until: null}, changes);
@@ -93,6 +102,10 @@ export function show({since, kind, text}, signal) {
 		update();
 	}
 	const update = poll(signal, 15000, async () => {
+		if (!view.since) {
+			const found = await find_range();
+			range.value = view.since = view.since ?? found;
+		}
 		const shown = {...view}, {since} = shown, load = await ask('charts', {since});
 		/* By the clock of the broker, as that of the browser may differ. */
 		const until = shown.until && Math.max(0, load.of('span')[0].at_ms - shown.until) + 'ms';
@@ -103,7 +116,8 @@ export function show({since, kind, text}, signal) {
 	});
 	const choice = (label, name, choices) =>
 		select({name, 'aria-label': label, onchange: (event) => choose({[name]: event.target.value})}, choices, view[name]);
-	return [heading('History', null, choice('Time', 'since', SPANS)), top,
+	const range = choice('Time', 'since', SPANS);
+	return [heading('History', null, range), top,
 		h('section', h('header.spread', h('h2', 'Timeline'),
 			h('div.tools', search('Queue, node or user', text, (text) => choose({text})), choice('Kind', 'kind', KINDS))), list)];
 }

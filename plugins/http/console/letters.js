@@ -9,7 +9,7 @@ import {poll} from './poll.js';
 import {PAYLOAD} from './queue.js';
 
 const ask_to_resend = (of, then) => ask_first({title: `Send the dead letters of ${of} again?`, action: 'Send again', then,
-	text: 'They join the end of its queue. Those that fail again come back here.', run: () => change('dead-letters-resend', {of}),
+	text: 'They are added to the end of its queue. Those that fail again come back here.', run: () => change('dead-letters-resend', {of}),
 	done: (answer) => `Sending ${count(sum(answer.lines, 'resending'), 'dead letter')} again.`});
 
 const ask_to_discard = (of, then) => ask_first({title: `Discard the dead letters of ${of}?`, action: 'Discard', is_harmful: true, then,
@@ -20,8 +20,8 @@ const oldest = (answer) => [errors(answer), h('div.messages', table([
 	{title: 'Topic and id', kind: 'main.code', get: (line) => [line.topic, h('div', h('small.soft', line.id))]},
 	{title: 'Reason', kind: 'text', get: (line) => line.reason},
 	PAYLOAD, NODE,
-	{title: 'Given up', kind: 'number', get: (line) => ago(Math.floor(Date.now() / 1000) - line.since_s)},
-], answer.of('dead_letter').sort((a, b) => a.since_s - b.since_s), 'They cannot be shown.'))];
+	{title: 'Failed', kind: 'number', get: (line) => ago(Math.floor(Date.now() / 1000) - line.since_s)},
+], answer.of('dead_letter').sort((a, b) => a.since_s - b.since_s), 'The messages could not be loaded.'))];
 
 /* Each node has a line for its part. The result is empty if none of the letters expires. */
 export function first_expiry(lines) {
@@ -46,5 +46,5 @@ export function show({of}, signal) {
 		patch(root, errors(answer), names.map((name) => card(name, lines.filter((line) => line.of === name), name === chosen && shown, update)),
 			!names.length && note('idle', 'There are no dead letters.'));
 	});
-	return [heading('Dead letters', 'Messages that an export or a group has given up, the oldest first.'), root];
+	return [heading('Dead letters', 'Messages that an export or a shared subscription could not deliver, oldest first.'), root];
 }

@@ -28,7 +28,7 @@ const secret = (label, name, autocomplete) => field(label, name, {type: 'passwor
 export const ask_for_password = () => ask_first({title: 'Change your password', action: 'Change',
 	text: 'You stay signed in here, and are signed out everywhere else. MQTT clients of this user need the new password, too.',
 	fields: [h('input', {hidden: true, autocomplete: 'username', value: me.user}), secret('Old password', 'old_password', 'current-password'),
-		secret('New password', 'password', 'new-password'), secret('New password again', 'again', 'new-password')],
+		secret('New password', 'password', 'new-password'), secret('Repeat the new password', 'again', 'new-password')],
 	async run({again, ...values}) {
 		if (again !== values.password)
 			throw new Error('The two new passwords differ.');
@@ -45,6 +45,6 @@ export const login_card = (problem) => h(
 		field('Password', 'password', {type: 'password', required: true, autocomplete: 'current-password'}),
 		h('button.primary', 'Sign in')),
 	form('stack.by-token', ({token}) => use_token(token.trim()),
-		field('Or a token', 'token', {type: 'password', required: true,
-			hint: 'A line of a file that the option token_file or tokens of the plugin http names.'}),
+		field('Or an API token', 'token', {type: 'password', required: true,
+			hint: 'An API token from your administrator. Tokens are set in the configuration of the HTTP plugin.'}),
 		h('button', 'Use the token')));

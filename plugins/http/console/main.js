@@ -9,7 +9,7 @@ import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
 import * as export_page from './export.js';
 import * as exports from './exports.js';
-import {by, sentence} from './format.js';
+import {by, node_name, sentence} from './format.js';
 import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
 import * as history_page from './history.js';
@@ -52,8 +52,8 @@ function show_alarms() {
 	const alarm = (title, text) => h('div.alarm', sign('bad'), h('div', h('b', title), h('p', text)));
 	const [failure] = failures.values();
 	patch($('#alarms'),
-		failure && alarm('The broker does not answer', `What is below may be old. (${failure.message})`),
-		nodes.filter(is_held).map((node) => alarm(`${node.node || 'The broker'} is on hold`, explain(sentence(node.hold_text || node.hold)))));
+		failure && alarm('The broker does not answer', `The data below may be out of date. (${failure.message})`),
+		nodes.filter(is_held).map((node) => alarm(`${node_name(node.node) || 'The broker'} is on hold`, explain(sentence(node.hold_text || node.hold)))));
 	const levels = nodes.map(level_of_health);
 	const colour = failure || levels.includes('bad') ? 'c8313b' : levels.includes('warn') ? 'd08a1d' : '16855a';
 	$('link[rel=icon]').href =
@@ -82,6 +82,8 @@ function point_at(name, signal) {
 	}, {signal});
 }
 
+const open_menu = (is_open) => $('#menu').setAttribute('aria-expanded', String(is_open));
+
 function show_page() {
 	const [, wanted, rest] = location.hash.match(/^#\/(\w*)\??(.*)$/) || [];
 	const name = PAGES.has(wanted) ? wanted : 'overview';
@@ -90,6 +92,7 @@ function show_page() {
 	page.abort();
 	page = new AbortController();
 	$('dialog')?.close();
+	open_menu(false);
 	document.title = title_of(name) + ' · vibemq';
 	patch($('nav'), MENU.map((group) => h('div', group.map((item) =>
 		h('a', {href: link(item), 'aria-current': (item === name || item === name + 's') && 'page'}, icon(item), title_of(item))))));
@@ -168,5 +171,9 @@ async function start() {
 addEventListener('unauthorized', on_unauthorized);
 addEventListener('polled', on_polled);
 addEventListener('hashchange', () => take_token() && location.reload());
+$('#menu').onclick = () => open_menu($('#menu').getAttribute('aria-expanded') !== 'true');
+$('nav').onclick = () => open_menu(false);
+/* The address names the page, so the link must not change it. */
+$('#skip').onclick = (event) => (event.preventDefault(), $('main').focus());
 take_token();
 start();

@@ -4,7 +4,7 @@ import {may} from './api.js';
 import {copy} from './dialogs.js';
 import {difference} from './difference.js';
 import {h, patch} from './dom.js';
-import {ago, bytes, clock} from './format.js';
+import {ago, bytes, clock, node_name} from './format.js';
 import {is_cut} from './message_log.js';
 import {button, client_link, facts, note} from './parts.js';
 import {as_hex, as_text, has_value, hex, indent, is_json} from './payload.js';
@@ -28,14 +28,14 @@ function draw_payload(message, form, view) {
 	if (!message.payload_bytes)
 		return h('p.soft', 'The message is empty.');
 	if (!has_value(message))
-		return h('p.soft', 'Values are hidden: they need the right “payloads”.');
+		return h('p.soft', 'To see payloads, you need the right “payloads”.');
 	const pick = (name) => () => {
 		view.form = name;
 		view.redraw();
 	};
 	return h('div', h('div.chips', forms_of(message).map((name) => h('button.chip', {'aria-pressed': String(name === form), onclick: pick(name)}, name))),
 		h('pre.payload.' + (form === 'JSON' && !isNaN(message.value) ? 'large' : ''), {tabindex: 0, key: form}, FORMS[form](message)),
-		!('value' in message) && h('small.soft', 'Not text.'));
+		!('value' in message) && h('small.soft', 'The payload is not UTF-8 text.'));
 }
 
 /*
@@ -45,9 +45,9 @@ function draw_payload(message, form, view) {
 export function draw_message(message, view, more, changes) {
 	const forms = forms_of(message), form = forms.includes(view.form) ? view.form : forms[0];
 	const time = message.ago_s == null ? {Time: clock(message.at_ms)} : {[message.retain ? 'Retained' : 'Published']: ago(message.ago_s)};
-	const origin = message.type === 'message' && {[message.will ? 'Will of' : 'Client']: message.client ? client_link(message.client) : 'the broker',
+	const origin = message.type === 'message' && {[message.will ? 'Last will of' : 'Client']: message.client ? client_link(message.client) : 'the broker',
 		User: message.user, Retain: message.retain ? 'yes' : 'no'};
-	return [facts({...time, ...origin, QoS: String(message.qos), Size: bytes(message.payload_bytes), ...more, Node: message.node}),
+	return [facts({...time, ...origin, QoS: String(message.qos), Size: bytes(message.payload_bytes), ...more, Node: node_name(message.node)}),
 		message.value_is_cut && note('warn', 'This is only the beginning of the payload.'),
 		message.header_is_cut && note('warn', 'Its topic, the names of its client or its properties are too long to be shown in full.'),
 		draw_payload(message, form, view), changes, draw_properties(message),
@@ -78,7 +78,7 @@ export function close_on_escape({key, target}) {
 /* A panel for a message of a list. `previous` is the one before it with the same topic, if any. `has_gaps`: the list lacks some messages. */
 export function show_message(message, previous, has_gaps, on_close) {
 	const changes = () => previous ? [h('h3', 'Changes ', h('span.soft', 'since ' + clock(previous.at_ms))), difference(previous, message),
-		has_gaps && h('small.soft', 'The list may lack messages between these two.')] : h('small.soft', 'The list has no earlier message of this topic.');
+		has_gaps && h('small.soft', 'Messages between these two may be missing from the list.')] : h('small.soft', 'The list has no earlier message of this topic.');
 	const body = h('div.stack'), card = panel(message.topic, body, on_close);
 	const view = {redraw: () => patch(body, draw_message(message, view, null, has_value(message) && changes()))};
 	view.redraw();

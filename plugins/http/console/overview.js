@@ -3,12 +3,12 @@
 import {ask, link} from './api.js';
 import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
-import {ago, count, duration, number, sum} from './format.js';
+import {ago, count, duration, node_name, number, sum} from './format.js';
 import {bad_verdict, examine, headline} from './health.js';
 import {first_expiry} from './letters.js';
 import {NODE, client_link, section, table} from './parts.js';
 import {poll} from './poll.js';
-import {queue_link} from './queues.js';
+import {queue_link, queue_state} from './queues.js';
 import {explain} from './remedy.js';
 
 /* More owners of dead letters are only counted. */
@@ -18,7 +18,7 @@ function waiting_letters(all) {
 	const owners = [...new Set(all.map((line) => line.of))].sort();
 	const row = (lines, whose, of) => h('a.note.warn', {href: link('letters', {of})},
 		count(sum(lines, 'letters'), 'dead letter') + ' of ', h('b.name', whose), sum(lines, 'letters') === 1 ? ' waits. ' : ' wait. ', first_expiry(lines));
-	return owners.length > MAX_OWNERS ? [row(all, owners.length + ' exports and groups')] :
+	return owners.length > MAX_OWNERS ? [row(all, owners.length + ' exports and shared subscriptions')] :
 		owners.map((of) => row(all.filter((line) => line.of === of), of, of));
 }
 
@@ -32,7 +32,7 @@ function recent_denials(answer) {
 	const lines = answer.of('denied').sort((a, b) => b.denials - a.denials);
 	return messages + subscriptions === 0 ? [] : [h('div.card.list.denials',
 		h('p.note.warn', h('b', [messages && count(messages, 'message'), subscriptions && count(subscriptions, 'subscription')].filter(Boolean).join(' and '),
-			' denied'), ' in the last five minutes.', messages > 0 && ' A denied message is discarded, and a client of MQTT 3 is not told.'),
+			' denied'), ' in the last five minutes.', messages > 0 && ' A denied message is discarded, and MQTT 3 clients are not notified.'),
 		table([
 			{title: 'Client', kind: 'main', get: (line) => client_link(line.client)},
 			{title: 'User', kind: 'text', get: (line) => line.user},
@@ -40,7 +40,7 @@ function recent_denials(answer) {
 			{title: 'Denied', kind: 'bare', get: (line) => count(line.denials, line.action === 'publish' ? 'message' : 'subscription')},
 			{title: 'Last topic', kind: 'text.code.bare', get: (line) => line.topic},
 			{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
-			{title: '', kind: 'bare.number', get: (line) => h('a.link', {href: why_denied(line)}, 'Why')},
+			{title: '', kind: 'bare.number', get: (line) => h('a.link', {href: why_denied(line)}, 'Delivery check')},
 		], ['publish', 'subscribe'].flatMap((action) => lines.filter((line) => line.action === action).slice(0, MAX_DENIED))))];
 }
 
@@ -54,14 +54,14 @@ function refused_logins(answer) {
 			{title: 'User', kind: 'text', get: (line) => line.user},
 			{title: 'Mount point', kind: 'soft', get: (line) => line.mount_point}, NODE,
 			{title: 'Refused', kind: 'bare', get: (line) => count(line.refusals, 'time')},
-			{title: 'Why', kind: 'text', get: (line) => explain(line.why)},
+			{title: 'Reason', kind: 'text', get: (line) => explain(line.why)},
 			{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
 		], answer.of('refused_login').sort((a, b) => b.refusals - a.refusals).slice(0, MAX_DENIED)))];
 }
 
 function verdict({health, nodes, problems}, notes) {
-	const n = problems.length + notes.length;
-	const summary = [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
+	const n = problems.length + notes.length, n_nodes = nodes.filter(({node}) => node === node_name(node)).length;
+	const summary = [n_nodes > 1 && count(n_nodes, 'node'), count(sum(nodes, 'clients'), 'client'),
 		count(sum(nodes, 'subscriptions'), 'subscription'),
 		'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ');
 	return [
@@ -87,10 +87,10 @@ function figures({nodes, history, dropped}) {
 async function queues() {
 	return table([
 		{title: 'Queue', kind: 'main', get: queue_link}, NODE,
-		{title: 'State', kind: 'soft', get: (line) => line.state},
+		{title: 'State', kind: 'soft', get: queue_state},
 		{title: 'Oldest', kind: 'number', get: (line) => duration(line.oldest_s)},
 		{title: 'Messages', kind: 'number', get: (line) => number(line.messages + line.in_flight)},
-	], (await ask('queues', {by: 'messages', count: 8})).of('queue'), 'No messages wait.');
+	], (await ask('queues', {by: 'messages', count: 8})).of('queue'), 'No messages waiting.');
 }
 
 async function drops() {
@@ -100,7 +100,7 @@ async function drops() {
 	return table([
 		{title: 'Reason', kind: 'main.plain', get: ([help]) => explain(help.replace(/^(QoS 0 )?[Mm]essages (dropped )?(because )?/, ''))},
 		{title: 'Messages', kind: 'number', get: ([, n]) => number(n)},
-	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No message was dropped at a limit. Backlogs that ended with their session are on the page History.');
+	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No messages were dropped because of a limit. The History page lists those that were lost when a session ended.');
 }
 
 export function show(_, signal) {
@@ -112,5 +112,5 @@ export function show(_, signal) {
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));
-	return [top, h('div.halves', section('Longest queues', null, waiting), section('Dropped messages', 'since the start', lost))];
+	return [top, h('div.halves', section('Longest queues', null, waiting), section('Dropped messages', 'since the broker started', lost))];
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* parts.js - what many pages are made of: headings, tables, fields and notes */
-import {describe, link} from './api.js';
+import {describe, describe_in_form, link} from './api.js';
 import {h} from './dom.js';
+import {node_name} from './format.js';
 import {explain} from './remedy.js';
 
 export const heading = (title, text, ...tools) => h('header.heading', h('div', h('h1', title), text && h('p.soft', text)), h('div.tools', tools));
@@ -14,6 +15,9 @@ export const button = (label, onclick, kind = '') => h('button.' + kind, {type: 
 
 /* What some nodes have answered instead of lines, each once. */
 export const errors = (...answers) => [...new Map(answers.flatMap((answer) => answer.errors).map((error) => [describe(error), error.names]))]
+	.map(([text, names]) => note('bad', explain(text, names)));
+
+export const form_errors = ({errors, lines}) => [...new Map(errors.map((error) => [describe_in_form(error, lines), error.names]))]
 	.map(([text, names]) => note('bad', explain(text, names)));
 
 const is_blank = (value) => value == null || value === false || value === '';
@@ -37,7 +41,7 @@ export function table(columns, rows, otherwise) {
 			h('td.' + (column.kind || ''), {'data-title': column.title}, is_blank(row[column.i]) ? null : row[column.i]))))));
 }
 
-export const NODE = {title: 'Node', kind: 'soft', get: (line) => line.node};
+export const NODE = {title: 'Node', kind: 'soft', get: ({node}) => node === node_name(node) ? node : node_name(node) + ' (failover)'};
 
 const PLAIN = {autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false'};
 

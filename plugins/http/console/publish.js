@@ -31,7 +31,7 @@ export function show({topic}) {
 	const earlier = h('div');
 	const draw = () => patch(earlier, published.length > 0 && section('Published from here', null, h('div.card.list', table([
 		{title: 'Topic', kind: 'main.code', get: (line) => h('a', {href: link('topics', {topic: line.topic})}, line.topic)},
-		{title: 'Result', kind: 'bare', get: (line) => line.taken ? pill('good', 'taken by a plugin') :
+		{title: 'Result', kind: 'bare', get: (line) => line.taken ? pill('good', 'handled by a plugin') :
 			line.retained ? pill('good', 'retained') :
 			line.has_subscribers ? pill('good', 'has subscribers') : pill('warn', 'no subscribers')},
 		{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
@@ -46,10 +46,10 @@ export function show({topic}) {
 	draw();
 	return [head, form('card.stack', submit,
 		field('Topic', 'topic', {value: topic, required: true, class: 'code', placeholder: 'home/kitchen/light/set'}),
-		field('Payload', 'payload', {rows: 7, class: 'code', hint: 'An empty message that is retained clears the topic.',
+		field('Payload', 'payload', {rows: 7, class: 'code', hint: 'An empty payload with Retain deletes the topic’s retained message.',
 			value: is_text ? original.value : btoa(String.fromCharCode(...as_bytes(original)))}),
 		properties.length > 0 && field('With the properties of the original message', 'with_properties', {type: 'checkbox', checked: true}),
-		h('div.inline', field('The payload is', 'encoding', {value: is_text ? 'payload' : 'payload_base64', choices: {payload: 'text', payload_base64: 'Base64'}}),
+		h('div.inline', field('Payload encoding', 'encoding', {value: is_text ? 'payload' : 'payload_base64', choices: {payload: 'text', payload_base64: 'Base64'}}),
 			field('QoS', 'qos', {value: String(original.qos), choices: {0: '0 – at most once', 1: '1 – at least once', 2: '2 – exactly once'}}),
 			field('Retain', 'retain', {type: 'checkbox', value: 'true', checked: original.retain}), h('button.primary', 'Publish'))), earlier];
 }

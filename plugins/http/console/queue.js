@@ -27,7 +27,7 @@ const messages = (answer) => section('First messages', null, errors(answer), h('
 	PAYLOAD, NODE,
 	{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.payload_bytes)},
-], answer.of('queued'), answer.errors.length ? 'They cannot be shown.' : 'No messages wait to be sent. Those in flight are not shown.')));
+], answer.of('queued'), answer.errors.length ? 'The messages could not be loaded.' : 'No messages waiting to be sent. In-flight messages are not shown.')));
 
 /* A group may have a queue on each node. */
 export function show({queue = '', mount_point}, signal) {
@@ -41,7 +41,7 @@ export function show({queue = '', mount_point}, signal) {
 			patch(top, heading(h('span.name', title), mount_point && 'in ' + mount_point,
 				lines[0]?.kind === 'session' && h('a.button', {href: link('client', {id: queue})}, 'Client'),
 				may('change') && sum(lines, 'messages') > 0 && button('Purge', purge)),
-			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Kind: line.kind,
+			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Type: line.kind === 'group' ? 'shared subscription' : line.kind,
 				...Object.fromEntries(FIGURES.map(({title, get}) => [title, get(line)])),
 				Dropped: number(line.dropped)})))));
 		}),

@@ -16,6 +16,8 @@ export const queue_title = ({queue, of}) => of ? 'Dead letters of ' + of : queue
 export const queue_link = ({queue, mount_point, of}) => of ? h('a.name', {href: link('letters', {of})}, queue_title({of})) :
 	[h('a.name', {href: link('queue', {queue, mount_point})}, queue), mount_point && h('small.soft', ' in ' + mount_point)];
 
+export const queue_state = ({state}) => state?.replace(/\baway\b/, 'offline');
+
 function outlook(line) {
 	if (line.empty_in_s != null)
 		return pill('good', 'empty in ' + duration(line.empty_in_s));
@@ -26,7 +28,7 @@ function outlook(line) {
 
 export const FIGURES = [
 	NODE,
-	{title: 'State', kind: 'bare', get: (line) => line.state && pill({stuck: 'bad', connected: 'good'}[line.state] || 'idle', line.state)},
+	{title: 'State', kind: 'bare', get: (line) => line.state && pill({stuck: 'bad', connected: 'good'}[line.state] || 'idle', queue_state(line))},
 	{title: 'Messages', kind: 'number', get: (line) => number(line.messages + line.in_flight)},
 	{title: 'In flight', kind: 'number', get: (line) => number(line.in_flight)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.size_bytes)},
@@ -35,7 +37,7 @@ export const FIGURES = [
 	{title: 'Oldest', kind: 'number', get: (line) => duration(line.oldest_s)},
 	{title: 'In/s', kind: 'number', get: (line) => line.in_per_s != null && number(line.in_per_s)},
 	{title: 'Out/s', kind: 'number', get: (line) => line.out_per_s != null && number(line.out_per_s)},
-	{title: 'Outlook', kind: 'bare', get: outlook},
+	{title: 'Forecast', kind: 'bare', get: outlook},
 ];
 
 export const troubles = (answer, lines) => [errors(answer), answer.of('warning').map((line) => note('warn', sentence(line.warning))),
@@ -55,7 +57,7 @@ export function show({text, by}, signal) {
 		patch(total, all && `${count(all.messages + all.in_flight, 'message')} (${bytes(all.size_bytes)}) in ${count(all.queues, 'queue')}`,
 			all?.queues > lines.length && `; the first ${lines.length} are shown`);
 		patch(root, troubles(answer, lines), h('div.card.list', table([{title: 'Queue', kind: 'main', get: queue_link}, ...FIGURES], lines,
-			view.text ? `No messages wait in a queue whose name contains “${view.text}”.` : 'No messages wait.')));
+			view.text ? `No messages waiting in a queue whose name contains “${view.text}”.` : 'No messages waiting.')));
 	});
 	return [heading('Queues', total, search('Name', text, (text) => choose({text})),
 		select({'aria-label': 'Order', onchange: (event) => choose({by: event.target.value})}, ORDERS, by)), root];

@@ -14,7 +14,9 @@
 import {has, link} from './api.js';
 import {h} from './dom.js';
 
-export const title_of = (page) => page === 'letters' ? 'Dead letters' : page[0].toUpperCase() + page.slice(1);
+const TITLES = {letters: 'Dead letters', groups: 'Shared subscriptions', why: 'Delivery check'};
+
+export const title_of = (page) => TITLES[page] ?? page[0].toUpperCase() + page.slice(1);
 export const page_link = (page, values, text = title_of(page)) => h('a.link', {href: link(page, values)}, text);
 
 /* ---- subjects: the client, group, export or bridge that a reason is about ---- */
@@ -108,6 +110,9 @@ function replace(text, pattern, show, rest = (text) => text) {
 	return [...parts, rest(text.slice(end))];
 }
 
+/* The console's terms for those of the broker, in its prose. */
+const reword = (text) => text.replace(/(?<=\b(?:is|are|was|were|been) )away\b/g, 'offline').replace(/(?<=\w)~[0-9a-f]{8}\b/g, '');
+
 function mark(text, subject) {
 	return replace(text, MARKS, ({verb, code, quoted, bare, option}) => {
 		const words = code ?? quoted ?? bare ?? option ?? '';
@@ -115,8 +120,8 @@ function mark(text, subject) {
 			return show_command(verb, words.slice('vibemqctl '.length), subject);
 		if (quoted && COMMANDS.has(quoted) && has(quoted.replace(' ', '-')))
 			return show_command(verb, quoted, subject);
-		return (code || option) && [verb, h('code.option', {title: 'In the configuration of the broker'}, words)];
-	});
+		return (code || option) && [verb, h('code.option', {title: 'An option in the broker’s configuration file'}, words)];
+	}, reword);
 }
 
 const looks_like_markup = (name) => /[`"_]|vibemqctl|limits\./.test(name) || COMMANDS.has(name);

@@ -7,17 +7,17 @@ import {Paging} from './paging.js';
 import {button, errors, field, heading, note, search, table} from './parts.js';
 import {poll} from './poll.js';
 
-const LISTS = {publish: 'May publish to', subscribe: 'May subscribe to', deny: 'But never'};
+const LISTS = {publish: 'May publish to', subscribe: 'May subscribe to', deny: 'Deny'};
 
 /* The broker separates filters by commas, and the dialog by lines. */
 function ask_to_set(role, then) {
 	const join = (lines) => lines?.split(/\r?\n/).map((line) => line.trim()).filter(Boolean).join(',') || undefined;
-	ask_first({title: role ? `The role ${role.role}` : 'Add a role', text: 'One topic filter in each line.', action: 'Save', then,
+	ask_first({title: role ? `The role ${role.role}` : 'Add a role', text: 'One topic filter per line.', action: 'Save', then,
 		fields: [!role && field('Name', 'role', {required: true}),
 			Object.entries(LISTS).map(([name, label]) => field(label, name, {rows: 3, class: 'code', value: role?.[name]?.replaceAll(',', '\n')}))],
 		async run(values) {
 			if (!role && (await ask('role-list', {role: values.role})).of('role').some((line) => line.role === values.role))
-				throw new Error('There is a role with this name already.');
+				throw new Error('A role with this name already exists.');
 			return change('role-set', {role: role?.role ?? values.role,
 				publish: join(values.publish), subscribe: join(values.subscribe), deny: join(values.deny)});
 		},
@@ -31,7 +31,7 @@ function ask_to_remove({role}, then) {
 
 export function show(_, signal) {
 	if (!has('role-list'))
-		return [heading('Roles'), note('idle', 'Users and roles need the plugin auth, which this broker does not have. See vibemq-auth(7).')];
+		return [heading('Roles'), note('idle', 'Users and roles need the auth plugin, which is not loaded. See vibemq-auth(7).')];
 	const paging = new Paging(25), list = h('div.loads');
 	let text;
 	const update = poll(signal, 10000, async () => {
@@ -50,6 +50,6 @@ export function show(_, signal) {
 		paging.reset();
 		update();
 	}
-	return [heading('Roles', 'For all nodes. Those in ACL files are not listed here.', search('Find a role', null, on_search),
+	return [heading('Roles', 'Roles apply to all nodes. Roles from ACL files are not listed here.', search('Find a role', null, on_search),
 		may('change') && button('Add a role', () => ask_to_set(null, update), 'primary')), list];
 }

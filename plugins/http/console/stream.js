@@ -64,7 +64,7 @@ export function show_stream(filter, signal) {
 		patch(status, pill(STATES[state], state), ' ', h('small.soft', is_held && has_focus && 'until the focus leaves the list · ',
 			pattern && `${number(found.length)} found · `, summarize(log)));
 		patch(list, h('ul.entries', found.slice(first, first + PAGE_ROWS).map((one) => draw_row(one, one === chosen, () => choose(one)))),
-			!found.length && empty(pattern ? 'No message in the list has this text.' :
+			!found.length && empty(pattern ? 'No message in the list contains this text.' :
 				'Waiting for messages. Those that were retained earlier are under “Retained”, and denied ones on the Overview.'),
 			found.length > PAGE_ROWS && h('div.pager', h('span.soft', `From ${number(first + 1)} of ${number(found.length)}`),
 				first > 0 && button('Newer', () => turn_page(-1), 'small'), first + PAGE_ROWS < found.length && button('Older', () => turn_page(1), 'small')));
@@ -86,7 +86,7 @@ export function show_stream(filter, signal) {
 		chosen = message;
 		split.classList.toggle('in-front', Boolean(message));
 		side.replaceChildren(message ? show_message(message, previous, log.n_left_out + log.n_interruptions > 0, () => choose(null)) :
-			h('div.card.hint', empty('Choose a message to see all of it.')));
+			h('div.card.hint', empty('Select a message to see its details.')));
 		/* A closed panel first returns the focus to its row, which holds the list. */
 		queueMicrotask(draw);
 	}

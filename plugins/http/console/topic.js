@@ -32,17 +32,26 @@ function draw_chart(view) {
 		return null;
 	const path = paths.includes(view.path) ? view.path : paths[0];
 	const samples = view.samples.filter((sample) => sample.numbers.has(path)), values = samples.map((sample) => sample.numbers.get(path));
-	const least = Math.min(...values), most = Math.max(...values), span_ms = samples.at(-1).at_ms - samples[0].at_ms;
+	const least = Math.min(...values), most = Math.max(...values);
 	const pick = (one) => () => {
 		view.path = one;
 		view.redraw();
 	};
 	return h('div.series',
 		paths[0] !== '' && h('div.chips', paths.map((one) => h('button.chip', {'aria-pressed': String(one === path), onclick: pick(one)}, one))),
-		span_ms > 0 ? [
-			chart(samples.map((sample, i) => [(performance.now() - sample.at_ms) / 1000, values[i]]), 'accent'),
-			h('small.soft', `from ${least} to ${most}`)] :
-			h('small.soft', 'A chart begins with the next message.'));
+		chart(samples.map((sample, i) => [(performance.now() - sample.at_ms) / 1000, values[i]]), 'accent'),
+		samples.length > 1 && h('small.soft', `from ${least} to ${most}`));
+}
+
+/* The values that the broker knows or the tree has `seen`, the oldest first. The broker's clock may differ, so only ages count. */
+function first_samples(view, seen) {
+	const {live, retained, recent} = view;
+	const sample = (line, ago_ms) => ({messages: live?.messages || 0, at_ms: performance.now() - ago_ms, numbers: numbers(line), is_stored: line === retained});
+	const known = live ? [live, ...recent.filter((line) => line.at_ms <= live.at_ms + 1).slice(1)] : [];
+	const lines = [...known, ...seen.filter((line) => line.messages <= live?.messages - known.length)];
+	const samples = lines.map((line) => sample(line, 1000 * live.ago_s + Math.max(0, live.at_ms - line.at_ms))).reverse();
+	const stored = retained && !lines.some((line) => line.value === retained.value) && sample(retained, 1000 * (retained.ago_s ?? 0));
+	return stored ? [{...stored, at_ms: Math.min(stored.at_ms, samples[0]?.at_ms ?? Infinity)}, ...samples] : samples;
 }
 
 const draw_recent = (lines, open) => lines.length > 1 && [h('h3', 'Last messages'), h('ul.lines.recent', lines.map((line, i) =>
@@ -63,7 +72,7 @@ function draw_subscribers(answer, exports) {
 	return [h('h3', 'Subscribers'), errors(answer), h('ul.lines.subscribers',
 		lines.slice(0, MAX_SUBSCRIBERS).map((line) =>
 			h('li', client_link(line.client), h('span.value', {title: line.filter}, line.filter), h('small.soft', 'QoS ' + line.qos))),
-		!answer.lines.length && h('li.soft', exports.some((one) => !one.excluded) ? 'Only exports take this topic.' : 'No subscription matches this topic.'),
+		!answer.lines.length && h('li.soft', exports.some((one) => !one.excluded) ? 'Only exports receive this topic.' : 'No subscription matches this topic.'),
 		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', explain('There are more; `vibemqctl subscriptions --topic TOPIC` lists all.')))];
 }
 
@@ -73,8 +82,8 @@ function draw(view, {topic, open, on_cleared}) {
 		last.value_base64 === retained.value_base64;
 	return [
 		errors(...view.answers),
-		last ? draw_message(last, view, live && {Rate: rate(live.per_minute), Seen: number(live.messages)}) :
-			h('p.soft', 'Nothing has been published to this topic itself while you watched.'),
+		last ? draw_message(last, view, live && {Rate: rate(live.per_minute), Messages: number(live.messages)}) :
+			h('p.soft', 'No message has been published to this exact topic since you opened the page.'),
 		draw_chart(view),
 		retained && live && (is_same ? h('small.soft', 'This message is retained.') : [h('h3', 'Retained message'), draw_message(retained, view)]),
 		retained?.expires_after_s != null && h('small.soft', 'The retained message expires in ', duration(retained.expires_after_s), '.'),
@@ -83,12 +92,12 @@ function draw(view, {topic, open, on_cleared}) {
 			may('payloads') && h('a.button.small', {href: link('topics', {filter: last ? topic : topic + '/#'})}, 'Watch messages'),
 			may('change') && h('a.button.small', {href: link('publish', {topic})}, 'Publish'),
 			h('a.button.small', {href: link('trace', {topic: last ? topic : topic + '/#'})}, 'Trace'),
-			h('a.button.small', {href: link('why', {topic})}, 'Why'),
+			h('a.button.small', {href: link('why', {topic})}, 'Delivery check'),
 			may('change') && (retained || !last) &&
 				button(retained ? 'Clear retained' : 'Clear retained below', () => ask_to_clear(topic, Boolean(retained), on_cleared), 'small'))];
 }
 
-export function show_topic(topic, signal, on_change, on_close) {
+export function show_topic(topic, signal, on_change, on_close, seen = []) {
 	const body = h('div.stack.loads'), card = panel(topic, body, on_close), root = h('div', card);
 	const redraw = () => view.answers && patch(body, draw(view, {topic, open, on_cleared})), view = {samples: [], redraw};
 	/* One of the last messages covers the topic until it is closed. */
@@ -112,7 +121,12 @@ export function show_topic(topic, signal, on_change, on_close) {
 		view.live = merge_traffic(view.answers[0].of('traffic'));
 		view.retained = view.answers[1].of('retained').map((line) => ({...line, retain: true, node: null}))[0];
 		const last = view.live || view.retained, messages = view.live?.messages || 0;
-		if (last && messages !== view.samples.at(-1)?.messages)
+		/* A retained message may be days old, and would squeeze the others into a corner. */
+		if (view.samples.length > MAX_RECENT && view.samples[0].is_stored)
+			view.samples.shift();
+		if (!view.samples.length)
+			view.samples = first_samples(view, seen);
+		else if (last && messages !== view.samples.at(-1)?.messages)
 			view.samples = [...view.samples.slice(1 - MAX_SAMPLES), {messages, at_ms: performance.now(), numbers: numbers(last)}];
 		redraw();
 	});

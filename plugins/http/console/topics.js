@@ -20,7 +20,7 @@ function draw_row(view, branch, row) {
 	function on_name() {
 		if (can_open && (!child || !message))
 			toggle();
-		view.choose(row.topic, Boolean(message));
+		view.choose(row.topic, Boolean(message), row.seen);
 	}
 	return h('li', {key: row.topic},
 		h('div.row', {'aria-current': row.topic === view.chosen && 'true'},
@@ -47,7 +47,7 @@ function draw(view) {
 	if (!root.page)
 		return;
 	patch(view.notes, errors(...root.answers), view.filter && note('idle', 'The retained messages that match ', h('code', view.filter), '. ',
-		(root.page.next || root.paging.after) && 'Each page is sorted by itself. ', h('a.link', {href: link('topics', {filter: view.filter})}, 'Watch new messages')),
+		(root.page.next || root.paging.after) && 'Each page is sorted separately. ', h('a.link', {href: link('topics', {filter: view.filter})}, 'Watch new messages')),
 	root.left_out > 0 && note('warn', explain('Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.')));
 	patch(view.tree, root.page.rows.length || root.paging.after ? draw_branch(view, root) :
 		empty(view.filter ? 'There are none.' : root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
@@ -65,14 +65,14 @@ function show_tree(topic, filter, signal) {
 			view.update();
 		},
 		/* On a phone the details cover the tree, so there they only open for a topic with a message. */
-		choose(topic, is_in_front) {
+		choose(topic, is_in_front, seen) {
 			view.chosen = topic || undefined;
 			history.replaceState(null, '', link('topics', {topic: view.chosen, filter, retained: Boolean(filter)}));
 			detail.abort();
 			detail = new AbortController();
 			split.classList.toggle('in-front', is_in_front);
-			side.replaceChildren(topic ? show_topic(topic, detail.signal, on_cleared, () => view.choose(undefined, false)) :
-				h('div.card.hint', empty('Choose a topic to see its value.')));
+			side.replaceChildren(topic ? show_topic(topic, detail.signal, on_cleared, () => view.choose(undefined, false), seen) :
+				h('div.card.hint', empty('Select a topic to see its latest message.')));
 			draw(view);
 		},
 		update: poll(signal, 1000, async () => {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* trace.js - the page that shows packets and decisions as they happen */
-import {describe, follow, link} from './api.js';
+import {describe_in_form, follow, link} from './api.js';
 import {h, patch} from './dom.js';
 import {bytes, clock, count} from './format.js';
 import {NODE, client_link, field, form, heading, note, pill, table} from './parts.js';
+import {plain_reason} from './presence.js';
 
 const KEPT = 200;
 const DRAW_MS = 250;
@@ -17,7 +18,7 @@ const COLUMNS = [
 	{title: 'Packet', kind: 'bare', get: (line) => line.packet && [line.packet, line.packet_id && h('span.soft', ' #' + line.packet_id)]},
 	{title: 'Topic', kind: 'text.code.bare', get: (line) => line.topic ?? line.filter},
 	{title: 'Details', kind: 'text.soft.bare', get: (line) =>
-		[line.qos != null && 'QoS ' + line.qos, line.payload_bytes != null && bytes(line.payload_bytes), line.detail].filter(Boolean).join(' · ')},
+		[line.qos != null && 'QoS ' + line.qos, line.payload_bytes != null && bytes(line.payload_bytes), plain_reason(line.detail)].filter(Boolean).join(' · ')},
 ];
 
 export function show(values, signal) {
@@ -29,14 +30,14 @@ export function show(values, signal) {
 		toggle.textContent = running ? 'Stop' : 'Start';
 		list.hidden = !running && !events.length;
 		patch(notes, [...problems].map((text) => note('bad', text)));
-		patch(list, table(COLUMNS, [...events].reverse(), 'Waiting for something to happen …'));
+		patch(list, table(COLUMNS, [...events].reverse(), 'Waiting for events …'));
 	}
 	function take(lines) {
 		/* Each node sends its events in portions. The line about events that were left out has no time. */
 		events = [...events, ...lines.filter((line) => line.type === 'trace')]
 			.map((line, i, all) => ({at_ms: all[i - 1]?.at_ms ?? Date.now(), ...line})).sort((a, b) => a.at_ms - b.at_ms).slice(-KEPT);
 		for (const line of lines.filter((line) => line.type === 'error'))
-			problems.add(describe(line));
+			problems.add(describe_in_form(line));
 		timer = timer ?? setTimeout(draw, DRAW_MS);
 	}
 	async function run(values) {
@@ -55,5 +56,5 @@ export function show(values, signal) {
 	signal.addEventListener('abort', () => running?.abort());
 	if (values.client || values.topic)
 		queueMicrotask(() => question.requestSubmit());
-	return [heading('Trace', `Packets and decisions as they happen, without payloads. The last ${KEPT} stay.`), question, notes, list];
+	return [heading('Trace', `Packets and decisions as they happen, without payloads. The last ${KEPT} events are kept.`), question, notes, list];
 }

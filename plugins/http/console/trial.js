@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* trial.js - takes sample messages of an export, and has the broker run a query on each of them */
-import {ask, change, describe} from './api.js';
+import {ask, change, describe_in_form} from './api.js';
 import {find_match} from './export_settings.js';
 import {MessageLog, is_cut} from './message_log.js';
 
@@ -48,7 +48,7 @@ export class Trial {
 			return this.watch(source.slice('live '.length));
 		/* While the target is down, a short backlog is in flight as a whole. */
 		const answer = await (source === 'queue' ? ask('queue-show', {queue: owner, in_flight: true, ...how}) : ask('dead-letters-show', {of: owner, ...how}));
-		this.problems = answer.errors.map(describe);
+		this.problems = answer.errors.map((error) => describe_in_form(error));
 		this.add([...answer.of('queued'), ...answer.of('dead_letter')].map((line) => ({...line, qos: line.published_qos})));
 	}
 
@@ -60,7 +60,7 @@ export class Trial {
 			this.add(log.messages.filter(({topic}) => !find_match(this.view.settings.exclude, topic)).reverse());
 			log.clear();
 			this.is_live = log.state === 'live';
-			this.problems = [...log.errors.values()].map(describe);
+			this.problems = [...log.errors.values()].map((error) => describe_in_form(error));
 			this.is_watching = this.samples.length < MAX_SAMPLES && !['refused', 'forbidden'].includes(log.state);
 			if (!this.is_watching)
 				this.stream.abort();

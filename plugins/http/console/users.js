@@ -11,7 +11,7 @@ import {poll} from './poll.js';
 /* Operators cannot generate their own password: their login would end before they have seen it. */
 const password = (is_own = false) => [
 	field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'}),
-	!is_own && field('Generate a password, as is best for a device', 'generate', {
+	!is_own && field('Generate a random password (recommended for devices)', 'generate', {
 		type: 'checkbox',
 		onchange: ({target}) => target.form.elements.password.disabled = target.checked
 	})
@@ -24,16 +24,33 @@ async function set_password(command, values) {
 	return answer;
 }
 
-const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas. They grant the topics for MQTT, beside those that an ACL file gives to all users.'});
-const tidy = (list) => (list || '').split(',').map((name) => name.trim()).filter(Boolean).join(',');
+const MAX_ROLES = 500;
 
-const all_topics = (checked) => field('All topics over MQTT, unless an ACL file decides', 'all_topics', {type: 'checkbox', checked});
+const names_in = (list) => [...new Set((list || '').split(',').map((name) => name.trim()).filter(Boolean))];
+
+/* The user's roles come first, in their order. The broker does not list the roles of ACL files, so those are typed. */
+function roles(had) {
+	const box = (name, checked) => field(name, 'role ' + name, {type: 'checkbox', value: name, checked}), own = names_in(had);
+	const list = h('div', own.map((name) => box(name, true)));
+	ask('role-list', {limit: MAX_ROLES}).then((answer) => {
+		list.append(...answer.of('role').filter(({role}) => !own.includes(role)).map(({role}) => box(role, false)), ...errors(answer));
+		if (!list.children.length)
+			list.append(h('small.soft', 'There are no roles yet. Add them on the Roles page.'));
+	}, (error) => list.append(note('bad', error.message)));
+	return [h('fieldset.choices', h('legend', 'Roles'), list),
+		field('Other roles', 'roles', {hint: 'Roles that are not listed, such as those from ACL files, separated by commas.'})];
+}
+
+const role_list = (values) =>
+	names_in([...Object.keys(values).filter((key) => key.startsWith('role ')).map((key) => values[key]), values.roles].join(',')).join(',');
+
+const all_topics = (checked) => field('All topics, unless an ACL file restricts them', 'all_topics', {type: 'checkbox', checked});
 
 /* The argument roles: the empty list grants no topic, and no list leaves the user unrestricted. */
 function chosen_roles(values) {
-	if (values.all_topics && tidy(values.roles))
+	if (values.all_topics && role_list(values))
 		throw new Error('Roles limit the topics: remove them, or untick “All topics”.');
-	return values.all_topics ? undefined : tidy(values.roles);
+	return values.all_topics ? undefined : role_list(values);
 }
 
 function ask_to_add(then) {
@@ -49,14 +66,14 @@ function ask_to_add(then) {
 }
 
 const RIGHTS = {
-	read: 'Read: sign in and look',
+	read: 'Read: sign in and view',
 	change: 'Change: also kick, ban, publish and manage users',
-	payloads: 'Payloads: also see the values of messages'
+	payloads: 'Payloads: also see message payloads'
 };
 
 function ask_for_rights(user, had, then) {
 	ask_first({
-		title: `What may ${user} do in the console?`,
+		title: `Console access for ${user}`,
 		text: 'Saving signs this user out everywhere.',
 		action: 'Save',
 		then,
@@ -71,8 +88,8 @@ const actions = ({user, roles: had, console: rights, every_topic}, then) => [
 		run: (values) => set_password('user-passwd', {user, ...values}),
 		done: () => `${user} has a new password.`}), 'small'),
 	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: [roles(had), every_topic && all_topics(true)],
-		run: (values) => tidy(values.roles) === tidy(had) && (!every_topic || values.all_topics) ? null :
-			change('user-roles', {user, roles: tidy(values.roles)}),
+		run: (values) => role_list(values) === names_in(had).join(',') && (!every_topic || values.all_topics) ? null :
+			change('user-roles', {user, roles: role_list(values)}),
 		done: (answer) => `The roles of ${user} ${answer ? 'were saved' : 'are unchanged'}.`}), 'small'),
 	button('Console', () => ask_for_rights(user, rights, then), 'small'),
 	button('Remove', () => ask_first({title: `Remove ${user}?`, text: 'Its clients are disconnected.', action: 'Remove', is_harmful: true, then,
@@ -81,7 +98,7 @@ const actions = ({user, roles: had, console: rights, every_topic}, then) => [
 
 export function show(_, signal) {
 	if (!has('user-list'))
-		return [heading('Users'), note('idle', 'Users and roles need the plugin auth, which this broker does not have. See vibemq-auth(7).')];
+		return [heading('Users'), note('idle', 'Users and roles need the auth plugin, which is not loaded. See vibemq-auth(7).')];
 	const paging = new Paging(25), list = h('div.card.list.people'), trouble = h('div');
 	let text;
 	const update = poll(signal, 10000, async () => {
@@ -102,6 +119,6 @@ export function show(_, signal) {
 		paging.reset();
 		update();
 	}
-	return [heading('Users', 'For all nodes. Those in password files are not listed here.', search('Find a user', null, on_search),
+	return [heading('Users', 'Users apply to all nodes. Users from password files are not listed here.', search('Find a user', null, on_search),
 		may('change') && button('Add a user', () => ask_to_add(update), 'primary')), trouble, list];
 }

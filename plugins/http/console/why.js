@@ -2,9 +2,9 @@
 /* why.js - the page that asks whether a client would get a message, and why not */
 import {ask, has, link} from './api.js';
 import {h, patch} from './dom.js';
-import {sentence} from './format.js';
+import {node_name, sentence} from './format.js';
 import {sign} from './icons.js';
-import {errors, field, form, heading, note} from './parts.js';
+import {field, form, form_errors, heading, note} from './parts.js';
 import {explain, page_link} from './remedy.js';
 
 const LEVELS = {good: 'good', maybe: 'warn', bad: 'bad'};
@@ -19,7 +19,8 @@ function detail(line) {
 	const text = line.detail.replace(/(?<=(?:name the|or a) publisher )\(--from\)$|(?<=^[^(]*name its user )\(--user\)/, 'in the form above');
 	if (line.check === 'query')
 		return ['it may skip the message; ', page_link('export', {name: text.match(/export try ([\w-]+)/)?.[1]}, 'try the query')];
-	return WITHOUT_NAMES.includes(line.check) ? explain(line.check === 'result' ? sentence(text) : text) : text;
+	return WITHOUT_NAMES.includes(line.check) ? explain(line.check === 'result' ? sentence(text) : text) :
+		text.replace(/(?<=a client that is )away$/, 'offline');
 }
 
 /* The checks of each session end with its result. The lines of several nodes may alternate. */
@@ -32,10 +33,10 @@ function draw(answer, to) {
 			cards.push(h('article.card.result',
 				h('header.verdict', sign(LEVELS[line.result]), h('div',
 					h('h2', (earlier.some(({check}) => check === 'export') ? EXPORT_TITLES : TITLES)[line.result]),
-					h('p.soft', detail(line), line.node && ` Its session is on ${line.node}.`))),
-				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check), h('span.name', detail(check)))))));
+					h('p.soft', detail(line), line.node && ` Its session is on ${node_name(line.node)}.`))),
+				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check === 'group' ? 'shared subscription' : check.check), h('span.name', detail(check)))))));
 	}
-	return [errors(answer), cards, !answer.lines.length && note('bad', to ? `${to} is not connected, and has no session. So it gets nothing.` : 'No export has a queue yet.')];
+	return [form_errors(answer), cards, !answer.lines.length && note('bad', to ? `${to} is not connected, and has no session. So it gets nothing.` : 'No export has a queue yet.')];
 }
 
 /* The filters of a user's roles, in which a typing error can be seen. Those of an ACL file are not known here. */
@@ -45,7 +46,7 @@ async function draw_roles(user, action) {
 	const roles = await Promise.all((found?.roles || null)?.split(',').map((name) => find('role', name)) ?? []);
 	const filters = (list) => list?.split(',').map((filter) => [h('code', filter), ' ']) ?? 'nothing ';
 	return roles.flat().map((role) => h('p', 'The role ', page_link('roles', null, role.role), ` may ${action} to `, filters(role[action] || null),
-		role.deny ? ['but never ', filters(role.deny)] : null));
+		role.deny ? ['and is denied ', filters(role.deny)] : null));
 }
 
 /* Checks only the right to 'publish' or 'subscribe'. Nodes that answer alike are shown once. */
@@ -56,12 +57,12 @@ async function check_right(action, client, {topic, user}) {
 	if (is_gone)
 		answer = await ask('may-' + action, {[key]: topic, client, user: user ?? ''});
 	const lines = [...new Map(answer.of(type).map((line) => [line[key] + line.why, line])).values()];
-	return [errors(answer), await Promise.all(lines.map(async (line) => {
+	return [form_errors(answer), await Promise.all(lines.map(async (line) => {
 		const [level, title] = !line.allowed ? ['bad', `The client may not ${action} there`] :
 			line.service_decides ? ['warn', `T${(line.service ?? 'the HTTP service').slice(1)} decides`] :
 				['good', `The client may ${action} there`];
 		return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
-			h('p.soft.name', line.node && `At ${line.node}: `, line[key], line.why && ': ' + line.why),
+			h('p.soft.name', line.node && `At ${node_name(line.node)}: `, line[key], line.why && ': ' + line.why),
 			is_gone && h('p.soft.name', `It has no session, so it was checked as ${user ? 'the user ' + user : 'an anonymous client'}, ` +
 				'without a token or a listener’s own rules and mount point.'))), !line.allowed && await draw_roles(user, action));
 	}))];
@@ -96,10 +97,10 @@ export function show(values, signal) {
 			field('To the client', 'to', {value: values.to, placeholder: has('exports') && 'all exports'})),
 		h('div.inline',
 			field('From the client', 'from', {value: values.from, placeholder: 'any'}),
-			field('Its user, if it has gone', 'user', {value: values.user}),
+			field('User name, if the client is offline', 'user', {value: values.user}),
 			field('Published with', 'qos', {value: values.qos ?? '', choices: {0: 'QoS 0', 1: 'QoS 1', 2: 'QoS 2', '': 'any QoS'}}),
 			h('button.primary', 'Check')));
 	if (values.topic && (values.to || values.from))
 		queueMicrotask(() => question.requestSubmit());
-	return [heading('Why', 'Follows a message through the broker, without sending one.'), question, result];
+	return [heading('Delivery check', 'Checks whether a message would reach a client, and why not. Nothing is published.'), question, result];
 }
