@@ -37,7 +37,7 @@ def main():
         clients, browser = [broker.client("esp32-" + room) for room in ROOMS], Browser()
         try:
             browser.attach("")
-            browser.resize((1280, 666), "dark")
+            browser.resize((1300, 666), "dark")
             browser.open("http://%s:%d/#token=%s" % (*broker.address(), log_in(broker, "anna")))
             browser.sees("nav")
             browser.evaluate("location.hash = '#/topics?filter=home/#'")
