@@ -42,6 +42,12 @@ typedef enum {
 	LINK_ABANDONED, /* the broker has stopped during the job */
 } LinkState;
 
+typedef enum {
+	SEND_QUERY,
+	SEND_PLAN,          /* EXPLAIN binds the values and plans the query, but reads no row */
+	SEND_PLAN_OF_NULLS, /* the same with NULL for each value */
+} SendMode;
+
 typedef struct {
 	PgPool           *pool;
 	VmqSerial        *thread;
@@ -54,6 +60,7 @@ typedef struct {
 	GSList     *prepared;         /* the SQL texts that `conn` has prepared */
 	const char *steps[MAX_STEPS]; /* of the pipeline: the text that each prepares, or NULL */
 	unsigned    n_steps;
+	SendMode    mode;
 	int64_t     sent_us;
 	bool may_be_stale; /* the error may be that of a statement that was prepared earlier */
 } Link;
@@ -179,7 +186,7 @@ await_result(const Link *link, int64_t due_us)
 static bool
 send_statement(Link *link, const char *sql, int n_values, const char *const *values)
 {
-	if (link->pool->has_pooler) {
+	if (link->pool->has_pooler || link->mode != SEND_QUERY) {
 		link->steps[link->n_steps++] = NULL;
 		return PQsendQueryParams(link->conn, sql, n_values, NULL, values, NULL, NULL, 0);
 	}
@@ -202,14 +209,17 @@ send_query(Link *link)
 	const PgQuery          *query = link->job->query;
 	g_autofree char        *timeout = g_strdup_printf("%u", link->pool->target.timeout_ms);
 	const char             *limits[] = {timeout};
-	g_autofree const char **values = g_new(const char *, query->names->len);
+	g_autofree const char **values = g_new0(const char *, query->names->len);
+	g_autofree char        *plan =
+		link->mode != SEND_QUERY ? g_strconcat("EXPLAIN ", query->sql, NULL) : NULL;
+	const char *sql = plan != NULL ? plan : query->sql;
 
-	for (unsigned i = 0; i < query->names->len; i++)
+	for (unsigned i = 0; link->mode != SEND_PLAN_OF_NULLS && i < query->names->len; i++)
 		values[i] = link->job->values[query->names->data[i]];
 	link->n_steps = 0;
 	link->sent_us = g_get_monotonic_time();
 	return (PQenterPipelineMode(link->conn) && send_statement(link, LIMITS_SQL, 1, limits) &&
-	        send_statement(link, query->sql, (int) query->names->len, values) &&
+	        send_statement(link, sql, (int) query->names->len, values) &&
 	        PQpipelineSync(link->conn)) ||
 	       fail_as_lost(link->job);
 }
@@ -259,12 +269,13 @@ disconnect(Link *link)
 	g_clear_pointer(&link->prepared, g_slist_free);
 }
 
-static void
-attempt(Link *link)
+static PgOutcome
+attempt(Link *link, SendMode mode)
 {
 	PgJob *job = link->job;
 	char  *error = NULL;
 
+	link->mode = mode;
 	link->may_be_stale = false;
 	link->sent_us = 0;
 	job->outcome = PG_ROWS;
@@ -278,6 +289,20 @@ attempt(Link *link)
 		                   : g_strdup("no server has accepted the connection (timeout)"));
 	else if (!send_query(link) || !read_results(link))
 		disconnect(link);
+	return job->outcome;
+}
+
+/* The values are the cause if the error comes without reading a row, and does not come without them. */
+static void
+find_cause(Link *link)
+{
+	char *error = g_steal_pointer(&link->job->error);
+	bool  is_of_values = attempt(link, SEND_PLAN) == PG_BAD_VALUE &&
+	                    attempt(link, SEND_PLAN_OF_NULLS) != PG_BAD_VALUE;
+
+	g_free(link->job->error);
+	link->job->error = error;
+	link->job->outcome = is_of_values ? PG_BAD_VALUE : PG_FAILED;
 }
 
 static void
@@ -304,12 +329,14 @@ on_work(void *data)
 	LinkState works = LINK_WORKS;
 
 	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
-	attempt(link);
+	attempt(link, SEND_QUERY);
 	/* An idle connection may have died. */
 	if ((was_connected && job->outcome == PG_UNREACHABLE) || link->may_be_stale) {
 		disconnect(link);
-		attempt(link);
+		attempt(link, SEND_QUERY);
 	}
+	if (job->outcome == PG_BAD_VALUE && job->needs_cause)
+		find_cause(link);
 	job->read(job);
 	job->took_us = link->sent_us != 0 ? g_get_monotonic_time() - link->sent_us : 0;
 	g_clear_pointer(&job->rows.cells, g_ptr_array_unref);

@@ -250,6 +250,7 @@ send_query(Backend *backend, const Question *question, ReplyFunc done, void *dat
 	const char *mount = question->mount != NULL ? question->mount : "";
 
 	*call = (Call){.job = {.query = is_login ? &database->login_query : &database->rights_query,
+	                       .needs_cause = !is_login,
 	                       .read = on_rows,
 	                       .done = on_query_done},
 	               .state = CALL_QUERIES,

@@ -277,12 +277,18 @@ def the_tables_of_emqx_4_grant_what_emqx_grants(db):
            (1, "127.0.0.1", None, None, 2, "here"), (1, "192.0.2.1", "ann", None, 2, "there"),
            (1, "127.0.0.0/8", "ann", None, 2, "net"), (1, "127.0.0.0/8", None, None, 2, "unselected"),
            (1, "$all", None, None, 2, "unselected"), (1, None, "odd", None, 2, "${username}"),
-           (1, None, "wide", None, 1, "#"), (0, None, "wide", None, 1, "eq #"))
+           (1, None, "wide", None, 1, "#"), (0, None, "wide", None, 1, "eq #"),
+           (0, "10.0.0.*", "ann", None, 2, "a/invalid"),
+           *((1, one, "ann", None, 2, "invalid") for one in (
+               "127.0.0.*", "127.0.0.300", "127.0.0.1/33", "127.0.0.1.", "1.2.3.4.5", "1234", ":::", "1::2::3", "1:2",
+               "::1/129", "12345::", "1:2:3:4::5:6:7:8", "1:2:3:4:5:6:7:8:9", "::1:", "$all")),
+           *((0, one, "ann", None, 2, "a/elsewhere") for one in (
+               "192.0.2.255", "10.0.0.0/8", "::", "::1", "2001:DB8::/32", "1:2:3:4:5:6:7:8/128", "1:2:3::5:6:7:8")))
     with with_recipe(db, RECIPES["EMQX 4"]) as broker:
         ann = checks_password(broker, "ann", client_id="c1")
         check(ann,
               "all/1 !all/key a/early !read u/ann/c1/ann !u/bob/c1/bob part-%u !part-ann both client here !there net "
-              "!unselected !other", "!all/1 a/# read e/%u/# !e/ann/# !e/%u/1")
+              "!unselected !other !invalid !a/invalid a/elsewhere", "!all/1 a/# read e/%u/# !e/ann/# !e/%u/1")
         ann.disconnect()
         check(login(broker, "ann", client_id="c2"), "!both !client")
         check(login(broker, "bob", client_id="c1"), "all/key !a/1 !both client here !net")

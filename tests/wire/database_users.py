@@ -336,6 +336,30 @@ def missing_columns_and_too_many_rows_are_failures_that_grant_nothing(db):
 
 
 @test
+def a_stored_value_that_does_not_fit_is_a_failure_and_loses_no_message(db):
+    with site(db, rights_query=RIGHTS.replace("ORDER", "AND ip::inet IS NULL ORDER")) as broker:
+        db.sql("ALTER TABLE rules ADD ip text")
+        ann = resume(broker, "ann", 0)
+        ann.subscribed("a/1", qos=1)
+        ann.disconnect()
+        login(broker, "chief").published("a/1", b"kept", 1)
+        db.sql("UPDATE rules SET ip = '10.0.0.300'")
+        ann = resume(broker, "ann", 1)
+        broker.await_log("SQLSTATE 22P02")
+        assert publish(login(broker, "ann", "other"), "a/2") == FAILED
+        db.sql("UPDATE rules SET ip = NULL")
+        ann.expect_publish("a/1", b"kept")
+
+
+@test
+def only_the_values_of_the_client_turn_a_data_error_into_a_denial(db):
+    db.sql(TABLES)
+    for condition, reason in ("id = $clientid", DENIED), ("id = $clientid::text::int", DENIED), ("id = 'x'", FAILED):
+        with Site(db.url, rights_query="SELECT * FROM rules WHERE %s; -- end" % condition) as broker:
+            assert [publish(login(broker, "ann", "x"), "a/1") for _ in range(2)] == [reason] * 2, condition
+
+
+@test
 def a_connection_that_died_while_idle_is_replaced_at_once(db):
     with site(db) as broker:
         assert broker.attempt("ann") == 0
