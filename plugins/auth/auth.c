@@ -190,6 +190,18 @@ has_taken_name(const Policy *policy, const VmqClient *client)
 	        policy_has_user(policy, policy->sources->len, username));
 }
 
+/* Whether the service has let the client in, and it would get the grants of a local user of that name now. */
+static bool
+has_local_name(const Policy *policy, const VmqClient *client)
+{
+	if (!policy->is_either || vmq_client_get_checked_by(client) != CHECKED_BY_SERVICE)
+		return false;
+
+	const char *username = vmq_client_get_username(client);
+
+	return username != NULL && policy_has_user(policy, policy->sources->len, username);
+}
+
 static inline VmqVerdict
 ask_acl_and_roles(const Policy *policy, VmqAccess *access, AclFunc ask)
 {
@@ -201,6 +213,10 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access, AclFunc ask)
 	if (policy->allows_unknown && has_taken_name(policy, access->client)) {
 		access->why =
 			"its user was added after it had connected without a checked password";
+		return VMQ_DENY;
+	}
+	if (has_local_name(policy, access->client)) {
+		access->why = "a local user of its name was added after it had connected";
 		return VMQ_DENY;
 	}
 	/* Its connection is about to be closed. Until then it must not be rid of its roles. */
@@ -507,7 +523,7 @@ auth_on_review(void *state, const VmqReview *review)
 		return count_knowing(settings, username, 0) > 0 ? VMQ_ALLOW : VMQ_DENY;
 	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)
 		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
-	if (has_taken_name(policy, review->client))
+	if (has_taken_name(policy, review->client) || has_local_name(policy, review->client))
 		return VMQ_DENY;
 	if (settings->disconnects_on_change && policy_has_new_password(policy, review->client))
 		return VMQ_DENY;

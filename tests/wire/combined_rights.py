@@ -338,4 +338,23 @@ def a_new_role_overrules_a_cached_no_and_commands_leave_other_users_alone(broker
     assert broker.service.topics("bob") == ["a", "b"]
 
 
+@test
+def a_client_of_the_service_does_not_gain_the_grants_of_a_new_local_user(broker):
+    make_role(broker)
+    made, ann, bob = (login(broker, user) for user in ("made", "ann", "bob"))
+    add(broker, "made", roles="r")
+    made.publish("no/a", b"x", 0, retain=True)
+    made.expect_closed(NOT_AUTHORIZED)
+    assert publishes(login(broker, "made"), "no/b") == ["no/b"]
+    take(watcher(broker))
+    write_users(broker, "filed", "ann")
+    broker.reload()
+    ann.expect_closed(NOT_AUTHORIZED)
+    broker.auth["combine_rights"] = "both"
+    write_users(broker, "filed", "bob")
+    broker.reload()
+    broker.await_idle()
+    bob.pinged()
+
+
 run(started)
