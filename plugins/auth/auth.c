@@ -194,7 +194,7 @@ has_taken_name(const Policy *policy, const VmqClient *client)
 static bool
 has_local_name(const Policy *policy, const VmqClient *client)
 {
-	if (!policy->is_either || vmq_client_get_checked_by(client) != CHECKED_BY_SERVICE)
+	if (!policy->is_either || !source_is_service(vmq_client_get_checked_by(client)))
 		return false;
 
 	const char *username = vmq_client_get_username(client);

@@ -59,7 +59,7 @@ typedef enum {
 /* `why` is NULL with RIGHTS_ALLOW, and else a static string that names the service. */
 typedef void (*RightsAnswerFunc)(void *data, RightsAnswer answer, const char *why);
 
-/* Of a source of the kind CHECKED_BY_SERVICE, which keeps its reference. NULL: no rights_url. Any thread. */
+/* Of a source of service.h, which keeps its reference. NULL: no rights_url. Any thread. */
 HttpRights *http_get_rights(const Source *source);
 
 const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */

@@ -97,7 +97,10 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLi
 		policy->service = source;
 		policy->has_rights_url = http_get_rights(source) != NULL;
 	}
-	append(policy, source, has_jwt ? CHECKED_BY_TOKEN : CHECKED_BY_SERVICE);
+	append(policy, source,
+	       has_jwt    ? CHECKED_BY_TOKEN
+	       : has_http ? CHECKED_BY_SERVICE
+	                  : CHECKED_BY_DATABASE);
 	return true;
 }
 

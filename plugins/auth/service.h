@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * service.h - a source of the kind CHECKED_BY_SERVICE, which asks a server through a backend (backend.h)
+ * service.h - the source `http` or `postgresql`, which asks a server through a backend (backend.h)
  *
  * It caches logins and detects outages. http_rights.h has its questions about topics.
  */

@@ -20,7 +20,15 @@ typedef enum {
 	CHECKED_BY_TOKEN,
 	CHECKED_BY_SERVICE,
 	CHECKED_BY_ACCOUNT,
+	CHECKED_BY_DATABASE,
 } CheckedBy;
+
+/* Whether sources of this kind are those of service.h. */
+static inline bool
+source_is_service(CheckedBy kind)
+{
+	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_DATABASE;
+}
 
 typedef struct Source Source;
 struct Source {
@@ -62,7 +70,7 @@ source_get_login_rights(const VmqAccess *access)
 
 	CheckedBy kind = vmq_client_get_checked_by(access->client);
 
-	return kind == CHECKED_BY_SERVICE || kind == CHECKED_BY_TLS ? access->client_data : NULL;
+	return source_is_service(kind) || kind == CHECKED_BY_TLS ? access->client_data : NULL;
 }
 
 /* For vmq_client_set_hash_digest(). `hash` may be NULL. */

@@ -12,6 +12,7 @@ import socket
 from lib import packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
+from lib.deciding import Deciding
 from lib.exports import empty_postgres, write_file
 from lib.secure import Authority
 from lib.tap import run, test, within
@@ -265,6 +266,20 @@ def without_a_login_query_the_database_knows_no_user_but_gives_rights(db):
         chief = login(broker, "chief")
         broker.change(login_query=None)
         chief.expect_closed(DENIED)
+
+
+@test
+def a_reload_between_http_and_the_database_disconnects_the_clients_of_the_old_source(db):
+    with site(db) as broker, contextlib.closing(Deciding()) as service:
+        service.logins["chief"] = {"is_superuser": True}
+        for source in service.source(), {"postgresql": broker.source}:
+            clients = [login(broker, name) for name in ("ann", "chief")]
+            broker.reload()
+            assert [publish(one, "a/1") for one in clients] == [0, 0]
+            broker.auth["sources"] = [source]
+            broker.reload()
+            for one in clients:
+                one.expect_closed(DENIED)
 
 
 @test
