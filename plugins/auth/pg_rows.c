@@ -7,7 +7,7 @@
 #include "wipe.h"
 
 const char *const pg_column_names[PG_N_COLUMNS] = {
-	"password_hash", "salt", "is_superuser", "permission",  "action",
+	"password_hash", "salt", "is_superuser", "username", "permission",  "action",
 	"topic",         "qos",  "retain",       "publish_acl", "subscribe_acl"};
 
 static const char *
@@ -106,6 +106,13 @@ pg_rows_is_superuser(const PgRows *rows)
 	const char *text = get_cell(rows, 0, PG_IS_SUPERUSER);
 
 	return text != NULL && g_strv_contains((const char *const[]){"t", "true", "1", NULL}, text);
+}
+
+bool
+pg_rows_is_of_user(const PgRows *rows, const char *username)
+{
+	return rows->n_named[PG_OWNER] == 0 ||
+	       g_strcmp0(get_cell(rows, 0, PG_OWNER), username) == 0;
 }
 
 /* ---- rights ---- */

@@ -12,6 +12,7 @@ typedef enum {
 	PG_PASSWORD_HASH,
 	PG_SALT,
 	PG_IS_SUPERUSER,
+	PG_OWNER, /* username */
 	PG_PERMISSION,
 	PG_ACTION,
 	PG_TOPIC,
@@ -53,6 +54,9 @@ const char *pg_rows_check_columns(const PgRows *rows, bool is_login);
 char *pg_rows_read_hash(const PgRows *rows, const PgHashing *hashing);
 
 bool pg_rows_is_superuser(const PgRows *rows); /* of the first row */
+
+/* Whether the first row has exactly this name in the column username, or there is no such column. */
+bool pg_rows_is_of_user(const PgRows *rows, const char *username);
 
 /* False: a row is invalid. The caller frees *rights in either case; they are NULL if there are no rules. */
 bool pg_rows_read_rights(const PgRows *rows, LoginRights **rights);

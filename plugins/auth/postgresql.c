@@ -85,7 +85,8 @@ static void
 read_login(Call *call, unsigned n_rows)
 {
 	const PgRows *rows = &call->job.rows;
-	char         *hash = n_rows == 1 ? pg_rows_read_hash(rows, &call->database->hashing) : NULL;
+	bool          is_own = n_rows == 1 && pg_rows_is_of_user(rows, call->question->username);
+	char         *hash = is_own ? pg_rows_read_hash(rows, &call->database->hashing) : NULL;
 
 	if (hash != NULL) {
 		wipe_free(call->hash);
@@ -95,6 +96,11 @@ read_login(Call *call, unsigned n_rows)
 		call->reply.why = "wrong password for the user in the database";
 	} else if (n_rows == 0) {
 		call->reply.why = "the database has no such user";
+	} else if (n_rows == 1 && !is_own) {
+		call->reply.why = "the database has another spelling of the user name";
+		call->warning =
+			"is refused, because the column username of login_query is not exactly "
+			"that name";
 	} else if (n_rows == 1) {
 		call->reply.why = "the database has no usable hash for the user";
 		call->warning =

@@ -113,6 +113,18 @@ def a_login_needs_exactly_one_row_with_the_right_hash(db):
 
 
 @test
+def a_column_username_must_be_exactly_the_name(db):
+    with site(db, login_query="SELECT *, id AS username FROM users WHERE id = $username",
+              rights_query="SELECT *, 'x' AS username, 'y' AS username FROM rules") as broker:
+        db.sql("ALTER TABLE users ADD id int; UPDATE users SET id = 7 WHERE name = 'ann'")
+        assert [broker.attempt(name) for name in ("7", "007", " 7")] == [0, BAD_PASSWORD, BAD_PASSWORD]
+        broker.await_log("user=007 is refused, because the column username")
+        assert publish(login(broker, "7"), "a/1") == 0
+        broker.change(login_query=LOGIN.replace("*", "*, NULL AS username"))
+        assert broker.attempt("ann") == BAD_PASSWORD
+
+
+@test
 def each_kind_of_hash_admits_only_its_password(db):
     def derive(digest, salt, iterations=10):
         return hashlib.pbkdf2_hmac(digest, b"walnut", salt, iterations)
