@@ -328,6 +328,8 @@ put_publishing(VmqAnswer *answer, const SessionInfo *info)
 
 	vmq_answer_switch(answer, "throttled", info->is_throttled || conn.is_slowed);
 	vmq_answer_text(answer, "paused_by", conn.paused_by);
+	if (g_strcmp0(conn.paused_by, "rights") == 0)
+		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
 	vmq_answer_number(answer, "refused", conn.refusals != NULL ? conn.refusals->n : 0);
 	if (conn.refusals == NULL)
 		return;

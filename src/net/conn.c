@@ -20,6 +20,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/service_name.h>
 #include <vibemq/log.h>
 
 /* ---- the connections of this worker ---- */
@@ -643,6 +644,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	g_clear_pointer(&conn->subacks, subacks_free);
 	conn_end_inquiry(conn);
 	send_last_packet(conn, reason, why);
+	why = service_name_correct(why);
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
 		recent_note_end(&conn->client, conn->mount, reason, why,

@@ -14,6 +14,7 @@
 #include "session/inspect.h"
 #include "session/rights.h"
 
+#include <internal/service_name.h>
 #include <vibemq/log.h>
 
 bool
@@ -30,7 +31,7 @@ refuse_filter(const Conn *conn, VmqReason reason, const char *limit, const char 
 {
 	vmq_counter_add(core.counters.subscribes_refused, 1);
 	vmq_info_limited(10000, "conn", "subscription refused: client=%s at %s: %s",
-	                 conn->client.id, conn->client.address, limit);
+	                 conn->client.id, conn->client.address, service_name_correct(limit));
 	*why = limit;
 	return reason;
 }

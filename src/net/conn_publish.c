@@ -22,6 +22,7 @@
 #include "net/mount.h"
 #include "net/prefixes.h"
 
+#include <internal/service_name.h>
 #include <vibemq/log.h>
 
 static void
@@ -111,8 +112,9 @@ static VmqReason
 refuse_by_ruling(const Conn *conn, const VmqDraft *draft)
 {
 	bool        is_denied = conn->rare->ruling == VMQ_RULING_DENY;
-	const char *why = is_denied ? "the client may not publish there"
-	                            : ruling_explain_failure(conn->rare->ruling);
+	const char *why =
+		is_denied ? "the client may not publish there"
+			  : service_name_correct(ruling_explain_failure(conn->rare->ruling));
 
 	count_refusal(conn, draft, conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why);
 	return is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_UNSPECIFIED;

@@ -387,6 +387,25 @@ def only_the_values_of_the_client_turn_a_data_error_into_a_denial(db):
 
 
 @test
+def the_log_and_a_pause_name_the_database_but_reason_strings_stay(db):
+    text = " has not said whether this is allowed: try again"
+    with site(db, timeout="1m", rights_query=RIGHTS.replace("ORDER", "AND EXISTS (TABLE users) ORDER")) as broker:
+        ann = login(broker, "ann")
+        with locked(db):
+            id = ann.publish("a/1", b"", 1)
+            wait_until(lambda: ask(broker, "client", client="ann")[0].get("service") == "the database", 20)
+        ann.expect(p.PUBACK, id=id)
+        broker.change(rights_query="SELECT nothing")
+        assert "the HTTP service" + text in repr(ann.expect(p.SUBACK, 25, id=ann.subscribe("a/1")).properties)
+        old = login(broker, "ann", "old", 4)
+        old.subscribe("a/1")
+        old.expect_closed()
+        broker.await_log("subscription refused: .*the database" + text)
+        broker.await_log("client=old.*the database" + text)
+        assert not broker.logged("HTTP service")
+
+
+@test
 def a_connection_that_died_while_idle_is_replaced_at_once(db):
     with site(db) as broker:
         assert broker.attempt("ann") == 0

@@ -22,7 +22,7 @@ const REFUSED_IN_HANDSHAKE = /^\((certificate|key)\) /;
 /* Why the broker does not read from a client. */
 const PAUSES = {journal: 'the disk or a replica is slow', worker: 'another thread is behind', queue_memory: 'queues wait for the disk',
 	peer: 'another node is slow or offline', link: 'the link to another node is slow', plugin: 'a plugin is behind', rate: 'it exceeds its rate limit',
-	gate: 'a large message waits for room', rights: 'the HTTP service has not decided yet', unread: 'it does not read the broker’s responses',
+	gate: 'a large message waits for room', rights: 'has not decided yet', unread: 'it does not read the broker’s responses',
 	disk_full: 'its message waits for room on the disk',
 	memory: 'a large packet waits for memory', connack: 'CONNACK waits for the journal', held: 'its acknowledgements wait for the journal',
 	suback: 'other nodes do not know its subscription yet', turn: 'other clients are served first'};
@@ -59,7 +59,8 @@ const describe = (one) => h('div.card', facts({
 	Session: one.expires_after_s === 0 ? 'ends with the connection' : one.expires_after_s ? 'kept for ' + duration(one.expires_after_s) : 'never expires',
 	'Survives a restart': one.survives_restart ? 'yes' : 'no', 'Last will': one.connected && (one.has_will ? 'set' : 'not set'),
 	Problem: one.reads === false ? pill('warn', 'not reading from its connection') : one.throttled && pill('warn', 'throttled'),
-	'Paused by': one.paused_by && [h('code', one.paused_by), ' ', h('span.soft', PAUSES[one.paused_by])],
+	'Paused by': one.paused_by && [h('code', one.paused_by), ' ',
+		h('span.soft', (one.paused_by === 'rights' ? `${one.service ?? 'the HTTP service'} ` : '') + PAUSES[one.paused_by])],
 }));
 
 const list = (title, lines, columns) => lines.length > 0 && section(title, null, h('div.card.list', table(columns, lines)));
