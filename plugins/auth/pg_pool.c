@@ -211,7 +211,7 @@ send_query(Link *link)
 	const char             *limits[] = {timeout};
 	g_autofree const char **values = g_new0(const char *, query->names->len);
 	g_autofree char        *plan =
-		link->mode != SEND_QUERY ? g_strconcat("EXPLAIN ", query->sql, NULL) : NULL;
+                link->mode != SEND_QUERY ? g_strconcat("EXPLAIN ", query->sql, NULL) : NULL;
 	const char *sql = plan != NULL ? plan : query->sql;
 
 	for (unsigned i = 0; link->mode != SEND_PLAN_OF_NULLS && i < query->names->len; i++)

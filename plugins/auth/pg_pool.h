@@ -28,7 +28,7 @@ typedef struct PgJob PgJob;
 struct PgJob {
 	const PgQuery *query;
 	char          *values[PG_N_NAMES]; /* NULL is SQL's NULL */
-	bool           needs_cause;        /* PG_BAD_VALUE becomes PG_FAILED unless `values` cause it */
+	bool           needs_cause; /* PG_BAD_VALUE becomes PG_FAILED unless `values` cause it */
 
 	void (*read)(PgJob *job); /* on the connection's thread, after the query */
 	void (*done)(PgJob *job); /* on worker 0, after read() */

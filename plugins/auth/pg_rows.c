@@ -7,7 +7,7 @@
 #include "wipe.h"
 
 const char *const pg_column_names[PG_N_COLUMNS] = {
-	"password_hash", "salt", "is_superuser", "username", "permission",  "action",
+	"password_hash", "salt", "is_superuser", "username",    "permission",   "action",
 	"topic",         "qos",  "retain",       "publish_acl", "subscribe_acl"};
 
 static const char *
