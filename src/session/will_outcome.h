@@ -9,7 +9,8 @@
  */
 #pragma once
 
-#include "session/session.h"
+typedef struct Session Session;
+typedef struct Will    Will;
 
 typedef enum {
 	OUTCOME_DELAYED,

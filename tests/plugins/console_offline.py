@@ -69,10 +69,8 @@ def a_connection_tells_what_has_become_of_its_will(broker):
     for name in "none", "published", "discarded", "delayed":
         wait_until(lambda: will_of(broker, name) == [name])
     wait_until(lambda: will_of(broker, "returns") == ["delayed"])
-    back = broker.open()
-    back.connect("returns", clean=False, properties=LASTING)
-    back.expect(p.CONNACK, session_present=1)
-    change(broker, "kick", client="delayed", end_session=True)
+    broker.client("returns", clean=False, session_present=1, properties=LASTING)
+    ask(broker, "kick", client="delayed", end_session=True)
     assert (will_of(broker, "returns"), will_of(broker, "delayed")) == (["discarded"], ["published"])
 
 

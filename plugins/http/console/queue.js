@@ -41,7 +41,7 @@ export function show({queue = '', mount_point}, signal) {
 			patch(top, heading(h('span.name', title), mount_point && 'in ' + mount_point,
 				lines[0]?.kind === 'session' && h('a.button', {href: link('client', {id: queue})}, 'Client'),
 				may('change') && sum(lines, 'messages') > 0 && button('Purge', purge)),
-			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Type: line.kind === 'group' ? 'shared subscription' : line.kind,
+			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Type: line.kind === 'group' ? 'shared subscription group' : line.kind,
 				...Object.fromEntries(FIGURES.map(({title, get}) => [title, get(line)])),
 				Dropped: number(line.dropped)})))));
 		}),
