@@ -19,7 +19,7 @@ COMPOSE = "docker-compose" if shutil.which("docker-compose") else "docker compos
 SECTION = re.search(r"(?ms)^## With Docker$(.*?)^## ", (TOP / "docs/backups.md").read_text(encoding="utf-8"))[1]
 BACK_UP, CHECK, RESTORE = re.findall(r"(?m)^    \$ (.*)", SECTION)
 CRON = re.search(r"(?m)^    0 2 \* \* \* root (.*)", SECTION)[1].replace("\\%", "%")
-WITH_COMPOSE, WITH_DOCKER = re.search(r"write `(.*?)` for `(.*?)`", SECTION).groups()
+WITH_COMPOSE, WITH_DOCKER = re.search(r"use `(.*?)` instead of `(.*?)`", SECTION).groups()
 
 
 class Site(Reader):
