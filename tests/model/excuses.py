@@ -7,11 +7,11 @@ MISSING, REPEATED, LATE = "missing", "repeated", "late"
 
 
 class Excuse(enum.Enum):
-    QOS_0_WHILE_ABSENT = MISSING, QUEUES, "By default, messages with QoS 0 do not wait for an absent client."
+    QOS_0_WHILE_ABSENT = MISSING, QUEUES, "By default, QoS 0 messages are not queued for an offline client."
     QOS_0_IN_FAILURE = MISSING, GUARANTEES, "In any failure, a QoS 0 message can be lost"
-    OUTDATED_WILL = MISSING, QUEUES, "A cluster drops it once its client has published at another node"
-    MOVED_WILL = MISSING, QUEUES, "Any later message of that client can have this effect if the queue has moved to " \
-        "another node, or if the node of a member has passed the will on to another member."
+    OUTDATED_WILL = MISSING, QUEUES, "A cluster drops a queued will once its client has published on another node"
+    MOVED_WILL = MISSING, QUEUES, "If the queue has moved to another node, or a consumer's node has passed the will " \
+        "on to another consumer, any later message from that client can cause the will to be dropped."
     OWN_RETAINED = MISSING, GUARANTEES, \
         "It gets those that it has published at another node, or before its node has restarted."
     CRASH_BEFORE_REPETITION = MISSING, GUARANTEES, "Their node crashes between a late message and its repetition."
@@ -20,17 +20,18 @@ class Excuse(enum.Enum):
     LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog in memory, as far as its own queue has room. " \
         "A member that joins within a minute may get the rest."
     LAST_UNSUBSCRIBE = MISSING, QUEUES, \
-        "If the last worker unsubscribes, even a durable group may end, and lose its jobs."
+        "If the last consumer unsubscribes, even a durable group may end and lose its messages."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
     STORED_VALUE = REPEATED, GUARANTEES, \
         "It repeats a message only if that was published, and is delivered, with QoS 1."
-    GROUP_WITHOUT_KEY = LATE, QUEUES, "two jobs from one device can be handled in any order"
+    GROUP_WITHOUT_KEY = LATE, QUEUES, "two messages from one device can be processed in any order"
     OTHER_PUBLISHER = LATE, GUARANTEES, "Two publishers have no common order"
     KEYED_IN_CRASH = LATE, QUEUES, \
-        "A node crashes or hangs. The group waits up to 3 s for its jobs, and gets them after the failover."
-    MEMBERS_CHANGE = LATE, QUEUES, "When several workers reconnect, keys change their worker, and a few jobs can " \
-        "overtake those that the former worker still has."
+        "A node crashes or hangs. The group waits up to 3 s for that node's messages, and receives them after the " \
+        "failover."
+    MEMBERS_CHANGE = LATE, QUEUES, "When several consumers reconnect, keys are reassigned, and a few messages can " \
+        "overtake those that the previous consumer still holds."
 
     def __init__(self, allows, path, sentence):
         self.allows, self.path, self.sentence = allows, path, sentence
