@@ -13,18 +13,18 @@ class Excuse(enum.Enum):
     MOVED_WILL = MISSING, QUEUES, "If the queue has moved to another node, or a consumer's node has passed the will " \
         "on to another consumer, any later message from that client can cause the will to be dropped."
     OWN_RETAINED = MISSING, GUARANTEES, \
-        "It gets those that it has published at another node, or before its node has restarted."
+        "It gets those that it published on another node, or before its node restarted."
     CRASH_BEFORE_REPETITION = MISSING, GUARANTEES, "Their node crashes between a late message and its repetition."
     REMOTE_BACKLOG = MISSING, GUARANTEES, \
-        "It gets only the backlog at its own node. The jobs at other nodes are dropped."
-    LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog in memory, as far as its own queue has room. " \
-        "A member that joins within a minute may get the rest."
+        "It gets only the backlog on its own node. The messages queued on other nodes are dropped."
+    LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog that is in memory, as far as its own queue has " \
+        "room. A consumer that joins within a minute may get the rest."
     LAST_UNSUBSCRIBE = MISSING, QUEUES, \
         "If the last consumer unsubscribes, even a durable group may end and lose its messages."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
     STORED_VALUE = REPEATED, GUARANTEES, \
-        "It repeats a message only if that was published, and is delivered, with QoS 1."
+        "It repeats a message only if the message was published with QoS 1 and is delivered with QoS 1."
     GROUP_WITHOUT_KEY = LATE, QUEUES, "two messages from one device can be processed in any order"
     OTHER_PUBLISHER = LATE, GUARANTEES, "Two publishers have no common order"
     KEYED_IN_CRASH = LATE, QUEUES, \
