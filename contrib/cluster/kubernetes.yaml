@@ -19,7 +19,7 @@ data:
     control:
       path: /run/vibemq/control.sock
     limits:
-      hide_outages: true # clients wait in an outage, and get no error
+      hide_outages: true # during an outage, clients wait instead of getting an error
     drain_timeout: 60s
     watch_files: [/run/secrets/vibemq/cluster.secret]
     plugins:

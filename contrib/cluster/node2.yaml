@@ -2,7 +2,7 @@ listeners:
   - address: 0.0.0.0:1883
 
 limits:
-  hide_outages: true # clients wait in an outage, and get no error
+  hide_outages: true # during an outage, clients wait instead of getting an error
 
 drain_timeout: 25s # to hand over the sessions; compose.yaml waits longer
 
