@@ -4,6 +4,7 @@
 # usage: make-base.sh [MIRROR [IMAGE]]
 #
 # The image gets the name that the Dockerfile asks for, so that Docker does not look for it in a registry.
+# Without MIRROR, or if it is empty, debootstrap uses its default.
 # IMAGE names another release of Debian, such as debian:trixie-slim.
 # This needs debootstrap, which has to run as root.
 set -eu
@@ -11,7 +12,6 @@ set -eu
 image=${2:-$(sed -n 's/^FROM \([^ ]*\).*/\1/p' "$(dirname "$0")/Dockerfile" | head -n 1)}
 suite=${image#debian:}
 suite=${suite%-slim}
-mirror=${1:-http://deb.debian.org/debian}
 
 # Files that Debian's slim images do not contain either.
 dpkg_excludes() {
@@ -46,7 +46,12 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 root=$work/root
 
-debootstrap --variant=minbase "$suite" "$root" "$mirror"
+debootstrap --variant=minbase "$suite" "$root" ${1:+"$1"}
+mirror=$(awk '$1 == "deb" { sub("/+$", "", $2); print $2; exit }' "$root/etc/apt/sources.list")
+[ -n "$mirror" ] || {
+	echo 'make-base.sh: debootstrap has named no mirror in /etc/apt/sources.list' >&2
+	exit 1
+}
 
 dpkg_excludes >"$root/etc/dpkg/dpkg.cfg.d/slim"
 apt_conf >"$root/etc/apt/apt.conf.d/slim"
