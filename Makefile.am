@@ -63,6 +63,7 @@ include man/local.mk
 include docs/local.mk
 include contrib/local.mk
 include contrib/docker/local.mk
+include contrib/manual/local.mk
 include contrib/release/local.mk
 include tests/local.mk
 include tests/clients/local.mk

@@ -55,6 +55,7 @@ NOT_QUICK = (
     *("tests/unit/test-" + name for name in (
         "claims", "cleaning", "exactly-once", "forged", "gossip", "moves", "remote", "wal-*")),
     *("tests/wire/%s.py" % name for name in ("abuse*", "crashes", "restart", "small_machine")),
+    "tests/docs/html_browser.py",       # needs Chromium, cmark-gfm and mandoc
     "tests/docs/rules.py",      # needs PostgreSQL and kcat
     "tests/docs/tables.py",     # needs PostgreSQL
 )

@@ -26,6 +26,7 @@ TREES = {"release": "build-test", "quick": "build-test", "lint": "build-test", "
 SHARES = {"main": "release", "slow": "release", "third": "asan"}    # parts with some of the programs of another
 OPTIONS = ("--strict", "--continue")
 OTHER_PARTS = ("armhf", "distcheck")
+LINT = ("tests/rules/lint.py", "tests/docs/html_links.py")
 CHITCHAT = "tests/interop/with_chitchat.py"
 
 Cargo = enum.Enum("Cargo", "NOT_STARTED RUNNING ENDED")
@@ -83,7 +84,8 @@ class Run:
 
     def configured(self, part, kind):
         if kind == "lint":
-            self.schedule.add(Program(self.report, kind, "tests/rules/lint.py", test_environment(kind)))
+            for name in LINT:
+                self.schedule.add(Program(self.report, kind, name, test_environment(kind)))
             self.next_part()
             return
         every = subprocess.run(["make", "-s", "list-tests"], cwd=os.path.join(TOP, TREES[kind]), check=True,
