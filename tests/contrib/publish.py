@@ -81,4 +81,25 @@ def nothing_is_published_from_a_damaged_folder_or_without_a_place(folder):
     assert "does not match" in error and calls == []
 
 
+@test
+def a_tagged_release_needs_its_date_in_the_first_line_of_news(folder):
+    top = pathlib.Path(folder)
+    (top / "contrib/debian").mkdir(parents=True)
+    (top / "contrib/debian/changelog").write_text("vibemq (0.8.0-1) unstable; urgency=medium\n")
+    for name, script in ("git", ""), ("docker", "echo building >&2; exit 1"):
+        (top / name).write_text("#!/bin/sh\n%s\n" % script)
+        (top / name).chmod(0o755)
+
+    def build(heading, *tag):
+        (top / "NEWS").write_text("vibemq %s\n" % heading)
+        return subprocess.run([TOP / "contrib/release/build", "0.8.0", *tag], cwd=top, capture_output=True, text=True,
+                              check=False, env={"PATH": folder + ":/usr/bin:/bin"}).stderr
+
+    for bad in "0.8.0", "0.8.0, not yet released", "0.7.0, 2027-01-31", "0.8.0, 2027-31-01", "0.8.0, 2027-01-31?":
+        error = build(bad, "v0.8.0")
+        assert "the first line of NEWS" in error and "building" not in error, bad
+    assert "building" in build("0.8.0, 2027-01-31", "v0.8.0")
+    assert "building" in build("0.8.0, not yet released")
+
+
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
