@@ -61,3 +61,23 @@ jobs:
           # The token of this run goes to no registry but GitHub's own.
           VIBEMQ_REGISTRY_PASSWORD: >-
             ${{ secrets.VIBEMQ_REGISTRY_PASSWORD || startsWith(vars.VIBEMQ_REGISTRY, 'ghcr.io/') && github.token || '' }}
+
+  # The manual is published by a run of its own, so a failure there does not fail the release.
+  pages:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      actions: write
+      pages: read
+    steps:
+      - run: |
+          if [ "$(gh api "repos/$GH_REPO/pages" --jq .build_type)" = workflow ]; then
+            gh workflow run pages.yml --ref "$GITHUB_REF_NAME"
+          else
+            echo '::notice::The manual is not published, because GitHub Pages is off or its source is not GitHub Actions.'
+          fi
+        continue-on-error: true
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
