@@ -21,7 +21,7 @@ from lib.users import PASSWORD, Guarded, login, resume, roles, write_users
 from lib.wait import wait_until
 
 PORT = free_port(socket.SOCK_STREAM)
-USERS = {"admin": ["#"], "hall": ["sensors/hall/#", "config/hall"], "worker": ["orders/#"]}
+USERS = {"admin": ["#"], "hall": ["sensors/hall/#", "config/hall"], "backend": ["orders/#"]}
 
 
 def broker_of_the_guides(_):
@@ -99,7 +99,7 @@ def the_worker_outlasts_a_restart_and_returns_the_job_that_ends_it(broker):
         shop.published("orders/2", b"\xff", 1)
         worker.await_output("UnicodeDecodeError")
         assert worker.wait() == 1
-    other = login(broker, "worker")
+    other = login(broker, "backend")
     other.subscribed("$share/billing/orders/#", qos=1)
     other.taken("orders/2", b"\xff", qos=1)
     other.expect_quiet()
