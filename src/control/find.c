@@ -36,7 +36,8 @@ static const char *const columns[] = {"client",    "user",          "address", "
 
 typedef enum { STATE_ANY, STATE_CONNECTED, STATE_AWAY } State;
 
-static const char *const states[] = {"any", "connected", "away", NULL};
+/* "offline" is another name for "away". */
+static const char *const states[] = {"any", "connected", "away", "offline", NULL};
 
 /* A session, or a copy of what is remembered of a client without one. */
 typedef struct {
@@ -83,7 +84,9 @@ begin_search(Search *search, const VmqRequest *request, VmqAnswer *answer)
 	int     state = column >= 0 ? choose(request, answer, "state", states) : -1;
 	Paging *paging = state >= 0 ? paging_new(request, answer) : NULL;
 
-	*search = (Search){.paging = paging, .column = (Column) column, .state = (State) state};
+	*search = (Search){.paging = paging,
+	                   .column = (Column) column,
+	                   .state = (State) MIN(state, STATE_AWAY)};
 	search->omits_exports = vmq_request_get(request, "no_exports") != NULL;
 	search->has_seen_recent =
 		vmq_request_get(request, "recent") == NULL || search->state == STATE_CONNECTED;
@@ -323,7 +326,7 @@ static const VmqArgument arguments[] = {
          .help = "only clients whose identifier, user or address has this text"},
 	{.name = "state",
          .value = "STATE",
-         .help = "only clients that are \"connected\" or \"away\""},
+         .help = "only clients that are \"connected\", or \"offline\" (also \"away\")"},
 	{.name = "by",
          .value = "COLUMN",
          .help = "the order: client, user, address, node, connected, subscriptions, queued, "

@@ -101,6 +101,7 @@ session_expel(Session *session, const char *why)
 {
 	if (session->will != NULL) {
 		g_clear_pointer(&session->will, will_free);
+		session->has_lost_will = true;
 		session_write_will(session);
 	}
 	session->outlet->close(session->conn, VMQ_REASON_ADMINISTRATIVE_ACTION, why);
@@ -109,5 +110,7 @@ session_expel(Session *session, const char *why)
 WillOutcome *
 session_watch_will(Session *session)
 {
+	if (session != NULL && session->has_lost_will)
+		return g_atomic_rc_box_dup(sizeof(WillOutcome), &(WillOutcome){OUTCOME_DISCARDED});
 	return session != NULL ? will_watch(session->will) : NULL;
 }

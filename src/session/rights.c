@@ -163,6 +163,7 @@ rights_drop_will(Session *session)
 		return;
 	vmq_counter_add(core.counters.publishes_refused, 1);
 	g_clear_pointer(&session->will, will_free);
+	session->has_lost_will = true;
 	session_write_will(session);
 }
 

@@ -525,6 +525,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 
 	will_free(session->will); /* the client has returned before its delay [MQTT-3.1.3-9] */
 	session->will = terms->will;
+	session->has_lost_will = false;
 	session->unheard = presence_new_stamp(terms->stamp);
 	if (session->will != NULL) {
 		will_set_client(session->will, terms->client);

@@ -161,6 +161,7 @@ struct Session {
 	bool lacks_last_id       : 1; /* since a round, the journal does not know Window.last_id */
 	bool is_member           : 1; /* it has had a shared subscription */
 	bool has_deferred        : 1; /* messages with QoS 0: see burst.h */
+	bool has_lost_will       : 1; /* of its last connection, by a ban or a loss of rights */
 
 	uint8_t  hold;         /* SessionHold */
 	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */

@@ -5,6 +5,7 @@ import contextlib
 import os
 import pty
 import re
+import shlex
 import subprocess
 import termios
 import unicodedata
@@ -73,7 +74,7 @@ def pages_of_all_workers_become_one_table(nodes):
         client.published("all", b"%d" % i, 1)
         client.published("r/%d" % i, b"x", 1, retain=True)
     text = shown(node, "find", "--count", "4")
-    assert column(text, "client") == ["c0", "c1", "c2", "c3"] and "4 of 12. To see more, add --count 12" in text, text
+    assert column(text, "client") == ["c0", "c1", "c2", "c3"] and "4 of 12. To see more, use --count 12" in text, text
     assert not re.search("key|total|[0-9a-f]{12}", text), text
     for words in (["--reverse"], ["--by", "subscriptions"], ["--sort", "subscriptions"]):
         assert column(shown(node, "find", "--count", "2", *words), "client") == ["c11", "c10"], words
@@ -87,6 +88,29 @@ def pages_of_all_workers_become_one_table(nodes):
 
 
 @test
+@config(n=2)
+def a_search_without_a_result_names_the_command_that_has_one(nodes):
+    node, name = nodes[1], "0b6f2c1e-58d3-4a57-9d0c-3f1c7a9e4b21"
+    shown(node, "traffic")
+    for at in nodes[2], node:
+        client = at.client(name, username="ann")
+        client.published("a/it's", b"value", 1, retain=True)
+        client.published("a/b", b"x", 1, retain=True)
+        client.drop()
+        wait_until(lambda: any(line.get("recent") and line["node"] == at.name
+                               for line in ask(node, "find", recent=True)))
+    assert "--recent also finds" in shown(node, "find", name)
+    text = shown(node, "find", name, "--recent", "--state", "offline", width=120)
+    assert column(text, "user") == ["ann"] and column(text, "away") and "Showing" not in text, text
+    for command in "topics", "traffic":
+        words = shlex.split(re.search("For the topic itself: vibemqctl (.*)", shown(node, command, "a/it's"))[1])
+        assert column(shown(node, *words), "topic") == ["a/it's"], words
+    assert column(shown(node, "traffic", "a"), "time")
+    assert "only these rows" in shown(node, "--sort", "payload", "topics", "a", "--count", "1")
+    assert "clears" in shown(node, "publish", "a/b", "--retain", "--payload", "")
+
+
+@test
 def a_list_that_was_cut_says_how_to_see_more(nodes):
     node = nodes[1]
     for name in "q*", "q2", "q" * 300:
@@ -96,10 +120,10 @@ def a_list_that_was_cut_says_how_to_see_more(nodes):
     ask(node, "bulk-publish", messages="\n".join('{"topic":"t/%d","payload":"x","qos":1,"retain":true}' % i
                                                  for i in range(510)))
     for name in "q*", "q" * 300:
-        wait_until(lambda: "Showing 10 of 510. To see more, add --count 500" in shown(node, "queue", "show", name))
+        wait_until(lambda: "Showing 10 of 510. To see more, use --count 500" in shown(node, "queue", "show", name))
     assert "500 of 510" in shown(node, "queue", "show", "q2", "--count", "500")
     assert "2 of 3" in shown(node, "queues", "--count", "2") and "Showing" not in shown(node, "queues", "--count", "3")
-    more = re.search("To see more, add (.*)", shown(node, "topics", "t", "--count", "500"))[1]
+    more = re.search("To see more, use (.*)", shown(node, "topics", "t", "--count", "500"))[1]
     assert column(shown(node, "topics", "t", *more.split()), "topic") == ["t/%d" % i for i in range(500, 510)]
     assert "Deleted 510 messages. This cannot be undone" in shown(node, "queue", "purge", "q2")
     assert "Cleared 510 retained messages" in shown(node, "retained", "t/#", "--clear")
@@ -123,7 +147,7 @@ def wide_tables_fit(nodes):
     assert re.search("x…x+-end", text) and re.search("[温度]…[温度]", text), text
     assert len({measure(line.partition("  yes")[0]) for line in text.splitlines() if "  yes" in line}) == 1, text
     assert all(name in shown(node, "find", "--wide") for name in names)
-    assert "last error" in shown(node, "exports") and "query ms" in shown(node, "--wide", "exports")
+    assert "error ago  last error" in shown(node, "exports") and "query ms" in shown(node, "--wide", "exports")
     assert "listener" in shown(node, "--sort", "listener", "clients")
     assert re.search(r"SELECT topic,\n +data->'deg' AS deg\n +FROM message\n", shown(node, "export", "queries"))
     assert '"deg":1' in shown(node, "export", "try", "out", "--topic", "out/a", "--payload", '{"deg":1}')
@@ -159,6 +183,14 @@ def the_suggested_command_undoes_a_change(nodes):
     assert "Disconnected 0 clients" in text
     paste(node, text)
     assert not ask(node, "bans")
+
+    for terms in {"for": "7d", "reason": "it's stolen"}, {}:
+        ask(node, "ban", client="twice", **terms)
+        text = shown(node, "ban", "twice", "--for", "1m", "--reason", "other")
+        assert "replaced an earlier one" in text, text
+        paste(node, text)
+        (ban,) = ask(node, "bans")
+        assert ban.get("reason") == terms.get("reason") and ban.get("left_s", 10**6) > 600000, ban
 
     made = shown(node, "role", "set", "r", "--publish", "a/#,b c")
     vibemqctl(node, "user", "add", "ann", "--roles", "r", "--generate")

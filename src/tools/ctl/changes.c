@@ -34,7 +34,7 @@ static const Wording wordings[] = {
 	{"kick", NULL, "kicked", "connection_closed", "Disconnected # client~. Clients may reconnect; \"vibemqctl ban\" keeps them out.", NULL},
 	{"kick", NULL, "group_ended", "purged", "Ended the shared subscription, and deleted # message~." FINAL, NULL},
 	{"drain", NULL, "draining", "clients", "The node is draining: it refuses new clients, and disconnects # client~." UNDO, "reload @node"},
-	{"reload", NULL, "reloaded", NULL, "Reloaded the configuration. To undo this, put the old files back and reload again.", NULL},
+	{"reload", NULL, "reloaded", NULL, "Reloaded the configuration. This also ends a drain.\nTo undo a change of the files, put the old ones back and reload again.", NULL},
 	{"log", "debug", "log", NULL, "The log now has the debug lines of these areas.\nTo turn them off:", "log +node"},
 	{"log", NULL, "log", NULL, "Debug lines are off. \"vibemqctl log AREAS\" turns them on.", NULL},
 	{"retained", "clear", "retained", NULL, "Cleared # retained message~." FINAL "\nPublish them again, or restore a backup with --only retained.", NULL},
@@ -57,12 +57,19 @@ static const Wording wordings[] = {
 	{"cluster-found", NULL, "founded", NULL, "This node founds a new cluster." FINAL, NULL},
 	{"cluster-restore", NULL, "map", NULL, "Put the cluster map back." FINAL, NULL},
 };
+
+/* These depend on more than the request's arguments. */
+static const Wording replaced_ban =
+	{"ban", NULL, "changed", NULL, "The ban is in force, and has replaced an earlier one." UNDO, "ban" WHOM};
+static const Wording cleared_topic =
+	{"publish", NULL, "published", NULL, "Published an empty message, which clears the topic's retained message." FINAL, NULL};
 /* clang-format on */
 
 struct Change {
 	JsonObject *request;
 	GPtrArray  *before; /* the clients that a ban hits, or the user or role that is changed */
 	bool        is_partial; /* `before` may lack some */
+	JsonObject    *old_ban;    /* the one that a ban replaces, or NULL */
 	const Wording *wording; /* NULL until a line reports the change */
 	JsonObject    *line;    /* the first such line */
 	int64_t        n;
@@ -100,6 +107,26 @@ look_before(Change *change, Connection *connection, const char *list, const char
 	}
 }
 
+static JsonObject *
+find_ban(Connection *connection, JsonObject *request, const char *kind)
+{
+	g_autoptr(JsonObject) query = nodes_request("bans", NULL);
+
+	nodes_set_pattern(query, "name", line_text(request, kind));
+
+	g_autoptr(GPtrArray) lines = nodes_collect_answer(connection, query, NULL);
+
+	for (unsigned i = 0; lines != NULL && i < lines->len; i++) {
+		JsonObject *line = lines->pdata[i];
+
+		if (g_str_equal(line_text(line, "kind"), kind) &&
+		    g_str_equal(line_text(line, "name"), line_text(request, kind)) &&
+		    g_str_equal(line_text(line, "mount_point"), line_text(request, "mount_point")))
+			return json_object_ref(line);
+	}
+	return NULL;
+}
+
 Change *
 change_new(Connection *connection, JsonObject *request)
 {
@@ -115,12 +142,14 @@ change_new(Connection *connection, JsonObject *request)
 
 	change->request = request;
 	change->before = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
-	if (g_str_equal(command, "ban"))
+	if (g_str_equal(command, "ban")) {
 		look_before(change, connection, "clients", kind);
-	else if (g_regex_match_simple("^user-(roles|console|remove)$", command, 0, 0))
+		change->old_ban = find_ban(connection, request, kind);
+	} else if (g_regex_match_simple("^user-(roles|console|remove)$", command, 0, 0)) {
 		look_before(change, connection, "user-list", "user");
-	else if (g_regex_match_simple("^role-(set|remove)$", command, 0, 0))
+	} else if (g_regex_match_simple("^role-(set|remove)$", command, 0, 0)) {
 		look_before(change, connection, "role-list", "role");
+	}
 	return change;
 }
 
@@ -129,12 +158,18 @@ change_free(Change *change)
 {
 	g_ptr_array_unref(change->before);
 	g_clear_pointer(&change->line, json_object_unref);
+	g_clear_pointer(&change->old_ban, json_object_unref);
 	g_free(change);
 }
 
 void
 change_see(Change *change, JsonObject *line)
 {
+	if (change->old_ban != NULL && line_is(line, "changed"))
+		change->wording = &replaced_ban;
+	if (line_is(line, "published") && line_switch(change->request, "retain") &&
+	    line_number(line, "payload_bytes") == 0)
+		change->wording = &cleared_topic;
 	for (const Wording *at = wordings;
 	     change->wording == NULL && at < wordings + G_N_ELEMENTS(wordings); at++) {
 		if (g_str_equal(at->command, line_text(change->request, "command")) &&
@@ -190,6 +225,11 @@ append_command(GString *out, const Change *change, const char *socket)
 			append_argument(out, g_str_equal(name, "topic") ? "filter" : name,
 			                line_text(from, name), **word != '=');
 	}
+	if (change->old_ban != NULL && json_object_has_member(change->old_ban, "left_s"))
+		g_string_append_printf(out, " --for %" PRId64 "s",
+		                       MAX(line_number(change->old_ban, "left_s"), 1));
+	if (change->old_ban != NULL && *line_text(change->old_ban, "reason") != '\0')
+		append_argument(out, "reason", line_text(change->old_ban, "reason"), true);
 }
 
 static void

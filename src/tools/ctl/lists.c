@@ -3,6 +3,7 @@
 #include "tools/ctl/lists.h"
 
 #include "tools/ctl/nodes.h"
+#include "tools/ctl/terminal.h"
 
 #include <inttypes.h>
 
@@ -16,14 +17,20 @@
 	"listener protocol queue_bytes in_flight oldest_s received sent subscriptions " \
 	"connected_for_s dropped away_s user"
 
+/* When a client has left, and as which user, is what "find --recent" is asked for. */
+#define OF_RECENT                                                                       \
+	"listener protocol queue_bytes in_flight oldest_s received sent subscriptions " \
+	"connected_for_s dropped queued connected address"
+
 /* The columns that may be left out, the least important first. */
 static const char *const optional[][2] = {
 	{"clients", OF_CLIENTS},
 	{"find", OF_CLIENTS},
 	{"status", "commit memory_limit_bytes retained subscriptions sessions version uptime_s"},
-	{"exports",
-         "query_ms recovered_ago_s dead_letter_ago_s last_dead_letter lag_s queueing "
-         "query_failures dead_letters_waiting error_ago_s oldest_s failures kind skipped"},
+	{"bridges", "retained_synced oldest_s refused_filters received sent"},
+	{"exports", "query_ms recovered_ago_s dead_letter_ago_s lag_s queueing query_failures "
+                    "dead_letters_waiting oldest_s failures kind skipped exported last_dead_letter "
+                    "error_ago_s"},
 };
 
 static bool
@@ -45,7 +52,8 @@ lists_fit(Table *table, JsonObject *request)
 
 	for (size_t i = 0; i < G_N_ELEMENTS(optional); i++)
 		if (is_command(request, optional[i][0]))
-			table_fit(table, optional[i][1],
+			table_fit(table,
+			          line_switch(request, "recent") ? OF_RECENT : optional[i][1],
 			          g_str_equal(by, "connected") ? "connected_for_s" : by);
 }
 
@@ -98,8 +106,52 @@ add_traffic(JsonObject *sum, JsonObject *part)
 	}
 }
 
+/* Several nodes and workers may remember a client. Its session counts, or else the latest line. */
+static bool
+is_repeat(JsonObject *line, GPtrArray *lines)
+{
+	bool is_earlier = true; /* `other` in the list */
+
+	for (unsigned i = 0; json_object_has_member(line, "recent") && i < lines->len; i++) {
+		JsonObject *other = lines->pdata[i];
+		int64_t     newer_s = line_number(line, "away_s") - line_number(other, "away_s");
+
+		if (other == line)
+			is_earlier = false;
+		else if (g_str_equal(line_text(line, "client"), line_text(other, "client")) &&
+		         g_str_equal(line_text(line, "mount_point"),
+		                     line_text(other, "mount_point")) &&
+		         line_is(other, "client") &&
+		         (!json_object_has_member(other, "recent") || newer_s > 0 ||
+		          (newer_s == 0 && is_earlier)))
+			return true;
+	}
+	return false;
+}
+
+static void
+note_nothing(JsonObject *request, GString *notes)
+{
+	bool is_traffic = is_command(request, "traffic");
+
+	g_string_append(notes, is_traffic ? "No messages yet. The first call starts to record, so "
+	                                    "ask again within a minute.\n"
+	                                  : "Nothing found.\n");
+	if (is_command(request, "find") && !line_switch(request, "recent"))
+		g_string_append(notes, "--recent also finds clients that have disconnected or were "
+		                       "refused.\n");
+	if (*line_text(request, "branch") == '\0')
+		return;
+	g_string_append_printf(
+		notes, "This lists the topics below it. For the topic itself: vibemqctl %s ",
+		is_traffic ? "traffic --topic" : "retained --values --filter");
+	terminal_append_quoted(notes, line_text(request, "branch"));
+	g_string_append_c(notes, '\n');
+}
+
 void
-lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, GString *notes)
+lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, const char *sort,
+                GString *notes)
 {
 	g_autoptr(GPtrArray) rows = g_ptr_array_new();
 	bool        is_traffic = is_command(request, "traffic");
@@ -117,7 +169,7 @@ lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, GString *no
 		} else if (is_traffic && last != NULL &&
 		           g_str_equal(line_text(last, "topic"), line_text(line, "topic"))) {
 			add_traffic(last, line);
-		} else {
+		} else if (!is_repeat(line, lines)) {
 			g_ptr_array_add(rows, last = line);
 		}
 	}
@@ -126,12 +178,10 @@ lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, GString *no
 	int64_t all = is_traffic ? MAX(rows->len, n + more) : rows->len + more;
 
 	if (n == 0 && lines->len > 0)
-		g_string_append(notes, is_traffic ? "No messages yet. The first call starts to "
-		                                    "record, so ask again within a minute.\n"
-		                                  : "Nothing found.\n");
+		note_nothing(request, notes);
 	if (n > 0 && n < all) {
 		g_string_append_printf(notes,
-		                       "Showing %" PRId64 " of %s%" PRId64 ". To see more, add ", n,
+		                       "Showing %" PRId64 " of %s%" PRId64 ". To see more, use ", n,
 		                       is_traffic ? "at least " : "", all);
 		if (n < COUNT_MAX)
 			g_string_append_printf(notes, "--count %" PRId64 "\n",
@@ -139,6 +189,8 @@ lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, GString *no
 		else
 			g_string_append_printf(notes, "--after %s\n",
 			                       line_text(rows->pdata[n - 1], "key"));
+		if (sort != NULL && !g_str_equal(sort, line_text(request, "by")))
+			g_string_append(notes, "--sort has ordered only these rows.\n");
 	}
 	if (left_out > 0)
 		g_string_append(notes,
@@ -217,7 +269,7 @@ lists_note_cut(Connection *connection, JsonObject *request, unsigned n, int64_t 
 		return;
 	g_string_append_printf(notes, "Showing %u of %" PRId64 ". ", n, all);
 	if (has_letters || count < COUNT_MAX)
-		g_string_append_printf(notes, "To see more, add --count %" PRId64 "\n",
+		g_string_append_printf(notes, "To see more, use --count %" PRId64 "\n",
 		                       has_letters ? all : MIN(all, COUNT_MAX));
 	else
 		g_string_append(notes,

@@ -320,7 +320,7 @@ add_gathered(Table *table, const Command *command, JsonObject *request, GPtrArra
              GString *notes)
 {
 	if (is_for_people() && lists_is_paged(command->name))
-		lists_add_pages(table, request, lines, notes);
+		lists_add_pages(table, request, lines, options.sort, notes);
 	else if (g_str_equal(command->name, "status"))
 		status_add_tables(table, lines);
 	else if (g_str_equal(command->name, "groups"))

@@ -123,6 +123,8 @@ format_key(const char *key)
 {
 	char *text;
 
+	if (g_str_equal(key, "at_ms") && terminal_get_width() > 0)
+		return g_strdup("time");
 	if (g_str_has_suffix(key, "_per_s"))
 		text = g_strdup_printf("%.*s/s", (int) (strlen(key) - strlen("_per_s")), key);
 	else
