@@ -39,6 +39,8 @@ def given(one):
     settings = dict(one.config)
     if settings.pop("is_cluster", False):
         site = Secured(secured=True)
+        for node in site.nodes:
+            node.settings.update(settings)
         site.nodes[0].settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
     else:
         site = with_control(Broker(**settings))

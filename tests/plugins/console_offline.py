@@ -72,6 +72,12 @@ def a_connection_tells_what_has_become_of_its_will(broker):
     broker.client("returns", clean=False, session_present=1, properties=LASTING)
     ask(broker, "kick", client="delayed", end_session=True)
     assert (will_of(broker, "returns"), will_of(broker, "delayed")) == (["discarded"], ["published"])
+    broker.client("banned", will=p.Will("w", b""), clean=False, properties=LASTING)
+    change(broker, "ban", client="banned")
+    wait_until(lambda: will_of(broker, "banned") == ["discarded"])
+    change(broker, "unban", client="banned")
+    broker.client("banned", clean=False, session_present=1).drop()
+    wait_until(lambda: sorted(will_of(broker, "banned")) == ["discarded", "none"])
 
 
 @test
@@ -93,6 +99,26 @@ def a_device_that_has_left_another_node_is_found_and_explained(cluster):
     assert "closed without DISCONNECT. Its last will was published." in text, text
     assert not browser.texts("main", "end of stream")
     look(browser, "client-offline")
+    cluster[3].kill()
+    browser.sees(".note.down", "node3 is down")
+    look(browser, "client-of-dead-node")
+    browser.evaluate("location.hash = '#/clients?text=unknown'")
+    browser.sees(".list", "No client")
+    browser.sees(".note.down", "node3 is down")
+
+
+@test
+@within(240)
+@config(is_cluster=True, limits={"flapping_count": 3, "flapping_window": "1h"})
+def a_client_that_flaps_on_two_nodes_counts_once(cluster):
+    for node in 1, 2:
+        for _ in range(3):
+            cluster[node].client("flapper").disconnect()
+    wait_until(lambda: len(ask(cluster[1], "flapping")) == 2, 60)
+    browser = open_page(cluster[1], "Overview")
+    browser.click(".problems a", "flapper is flapping")
+    browser.lists(".flapping td a", ["flapper"])
+    assert "6 times" in browser.sees(".flapping", "several")
 
 
 @test

@@ -68,6 +68,16 @@ export const ban_note = (ban, then) => h('div.note.bad.spread.ban',
 		ban.automatic ? ' It was banned automatically for flapping.' : ban.reason && [' Reason: ', h('span.name', ban.reason)]),
 	may('change') && button('Lift ban', () => ask_to_lift(ban, then), 'small'));
 
+/* Behind a load balancer, one client flaps on several nodes. */
+export function merge_flapping(answer) {
+	const merged = new Map();
+	for (const line of answer.of('flapping')) {
+		const key = JSON.stringify([line.client ?? null, line.client == null ? line.address : line.mount_point]), known = merged.get(key);
+		merged.set(key, known ? {...known, connects: known.connects + line.connects, node: 'several'} : line);
+	}
+	return [...merged.values()];
+}
+
 export function show(_, signal) {
 	const paging = new Paging(25), root = h('div.loads');
 	let text;
@@ -88,7 +98,7 @@ export function show(_, signal) {
 			{title: 'Connects', kind: 'bare', get: (line) => `${count(line.connects, 'time')} in ${duration(line.window_s)}`},
 			{title: 'Last disconnect', kind: 'text', get: (line) => explain(plain_reason(line.why))},
 			{title: '', kind: 'actions', get: (line) => may('change') && button('Ban', () => ask_to_ban(line, update), 'small')},
-		], flapping.of('flapping'), 'No client is flapping.'))),
+		], merge_flapping(flapping), 'No client is flapping.'))),
 		flapping.lines.length === MAX_FLAPPING && note('idle', explain(`These are the first ${MAX_FLAPPING}; "vibemqctl flapping" has more.`)));
 	});
 	function on_search(typed) {

@@ -7,7 +7,7 @@ import {h, patch} from './dom.js';
 import {ago, bytes, count, duration, node_name, number} from './format.js';
 import {NODE, button, errors, facts, field, heading, note, pill, section, table} from './parts.js';
 import {poll} from './poll.js';
-import {plain_reason, presence} from './presence.js';
+import {note_down_nodes, plain_reason, presence} from './presence.js';
 import {explain} from './remedy.js';
 
 /* A client may have any number of subscriptions. */
@@ -91,7 +91,7 @@ export function show({id = ''}, signal) {
 		const connections = answer.of('connection').sort((a, b) => a.ago_s - b.ago_s);
 		const at = (line) => connections.filter(({mount_point}) => mount_point === line?.mount_point);
 		const seen = [...sessions, ...connections.filter((line) => at(line)[0] === line)].slice(0, MAX_SEEN);
-		const bans = one && sessions.every((line) => line.connected) ? [] : await find_bans(id, seen);
+		const [bans, down] = one && sessions.every((line) => line.connected) ? [[]] : await Promise.all([find_bans(id, seen), note_down_nodes()]);
 		patch(root, heading(h('span.name', id), null,
 			h('a.button', {href: link('trace', {client: id})}, 'Trace'), h('a.button', {href: link('why', {to: id})}, 'Delivery check'),
 			sessions.some((line) => line.queued) && h('a.button', {href: link('queues', {text: id})}, 'Queue'),
@@ -101,7 +101,7 @@ export function show({id = ''}, signal) {
 				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address,
 					mount_point: sessions.length === 1 && one.mount_point}, update))),
 		one ? sessions.map((line) => presence(line, at(line))) : presence(undefined, at(connections[0])),
-		bans.map((ban) => ban_note(ban, update)), errors(answer),
+		bans.map((ban) => ban_note(ban, update)), down, errors(answer),
 		sessions.map((line) => [describe(line), sessions.length > 1 && h('p', kick_button(line, line.mount_point ?? '', update))]),
 		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer),
 		answer.lines.length === MAX_LINES && note('idle', `Only the first of ${count(one?.subscriptions, 'subscription')} are shown.`));

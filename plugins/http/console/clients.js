@@ -7,7 +7,7 @@ import {ago, count, duration, number, sum} from './format.js';
 import {Paging} from './paging.js';
 import {NODE, client_link, errors, heading, search, section, select, table} from './parts.js';
 import {poll} from './poll.js';
-import {plain_reason} from './presence.js';
+import {note_down_nodes, plain_reason} from './presence.js';
 import {explain} from './remedy.js';
 
 const amount = (key) => (line) => line[key] > 0 && number(line[key]);
@@ -85,11 +85,12 @@ export function show({text, state, by, reverse}, signal) {
 		list.hidden = trouble.hidden = order.hidden = exports.hidden = only_refused;
 		if (only_refused)
 			return patch(total, count(found.of('refused').length, 'refusal'));
-		const [answer, shown] = await Promise.all([find_clients({...asked, no_exports: has('exports'), recent: Boolean(asked.text)}), ask('export-show')]);
+		const [answer, shown, down] = await Promise.all([find_clients({...asked, no_exports: has('exports'), recent: Boolean(asked.text)}),
+			ask('export-show'), Boolean(asked.text) && note_down_nodes()]);
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
 		const rows = without_repeats(page.rows), n = sum(answer.of('page'), 'total') - page.rows.length + rows.length;
 		patch(total, count(n, 'client'), asked.text ? ' found' : '');
-		patch(trouble, errors(answer));
+		patch(trouble, errors(answer), down);
 		patch(exports, draw_exports(export_names(shown).filter((name) => ('$export/' + name).toLowerCase().includes(asked.text?.toLowerCase() ?? ''))));
 		patch(list, table(Object.entries(COLUMNS).map(sortable), rows,
 			asked.text ? `No client’s identifier, user or address contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.js - the broker's verdict, and lesser things that need attention */
 import {ask, link} from './api.js';
+import {merge_flapping} from './bans.js';
 import {h} from './dom.js';
 import {by, bytes, count, duration, node_name, sentence, sum} from './format.js';
 import {sign} from './icons.js';
@@ -70,7 +71,7 @@ export async function examine() {
 	const [health, status, history, peers, listeners, bridges, flapping] =
 		await Promise.all(['health', 'status', 'history', 'peers', 'listeners', 'bridges', 'flapping'].map((command) => ask(command)));
 	const state = {status, nodes: status.of('status').sort(by('node')), history: history.of('history'), peers: peers.of('peer').sort(by('peer')),
-		listeners: listeners.of('listener').sort(by('node')), bridges: bridges.of('bridge'), flapping: flapping.of('flapping'),
+		listeners: listeners.of('listener').sort(by('node')), bridges: bridges.of('bridge'), flapping: merge_flapping(flapping),
 		dropped: sum(history.of('history'), 'dropped')};
 	return {...state, health: health.of('health')[0], problems: find_problems(state, health)};
 }

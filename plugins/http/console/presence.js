@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* presence.js - says in plain words whether a client is connected, and otherwise when and why it has left */
+import {ask} from './api.js';
 import {h} from './dom.js';
 import {ago, duration, node_name} from './format.js';
 import {note} from './parts.js';
@@ -57,7 +58,14 @@ export function presence(session, connections) {
 	const left = end ? [h('b', `${who} disconnected ${when(end.ago_s)}${at_node('from', end)}`), because(end),
 		WILLS[end.will], ' '] :
 		session && [h('b', `${who} went offline ${when(session.away_s)}`), `, and its session is kept${at_node('on', session)}. `,
-			'The reason is not known: a node remembers only recent connections, and none from before its restart. ', session.has_will && WILLS.delayed, ' '];
+			'The reason is not known: a node remembers only its own recent connections, and forgets them when it stops. ', session.has_will && WILLS.delayed, ' '];
 	return Boolean(left || refusal) && note('warn.presence', left, refusal &&
 		[h('b', `${left ? 'Its last attempt to connect' : who} was refused ${when(refusal.ago_s)}${at_node('by', refusal)}`), because(refusal)]);
+}
+
+/** @type {() => Promise<HTMLElement | false>} A client that seems unknown may have been connected to one of these nodes. */
+export async function note_down_nodes() {
+	const names = [...new Set((await ask('status')).of('down').map((/** @type {Line} */ line) => node_name(line.peer)))].sort();
+	return names.length > 0 && note('warn.down', `${names.join(', ')} ${names.length > 1 ? 'are' : 'is'} down. `,
+		'Clients that were connected there have lost their connections, and the records of those connections are not available.');
 }

@@ -149,7 +149,8 @@ export function explain_report(text) {
 }
 
 /* Other kinds of events, such as commands, repeat their arguments as they were given. */
-export const explain_event = ({kind, text}) => ['health', 'loss', 'failover'].includes(kind) ? explain_report(text) : text;
+export const explain_event = ({kind, text}) => ['health', 'loss', 'failover'].includes(kind) ?
+	explain_report(text.replace(/^the verdict is /, 'the health status is ')) : text;
 
 /* The remedy for a reason, as a sentence whose links lead to the subject of that reason. */
 export function explain_remedy(remedy, reason) {
