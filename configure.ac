@@ -21,13 +21,13 @@ AC_CHECK_FUNCS([malloc_trim epoll_pwait2])
 PKG_PROG_PKG_CONFIG
 PKG_INSTALLDIR
 
-PKG_CHECK_MODULES([GLIB], [glib-2.0 >= 2.72 gio-2.0 gmodule-2.0])
+PKG_CHECK_MODULES([GLIB], [glib-2.0 >= 2.68 gio-2.0 gmodule-2.0])
 PKG_CHECK_MODULES([YAML], [yaml-0.1])
 PKG_CHECK_MODULES([ZSTD], [libzstd])
 PKG_CHECK_MODULES([JSON], [json-glib-1.0])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([SSL], [libssl >= 3.0])
-PKG_CHECK_MODULES([CURL], [libcurl >= 7.81])
+PKG_CHECK_MODULES([CURL], [libcurl >= 7.76])
 PKG_CHECK_MODULES([XCRYPT], [libcrypt])
 PKG_CHECK_MODULES([ARGON2], [libargon2])
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])

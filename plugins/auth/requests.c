@@ -337,8 +337,8 @@ read_host(const VmqConf *conf, const char *key, GError **error)
 	         (code = curl_url_get(url, CURLUPART_HOST, &host, 0)) == CURLUE_OK)
 		copy = g_strdup(host);
 	else
-		vmq_conf_set_error(conf, error, key, "it is not a URL: %s",
-		                   curl_url_strerror(code));
+		vmq_conf_set_error(conf, error, key,
+		                   "it is not a URL: write it like https://host:8443/path");
 	curl_free(scheme);
 	curl_free(host);
 	curl_url_cleanup(url);

@@ -4,12 +4,30 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 struct Trust {
 	GBytes     *pem;
 	const char *file, *folder; /* of the system, as libcurl is built */
 	X509_STORE *store; /* NULL: libcurl has another library for TLS, and parses them itself */
+	int         fd;    /* `pem` as a file for such a library; -1: none */
 };
+
+/* libcurl takes certificates from memory only from 7.77 on, and not with every library for TLS. */
+static int
+make_file(GBytes *pem)
+{
+	gsize       size;
+	const void *data = g_bytes_get_data(pem, &size);
+	int         fd = memfd_create("authorities", MFD_CLOEXEC);
+
+	if (fd >= 0 && write(fd, data, size) != (ssize_t) size) {
+		close(fd);
+		return -1;
+	}
+	return fd;
+}
 
 Trust *
 trust_new(GBytes *pem)
@@ -24,6 +42,7 @@ trust_new(GBytes *pem)
 	if (library != NULL &&
 	    g_str_has_prefix(library, "OpenSSL/" G_STRINGIFY(OPENSSL_VERSION_MAJOR) "."))
 		trust->store = X509_STORE_new();
+	trust->fd = -1;
 	return trust;
 }
 
@@ -32,6 +51,8 @@ trust_free(Trust *trust)
 {
 	g_clear_pointer(&trust->pem, g_bytes_unref);
 	X509_STORE_free(trust->store);
+	if (trust->fd >= 0)
+		close(trust->fd);
 	g_free(trust);
 }
 
@@ -101,7 +122,7 @@ on_context(G_GNUC_UNUSED CURL *easy, void *context, void *store)
 void
 trust_apply(Trust *trust, CURL *easy)
 {
-	struct curl_blob blob = {.flags = CURL_BLOB_NOCOPY};
+	char path[32];
 
 	if (trust->store == NULL && trust->pem == NULL)
 		return;
@@ -111,7 +132,10 @@ trust_apply(Trust *trust, CURL *easy)
 		curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, on_context);
 		curl_easy_setopt(easy, CURLOPT_SSL_CTX_DATA, trust->store);
 	} else {
-		blob.data = (void *) g_bytes_get_data(trust->pem, &blob.len);
-		curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
+		/* If the file cannot be made, its path leads nowhere, and the request fails. */
+		if (trust->fd < 0)
+			trust->fd = make_file(trust->pem);
+		g_snprintf(path, sizeof(path), "/proc/self/fd/%d", trust->fd);
+		curl_easy_setopt(easy, CURLOPT_CAINFO, path);
 	}
 }

@@ -1,6 +1,6 @@
 # src/base: floor 1, GLib and libc only
 noinst_LTLIBRARIES += libbase.la
-libbase_la_SOURCES = src/base/blocks.c src/base/blocks.h \
+libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/buf.c src/base/buf.h src/base/clock.c src/base/clock.h \
 	src/base/container.h src/base/control_group.c src/base/control_group.h \
 	src/base/hash.c src/base/hash.h src/base/json.c \

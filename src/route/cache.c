@@ -2,6 +2,7 @@
 /* cache.c - caches the router's results, by topic */
 #include "route/cache.h"
 
+#include "base/aligned.h"
 #include "base/hash.h"
 
 #include <string.h>
@@ -107,7 +108,7 @@ free_entries(void)
 {
 	for (unsigned i = 0; i < cache.n_entries; i++)
 		clear(&cache.entries[i]);
-	g_clear_pointer(&cache.entries, g_aligned_free);
+	g_clear_pointer(&cache.entries, free);
 	cache.n_entries = cache.n_replaced = 0;
 }
 
@@ -121,7 +122,7 @@ grow(Router *router)
 	if (n > MIN_ENTRIES && (n > MAX_ENTRIES || cache.n_entries >= 2 * router_count(router)))
 		return;
 	free_entries();
-	cache.entries = g_aligned_alloc0(n, sizeof(Entry), SET_SIZE * sizeof(Entry));
+	cache.entries = aligned_alloc0(n, sizeof(Entry), SET_SIZE * sizeof(Entry));
 	cache.n_entries = n;
 }
 

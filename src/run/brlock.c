@@ -2,6 +2,8 @@
 /* brlock.c - a big-reader lock: one mutex per worker */
 #include "run/brlock.h"
 
+#include "base/aligned.h"
+
 #include <pthread.h>
 
 /* Alone in its cache line, so that readers on different workers do not slow each other down. */
@@ -20,7 +22,7 @@ brlock_new(unsigned n_workers)
 	Brlock *lock = g_new0(Brlock, 1);
 
 	lock->n = n_workers;
-	lock->mutexes = g_aligned_alloc0(n_workers, sizeof(Padded), 64);
+	lock->mutexes = aligned_alloc0(n_workers, sizeof(Padded), 64);
 	for (unsigned i = 0; i < n_workers; i++)
 		pthread_mutex_init(&lock->mutexes[i].mutex, NULL);
 	return lock;
@@ -33,7 +35,7 @@ brlock_free(Brlock *lock)
 		return;
 	for (unsigned i = 0; i < lock->n; i++)
 		pthread_mutex_destroy(&lock->mutexes[i].mutex);
-	g_aligned_free(lock->mutexes);
+	free(lock->mutexes);
 	g_free(lock);
 }
 

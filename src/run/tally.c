@@ -2,6 +2,7 @@
 /* tally.c - counts the connections of each address, and how many were opened in the last second */
 #include "run/tally.h"
 
+#include "base/aligned.h"
 #include "base/hash.h"
 
 #include <pthread.h>
@@ -46,7 +47,7 @@ is_same(gconstpointer a, gconstpointer b)
 Tally *
 tally_new(void)
 {
-	Tally *tally = g_aligned_alloc0(1, sizeof(Tally), 64);
+	Tally *tally = aligned_alloc0(1, sizeof(Tally), 64);
 
 	hash_init();
 	for (unsigned i = 0; i < N_PARTS; i++) {
@@ -66,7 +67,7 @@ tally_free(Tally *tally)
 		g_hash_table_unref(tally->parts[i].entries);
 		pthread_mutex_destroy(&tally->parts[i].lock);
 	}
-	g_aligned_free(tally);
+	free(tally);
 }
 
 static Part *

@@ -90,6 +90,12 @@ forget_topic(LateValues *late, const Delivery *next)
 	}
 }
 
+static GHashTable *
+new_notes(void)
+{
+	return g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+}
+
 void
 last_value_note_sent(Session *session, const Delivery *delivery)
 {
@@ -110,9 +116,7 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 
 	if (rare->late_values == NULL) {
 		rare->late_values = g_new(LateValues, 1);
-		*rare->late_values = (LateValues){
-			session, g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free),
-			vmq_now_ms()};
+		*rare->late_values = (LateValues){session, new_notes(), vmq_now_ms()};
 	}
 	g_hash_table_insert(rare->late_values->sent, dup_topic(msg),
 	                    g_memdup2(&sent, sizeof(sent)));
@@ -201,7 +205,7 @@ last_value_repeat(Session *session, void (*offer)(Session *, Delivery))
 	if (late == NULL || session->move != NULL)
 		return;
 
-	g_autoptr(GHashTable) due = g_hash_table_new_similar(late->sent);
+	g_autoptr(GHashTable) due = new_notes();
 	GHashTableIter iter;
 	gpointer       topic, sent;
 

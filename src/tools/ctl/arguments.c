@@ -52,7 +52,8 @@ arguments_read(const char *command, const char *description, char **words,
 		return NULL;
 	}
 	g_strv_builder_add(builder, command);
-	g_strv_builder_addv(builder, (const char **) words);
+	for (size_t i = 0; words[i] != NULL; i++)
+		g_strv_builder_add(builder, words[i]);
 	all = g_strv_builder_end(builder);
 	g_option_context_set_help_enabled(context, FALSE);
 	g_option_context_add_main_entries(context, entries, NULL);
