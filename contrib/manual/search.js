@@ -7,10 +7,15 @@ const WORD = /[\p{L}\p{N}]+/gu;
 const FILLERS = new Set(('a an and are be can do does for from how i if in is it me my of on or should that the there ' +
 	'this to what when where which why with').split(' '));
 
-/** Makes "queues", "queued" and "queue" equal, and "maximum" and "max". @param {string} word */
+/* Each word counts as the first one of its group. */
+const SYNONYMS = new Map(['max maximum', 'min minimum', 'delet clear remov', 'will lwt', 'identifier id', 'migrat migration switch',
+	'encrypt letsencrypt', 'tls ssl', 'permission right', 'folder directory'].flatMap((group) =>
+	group.split(' ').map((word, _, all) => /** @type {[string, string]} */ ([word, all[0]]))));
+
+/** Makes "queues", "queued" and "queue" equal. @param {string} word */
 function stem(word) {
-	return word.toLowerCase().replace(/^(max|min)imum$/, '$1').replace(/(?<=..)ies$/, 'y')
-		.replace(/(?<=..[^s])s$/, '').replace(/(?<=...)(ing|ed|e)$/, '');
+	const short = word.toLowerCase().replace(/(?<=..)ies$/, 'y').replace(/(?<=..[^s])s$/, '').replace(/(?<=...)(ing|ed|e)$/, '');
+	return SYNONYMS.get(short) ?? short;
 }
 
 /** @param {string} text */
@@ -24,8 +29,9 @@ const count = (words, term) => words.reduce((sum, word) => sum + likeness(word, 
 
 /** @type {[url: string, page: string, heading: string, text: string, weight: number][]} */
 const rows = Reflect.get(window, 'searchIndex');
+/* The type after the name of an option is no part of its heading. */
 const sections = rows.map(([url, page, heading, text, weight]) => (
-	{url, page, heading, text, weight, inPage: stemsOf(page), inHeading: stemsOf(heading), inText: stemsOf(text)}));
+	{url, page, heading, text, weight, inPage: stemsOf(page), inHeading: stemsOf(heading.replace(/(?<=^\S+): \w+$/, '')), inText: stemsOf(text)}));
 
 /** Rare words count more than common ones, and headings and phrases most. @param {string[]} phrase @param {string[]} terms */
 function rank(phrase, terms) {
@@ -68,7 +74,8 @@ function snippet(text, terms) {
 	const found = words.map((word) => terms.filter((term) => count(stemsOf(word), term)));
 	const worth = found.map((here, i) => here.length &&
 		new Set(found.slice(i, i + SNIPPET_WORDS - 8).flat()).size + new Set(found.slice(i, i + terms.length).flat()).size);
-	const start = Math.max(worth.indexOf(Math.max(...worth)) - 8, 0), end = start + SNIPPET_WORDS;
+	/* An entry begins with its definition, so that is shown if the passage is near it. */
+	const best = worth.indexOf(Math.max(...worth)), start = best < SNIPPET_WORDS - 8 ? 0 : best - 8, end = start + SNIPPET_WORDS;
 	const shown = words.slice(start, end).flatMap((word, i) => [found[start + i].length ? element('mark', word) : word, ' ']);
 	return element('p', start > 0 ? '… ' : '', ...shown, end < words.length ? '…' : '');
 }
@@ -90,7 +97,7 @@ function search() {
 	summary.textContent = !terms.length ? 'Type a term, an option or a question.' :
 		!hits.length ? `Nothing was found for “${field.value}”.` :
 		(hits.some((hit) => hit.found === terms.length) ? '' : 'No section has all of these words. ') +
-		`The best ${best.length} of ${hits.length} results for “${field.value}”:`;
+		(best.length < hits.length ? `The best ${best.length} of ${hits.length} results` : 'Results') + ` for “${field.value}”:`;
 }
 
 field.value = new URLSearchParams(location.search).get('q') ?? '';

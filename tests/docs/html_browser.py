@@ -101,6 +101,22 @@ def the_search_tolerates_case_plurals_prefixes_and_unknown_words(browser):
 
 @test
 @within(120)
+def common_questions_find_their_answer_among_the_first_three_hits(browser):
+    visit(browser, "search.html")
+    for query, answer in (("max message size", "#a-message-is-too-large"), ("letsencrypt", "#lets-encrypt"),
+                          ("client keeps disconnecting", "#a-client-keeps-disconnecting"),
+                          ("duplicate client id", "#a-client-keeps-disconnecting"),
+                          ("LWT not sent", "#a-last-will-is-not-published"),
+                          ("remove retained message", "#list-or-delete-retained-messages"),
+                          ("migrate from mosquitto", "switching.html"), ("shared subscriptions", "queues.html"),
+                          ("high availability", "guarantees.html"), ("mutual TLS", "users-and-tls.html"),
+                          ("split brain", "running-a-cluster.html"), ("throttle", "troubleshooting.html")):
+        hits = search(browser, query)[:3]
+        assert any(answer in url for url in hits), (query, hits)
+
+
+@test
+@within(120)
 def a_query_and_a_hit_are_shown_as_text(browser):
     markup = "<img src=x onerror=alert(1)>"
     with open(SITE / "search-index.js", "a", encoding="utf-8") as index:
