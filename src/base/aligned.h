@@ -6,14 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Like g_malloc0_n(), it ends the program if there is no memory. Release the result with free(). */
+/* `size` is a multiple of `alignment`. Ends the program if there is no memory. Release it with free(). */
 static inline void *
-aligned_alloc0(size_t n, size_t size, size_t alignment)
+aligned_alloc0(size_t size, size_t alignment)
 {
-	void *memory = NULL;
-	gsize bytes;
+	void *memory = aligned_alloc(alignment, size);
 
-	if (!g_size_checked_mul(&bytes, n, size) || posix_memalign(&memory, alignment, bytes) != 0)
-		g_error("failed to allocate %zu times %zu bytes", n, size);
-	return memset(memory, 0, bytes);
+	if (memory == NULL)
+		g_error("failed to allocate %zu bytes", size);
+	return memset(memory, 0, size);
 }

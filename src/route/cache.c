@@ -122,7 +122,7 @@ grow(Router *router)
 	if (n > MIN_ENTRIES && (n > MAX_ENTRIES || cache.n_entries >= 2 * router_count(router)))
 		return;
 	free_entries();
-	cache.entries = aligned_alloc0(n, sizeof(Entry), SET_SIZE * sizeof(Entry));
+	cache.entries = aligned_alloc0(n * sizeof(Entry), SET_SIZE * sizeof(Entry));
 	cache.n_entries = n;
 }
 

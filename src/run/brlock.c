@@ -22,7 +22,7 @@ brlock_new(unsigned n_workers)
 	Brlock *lock = g_new0(Brlock, 1);
 
 	lock->n = n_workers;
-	lock->mutexes = aligned_alloc0(n_workers, sizeof(Padded), 64);
+	lock->mutexes = aligned_alloc0(n_workers * sizeof(Padded), 64);
 	for (unsigned i = 0; i < n_workers; i++)
 		pthread_mutex_init(&lock->mutexes[i].mutex, NULL);
 	return lock;

@@ -47,7 +47,7 @@ is_same(gconstpointer a, gconstpointer b)
 Tally *
 tally_new(void)
 {
-	Tally *tally = aligned_alloc0(1, sizeof(Tally), 64);
+	Tally *tally = aligned_alloc0(sizeof(Tally), 64);
 
 	hash_init();
 	for (unsigned i = 0; i < N_PARTS; i++) {
