@@ -192,6 +192,14 @@ fail(Tls *tls)
 	return -1;
 }
 
+/* SSL_get_error() needs an empty queue. It nearly always is, and a look costs a fifth of a clearing. */
+static void
+clear_errors(void)
+{
+	if (ERR_peek_error() != 0)
+		ERR_clear_error();
+}
+
 static ssize_t
 tls_read(Transport *transport, void *into, size_t room)
 {
@@ -204,18 +212,21 @@ tls_read(Transport *transport, void *into, size_t room)
 		errno = EPROTO;
 		return -1;
 	}
-	ERR_clear_error();
+	clear_errors();
 	tls->n_without_data = 0;
 	tls->is_drained = false;
-	for (unsigned i = 0; i < RECORDS_AT_ONCE && all < room && error == SSL_ERROR_NONE; i++) {
+	for (unsigned i = 0; i < RECORDS_AT_ONCE && all < room; i++) {
 		int ok = SSL_read_ex(tls->ssl, (char *) into + all, room - all, &n);
 
-		if (ok == 1) {
-			all += n;
-			tls->n_without_data = 0;
-		} else {
+		if (ok != 1) {
 			error = SSL_get_error(tls->ssl, ok);
+			break;
 		}
+		all += n;
+		tls->n_without_data = 0;
+		/* Another call would allocate a buffer only to find nothing. */
+		if (tls->is_drained && !SSL_has_pending(tls->ssl))
+			break;
 	}
 	/* An end that came behind data is noticed by the next read. */
 	if (error == SSL_ERROR_NONE)
@@ -306,7 +317,7 @@ tls_write(Transport *transport, const struct iovec *parts, int n)
 		buf_reserve(&tls->encrypted, size + size / 64);
 		SSL_clear_mode(tls->ssl, SSL_MODE_RELEASE_BUFFERS);
 	}
-	ERR_clear_error();
+	clear_errors();
 	while (all < size) {
 		VmqBytes record = next_record(tls, parts, n, all, room);
 

@@ -5,7 +5,7 @@ check_PROGRAMS += tests/perf/micro
 tests_perf_micro_SOURCES = tests/perf/micro.c tests/perf/micro.h tests/perf/micro_cluster.c \
 	tests/perf/micro_core.c tests/perf/micro_mqtt.c tests/unit/core_fixture.h tests/unit/messages.h \
 	tests/unit/simulation.c tests/unit/simulation.h tests/unit/turn.h
-tests_perf_micro_SOURCES += tests/perf/micro_client.h tests/perf/micro_relay.c \
+tests_perf_micro_SOURCES += tests/perf/micro_client.h tests/perf/micro_relay.c tests/perf/micro_tls.c \
 	tests/cost/linked_node.c tests/cost/links.c tests/cost/members.c $(PLUGIN_HOST_SOURCES)
 tests_perf_micro_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/tests -I$(top_srcdir)/tests/unit \
 	-I$(top_srcdir)/plugins/cluster $(JSON_CFLAGS)

@@ -28,7 +28,8 @@
 
 const uint8_t micro_payload[MICRO_PAYLOAD_BYTES] = "a payload of 64 bytes, mostly zeros";
 
-static const Micro *const tables[] = {micro_mqtt, micro_core, micro_relay, micro_cluster};
+static const Micro *const tables[] = {micro_mqtt, micro_core, micro_relay, micro_cluster,
+                                      micro_tls};
 
 /* Calls `each` for every scenario. */
 static void foreach (void (*each)(const Micro *micro))

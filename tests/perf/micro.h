@@ -23,7 +23,7 @@ typedef struct {
 	const char *description;
 } Micro;
 
-extern const Micro micro_mqtt[], micro_core[], micro_relay[], micro_cluster[];
+extern const Micro micro_mqtt[], micro_core[], micro_relay[], micro_cluster[], micro_tls[];
 
 #define MICRO_TOPIC "site/7/line/42/temperature"
 #define MICRO_PAYLOAD_BYTES 64
