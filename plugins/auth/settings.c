@@ -220,7 +220,9 @@ settings_get_policy(const Settings *settings, const VmqClient *client)
 	const char   *listener = vmq_client_get_listener(client);
 	const Policy *policy;
 
-	if (listener == NULL)
+	/* This runs for each message, and GLib would hash the address even for an empty table. */
+	if (listener == NULL ||
+	    g_hash_table_size(settings->listeners) + g_hash_table_size(settings->closed) == 0)
 		return settings->policy;
 	if (g_hash_table_contains(settings->closed, listener))
 		return NULL;
