@@ -33,6 +33,8 @@ ROWS = {
     "home": "fan-in -P 50 -S 3 -r 1 -s 300 -q 1 --persistent",
     "one-by-one": "pairs -P 1 -w 1 -q 1",
     "one-by-one-kept": "pairs -P 1 -w 1 -q 1 --persistent",
+    "telemetry-tls": "fan-in -P 1000 -S 1 -r 5 -s 300 -q 1 --tls --insecure",
+    "pairs-tls": "pairs -q 1 -s 300 --pace delivered --tls --insecure",
     "pictures": "pairs -P 10 -w 2 -q 1 -s 200000 --pace delivered",
 }
 CLUSTER_ROW = "three-nodes"
@@ -42,9 +44,9 @@ USER, PASSWORD = "site", "secret"
 ACL = ("topic write nobody/#\npattern readwrite devices/%u/#\npattern read commands/%c/+\n"
        "user site\ntopic deny private/#\ntopic readwrite #\n")
 MOSQUITTO = ("user root\nset_tcp_nodelay true\npassword_file %(users)s\nacl_file %(acl)s\npersistence true\n"
-             "persistence_location {dir}/\nlistener {port} 127.0.0.1\n")
+             "persistence_location {dir}/\nlistener {port} 127.0.0.1\n{transport}\n")
 FLASHMQ = ("\nmosquitto_password_file %(users)s\nmosquitto_acl_file %(acl)s\nstorage_dir {dir}\nlisten {\n"
-           "port {port}\nprotocol mqtt\ninet_protocol ip4\ninet4_bind_address 127.0.0.1\ntcp_nodelay true\n}\n")
+           "port {port}\n{transport}\ninet_protocol ip4\ninet4_bind_address 127.0.0.1\ntcp_nodelay true\n}\n")
 WARMUP_S, SAMPLE_S = 0.5, 0.05
 LEAVING_S = 0.2     # at the end of a run, in which the clients disconnect and delete their sessions
 
@@ -57,6 +59,7 @@ def disk_bytes(pid):
 
 def measure(broker, row, seconds):
     """The figures of one run, or a text that says why it failed."""
+    broker.over("tls" if "--tls" in ROWS[row] else "tcp")
     with counted_syncs() as count, broker, concurrent.futures.ThreadPoolExecutor() as pool:
         samples, running = [], pool.submit(subprocess.run, [
             os.path.join(BUILD, "vibemq-bench"), *ROWS[row].split(), "--json", "--duration", str(seconds),

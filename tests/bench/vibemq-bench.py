@@ -254,6 +254,17 @@ def an_everyday_load_counts_syncs_and_bytes_for_the_broker_that_writes():
 
 
 @test
+@within(240)
+def the_tables_for_sizing_have_a_figure_in_each_cell():
+    done = subprocess.run([sys.executable, os.path.join(HERE, "sizing.py"), "links", "memory", "--rounds", "1",
+                           "--seconds", "0.05", "--part", "0.02"], capture_output=True, text=True)
+    assert done.returncode == 0, done
+    rows = [line.split("|")[2:-1] for line in done.stdout.splitlines() if line.endswith(tuple(
+        "%d |" % digit for digit in range(10)))]
+    assert [len(row) for row in rows] == [2] * 5 + [1] * 3, done.stdout
+
+
+@test
 def a_backlog_on_the_disk():
     with Durable() as broker:
         report = run_small(broker.daemon, "backlog", "-P", "4", "-S", "4", "-T", "4", messages=100)
