@@ -132,21 +132,30 @@ qos_of(unsigned number)
 	return number % 3 == 0 ? 2 : 1;
 }
 
+/* With an `expiry_s` of 0, the message never expires. */
+static void
+add_message(unsigned size, unsigned expiry_s)
+{
+	unsigned         number = ++run.last_number;
+	g_autofree char *payload = g_strdup_printf("%-*u", (int) size, number);
+	g_autoptr(VmqMsg) msg = message_of("a", payload, 2);
+
+	if (expiry_s != 0)
+		msg->expires_ms = vmq_now_ms() + 1000 * (int64_t) expiry_s;
+	queue_add(&run.queue, delivery_new(msg, &(VmqGrant){0}, qos_of(number), false), QUEUE_BACK);
+	g_array_append_val(run.list, ((Item){number, msg->expires_ms}));
+}
+
 /* About ten fill the smallest segment, and five a block. */
 static void
 add(void)
 {
 	for (unsigned n = 1 + roll(6); n > 0; n--) {
-		unsigned         number = ++run.last_number;
-		g_autofree char *payload =
-			g_strdup_printf("%-*u", (int) (20 + roll(26000)), number);
-		g_autoptr(VmqMsg) msg = message_of("a", payload, 2);
+		unsigned size = 20 + roll(26000);
+		/* There are enough in a row for whole segments. */
+		bool     expires = (run.last_number + 1) / 30 % 3 == 1;
 
-		if (number / 30 % 3 == 1) /* enough in a row for whole segments */
-			msg->expires_ms = vmq_now_ms() + 1000 * (int64_t) (1 + roll(15));
-		queue_add(&run.queue, delivery_new(msg, &(VmqGrant){0}, qos_of(number), false),
-		          QUEUE_BACK);
-		g_array_append_val(run.list, ((Item){number, msg->expires_ms}));
+		add_message(size, expires ? 1 + roll(15) : 0);
 	}
 }
 
@@ -476,13 +485,8 @@ clear_delivery(void *delivery)
 }
 
 static void
-play(unsigned seed)
+begin_run(unsigned seed)
 {
-	static void (*const usual[])(void) = {add,  take,         give_back,
-	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,     drop,
-	                                     recheck,    read_some, restart,   pin_tail, expire};
-
 	run.seed = seed;
 	run.dice = g_rand_new_with_seed(seed);
 	run.list = g_array_new(FALSE, FALSE, sizeof(Item));
@@ -491,6 +495,28 @@ play(unsigned seed)
 	run.n_first = run.last_number = 0;
 	run.had_segments = false;
 	compact();
+}
+
+static void
+end_run(void)
+{
+	queue_end(&run.queue);
+	let_time_pass();
+	answer(VMQ_SEGMENT_OK);
+	g_array_unref(run.taken);
+	g_array_unref(run.list);
+	g_rand_free(run.dice);
+}
+
+static void
+play(unsigned seed)
+{
+	static void (*const usual[])(void) = {add,  take,         give_back,
+	                                      seal, end_requests, end_requests};
+	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,     drop,
+	                                     recheck,    read_some, restart,   pin_tail, expire};
+
+	begin_run(seed);
 	for (run.step = 0; run.step < N_STEPS; run.step++) {
 		if (roll(4) == 0) /* it grows and shrinks by turns */
 			(run.step / 40 % 2 == 0 ? add : take)();
@@ -500,19 +526,20 @@ play(unsigned seed)
 		let_time_pass();
 		compare();
 	}
-	queue_end(&run.queue);
-	let_time_pass();
-	answer(VMQ_SEGMENT_OK);
-	g_array_unref(run.taken);
-	g_array_unref(run.list);
-	g_rand_free(run.dice);
+	end_run();
 }
 
-START_TEST(a_queue_behaves_like_a_list)
+static void
+start(void)
 {
 	queue_fixture_start(&(Limits){.max_journal_bytes = 1 << 30, .queue_memory = 512 << 10});
 	run.queue.ops = &queue_ops;
 	run.addr.generation = 1;
+}
+
+START_TEST(a_queue_behaves_like_a_list)
+{
+	start();
 	for (unsigned i = 0; i < N_SEEDS; i++)
 		play(unit_seed() + i);
 	ck_assert(seen.sealed > 0 && seen.returned_ahead > 0 && seen.restored_ahead > 0);
@@ -523,4 +550,58 @@ START_TEST(a_queue_behaves_like_a_list)
 }
 END_TEST
 
-UNIT_MAIN("queue_model", a_queue_behaves_like_a_list)
+static void
+pass_seconds(unsigned seconds)
+{
+	fake_clock_advance(1000 * (int64_t) seconds);
+	let_time_pass();
+	compare();
+}
+
+/* Each segment gets several messages that expire after a minute, and at least one with `expiry_s`. */
+static void
+seal_mixed_messages(unsigned expiry_s)
+{
+	for (unsigned i = 0; i < 100; i++) {
+		add_message(13000, i % 7 == 3 ? expiry_s : 60);
+		queue_seal_if_due(&run.queue);
+		answer(VMQ_SEGMENT_OK);
+	}
+	ck_assert_uint_gt(g_hash_table_size(files), 2);
+	ck_assert_uint_eq(run.list->len, 100);
+}
+
+/* on_lost() checks that each message of a dropped segment has expired. */
+START_TEST(a_segment_expires_with_its_longest_lived_message)
+{
+	start();
+	begin_run(0);
+	seal_mixed_messages(1000);
+	pass_seconds(100);
+	restart();
+	pass_seconds(100);
+	ck_assert_uint_eq(run.n_lost, 0);
+	pass_seconds(1000);
+	ck_assert(!queue_has_segments(&run.queue));
+	end_run();
+	queue_fixture_stop();
+}
+END_TEST
+
+START_TEST(a_segment_stays_if_one_of_its_messages_never_expires)
+{
+	start();
+	begin_run(0);
+	seal_mixed_messages(0);
+	pass_seconds(100);
+	restart();
+	pass_seconds(100);
+	ck_assert_uint_eq(run.n_lost, 0);
+	end_run();
+	queue_fixture_stop();
+}
+END_TEST
+
+UNIT_MAIN("queue_model", a_queue_behaves_like_a_list,
+          a_segment_expires_with_its_longest_lived_message,
+          a_segment_stays_if_one_of_its_messages_never_expires)
