@@ -2,14 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """backup.py - the backup of a cluster, and its restore into another one"""
 import contextlib
+import json
 import os
 import subprocess
 import tempfile
 
 from lib import backups, packet as p
 from lib.backups import persistent, session, summary
-from lib.cluster import all_retained, retained
-from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.cluster import all_retained, await_mesh, retained
+from lib.control import Overheard, ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.pair import Secured
 from lib.stalls import routed
@@ -110,18 +111,62 @@ def more_moves_than_the_limit_make_the_backup_fail_and_are_counted(path):
         assert summary(cluster[1], "backup", path)["sessions"] == 3
 
 
+def count_polls(commands):
+    """How often a backup has asked about the links since it began."""
+    return commands[commands.index("backup-watch"):].count("peers") if "backup-watch" in commands else 0
+
+
 @test
 @within(120)
 def messages_on_their_way_between_nodes_are_saved(path):
-    with Secured(secured=True, n=2) as cluster:
+    """The link from node3 to node2 stands still until the backup has ended, or has asked twice how far it has got."""
+    with Secured(secured=True, behind_proxy=(2,), copy=False) as cluster, Overheard(cluster[1]) as overheard:
         away(cluster[2], "c")
-        publisher = cluster[1].client("")
+        publisher, reader = cluster[3].client(""), cluster[2].client("")
         routed(cluster, publisher, "to/c")
-        ids = [publisher.publish("to/c", b"x" * 5000, 1) for _ in range(50)]
-        for id in ids:
+        reader.subscribed("large")
+        routed(cluster, publisher, "large", bytes(500000))      # It tells that link from the others.
+        reader.receive(30)
+        link = max(cluster.proxies[2].connections, key=lambda one: one.taken)
+        link.stop()
+        for id in [publisher.publish("to/c", b"x" * 5000, 1) for _ in range(50)]:
             publisher.expect_ack(p.PUBACK, id)
-        assert summary(cluster[1], "backup", path)["queued"] == 51
-        assert ask(cluster[1], "peers", node="node1")[0]["acknowledged"] >= 51
+        with start_vibemqctl(overheard, "--json", "backup", path, stdout=subprocess.PIPE) as process:
+            try:
+                wait_until(lambda: process.poll() is not None or count_polls(overheard.commands) >= 2, 60)
+            finally:
+                link.go_on()
+            line = json.loads(process.stdout.read())
+        assert line["queued"] == 51, line
+        assert sum(one["acknowledged"] for one in ask(cluster[3], "peers", node="node3")
+                   if one["peer"] == "node2") >= 51
+
+
+@test
+@within(120)
+def the_queues_that_nodes_have_for_one_group_are_all_saved(path):
+    with Secured(secured=True, n=2) as cluster:
+        for node in cluster.nodes:
+            member = persistent(node, "member at " + node.name)
+            member.subscribed("$share/g/jobs", qos=1)
+            member.disconnect()
+            wait_until(lambda: not session(node, "member at " + node.name)["connected"], 20)
+        for node in cluster.nodes:
+            node.client("").published("jobs", node.name.encode(), 1)
+        assert summary(cluster[1], "backup", path)["queued"] == 2
+
+
+@test
+@within(120)
+def a_node_that_joins_meanwhile_makes_the_backup_fail(path):
+    """Sessions may have moved there unnoticed."""
+    with Secured(secured=True) as cluster:
+        cluster[3].stop()
+        wait_until(lambda: [line["peer"] for line in ask(cluster[1], "peers", node="node1")] == ["node2"], 60)
+        with paused_at_node2(cluster, path) as process:
+            cluster[3].start()
+            await_mesh(cluster.nodes)
+        assert process.returncode == 1 and "a node has joined or left" in process.said, process.said
 
 
 @test

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """control.py - asks a daemon at its control socket, directly and with vibemqctl"""
+import contextlib
 import json
 import os
 import socket
 import subprocess
+import threading
 
 from lib.daemon import Daemon
 from lib.tap import PATIENCE
@@ -61,6 +63,38 @@ class Operator:
     def close(self):
         self.lines.close()
         self.socket.close()
+
+
+class Overheard:
+    """Stands for the daemon in start_vibemqctl(), and passes everything on. `commands` has the name of each request."""
+
+    def __init__(self, daemon):
+        self.binary, self.control, self.commands = daemon.binary, daemon.control + "2", []
+        self.listener = socket.create_server(self.control, family=socket.AF_UNIX)
+        threading.Thread(target=self.accept, args=(daemon.control,), daemon=True).start()
+
+    def accept(self, path):
+        with contextlib.suppress(OSError):
+            while True:
+                operator, daemon = self.listener.accept()[0], socket.socket(socket.AF_UNIX)
+                daemon.connect(path)
+                for arguments in (operator, daemon, self.commands), (daemon, operator, []):
+                    threading.Thread(target=self.forward, args=arguments, daemon=True).start()
+
+    @staticmethod
+    def forward(source, target, commands):
+        with contextlib.suppress(OSError), source.makefile("rb") as lines:
+            for line in lines:
+                commands.append(json.loads(line).get("command"))
+                target.sendall(line)
+            target.shutdown(socket.SHUT_WR)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.listener.shutdown(socket.SHUT_RDWR)    # accept() returns
+        self.listener.close()
 
 
 def ask(daemon, command, **arguments):

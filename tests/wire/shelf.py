@@ -157,6 +157,18 @@ def damage_is_reported_before_the_consumer_comes_back(broker):
     await_output(broker, "health", "healthy")
 
 
+@test
+@within(120)
+def a_backup_fails_if_a_segment_cannot_be_read(broker):
+    make_backlog(broker, 1)
+    broker.stop()
+    path, backup = list_segments(broker)[0][0], os.path.join(broker.dir, "backup")
+    path.write_bytes(b"VMQS\2" + path.read_bytes()[5:])
+    broker.start()
+    assert "no backup was made" in vibemqctl(broker, "backup", backup, status=1)
+    assert not os.path.exists(backup)
+
+
 # ---- segments that nothing names
 
 @test
