@@ -26,6 +26,8 @@ static bool is_rough;
 
 static unsigned n_unplaced, n_unsorted;
 
+static VmqStamp lowest_told; /* of the bounds in the last report */
+
 static void
 on_bounds(VmqGroupBounds *state, G_GNUC_UNUSED void *unused)
 {
@@ -35,6 +37,9 @@ on_bounds(VmqGroupBounds *state, G_GNUC_UNUSED void *unused)
 		nodes[heard->sink.slot].credit =
 			minus_or_zero(MIN(WINDOW, heard->n_most), heard->n_older);
 	}
+	lowest_told = VMQ_JOBS_NONE;
+	for (guint i = 0; i < state->told->len; i++)
+		lowest_told = MIN(lowest_told, g_array_index(state->told, VmqNodeBound, i).bound);
 	vmq_group_bounds_free(state);
 }
 
@@ -196,5 +201,103 @@ START_TEST(jobs_that_exceed_their_credit_and_the_memory_go_to_disk_in_order)
 }
 END_TEST
 
+/* ---- pauses and bounds ---- */
+
+static void
+begin_small_run(void)
+{
+	group_fixture_start(GROUP_BY_TOPIC);
+	core.node_id = "this";
+	vmq_group_watch_bounds(on_bounds, NULL);
+	group_fixture_begin_run(0);
+	is_rough = run.has_large_jobs = false;
+	FOR_EACH_MEMBER (run.members)
+		member->window = 100;
+	on_due(&run.queue);
+	let_time_pass();
+}
+
+static unsigned
+count_waiting(void)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < run.n_jobs; i++)
+		n += run.jobs[i].state == JOB_WAITS;
+	return n;
+}
+
+/* The members have room, and no bound holds the new jobs, so only the pause can. */
+static void
+expect_pause(void)
+{
+	for (unsigned i = 0; i < 20; i++)
+		publish_at(N_NODES);
+	for (unsigned i = 0; i < 100; i++)
+		turn();
+	ck_assert_uint_eq(count_waiting(), 20);
+	let_time_pass();
+	ck_assert_uint_eq(count_waiting(), 0);
+	let_time_pass(); /* a change right after a pause begins no new one */
+}
+
+START_TEST(a_group_pauses_when_its_first_member_connects)
+{
+	begin_small_run();
+	set_state(&run.members[0], MEMBER_CONNECTED);
+	expect_pause();
+	finish_run(1);
+	group_fixture_stop();
+}
+END_TEST
+
+/* Keys get other owners, and the bound that another node has told does not cover their jobs yet. */
+START_TEST(a_group_pauses_when_its_members_change_while_another_node_has_jobs)
+{
+	VmqNodeBound far_ahead = {{.generation = 1}, 100 + MOST_JOBS};
+
+	begin_small_run();
+	set_state(&run.members[0], MEMBER_CONNECTED);
+	expect_pause();
+	merge_hear(&scheduler_get_ordering(run.scheduler)->merge, "other", far_ahead, vmq_now_ms());
+	publish_at(N_NODES);
+	on_due(&run.queue);
+	let_time_pass();
+	ck_assert_uint_eq(count_waiting(), 0);
+	set_state(&run.members[1], MEMBER_CONNECTED);
+	expect_pause();
+	acknowledge(&run.members[1], UINT_MAX);
+	set_state(&run.members[1], MEMBER_GONE);
+	expect_pause();
+	finish_run(1);
+	group_fixture_stop();
+}
+END_TEST
+
+START_TEST(another_node_is_told_the_stamp_of_the_oldest_job_that_waits_for_it)
+{
+	Member *other = &run.members[N_MEMBERS - 1];
+
+	begin_small_run();
+	other->window = 2;
+	set_state(other, MEMBER_CONNECTED);
+	for (unsigned i = 0; i < 6; i++)
+		publish_at(N_NODES);
+	for (unsigned n_given = 2; n_given < 6; n_given += 2) {
+		let_time_pass();
+		ck_assert_uint_eq(count_waiting(), 6 - n_given);
+		ck_assert_uint_eq(lowest_told, 100 + n_given);
+		acknowledge(other, 2);
+	}
+	let_time_pass();
+	ck_assert_uint_eq(lowest_told, VMQ_JOBS_NONE);
+	group_fixture_end_run();
+	group_fixture_stop();
+}
+END_TEST
+
 UNIT_MAIN("ordering", the_jobs_of_a_key_keep_their_order_and_all_get_done,
+          another_node_is_told_the_stamp_of_the_oldest_job_that_waits_for_it,
+          a_group_pauses_when_its_first_member_connects,
+          a_group_pauses_when_its_members_change_while_another_node_has_jobs,
           jobs_that_exceed_their_credit_and_the_memory_go_to_disk_in_order)
