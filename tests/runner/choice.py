@@ -31,9 +31,9 @@ ESSENTIAL = (
     "tests/cluster/scenarios.py", "tests/interop/with_python.py", "tests/wire/passwords.py", "tests/wire/persist.py",
     *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "sparkplug")),
     # Without these, `main` would pass although acknowledged data can be lost, or a stranger gets in.
-    "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py", "tests/sim/acknowledgements.py",
-    "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/scram.py", "tests/wire/service_habits.py",
-    "tests/wire/shelf.py", "tests/wire/tls.py",
+    "tests/cluster/last_value.py", "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py",
+    "tests/sim/acknowledgements.py", "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/scram.py",
+    "tests/wire/service_habits.py", "tests/wire/shelf.py", "tests/wire/tls.py",
 )
 
 # They read files, run scripts, or measure what a sanitizer would change.
