@@ -338,3 +338,13 @@ class Hook(http.server.ThreadingHTTPServer):
     def __exit__(self, *_):
         self.shutdown()
         self.server_close()
+
+
+def listen(broker, topic_filter="out/#"):
+    client = broker.client("listener")
+    client.subscribed(topic_filter, qos=1)
+    return client
+
+
+def republisher(persists=False, **options):
+    return Exporter(persists, **{"topics": ["in/+"], "republish": "out/+", **options})
