@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """drift.py - which settings make a difference between nodes, and where operators see it"""
-import copy
 import os
 import pathlib
 import socket
@@ -9,48 +8,23 @@ import subprocess
 
 from lib import tiny
 from lib.cluster import free_port
-from lib.control import ask, start_vibemqctl
+from lib.control import start_vibemqctl
 from lib.daemon import Daemon, die_with_parent
+from lib.digests import ACL, SAME_ACL, check, digests, restart_with
 from lib.machine import need_namespaces, unshare
 from lib.pair import Secured
 from lib.secure import Authority
 from lib.tap import config, run, test, within
-from lib.users import HASH, write
+from lib.users import write
 from lib.verdicts import await_metrics, await_output, check_alerts
 
 PORT, OTHER_PORT = free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)     # nothing listens there
 URL = "http://127.0.0.1:%d" % PORT
-ACL = "roles:\n  - {name: a, publish: [x, y]}\n  - {name: b, deny: [z]}\nusers:\n  - {name: ann, roles: [a, b]}\n"
-SAME_ACL = ("# ours\nusers: [{roles: [b, a], name: ann}]\n"
-            "roles: [{deny: z, name: b}, {name: a, publish: ['y', x]}] # two\n")
-
-
-def digests(node):
-    return {line["setting"]: line["value"] for line in ask(node, "digests-here", node=node.name)}
 
 
 def errors(node, *words):
     with start_vibemqctl(node, *words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         return process.communicate()[1]
-
-
-def check(node, section, same, different):
-    """Applies each change to the section alone. `different` has pairs of a change and the settings that it changes."""
-    original, before = copy.deepcopy(section), digests(node)
-    for change, settings in [(one, "") for one in same] + different:
-        section.clear()
-        section.update({key: value for key, value in {**original, **change}.items() if value is not None})
-        node.write_settings()
-        assert ask(node, "reload")[0]["type"] == "reloaded", node.log()[-500:]
-        after = digests(node)
-        assert {key for key in {*before, *after} if before.get(key) != after.get(key)} == set(settings.split()), change
-
-
-def restart_with(node, plugin):
-    node.stop()
-    node.settings["plugins"].append(plugin)
-    node.start()
-    return node
 
 
 def restart_in_own_network(node):
@@ -136,31 +110,6 @@ def a_bridge_is_compared_by_its_meaning_and_without_secrets(nodes):
     ], [(change, "bridge.up") for change in (
         {"topics": [{"in": "a"}, {"out": "b"}]}, {"topics": [{"out": "a", "prefix": "p/"}, {"in": "b"}]},
         {"address": "mqtt://127.0.0.1:%d" % OTHER_PORT}, {"client_id": "site"}, {"clean_session": True})])
-
-
-@test
-@config(n=1)
-def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
-    node = nodes[1]
-
-    def sources(name, users="ann bob", **jwt):
-        lines = "".join("%s:%s\n" % (user, HASH) for user in users.split())
-        return [{"users": write(node, name, "# %s\n" % name + lines)},
-                {"jwt": {"secret": write(node, name + ".key", name * 64), **jwt}}]
-    auth = {"name": "auth", "sources": sources("a"), "acl": write(node, "acl", ACL)}
-    own = {"address": node.settings["listeners"][0]["address"]}
-    check(restart_with(node, auth), auth, [
-        {"sources": sources("b", "bob ann", user_claim="sub")}, {"acl": write(node, "same", SAME_ACL)},
-        {"allow_anonymous": "off", "max_pending": 5}, {"listeners": [own]},
-    ], [
-        ({"sources": sources("c", "ann")}, "password_files"), ({"sources": sources("d", issuer="us")}, "auth"),
-        ({"sources": sources("f", clientid_claim="id")}, "auth"),
-        ({"sources": sources("g", allow_emqx_acl=True)}, "auth"),
-        ({"sources": sources("e")[:1]}, "auth"), ({"allow_anonymous": True}, "auth"),
-        ({"cluster_users": False}, "auth"), ({"listeners": [dict(own, allow_unknown_users=True)]}, "auth"),
-        ({"acl": None}, "acl_files"), ({"acl": write(node, "other", ACL.replace("deny", "publish"))}, "acl_files"),
-        ({"acl": write(node, "prefixed", ACL + "  - {prefix: b, roles: [a]}\n")}, "acl_files"),
-    ])
 
 
 @test
