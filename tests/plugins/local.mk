@@ -107,6 +107,8 @@ tests_plugins_unresolved_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 dist_check_SCRIPTS += tests/plugins/export_journal.py
 
 dist_check_SCRIPTS += tests/plugins/publish_hook.py tests/plugins/traps.py
+dist_check_SCRIPTS += tests/plugins/publish_guards.py
+EXTRA_DIST += tests/lib/hooked.py
 dist_check_SCRIPTS += tests/plugins/examples.py
 EXTRA_DIST += tests/lib/installed.py
 check_LTLIBRARIES += tests/plugins/certificate.la tests/plugins/on_publish.la

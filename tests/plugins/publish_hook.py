@@ -6,10 +6,11 @@ import os
 
 from lib import packet as p
 from lib.bridges import Site
-from lib.control import Operator, ask, vibemqctl, with_control
+from lib.control import Operator, ask, vibemqctl
 from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.exports import Exporter, Hook
+from lib.hooked import calls, given, hooked, reading, refused, with_service
 from lib.tap import config, run, test, versions
 from lib.tiny import said, section
 from lib.users import Guarded, login, resume, roles
@@ -22,38 +23,8 @@ ADMINISTRATIVE_ACTION = 0x98
 HIDDEN = {"hide_outages": True}
 
 
-def hooked(broker):
-    """Adds the instances a and b after all other plugins."""
-    broker.settings.setdefault("plugins", []).extend(section("on_publish", label) for label in "ab")
-    return with_control(broker)
-
-
-@contextlib.contextmanager
-def given(one):
-    """A test with @config(own=True) starts its own broker."""
-    if one.config.get("own"):
-        yield None
-        return
-    with hooked(Daemon(one.config)) as broker:
-        yield broker
-
-
-def calls(broker, label="a"):
-    return [text for who, _, text in said(broker, "on_publish") if who == label]
-
-
 def count(broker, what):
     return ask(broker, "counters", counter="vibemq_%s_total" % what)[0]["value"]
-
-
-def reading(client, *filters):
-    client.subscribed(*filters or "#")
-    return client
-
-
-def refused(client, topic, payload, reason, qos=1, **how):
-    return client.expect(p.PUBACK if qos == 1 else p.PUBREC, id=client.publish(topic, payload, qos, **how),
-                         reason=reason)
 
 
 def watch(broker):
@@ -273,43 +244,6 @@ def an_invalid_change_or_answer_refuses_the_message_and_names_the_plugin(broker)
     reader.expect_quiet()
     ann.published("$x/y", b"a=topic:$x/y", 1)
     reader.taken("$x/y", b"a=topic:$x/y")
-
-
-@test
-@config(listeners=[{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "mount_point": "north/"}])
-def a_new_topic_stays_below_the_mount_point(broker):
-    reader, ann = reading(broker.client("reader")), broker.client("ann", at=1)
-    for topic in b"t", b"south/t", b"north/", b"north", b"north/$SYS/t":
-        refused(ann, "t", b"a=topic:" + topic, INVALID_CHANGE)
-    ann.published("t", b"a=topic:north/u", 1)
-    reader.taken("north/u", b"a=topic:north/u")
-    broker.client("bob", at=1, will=p.Will("w", b"a=topic:w")).drop()
-    reader.expect_quiet()
-    assert calls(broker) == ["ann north/t client"] * 6 + ["bob north/w client will"]
-
-
-@test
-@config(own=True)
-def the_old_and_the_new_topic_are_authorized():
-    with hooked(Guarded(roles(admin=["#"], ann=["ann/#"]))) as broker:
-        reader, ann = reading(login(broker, "admin")), login(broker, "ann")
-        refused(ann, "bob/t", b"a=topic:ann/t", NOT_AUTHORIZED)
-        assert calls(broker) == []
-        refused(ann, "ann/t", b"a=topic:bob/t", NOT_AUTHORIZED)
-        ann.published("ann/t", b"a=topic:ann/u", 1)
-        reader.taken("ann/u", b"a=topic:ann/u")
-        login(broker, "ann", "other", will=p.Will("ann/w", b"a=topic:bob/w")).drop()
-        reader.expect_quiet()
-        assert broker.logged("a will is discarded, because .*client=other topic=bob/w")
-        assert not broker.logged("is listed after")
-
-
-@contextlib.contextmanager
-def with_service(**limits):
-    with contextlib.closing(Deciding()) as service:
-        auth = {"name": "auth", "sources": [service.source(cache="0s")]}
-        with hooked(Daemon({"plugins": [auth], "limits": {"max_qos": 2, **limits}})) as broker:
-            yield broker, service, reading(login(broker, "reader"))
 
 
 @test
