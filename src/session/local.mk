@@ -87,4 +87,5 @@ tests_unit_test_window_SOURCES = tests/unit/test-window.c
 tests_unit_test_window_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_window_CFLAGS = $(UNIT_CFLAGS)
 endif
-dist_check_SCRIPTS += tests/wire/burst_room.py
+dist_check_SCRIPTS += tests/wire/burst_room.py tests/wire/burst_promises.py
+EXTRA_DIST += tests/lib/bursts.py

@@ -1,55 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """burst_room.py - a subscriber gets a burst that exceeds the default limits, from room that the whole node shares"""
-import os
-import socket
 import time
 
 from lib import packet as p
 from lib.backlogs import pile_up
-from lib.control import vibemqctl, with_control
-from lib.daemon import Daemon
+from lib.bursts import SIZE, WINDOW, dropped, given, send, take, viewer
+from lib.control import vibemqctl
 from lib.shelves import counter
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 MIB = 1 << 20
-SIZE = 500000
 FOREVER = {"session_expiry_interval": 0xFFFFFFFF}
-WINDOW = {"receive_maximum": 2}
-
-
-def given(one):
-    return with_control(Daemon({"workers": 3, **({"limits": one.config} if one.config else {})}))
-
-
-def viewer(broker, name="viewer", topics="camera", qos=0, **how):
-    client = broker.client(name, **how)
-    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 256 * 1024)
-    client.subscribed(topics, qos=qos)
-    return client
-
-
-def send(broker, numbers, topic="camera", size=SIZE, **how):
-    """With QoS 1, so that the subscription decides. The broker has handled all of them afterwards."""
-    camera = broker.client()
-    for number in numbers:
-        camera.published(topic, (b"%d" % number).ljust(size), 1, **how)
-    broker.await_idle()
-
-
-def take(client, n):
-    numbers = []
-    for _ in range(n):
-        packet = client.expect(p.PUBLISH)
-        numbers.append(int(packet.payload[:10]))
-        if packet.qos > 0:
-            client.ack(p.PUBACK, packet.id)
-    return numbers
-
-
-def dropped(broker):
-    return sum(counter(broker, "dropped_%s_total" % kind) for kind in ("unsent", "queue_full", "memory"))
 
 
 def takes_the_rest(broker, client, n_sent):
@@ -316,27 +279,6 @@ def waiting_messages_with_qos_0_expire(broker):
     time.sleep(1.1)
     assert take(client, 31) == [*range(30), 40]
     assert counter(broker, "dropped_expired_total") == 10
-
-
-@test
-def waiting_messages_with_qos_0_need_the_right_to_read_them(broker):
-    acl = os.path.join(broker.dir, "acl")
-
-    def allow(*topics):
-        with open(acl, "w") as file:
-            file.write("topic write #\n" + "".join("topic read %s\n" % topic for topic in topics))
-
-    allow("#")
-    broker.stop()
-    broker.settings["plugins"] = [{"name": "auth", "allow_anonymous": True, "acl": acl}]
-    broker.start()
-    client = viewer(broker, topics="camera/#")
-    send(broker, range(30), "camera/yard")
-    send(broker, range(30, 40), "camera/office")
-    send(broker, [40], "camera/yard")
-    allow("camera/yard")
-    broker.reload()
-    assert take(client, 31) == [*range(30), 40]
 
 
 run(given=given)
