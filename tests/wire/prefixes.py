@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """prefixes.py - $queue/, $delayed/, $stream/ and $exclusive/, which programs for EMQX use"""
 from lib import daemon, packet as p
+from lib.bridges import Site
 from lib.cluster import drain
 from lib.tap import config, run, test, versions
 from lib.users import Guarded, resume, roles, take
@@ -29,6 +30,18 @@ def subscribers_of_a_queue_are_one_group_until_they_unsubscribe(broker, version)
         one.unsubscribe("$queue/jobs/#")
         one.expect(p.UNSUBACK)
     assert "EMQX" not in broker.log()
+
+
+@test
+def a_bridge_means_its_filter_as_it_is_written(broker):
+    reader = broker.client("reader")
+    reader.subscribed("$queue/#", "jobs/#")
+    with Site(broker.addresses[0][1], {"out": "$queue/jobs/#"}, settings={"limits": SHARED}) as site:
+        site.await_bridge()
+        source = site.client("source")
+        for topic in "jobs/1", "$queue/jobs/2":
+            source.published(topic, b"x", 1)
+        reader.taken("$queue/jobs/2", b"x")
 
 
 @test
