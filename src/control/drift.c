@@ -333,7 +333,8 @@ on_timer(G_GNUC_UNUSED void *unused)
 	if (core.is_stopping)
 		return;
 	end_differences(INT64_MIN);
-	g_tree_remove_all(drift.polled);
+	g_tree_unref(drift.polled);
+	drift.polled = new_table();
 	FOR_EACH_ENTRY (at, drift.own)
 		insert(drift.polled, g_tree_node_value(at));
 	drift.poll = survey_new(VMQ_ASK_INTERNAL, "digests-here", "sum", sum, "changed",
