@@ -254,8 +254,7 @@ START_TEST(usual_mistakes_are_recognised)
 	};
 	static const char *const right[] = {
 		"SELECT data->'a' inner_a WHERE data->'a'->>'b' > 30",
-		"SELECT data->'a' AS a FROM message WHERE data->>'a' > 30 AND data->'b' IS NOT "
-		"NULL",
+		"SELECT data->'a' AS a WHERE data->>'a' > 30 AND data->'b' IS NOT NULL",
 		"WHERE number(data->'a') > 30 OR json_array_length(data->'b') = 2",
 		"SELECT 'o/' || (data->>'room') AS t, data->>'a' || 'x' AS u",
 		"SELECT CASE WHEN data->>'on' THEN data->'a' END AS a",
@@ -294,6 +293,9 @@ START_TEST(a_payload_cannot_exceed_the_limits)
 	g_autofree char *levels = repeat("$", ".a", 400000, "");
 	g_autofree char *numbers = repeat("[0", ",0", 20000, "]");
 	g_autofree char *letters = repeat("", "a", 1000000, "");
+	/* A few large values fill the memory long before the CPU time is used up. */
+	g_autofree char *many_values =
+		repeat("length(max(", "hex(hex(hex(payload))), ", 10, "''))");
 
 	check_value("json_set('{}', payload, 1)", levels, "failed: *path has over 1024 bytes");
 	check_value("json_insert('{}', '$.b', 1, payload, 1)", levels, "failed: *path has over*");
@@ -306,8 +308,7 @@ START_TEST(a_payload_cannot_exceed_the_limits)
 	check("SELECT count(*) AS n FROM message, json_each(data), json_each(data), "
 	      "json_each(data)",
 	      numbers, "failed: *1000 ms of CPU time");
-	check("SELECT count(DISTINCT key || payload) AS n FROM message, json_each(data)", numbers,
-	      "failed: *64 MiB of memory");
+	check_value(many_values, letters, "failed: *64 MiB of memory");
 
 	g_autofree char *found =
 		apply("SELECT json_extract('{}', payload) AS x FROM message", vmq_bytes("secret"));
