@@ -20,13 +20,14 @@ struct Pipe {
 static ssize_t
 pipe_read(Transport *transport, void *into, size_t room)
 {
-	Pipe  *pipe = (Pipe *) transport;
-	size_t size = MIN(room, buf_size(&pipe->arrived));
+	Pipe    *pipe = (Pipe *) transport;
+	VmqBytes bytes = buf_bytes(&pipe->arrived);
+	size_t   size = MIN(room, bytes.size);
 
 	errno = EAGAIN;
-	if (size == 0)
+	if (bytes.data == NULL || size == 0)
 		return -1;
-	memcpy(into, buf_bytes(&pipe->arrived).data, size);
+	memcpy(into, bytes.data, size);
 	buf_consume(&pipe->arrived, size);
 	return (ssize_t) size;
 }

@@ -18,7 +18,7 @@ typedef struct {
 	bool may_get_all; /* the drain has allowed to send it all retained messages */
 } FakePeer;
 
-static Cluster  cluster;
+static Cluster  fake_cluster;
 static FakePeer peers[N_PEERS];
 static bool     has_sessions, lacks_entries, is_empty;
 static int64_t  now_ms = 1000;
@@ -98,19 +98,19 @@ peer_takes_backlog(G_GNUC_UNUSED const Peer *peer)
 }
 
 void
-peers_end_delivering(G_GNUC_UNUSED Cluster *self)
+peers_end_delivering(G_GNUC_UNUSED Cluster *cluster)
 {
 }
 
 void
-peers_forward(G_GNUC_UNUSED Cluster *self)
+peers_forward(G_GNUC_UNUSED Cluster *cluster)
 {
 }
 
 Handover *
-handover_new(G_GNUC_UNUSED Cluster *self, G_GNUC_UNUSED void (*on_done)(Cluster *self))
+handover_new(G_GNUC_UNUSED Cluster *cluster, G_GNUC_UNUSED void (*on_done)(Cluster *cluster))
 {
-	return (Handover *) &cluster;
+	return (Handover *) &fake_cluster;
 }
 
 bool
@@ -126,7 +126,7 @@ handover_get_obstacle(G_GNUC_UNUSED const Handover *handover)
 }
 
 void
-taking_begin(G_GNUC_UNUSED Cluster *self, G_GNUC_UNUSED const char *peer,
+taking_begin(G_GNUC_UNUSED Cluster *cluster, G_GNUC_UNUSED const char *peer,
              void (*on_taken)(void *data))
 {
 	confirm = on_taken;
@@ -149,17 +149,17 @@ on_empty(G_GNUC_UNUSED void *unused)
 static void
 begin(void)
 {
-	cluster = (Cluster){.node_id = (char *) "this",
-	                    .stage = CLUSTER_STARTED,
-	                    .is_draining = true,
-	                    .peers = g_hash_table_new(NULL, NULL),
-	                    .are_entries_kept = are_entries_kept};
+	fake_cluster = (Cluster){.node_id = (char *) "this",
+	                         .stage = CLUSTER_STARTED,
+	                         .is_draining = true,
+	                         .peers = g_hash_table_new(NULL, NULL),
+	                         .are_entries_kept = are_entries_kept};
 	for (unsigned i = 0; i < N_PEERS; i++) {
 		peers[i] = (FakePeer){0};
-		g_hash_table_add(cluster.peers, &peers[i]);
+		g_hash_table_add(fake_cluster.peers, &peers[i]);
 	}
 	has_sessions = lacks_entries = is_empty = false;
-	drain_begin(&cluster, on_empty, NULL);
+	drain_begin(&fake_cluster, on_empty, NULL);
 }
 
 static void
@@ -170,7 +170,7 @@ step(void)
 	confirm = NULL;
 	now_ms++;
 	if (on_taken != NULL) {
-		on_taken(&cluster);
+		on_taken(&fake_cluster);
 	} else if (timer.due_ms <= now_ms) {
 		timer.due_ms = INT64_MAX;
 		timer.func(timer.data);
@@ -189,8 +189,8 @@ static void
 expect_end(void)
 {
 	ck_assert(ends_within(100));
-	drain_free(cluster.drain);
-	g_hash_table_unref(cluster.peers);
+	drain_free(fake_cluster.drain);
+	g_hash_table_unref(fake_cluster.peers);
 }
 
 START_TEST(a_drain_waits_until_one_peer_has_the_retained_messages)

@@ -69,7 +69,7 @@ struct Change {
 	JsonObject *request;
 	GPtrArray  *before; /* the clients that a ban hits, or the user or role that is changed */
 	bool        is_partial; /* `before` may lack some */
-	JsonObject    *old_ban;    /* the one that a ban replaces, or NULL */
+	JsonObject *old_ban;    /* the one that a ban replaces, or NULL */
 	const Wording *wording; /* NULL until a line reports the change */
 	JsonObject    *line;    /* the first such line */
 	int64_t        n;
