@@ -145,6 +145,7 @@ def main():
     options = parser.parse_intermixed_args()
     if not set(options.tables) <= set(tables) or min(options.rounds, options.seconds, options.part) <= 0:
         parser.error("the numbers must be above 0, and the tables are " + ", ".join(tables))
+    os.environ["OPENSSL_CONF"] = os.devnull     # a machine's own settings can make clients choose a larger curve
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     print(describe(), our_version("auto"), sep="\n")
     for name in options.tables:
