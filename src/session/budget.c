@@ -42,6 +42,7 @@ typedef struct {
 /* What one queue has of a budget. Only the disk tells broadcasts apart. */
 typedef struct {
 	uint64_t own, broadcast;
+	uint64_t written; /* the part of their sum that is on the disk already */
 } Load;
 
 /* One budget in a pass. */
@@ -141,13 +142,16 @@ get_load(const Session *session, Budget budget)
 	if (budget == BUDGET_MESSAGES)
 		return (Load){queue_size(queue).n};
 	if (budget == BUDGET_INODES)
-		return (Load){queue_count_small_files(queue)};
+		return (Load){queue_count_small_files(queue),
+		              .written = queue_count_small_files(queue)};
 	if (budget == BUDGET_DISK && !uses_disk(session))
 		return (Load){0};
 
 	uint64_t broadcast = budget == BUDGET_DISK ? queue_get_broadcast_bytes(queue) : 0;
+	uint64_t bytes = queue_size(queue).bytes;
 
-	return (Load){queue_size(queue).bytes - broadcast, broadcast};
+	return (Load){bytes - broadcast, broadcast,
+	              budget == BUDGET_DISK ? bytes - queue_size_in_memory(queue).bytes : 0};
 }
 
 static uint64_t
@@ -372,6 +376,19 @@ sum_above(const GArray *loads, uint64_t level)
 	return sum;
 }
 
+static uint64_t
+sum_written(const GArray *loads)
+{
+	uint64_t sum = 0;
+
+	for (guint i = 0; i < loads->len; i++) {
+		Load load = g_array_index(loads, Load, i);
+
+		sum += get_price_of_part(load, load.written, load.own + load.broadcast);
+	}
+	return sum;
+}
+
 /* The highest level above which the queues have `due`. If that is 0, the weight of the largest. */
 static uint64_t
 find_level(const GArray *loads, uint64_t due)
@@ -416,8 +433,14 @@ plan_eviction(Budget budget, Bill *bill, uint64_t reclaimed)
 	Account *account = &accounts[budget];
 	uint64_t sum = sum_above(bill->loads, 0);
 
-	if (!is_recent(account, is_of_disk(budget) ? DISK_VALID_MS : VALID_MS))
-		account->ceiling = account->unpaid = 0;
+	/*
+	 * The excess is an estimate, and during a slow pass it can exceed all that the queues have.
+	 * But what is on the disk has found room there.
+	 */
+	if (!is_recent(account, is_of_disk(budget) ? DISK_VALID_MS : VALID_MS)) {
+		account->ceiling = sum_written(bill->loads);
+		account->unpaid = 0;
+	}
 
 	/* The weights may include excess that arose during this pass. The next one evicts that. */
 	uint64_t excess = bill->excess + account->unpaid, all_excess = excess + account->excess;

@@ -21,7 +21,7 @@ NOISE = random.Random(0).randbytes(1 << 20)
 def for_test(one):
     broker = with_shelf(daemon.for_test(one))
     broker.persist.update(broker.settings.pop("persist", {}))
-    broker.settings.update(workers=2, limits={"queue_memory": BUDGET, **broker.settings.get("limits", {})})
+    broker.settings.update(limits={"queue_memory": BUDGET, **broker.settings.get("limits", {})})
     with broker:
         yield Fleet(broker)
 
@@ -186,6 +186,26 @@ def broadcasts_that_use_up_the_room_pay_although_a_backend_has_the_longest_queue
     # What was waiting for the disk when the room ran out may stay in memory, so sealing need not end.
     wait_until(lambda: fleet.broker.logged("queue full: client=device.*max_segment_bytes"), 60, "a device that pays")
     fleet.broker.await_idle()
+    fleet.wake([server])
+
+
+@test
+@within(120)
+@config(workers=12, persist={"max_segment_bytes": "6MiB"})
+def the_first_broadcast_without_room_does_not_cost_what_is_on_the_disk(fleet):
+    """Each worker counts it as excess, so together they count more than all queues have."""
+    server, = fleet.add(1, "data")
+    fleet.add(60)
+    for _ in range(20):
+        fleet.publish("data", 20000)
+    while not fleet.broker.logged("long queues take"):
+        fleet.publish("all", 100000)
+        fleet.await_sealing()
+        fleet.broker.await_idle()
+    fleet.publish("all", 900000)
+    wait_until(lambda: fleet.publish("data", 10) or fleet.broker.logged("queue full: client=device"), 60)
+    fleet.broker.await_idle()
+    assert ask(fleet.broker, "client", client=server)[0]["dropped"] == 0
     fleet.wake([server])
 
 
