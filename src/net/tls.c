@@ -192,7 +192,7 @@ fail(Tls *tls)
 	return -1;
 }
 
-/* SSL_get_error() needs an empty queue. It nearly always is, and a look costs a fifth of a clearing. */
+/* SSL_get_error() needs an empty queue. It nearly always is, and a check is cheaper. */
 static void
 clear_errors(void)
 {
