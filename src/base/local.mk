@@ -6,7 +6,7 @@ libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/hash.c src/base/hash.h src/base/json.c \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
 	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h src/base/text.c src/base/text.h \
-	src/base/denial.c src/base/nearest.c src/base/rate.h
+	src/base/denial.c src/base/nearest.c src/base/numbers.h src/base/rate.h
 libbase_la_LIBADD = $(GLIB_LIBS)
 
 # For programs and tests that link the code of a plugin, which otherwise finds the reader in the daemon.

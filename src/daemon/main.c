@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* main.c - vibemqd: from the command line to a running broker */
 #include "base/log.h"
+#include "base/numbers.h"
 #include "conf/conf.h"
 #include "core/memory.h"
 #include "daemon/broker.h"
@@ -103,6 +104,7 @@ main(int argc, char **argv)
 	g_autoptr(GError) error = NULL;
 	int status = EXIT_SUCCESS;
 
+	numbers_prepare_for_threads();
 	if (!cmdline_parse(&argc, &argv, &cmdline, &error)) {
 		fprintf(stderr, "vibemqd: %s\n", error->message);
 		return EX_USAGE;

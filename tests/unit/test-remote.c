@@ -444,7 +444,10 @@ check_that_one_of_several_swaps_wins(const Server *server)
 			begin_swap(clients[i], 7, version, 1 + i);
 		run_jobs();
 		for (size_t i = 0; i < G_N_ELEMENTS(clients); i++) {
-			ck_assert(clients[i]->map != NULL && clients[i]->map->version == version);
+			ck_assert_msg(clients[i]->error == NULL, "%s",
+			              clients[i]->error != NULL ? clients[i]->error->message : "");
+			ck_assert_ptr_nonnull(clients[i]->map);
+			ck_assert_uint_eq(clients[i]->map->version, version);
 			ck_assert_uint_eq(clients[i]->map->founded_ms, clients[0]->map->founded_ms);
 		}
 	}

@@ -7,6 +7,8 @@
  */
 #pragma once
 
+#include "base/numbers.h"
+
 #include <check.h>
 #include <pthread.h>
 #include <stdbool.h>
@@ -68,6 +70,7 @@ unit_run(const char *noun, const TTest *const *tests)
 	Suite *suite = suite_create(noun);
 	TCase *tcase = tcase_create(noun);
 
+	numbers_prepare_for_threads();
 	/* Under sanitizers and valgrind everything is slower; a hang is what this is against. */
 	tcase_set_timeout(tcase, 900);
 	for (; *tests != NULL; tests++)
