@@ -15,7 +15,9 @@ from lib.web import Broker, call
 
 NUMBERS = json.dumps([0] * 20000).encode()
 SLOW = "SELECT count(*) AS n FROM message, json_each(data) a, json_each(data) b, json_each(data) c"
+# This one fills the heap slowly, so other queries find it full. On a slow machine it runs out of CPU time first.
 LARGE = "SELECT count(DISTINCT key || payload) AS n FROM message, json_each(data)"
+LARGE_AT_ONCE = "SELECT length(max(%s'')) AS n FROM message" % ("hex(hex(hex(payload))), " * 10)
 
 
 def sql(text):
@@ -141,18 +143,22 @@ def only_a_query_that_skips_its_first_thousand_messages_is_reported(hook):
 def a_query_that_exceeds_its_limits_harms_no_other_export(hook):
     broker = Exporter(webhook=hook.url, topics=["big"], select=LARGE)
     broker.exports += [{"name": "slow", "webhook": hook.url, "topics": ["slow"], "select": SLOW},
+                       {"name": "huge", "webhook": hook.url, "topics": ["huge"], "select": LARGE_AT_ONCE},
                        {"name": "good", "topics": ["good"], "republish": "out",
                         "select": "SELECT length(hex(payload)) AS n FROM message"}]
     with broker:
         broker.send(NUMBERS, topic="slow")
         broker.send(*[NUMBERS] * 8, topic="big")
+        broker.send(b"x" * 1000000, topic="huge")
         n = 0
         while broker.line()["dead_letters"] < 8:
             broker.send(*[b"x" * 500000] * 5, topic="good")
             n += 5
         broker.await_line("good", exported=n, dead_letters=0)
         broker.await_line("slow", dead_letters=1)
-        assert "of memory" in broker.line()["last_dead_letter"] and "CPU" in broker.line("slow")["last_dead_letter"]
+        broker.await_line("huge", dead_letters=1)
+        for name, reason in (("out", "has exceeded"), ("huge", "of memory"), ("slow", "of CPU time")):
+            assert reason in broker.line(name)["last_dead_letter"], broker.line(name)
 
 
 @test
