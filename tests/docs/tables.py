@@ -22,7 +22,8 @@ from lib.tap import run, test, within
 from lib.users import PASSWORD as LOCAL_PASSWORD, write_users
 from lib.wait import wait_until
 
-GUIDE, SWITCHING = ((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("users-and-tls.md", "switching.md"))
+GUIDE, SQL_PAGE = ((TOP / "docs" / name).read_text(encoding="utf-8")
+                   for name in ("users-and-tls.md", "sql-recipes.md"))
 BAD_LOGIN, UNAVAILABLE, NOT_AUTHORIZED = 0x86, 0x88, 0x87
 
 
@@ -38,7 +39,7 @@ def files_of(text):
 EXAMPLE = section(GUIDE, "Users in PostgreSQL")
 SOURCE, EITHER = "conf.d/auth-sql.yaml", "conf.d/auth-either.yaml"
 FILES = {**files_of(EXAMPLE), **files_of(section(GUIDE, "Password and ACL files"))}
-RECIPES = dict(re.findall(r"### Tables of (.*)\n[^#]*?```yaml\n([^`]*)", SWITCHING))
+RECIPES = dict(re.findall(r"## Tables of (.*)\n[^#]*?```yaml\n([^`]*)", SQL_PAGE))
 
 
 def make_broker(db, files, **settings):
@@ -207,7 +208,7 @@ def bcrypt(db):
 @test
 def each_recipe_has_a_test(_):
     assert list(RECIPES) == ["EMQX 5", "EMQX 4", "VerneMQ", "mosquitto-go-auth"]
-    assert section(SWITCHING, "Keep your tables in PostgreSQL").count("```yaml") == len(RECIPES)
+    assert SQL_PAGE.count("```yaml") == len(RECIPES)
 
 
 def create_emqx5(db):
