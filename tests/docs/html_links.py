@@ -66,6 +66,7 @@ def small_tree(folder, readme):
     for name, text in (("README.md", readme), ("NEWS", "vibemq 0.1.0, 2027-01-31\n\n  * A <b> & *c*.\n"),
                        ("docs/a.md", "# A\n## 5. Kill `a` node?\n## Set-up\n## Set-up\n    vibemqd(8)\n"),
                        (".github/b.md", "# B\n"), ("etc/c.yaml", "a: <b>\n"),
+                       ("configure.ac", "AC_INIT([vibemq], [1.2.3], [], [vibemq])\n"),
                        ("man/vibemqd.8", (TOP / "man/vibemqd.8").read_text(encoding="utf-8"))):
         (top / name).parent.mkdir(exist_ok=True)
         (top / name).write_text(text, encoding="utf-8")
@@ -127,6 +128,15 @@ def linked_files_are_included_and_headings_have_the_anchors_of_github(folder):
     assert "<pre><code>vibemqd(8)\n" in (top / "out/docs/a.html").read_text()
     news = (top / "out/NEWS.html").read_text()
     assert "vibemq 0.1.0, 2027-01-31</h2>" in news and "<li>A &lt;b&gt; &amp; *c*.</li>" in news
+
+
+@test
+def each_page_names_the_version_in_its_title_and_its_header(folder):
+    top = small_tree(folder, "# R\n")
+    assert build(top / "out", top) == ""
+    for name in "index.html", "search.html", "docs/a.html", "man/vibemqd.8.html":
+        text = (top / "out" / name).read_text(encoding="utf-8")
+        assert "vibemq 1.2.3 manual</title>" in text and "<small>1.2.3</small>" in text, name
 
 
 @test
