@@ -34,6 +34,7 @@ EXTRA_DIST += docs/internals/backlogs.md
 EXTRA_DIST += docs/internals/benchmarks.md
 EXTRA_DIST += docs/internals/bridge.md
 EXTRA_DIST += docs/internals/connections.md
+EXTRA_DIST += docs/internals/derived-names.md
 EXTRA_DIST += docs/internals/exports.md
 EXTRA_DIST += docs/internals/failover.md
 EXTRA_DIST += docs/internals/health.md

@@ -4,7 +4,6 @@
 import glob
 import os
 import re
-import shutil
 import socket
 import subprocess
 
@@ -14,59 +13,8 @@ from lib import cluster
 from lib.daemon import Daemon, shadow
 from lib.secure import Authority
 from lib.tap import PATIENCE, run
-from lib.wait import wait_until
-from released.releases import SOURCE, for_releases, path, unpack
-
-CHOICE = re.compile(r"<([^<>\s]*\|[^<>\s]*)>")
-
-
-def read(name):
-    with open(name, encoding="utf-8") as file:
-        return file.read()
-
-
-def write(name, text):
-    os.makedirs(os.path.dirname(name), exist_ok=True)
-    with open(name, "w", encoding="utf-8", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-        file.write(text)
-    return name
-
-
-def make_files(authority, release):
-    """The files that the configurations name. Returns the folder with the sources of the release."""
-    source = unpack(release, "source.tar.xz", authority.path("source"))
-    shutil.copy(os.path.join(source, "plugins", "auth", "acl.yaml"), authority.dir)
-    authority.certificate("server")
-    authority.revoke()
-    authority.run("pkey", "-in", "server.key", "-pubout", "-out", "public.pem")
-    write(authority.path("passwd"), "")
-    write(authority.path("psk"), "device:000102030405060708090a0b0c0d0e0f\n")
-    write(authority.path("token"), "0123456789abcdef0123456789abcdef\n")
-    write(authority.path("cluster.secret"), "the only key of the test cluster: 1\n")
-    write(authority.path("device.token"), "00112233445566778899aabbccddeeff\n")
-    for name in ("admin.token", "console.token"):
-        write(authority.path(name), "fedcba9876543210fedcba9876543210\n")
-    return source
-
-
-class FromText(Daemon):
-    def __init__(self, text, status_file):
-        super().__init__()
-        self.text, self.status_file = text, status_file
-
-    def write_settings(self):
-        return write(os.path.join(self.dir, "vibemqd.yaml"), self.text)
-
-    def is_ready(self):
-        """The log depends on the options."""
-        assert self.process.poll() is None, self.log()
-        return os.path.exists(self.status_file) and read(self.status_file).startswith("ready")
-
-
-def variants(text):
-    """The first one has the first value of each choice, and so on."""
-    for i in range(max(choice.count("|") + 1 for choice in CHOICE.findall(text))):
-        yield CHOICE.sub(lambda found, i=i: found[1].split("|")[i % len(found[1].split("|"))], text)
+from released.releases import SOURCE, for_releases, path
+from released.settings import each_variant, make_files, read, write
 
 
 @for_releases("options.yaml")
@@ -77,14 +25,7 @@ def the_broker_runs_with_every_option(authority, release):
         text = read(path(release, "options.yaml"))
         if shadow() > 1:    # the thread sanitizer crashes in the C11 threads of librdkafka
             text = re.sub(r".*- \{kafka: .*\n", "", text)
-        for name, value in (("DIR", authority.dir), ("PLUGINS", Daemon.plugin_dir),
-                            ("GOSSIP", cluster.gossip_address(1)), ("PEER", cluster.peer_address(1)),
-                            ("CLOSED", "%s:%d" % closed.getsockname())):
-            text = text.replace("@%s@" % name, value)
-        for i, variant in enumerate(variants(text)):
-            status = authority.path("status%d" % i)
-            with FromText(variant.replace(authority.path("status"), status), status) as broker:
-                wait_until(broker.is_ready, 10, broker.log)
+        each_variant(authority, text, "%s:%d" % closed.getsockname())
 
 
 @for_releases("source.tar.xz")

@@ -23,7 +23,7 @@ from lib.cluster import Node
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import await_known, crash
-from lib.exports import Hook
+from lib.exports import Exporter, Hook, listen
 from lib.history import await_events
 from lib.journal import run_program
 from lib.keyed import WAIVED, sum_counter
@@ -156,6 +156,38 @@ def long_queues_and_imported_users_open_whole(folder, release):
     with Hook() as hook, contents.queueing_broker(folder, hook) as broker:
         contents.check_queues(broker, hook)
         contents.check_imported_users(broker)
+
+
+def exporter(folder, **target):
+    broker = Exporter(topics=["in/+"], **target)
+    broker.settings["plugins"].append(persist(os.path.join(folder, "node")))
+    return broker
+
+
+def write_labels(folder):
+    with Hook() as hook, exporter(folder, webhook=hook.url) as broker:
+        hook.always(503)
+        broker.await_line(state="running")
+        device = broker.client("device")
+        device.published("in/expires", b"1", 1, properties={"message_expiry_interval": DECADES})
+        device.published("in/stays", b"2", 1)
+        vibemqctl(broker, "backup", os.path.join(broker.dir, "backup"))
+        pathlib.Path(folder, "backup-time").write_text(str(backups.last_time(broker)))
+        broker.kill()
+
+
+@for_releases("labels.tar.xz")
+def the_expiry_of_exported_messages_and_the_time_of_the_last_backup_are_kept(folder, release):
+    restore(release, "labels.tar.xz", folder, write_labels)
+    with Hook() as hook:
+        hook.always(503)
+        with exporter(folder, webhook=hook.url) as broker:
+            assert backups.last_time(broker) == int(pathlib.Path(folder, "backup-time").read_text()) > 0
+            reader = listen(broker)
+            del broker.export["webhook"]
+            broker.change(republish="out/+")
+            assert DECADES // 2 < reader.taken("out/expires", b"1").properties["message_expiry_interval"] <= DECADES
+            assert "message_expiry_interval" not in reader.taken("out/stays", b"2").properties
 
 
 def with_little_memory(broker):
@@ -492,7 +524,7 @@ def the_stamps_of_jobs_merge_the_queues_of_a_keyed_group(folder, release):
 
     restore(release, "stamps.tar.xz", folder, write_stamps)
     for name in "node1", "node2", "node3":
-        jobs = [line for line in dumped(os.path.join(folder, name)) if line["type"] == "message"]
+        jobs = [line for line in dumped(os.path.join(folder, name)) if line.get("topic", "").startswith("jobs/")]
         assert all(job["stamp"] for job in jobs) and any("shared" in job.get("flags", ()) for job in jobs), jobs
     jobs = with_enough_time(take_jobs, 3, 3, 3)
     assert jobs == list(range(N_STAMPED)), jobs

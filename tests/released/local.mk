@@ -2,6 +2,7 @@
 dist_check_SCRIPTS += tests/released/backups.py
 dist_check_SCRIPTS += tests/released/building.py
 dist_check_SCRIPTS += tests/released/configurations.py
+dist_check_SCRIPTS += tests/released/derived.py
 dist_check_SCRIPTS += tests/released/image.py
 dist_check_SCRIPTS += tests/released/journals.py
 dist_check_SCRIPTS += tests/released/names.py
@@ -21,3 +22,4 @@ EXTRA_DIST += tests/released/5979615
 EXTRA_DIST += tests/released/9e64c0f8
 EXTRA_DIST += tests/released/0b1a7578
 EXTRA_DIST += tests/released/a9b1fecd tests/released/archives.py
+EXTRA_DIST += tests/released/b74f9bee tests/released/settings.py

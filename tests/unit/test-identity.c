@@ -2,6 +2,7 @@
 /* test-identity.c - when a node starts as the same disk, and when as a new one */
 #include "failover/identity.h"
 
+#include "core/presence.h"
 #include "unit.h"
 
 #define OWN   7
@@ -57,4 +58,15 @@ START_TEST(a_disk_stays_the_same_unless_it_lacks_what_the_map_relies_on)
 }
 END_TEST
 
-UNIT_MAIN("identity", a_disk_stays_the_same_unless_it_lacks_what_the_map_relies_on)
+/* See docs/internals/derived-names.md. */
+START_TEST(journals_and_connections_have_the_names_of_0_8_0)
+{
+	ConnectionName name = presence_name("tenant/", "device", "ann", 1);
+
+	ck_assert_uint_eq(identity_of_old_journal("node1"), 0xca12f31b);
+	ck_assert_uint_eq(GUINT64_FROM_BE(name.client), UINT64_C(0x1f48e5bbaabcb9bb));
+}
+END_TEST
+
+UNIT_MAIN("identity", journals_and_connections_have_the_names_of_0_8_0,
+          a_disk_stays_the_same_unless_it_lacks_what_the_map_relies_on)

@@ -40,6 +40,22 @@ START_TEST(keys_for_different_purposes_differ)
 }
 END_TEST
 
+START_TEST(keys_are_those_of_0_8_0)
+{
+	Secret secret;
+
+	ck_assert(parse(FIRST, &secret, NULL));
+
+	g_autofree char *id = g_base64_encode(secret.keys[0].id, SECRET_ID_BYTES);
+	g_autofree char *gossip = g_base64_encode(secret.keys[0].gossip, SECRET_KEY_BYTES);
+	g_autofree char *link = g_base64_encode(secret.keys[0].link, SECRET_KEY_BYTES);
+
+	ck_assert_str_eq(id, "+l+yJ0/hqSw=");
+	ck_assert_str_eq(gossip, "+LpNqDTLUiCkt3ds/z+AY6Yykt0LFohoDxNJFIEMJwc=");
+	ck_assert_str_eq(link, "cQx7yRItWPP04MP7poPD6QlRYR6mslP2kNDTg26i0zA=");
+}
+END_TEST
+
 /* The first test case of RFC 5869. */
 START_TEST(keys_are_derived_by_hkdf)
 {
@@ -210,7 +226,7 @@ END_TEST
 UNIT_MAIN("secret", files_with_and_without_a_mark_keep_their_keys_and_accept_each_other,
           a_comment_behind_a_mark_is_no_key, utf16_is_text_unless_its_bytes_have_been_a_key,
           random_bytes_keep_their_key, each_line_but_comments_is_a_key,
-          keys_for_different_purposes_differ, keys_are_derived_by_hkdf,
+          keys_for_different_purposes_differ, keys_are_derived_by_hkdf, keys_are_those_of_0_8_0,
           a_wrong_file_is_refused_with_its_line_and_a_remedy,
           only_a_regular_file_of_reasonable_size_is_read, each_key_depends_on_the_whole_line,
           a_comment_that_is_long_enough_for_a_key_is_none)

@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""derived.py - the same settings give the same names and digests as in a release
+
+Nodes store these values, or compare them in a rolling upgrade: see docs/internals/derived-names.md. If a test here
+fails, change the code, and never the recorded value. A new setting may have a new digest of its own.
+"""
+import contextlib
+import json
+import socket
+
+from lib.control import ask
+from lib.daemon import Daemon, shadow
+from lib.exports import Hook
+from lib.pair import Secured
+from lib.secure import Authority
+from lib.tap import run, skip
+from lib.users import HASH
+from lib.wait import wait_until
+from released.releases import RECORD, for_releases, path
+from released.settings import each_variant, make_files, read, write
+
+CLOSED = "127.83.0.1", 11883    # it is a part of the digests
+FILES = {
+    "passwd": "ann:%s\nbob:%s\n" % (HASH, HASH),
+    "roles.yaml": "roles: [{name: a, publish: [x, y/%u], subscribe: [z/#], deny: [z/1]}, {name: b, publish: [b]}]\n"
+                  "users: [{name: ann, roles: [a, b]}, {prefix: b, roles: [b]}]\n",
+    "mosquitto.acl": "topic read all\npattern write by/%c\nuser ann\ntopic a/#\ntopic deny a/b\n",
+}
+
+
+def recorded(release, name, value):
+    """Returns what the release has recorded, which is `value` while it does so."""
+    if RECORD:
+        write(path(release, name), json.dumps(value, indent=1, sort_keys=True) + "\n")
+    return json.loads(read(path(release, name)))
+
+
+@contextlib.contextmanager
+def closed_port():
+    with socket.socket() as closed:
+        closed.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)    # tests share it, as none listens
+        closed.bind(CLOSED)
+        yield "%s:%d" % CLOSED
+
+
+def find_values(broker):
+    values = {line["setting"]: "%(value)s, rule %(rule)d" % line for line in ask(broker, "digests-here", node="node1")}
+    status = ask(broker, "status")[0]
+    values.update({"status." + key: status[key] for key in ("password_files", "acl_files")})
+    for topic in "c/1", "here/a/1":     # a bridge notes a clearing that it cannot forward
+        ask(broker, "publish", topic=topic, payload="1", retain=True)
+        ask(broker, "retained", filter=topic, clear=True)
+    values["notes"] = sorted(line["topic"] for line in ask(broker, "retained", filter="$bridge/#"))
+    assert len(values["notes"]) == sum(key.startswith("bridge.") for key in values) > 0, values
+    return values
+
+
+def check_digests(authority, release, name):
+    """The record has all values of the first variant, and of each other one those that differ from them."""
+    if shadow() > 1:
+        skip("the thread sanitizer crashes in the C11 threads of librdkafka")
+    make_files(authority, release)
+    files = {**FILES, **{file: read(authority.path(file)) for file in ("ca.pem", "crl.pem") if name == "options"}}
+    for file, text in (files if RECORD else recorded(release, name + "-digests.json", None)["files"]).items():
+        write(authority.path(file), text)
+    with closed_port() as closed:
+        found = each_variant(authority, read(path(release, name + ".yaml")), closed, find_values)
+    changes = [{key: value for key, value in one.items() if value != found[0].get(key)} for one in found]
+    record = recorded(release, name + "-digests.json", {"files": files, "first": found[0], "variants": changes})
+    for i, (now, change) in enumerate(zip(found, record["variants"])):
+        then = {**record["first"], **change}
+        wrong = {key: (then[key], now.get(key)) for key in then if then[key] != now.get(key)}
+        assert not wrong, "in variant %d, the release and this build have %s" % (i, wrong)
+        added = [key for key in now.keys() - then.keys() if not now[key].endswith("rule 0")]
+        assert not added, "the release lacks %s, so these must be VMQ_DIGEST_OPTIONAL" % added
+
+
+@for_releases("options-digests.json")
+def every_option_gives_the_same_digests_and_notes(authority, release):
+    check_digests(authority, release, "options")
+
+
+@for_releases("defaults-digests.json")
+def the_defaults_give_the_same_digests_and_notes(authority, release):
+    check_digests(authority, release, "defaults")
+
+
+def find_owners(nodes):
+    """The identifier of each bridge's and export's local client, and the node at which that is connected."""
+    return sorted("%s at %s" % (line["client"], node.name) for node in nodes.nodes
+                  for line in node.answer("clients") if line.get("connected"))
+
+
+@for_releases("owners.json")
+def each_bridge_and_export_has_the_same_client_identifier_and_node(_, release):
+    nodes = Secured(secured=True, n=2)
+    with Daemon() as hub, Hook() as hook:
+        names, address = "abcdefgh", "mqtt://%s:%d" % hub.addresses[0]
+        remotes = [{"name": name, "address": address, "client_id": name, "topics": [{"out": "t"}]} for name in names]
+        exports = [{"name": name, "webhook": hook.url, "topics": ["t"]} for name in names]
+        for node in nodes.nodes:
+            node.settings["plugins"] += [{"name": "bridge", "remotes": remotes}, {"name": "export", "to": exports}]
+        with nodes:
+            wait_until(lambda: len(find_owners(nodes)) == 2 * len(names), 30, lambda: find_owners(nodes))
+            expected = recorded(release, "owners.json", find_owners(nodes))
+            wait_until(lambda: find_owners(nodes) == expected, 30, lambda: find_owners(nodes))
+
+
+run(given=lambda _: Authority())
