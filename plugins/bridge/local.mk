@@ -30,7 +30,8 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
 	plugins/bridge/sync.c plugins/bridge/sync.h \
-	plugins/bridge/traffic.c plugins/bridge/traffic.h
+	plugins/bridge/traffic.c plugins/bridge/traffic.h \
+	plugins/bridge/upgrade.c plugins/bridge/upgrade.h
 bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE -I$(top_srcdir)/plugins/inside
 bridge_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 bridge_la_LIBADD = librelay.la libinside.la

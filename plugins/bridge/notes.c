@@ -5,6 +5,7 @@
 #include "handshake.h"
 #include "topics.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 #include <vibemq/hooks.h>
@@ -26,24 +27,49 @@ struct Notes {
 	VmqHost   *host;
 	GPtrArray *topics;
 	char      *name, *client_id;
-	char      *root; /* "$bridge/ID" */
-	VmqStamp   lost; /* of that note; 0: there is none */
-	uint64_t   mark; /* of the journal, behind the last own note */
+	char      *root;     /* "$bridge/ID" */
+	char      *old_root; /* the same with the old ID; NULL: the two are equal */
+	VmqStamp   lost;     /* of that note; 0: there is none */
+	uint64_t   mark;     /* of the journal, behind the last own note */
 	bool       may_clear, is_in_cluster;
 };
+
+/* Which ID this process uses. The state only moves down this list. */
+typedef enum {
+	NAMING_UNDECIDED, /* the present ID, as no old note or old node was seen so far */
+	NAMING_OLD,       /* the old ID, which other nodes may still need */
+	NAMING_FINAL,     /* the present ID; an old note is renamed when it arrives */
+} Naming;
+
+static _Atomic Naming naming;
+
+static char *
+make_root(const char *route_checksum, const char *name)
+{
+	g_autofree char *text = g_strconcat(route_checksum, name, NULL);
+	g_autofree char *id = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
+
+	return g_strdup_printf(NOTES_ROOT "%.*s", ID_SIZE, id);
+}
+
+static const char *
+get_root(const Notes *notes)
+{
+	return notes->old_root != NULL && naming == NAMING_OLD ? notes->old_root : notes->root;
+}
 
 Notes *
 notes_new(VmqHost *host, const RemoteSettings *settings)
 {
-	Notes           *notes = g_new0(Notes, 1);
-	g_autofree char *text = g_strconcat(settings->route_checksum, settings->name, NULL);
-	g_autofree char *id = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
+	Notes *notes = g_new0(Notes, 1);
 
 	notes->host = host;
 	notes->topics = g_ptr_array_ref(settings->topics);
 	notes->name = g_strdup(settings->name);
 	notes->client_id = g_strconcat(LOCAL_ID_PREFIX, settings->name, NULL);
-	notes->root = g_strdup_printf(NOTES_ROOT "%.*s", ID_SIZE, id);
+	notes->root = make_root(settings->route_checksum, settings->name);
+	if (!g_str_equal(settings->old_route_checksum, settings->route_checksum))
+		notes->old_root = make_root(settings->old_route_checksum, settings->name);
 	return notes;
 }
 
@@ -54,6 +80,7 @@ notes_free(Notes *notes)
 	g_free(notes->name);
 	g_free(notes->client_id);
 	g_free(notes->root);
+	g_free(notes->old_root);
 	g_free(notes);
 }
 
@@ -85,17 +112,28 @@ begins_with(VmqBytes bytes, const char *text)
 }
 
 static VmqMsg *
-find_note(const Notes *notes, const char *kind, const char *key)
+find_below(const Notes *notes, const char *root, const char *kind, const char *key)
 {
-	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
+	g_autofree char *topic = g_strconcat(root, kind, key, NULL);
 
 	return strlen(topic) <= UINT16_MAX ? notes_look_up(notes, topic) : NULL;
+}
+
+static VmqMsg *
+find_note(const Notes *notes, const char *kind, const char *key)
+{
+	const char *root = get_root(notes);
+	VmqMsg     *note = find_below(notes, root, kind, key);
+
+	/* Another node may have renamed it already. */
+	return note == NULL && root != notes->root ? find_below(notes, notes->root, kind, key)
+	                                           : note;
 }
 
 static VmqRetainedScan *
 scan_notes(const Notes *notes, const char *kind)
 {
-	g_autofree char *filter = g_strconcat(notes->root, kind, "#", NULL);
+	g_autofree char *filter = g_strconcat(get_root(notes), kind, "#", NULL);
 
 	return vmq_retained_scan_new(notes->host, filter);
 }
@@ -145,7 +183,7 @@ is_trace(const VmqMsg *note)
 static void
 write_note(const Notes *notes, const char *kind, const char *key, const VmqMsg *msg)
 {
-	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
+	g_autofree char *topic = g_strconcat(get_root(notes), kind, key, NULL);
 	char             text[TEXT_SIZE];
 	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
 
@@ -202,6 +240,80 @@ notes_is_brought(const Notes *notes, const VmqMsg *msg)
 	return g_strcmp0(vmq_msg_get_client_id(msg), notes->client_id) == 0;
 }
 
+/* ---- the old ID ---- */
+
+void
+notes_use_old_id(void)
+{
+	Naming expected = NAMING_UNDECIDED;
+
+	atomic_compare_exchange_strong(&naming, &expected, NAMING_OLD);
+}
+
+bool
+notes_have_old_id(void)
+{
+	return naming == NAMING_OLD;
+}
+
+void
+notes_end_old_id(void)
+{
+	naming = NAMING_FINAL;
+}
+
+static bool
+is_old_note(const Notes *notes, const VmqMsg *msg)
+{
+	return notes->old_root != NULL && begins_with(vmq_msg_get_topic(msg), notes->old_root) &&
+	       vmq_msg_get_payload(msg).size > 0 && vmq_msg_get_client_id(msg) == NULL;
+}
+
+/*
+ * A renamed note keeps its stamp, which is compared with those of messages. So it also replaces no
+ * later note, and several nodes may rename it. The old one is removed first, as the store may be full.
+ */
+static void
+adopt_old_note(const Notes *notes, const VmqMsg *note)
+{
+	notes_use_old_id();
+	if (naming != NAMING_FINAL)
+		return;
+
+	g_autofree char *rest = read_key(notes, "", note);
+	g_autofree char *topic = g_strconcat(notes->root, rest, NULL);
+
+	remove_note(notes->host, note);
+	vmq_publish(notes->host,
+	            &(VmqDraft){.topic = vmq_bytes(topic),
+	                        .payload = vmq_msg_get_payload(note),
+	                        .expiry_s = vmq_msg_get_expiry_s(note),
+	                        .qos = vmq_journal_is_full() ? 0 : vmq_msg_get_qos(note),
+	                        .retain = true,
+	                        .stamp = vmq_msg_get_stamp(note)});
+}
+
+static void
+on_old_topic(VmqMsg *msg, void *notes)
+{
+	if (is_old_note(notes, msg))
+		adopt_old_note(notes, msg);
+}
+
+void
+notes_adopt_old(Notes *notes)
+{
+	if (notes->old_root == NULL)
+		return;
+
+	g_autofree char *filter = g_strconcat(notes->old_root, "/#", NULL);
+	VmqRetainedScan *scan = vmq_retained_scan_new(notes->host, filter);
+
+	while (vmq_retained_scan_part(scan, on_old_topic, notes))
+		continue;
+	vmq_retained_scan_free(scan);
+}
+
 /* ---- out ---- */
 
 bool
@@ -247,6 +359,8 @@ notes_watch(const Notes *notes, const VmqMsg *msg)
 {
 	VmqBytes topic = vmq_msg_get_topic(msg);
 
+	if (is_old_note(notes, msg))
+		adopt_old_note(notes, msg);
 	if (vmq_msg_get_origin(msg) != NULL || begins_with(topic, NOTES_ROOT))
 		return;
 
@@ -357,7 +471,7 @@ notes_get_own(const Notes *notes, const char *name)
 void
 notes_set_own(Notes *notes, const char *name, VmqBytes payload)
 {
-	g_autofree char *topic = g_strconcat(notes->root, OWN, name, NULL);
+	g_autofree char *topic = g_strconcat(get_root(notes), OWN, name, NULL);
 	g_autoptr(VmqMsg) old = notes_look_up(notes, topic);
 
 	if (old == NULL && payload.size == 0)
@@ -494,7 +608,7 @@ notes_add_ahead(const Notes *notes, GHashTable *keys, const char *key)
 	if (!g_hash_table_add(keys, g_strdup(key)))
 		return;
 
-	g_autofree char *topic = g_strconcat(notes->root, AHEAD, key, NULL);
+	g_autofree char *topic = g_strconcat(get_root(notes), AHEAD, key, NULL);
 
 	vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(topic),
 	                                     .payload = vmq_bytes("1"),
@@ -561,7 +675,8 @@ notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
 	VmqBytes topic = vmq_msg_get_topic(msg);
 
 	for (guint i = 0; i < all->len; i++)
-		if (begins_with(topic, ((const Notes *) all->pdata[i])->root))
+		if (begins_with(topic, ((const Notes *) all->pdata[i])->root) ||
+		    is_old_note(all->pdata[i], msg))
 			return;
 	if (has_form_of_note(topic))
 		remove_note(host, msg);

@@ -47,6 +47,19 @@ char *notes_key_of(const VmqMsg *msg); /* a copy of its topic */
 Digest notes_digest(const VmqMsg *msg);
 bool   notes_is_brought(const Notes *notes, const VmqMsg *msg);
 
+/* ---- the old ID ---- */
+
+/*
+ * Releases before 0.8.0 derive another ID from the same settings. When this process meets such a note
+ * or node, all its bridges use the old ID, until notes_end_old_id(). After that, old notes are renamed.
+ */
+void notes_use_old_id(void); /* Any worker. It has no effect after the end. */
+bool notes_have_old_id(void);
+void notes_end_old_id(void);
+
+/* Applies this rule to the stored notes. notes_watch() applies it to those that arrive. */
+void notes_adopt_old(Notes *notes);
+
 /* ---- out ---- */
 
 /* Whether a topic that goes out also comes in. Any worker. */

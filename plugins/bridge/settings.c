@@ -112,6 +112,7 @@ remote_settings_free(RemoteSettings *settings)
 	g_free(settings->local_state_topic);
 	g_free(settings->checksum);
 	g_free(settings->route_checksum);
+	g_free(settings->old_route_checksum);
 	g_clear_pointer(&settings->topics, g_ptr_array_unref);
 	g_free(settings);
 }
@@ -348,15 +349,35 @@ add_options(GChecksum *sum, const VmqConf *conf, const VmqOption *options)
 	}
 }
 
+static void
+add_route_text(GChecksum *sum, const VmqConf *topic, const char *key, const char *unset)
+{
+	add_text(sum, vmq_conf_has(topic, key) ? vmq_conf_get_string(topic, key) : unset);
+	g_checksum_update(sum, (const guchar *) &(int64_t){0}, sizeof(int64_t));
+}
+
+/*
+ * This checksum names the notes, so it is a stored format (docs/internals/derived-names.md), and does
+ * not follow the table of options. `no_prefix` stands for a prefix that is not set.
+ */
 static char *
-make_route_checksum(const RemoteSettings *settings, const VmqConf *conf)
+make_route_checksum(const RemoteSettings *settings, const VmqConf *conf, const char *no_prefix)
 {
 	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
 
 	add_text(sum, settings->addresses[0].host);
 	add_text(sum, settings->addresses[0].port);
-	for (unsigned i = 0; i < settings->topics->len; i++)
-		add_options(sum, vmq_conf_at(vmq_conf_get(conf, "topics"), i), topic_options);
+	for (unsigned i = 0; i < settings->topics->len; i++) {
+		const VmqConf *topic = vmq_conf_at(vmq_conf_get(conf, "topics"), i);
+		int64_t        qos = vmq_conf_get_int(topic, "qos");
+
+		add_route_text(sum, topic, "out", NULL);
+		add_route_text(sum, topic, "in", NULL);
+		add_route_text(sum, topic, "both", NULL);
+		g_checksum_update(sum, (const guchar *) &qos, sizeof(qos));
+		add_route_text(sum, topic, "prefix", no_prefix);
+		add_route_text(sum, topic, "local_prefix", no_prefix);
+	}
 	return g_strdup(g_checksum_get_string(sum));
 }
 
@@ -369,7 +390,8 @@ make_checksum(const RemoteSettings *settings, const VmqConf *conf)
 	add_options(sum, conf, remote_options);
 	for (unsigned i = 1; i < settings->n_addresses; i++)
 		add_text(sum, settings->addresses[i].url);
-	add_text(sum, settings->route_checksum);
+	for (unsigned i = 0; i < settings->topics->len; i++)
+		add_options(sum, vmq_conf_at(vmq_conf_get(conf, "topics"), i), topic_options);
 	add_text(sum, settings->password);
 	add_text(sum, settings->has_max_rate ? "max_rate" : NULL);
 	for (unsigned i = 0; i < G_N_ELEMENTS(files); i++) {
@@ -422,7 +444,8 @@ remote_settings_read(const VmqConf *conf, GError **error)
 	                             : MQTT_V5;
 	settings->is_clean = vmq_conf_get_bool(conf, "clean_session");
 	settings->tries_private = vmq_conf_get_bool(conf, "try_private");
-	settings->route_checksum = make_route_checksum(settings, conf);
+	settings->route_checksum = make_route_checksum(settings, conf, "");
+	settings->old_route_checksum = make_route_checksum(settings, conf, NULL);
 	settings->checksum = make_checksum(settings, conf);
 	if (settings->local_state_topic != NULL) /* not in the checksum, which names the notes */
 		topics_exclude(settings->topics, settings->local_state_topic);

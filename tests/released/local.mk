@@ -1,5 +1,6 @@
 # tests/released: what worked with a release still works; see README.md there
 dist_check_SCRIPTS += tests/released/backups.py
+dist_check_SCRIPTS += tests/released/bridge_notes.py
 dist_check_SCRIPTS += tests/released/building.py
 dist_check_SCRIPTS += tests/released/configurations.py
 dist_check_SCRIPTS += tests/released/derived.py
@@ -22,4 +23,4 @@ EXTRA_DIST += tests/released/5979615
 EXTRA_DIST += tests/released/9e64c0f8
 EXTRA_DIST += tests/released/0b1a7578
 EXTRA_DIST += tests/released/a9b1fecd tests/released/archives.py
-EXTRA_DIST += tests/released/b74f9bee tests/released/settings.py
+EXTRA_DIST += tests/released/b74f9bee tests/released/settings.py tests/released/bridged.py

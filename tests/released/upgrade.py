@@ -9,20 +9,24 @@ import os
 import pathlib
 import random
 import re
+import socket
 import time
 
 from lib.backlogs import await_segments, backend, leave, pile_up
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish, without_repetitions
-from lib.cluster import await_filters, await_map, await_whole, start_together
+from lib.cluster import address, await_filters, await_map, await_whole, free_port, start_together
 from lib.control import ask
-from lib.daemon import BUILD
+from lib.daemon import BUILD, Daemon
 from lib.dead_nodes import Nodes, await_known
+from lib.digests import digests
 from lib.exports import Hook, flood
 from lib.keyed import LARGE, ON_DISK, Devices, await_jobs, await_on_disk, hire
 from lib.mqtt import Closed
 from lib.pools import Worker, publish_jobs, work_until
+from lib.proxy import Proxy
 from lib.tap import diagnose, run, skip, test, within
 from lib.wait import wait_until
+from released import bridged
 
 OLD_BUILD = os.environ["VMQ_OLD_BUILDDIR"]
 OLD_CONFIGURE = (pathlib.Path(OLD_BUILD).parent / "configure.ac").read_text(encoding="utf-8")
@@ -149,7 +153,9 @@ def find_jumps(numbers):
 def old_nodes(_):
     nodes = Nodes(on_disk=True)
     nodes.shop = Shop()
+    nodes.hub, hub_address = Daemon(name="hub"), (address(200), free_port(socket.SOCK_STREAM))
     for node in nodes.nodes:
+        node.settings["plugins"].append(bridged.bridge_to(hub_address, name="hub"))
         node.settings["workers"] = 4
         if HAS_KEYED_GROUPS:
             node.settings["limits"] = {**node.settings["limits"],
@@ -158,8 +164,19 @@ def old_nodes(_):
             node.settings["plugins"].append(
                 {"name": "export", "to": [{"name": "shop", "topics": ["orders"], "webhook": nodes.shop.url}]})
         install(node, OLD_BUILD)
-    with nodes.shop, nodes:
+    with nodes.shop, nodes.hub, Proxy(hub_address, nodes.hub.addresses[0]) as nodes.line, nodes:
         yield nodes
+        for node in nodes.nodes:
+            warning = re.search("the nodes differ.*", node.whole_log())
+            assert not warning, "%s: %s" % (node.name, warning[0])
+
+
+def compare_digests(nodes):
+    """The nodes warn only of a difference that lasts, and this upgrade may be faster."""
+    tables = [digests(node) for node in nodes.nodes if OLD_VERSION >= (0, 8)]
+    for one, other in itertools.combinations(tables, 2):
+        different = [key for key in one.keys() & other.keys() if one[key] != other[key]]
+        assert not different, "the nodes differ in %s" % different
 
 
 def make_clients(kind, nodes):
@@ -177,6 +194,7 @@ def restart_with(tree, nodes, node):
     install(node, tree)
     node.start()
     await_whole(nodes.nodes)
+    compare_digests(nodes)
 
 
 def change_under_traffic(nodes, tree):
@@ -241,6 +259,61 @@ def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
         jumps = find_jumps(got)
         assert sorted(got) == numbers, "%s got %d messages, so some came twice: %s" % (name, len(got), jumps)
         assert got == numbers, "%s got each message once, but with the jumps %s" % (name, jumps)
+
+
+@contextlib.contextmanager
+def bridge_outage(nodes):
+    """Each node changes retained messages before the block, and others after it. Both brokers must get all that."""
+    before, after = ({str(next(serials)): node for node in nodes.nodes} for _ in range(2))
+    for level, node in {**before, **after}.items():
+        bridged.fill(nodes.hub, node, level)
+    nodes.line.disconnect()
+
+    def change(levels):
+        for level, node in levels.items():
+            bridged.change(nodes.hub, node, level)
+            bridged.await_states(nodes.nodes, level, valve=b"closed", order=b"run")
+
+    change(before)
+    yield
+    change(after)
+    nodes.line.admitting = True
+    for level in *before, *after:
+        bridged.await_changes([nodes.hub, *nodes.nodes], level)
+
+
+@test
+@within(300)
+def a_bridge_keeps_the_retained_changes_of_an_outage_that_lasts_the_whole_upgrade(nodes):
+    with bridge_outage(nodes):
+        old_ids = bridged.note_ids(nodes[1])
+        for node in nodes.nodes:
+            restart_with(BUILD, nodes, node)
+        kept_ids = old_ids if OLD_VERSION >= (0, 8) else set()
+        wait_until(lambda: all(bridged.note_ids(node) & old_ids == kept_ids for node in nodes.nodes), 30, "renaming")
+
+
+def upgrade_with_outages(nodes, order):
+    for node in order:
+        with bridge_outage(nodes):
+            restart_with(BUILD, nodes, node)
+
+
+def with_bridge_last(nodes):
+    wait_until(lambda: bridged.is_connected(nodes[1]), 60, "the bridge")
+    return sorted(nodes.nodes, key=lambda node: any(one.get("state") == "connected" for one in node.answer("bridges")))
+
+
+@test
+@within(300)
+def a_bridge_at_an_old_node_forwards_the_retained_changes_of_new_nodes(nodes):
+    upgrade_with_outages(nodes, with_bridge_last(nodes))
+
+
+@test
+@within(300)
+def a_bridge_at_a_new_node_forwards_the_retained_changes_of_old_nodes(nodes):
+    upgrade_with_outages(nodes, reversed(with_bridge_last(nodes)))
 
 
 def found_keyed_group(nodes):
