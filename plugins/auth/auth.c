@@ -21,6 +21,7 @@
 #include "tokens.h"
 #include "verified.h"
 
+#include <internal/own_plugin.h>
 #include <internal/service_name.h>
 #include <vibemq/plugin.h>
 
@@ -652,5 +653,6 @@ static const VmqHooks auth_hooks = {
 	.on_review = auth_on_review,
 };
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(auth, "Who may connect, publish and subscribe", settings_options, &auth_hooks,
                   auth_init, auth_exit);

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include <internal/certificates.h>
+#include <internal/own_plugin.h>
 #include <vibemq/loop.h>
 #include <vibemq/plugin.h>
 
@@ -334,5 +335,6 @@ static const VmqHooks hooks = {
 	.on_clients_closed = on_clients_closed,
 };
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(bridge, "Forwards messages between this broker and others", options, &hooks,
                   bridge_init, bridge_exit);

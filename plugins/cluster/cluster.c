@@ -35,6 +35,7 @@
 #include "store/coordinator.h"
 #include "subscribers.h"
 
+#include <internal/own_plugin.h>
 #include <internal/stream.h>
 
 #include <errno.h>
@@ -856,5 +857,6 @@ static const VmqHooks hooks = {
 	.on_choose_node = choice_make,
 };
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(cluster, "Gossip, relay and retained messages between nodes", cluster_options,
                   &hooks, cluster_init, cluster_exit);

@@ -12,6 +12,7 @@
 
 #include <curl/curl.h>
 #include <internal/certificates.h>
+#include <internal/own_plugin.h>
 #include <internal/tap.h>
 #include <vibemq/plugin.h>
 
@@ -270,5 +271,6 @@ static const VmqHooks hooks = {
 	.on_reload = on_reload, .on_check = on_check,     .on_clients_closed = on_clients_closed,
 };
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(export, "Writes messages to databases, web services and Kafka", options, &hooks,
                   export_init, export_exit);

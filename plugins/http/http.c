@@ -14,6 +14,7 @@
 
 #include <internal/certificates.h>
 #include <internal/control.h>
+#include <internal/own_plugin.h>
 #include <vibemq/plugin.h>
 
 #define TEXT "Content-Type: text/plain; charset=utf-8\r\n"
@@ -706,5 +707,6 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 
 static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check, .on_reload = on_reload};
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(http, "metrics, health checks, commands and a console over HTTP", options,
                   &hooks, http_init, http_exit);

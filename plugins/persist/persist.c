@@ -16,6 +16,7 @@
 
 #include <internal/damage.h>
 #include <internal/full_disk.h>
+#include <internal/own_plugin.h>
 #include <internal/segment.h>
 #include <internal/timeline.h>
 #include <vibemq/journal.h>
@@ -741,5 +742,6 @@ on_started(void *data)
 
 static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_started = on_started, .on_check = on_check};
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(persist, "Sessions and messages survive a restart", options, &hooks, init,
                   free_store);

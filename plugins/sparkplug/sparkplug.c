@@ -4,6 +4,7 @@
  *
  * It retains a copy of each birth certificate, and sets the time of death certificates.
  */
+#include <internal/own_plugin.h>
 #include <vibemq/plugin.h>
 
 #include <string.h>
@@ -81,4 +82,5 @@ end(void *state)
 
 static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_rewrite = on_rewrite};
 
+VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(sparkplug, "Keeps birth certificates of Sparkplug", NULL, &hooks, init, end);

@@ -6,6 +6,7 @@
 #include "core/hooks.h"
 #include "plugin/abi3.h"
 #include "plugin/deprecated.h"
+#include "plugin/own.h"
 
 #include <gio/gio.h>
 #include <gmodule.h>
@@ -204,8 +205,16 @@ find_plugin(const VmqConf *section, const char *file, GModule *module, GError **
 	}
 
 	const VmqPlugin *plugin = symbol;
+	const char      *version = is_known_abi(plugin) && plugin->size >= sizeof(VmqPlugin)
+	                                   ? own_plugin_get_version(module, plugin)
+	                                   : NULL;
 
-	if (!is_known_abi(plugin))
+	if (version != NULL && !g_str_equal(version, PACKAGE_VERSION))
+		vmq_conf_set_error(section, error, "name",
+		                   "%s is the %s plugin of vibemq %s, but this vibemqd has version "
+		                   "%s: install the same version of vibemqd and its plugins",
+		                   file, plugin->name, version, PACKAGE_VERSION);
+	else if (!is_known_abi(plugin))
 		vmq_conf_set_error(section, error, "name",
 		                   "%s was built for plugin ABI %u, this vibemqd has ABI %u: "
 		                   "rebuild the plugin or install its matching version",

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """plugins.py - plugins that were written or compiled for a release still work"""
+import contextlib
 import glob
 import os
 import re
@@ -199,6 +200,59 @@ def the_path_of_persist_is_its_folder_whatever_its_name(folder):
     journal = os.path.join(folder, "journal.so")
     with Daemon({"plugins": [{"name": "persist", "path": journal, "file_size": "64KiB"}]}):
         assert glob.glob(os.path.join(journal, "*.wal"))
+
+
+# ---- our own plugins ----
+
+# The names and summaries of our plugins up to 0.8.0, which do not tell their version.
+UNMARKED = {"auth": "Who may connect, publish and subscribe",
+            "bridge": "Forwards messages between this broker and others",
+            "cluster": "Gossip, relay and retained messages between nodes",
+            "export": "Writes messages to databases, web services and Kafka",
+            "http": "metrics, health checks, commands and a console over HTTP",
+            "persist": "Sessions and messages survive a restart", "sparkplug": "Keeps birth certificates of Sparkplug"}
+STUB = """#include <vibemq/plugin.h>
+static void *init(VmqHost *host, G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED GError **error) { return host; }
+VMQ_PLUGIN_DEFINE(%s, "%s", NULL, NULL, init, NULL);
+"""
+
+
+def with_stub(folder, name, summary, more=""):
+    built = compiled(folder, write(folder, STUB % (name, summary) + more), TODAY)
+    os.replace(built, os.path.join(folder, name + ".so"))
+    broker = Daemon({"plugins": [{"name": name}]})
+    broker.plugin_dir = folder
+    return broker
+
+
+def expect_refusal(broker, text):
+    with contextlib.closing(broker):
+        for arguments in ["--check-config"], []:
+            assert broker.spawn(arguments).wait_exit() == os.EX_CONFIG, broker.log()
+            assert text in broker.log() and "install the same version" in broker.log(), broker.log()
+
+
+@test
+@within(90)
+def our_own_plugins_of_another_version_are_refused(folder):
+    for name, summary in UNMARKED.items():
+        expect_refusal(with_stub(folder, name, summary), ".so is the %s plugin of vibemq 0.8.0 or earlier" % name)
+    expect_refusal(with_stub(folder, "later", "New", 'VMQ_EXPORT const char vmq_own_plugin_version[] = "99.0.0";'),
+                   "later.so is the later plugin of vibemq 99.0.0")
+
+
+@test
+def each_of_our_plugins_tells_its_version(_):
+    files = glob.glob(os.path.join(Daemon.plugin_dir, "*.so"))
+    assert len(files) >= len(UNMARKED)
+    for file in files:
+        assert "vmq_own_plugin_version" in call("nm", "-D", "--defined-only", file), file + " lacks VMQ_OWN_PLUGIN"
+
+
+@test
+def the_plugin_of_another_author_may_have_the_name_of_ours(folder):
+    with with_stub(folder, "auth", "Logins from LDAP") as broker:
+        assert broker.logged("auth: Logins from LDAP"), broker.log()
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
