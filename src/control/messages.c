@@ -25,16 +25,29 @@ clear(const VmqMsg *msg)
 	return publish_submit(&draft);
 }
 
+/*
+ * In a cluster, a last will has the stamp of its CONNECT, so its age counts from its arrival at this
+ * node. The name in the journal keeps that time over a restart. The arrival of a copy from another
+ * node's store says nothing.
+ */
+static int64_t
+get_age_ms(const VmqMsg *msg)
+{
+	if (!msg->is_will || (msg_origin(msg) != NULL && msg->repeat != VMQ_REPEAT_NO))
+		return clock_wall_ms() - (int64_t) (msg->stamp >> 16);
+	if (msg->repeat == VMQ_REPEAT_NO)
+		return (clock_monotonic_ns() - msg_made_ns(msg)) / 1000000;
+	return clock_wall_ms() - (int64_t) (MAX(msg->name, msg->stamp) >> 16);
+}
+
 void
 messages_put(const VmqRequest *request, VmqAnswer *answer, const VmqMsg *msg, size_t value_bytes)
 {
-	int64_t at_ms = (int64_t) (msg->stamp >> 16);
-
 	vmq_answer_number(answer, "qos", msg->qos);
 	vmq_answer_number(answer, "payload_bytes", msg->payload_size);
 	if (msg->expires_ms != 0)
 		vmq_answer_number(answer, "expires_after_s", msg_interval_s(msg, vmq_now_ms()));
-	vmq_answer_number(answer, "ago_s", MAX(0, clock_wall_ms() - at_ms) / 1000);
+	vmq_answer_number(answer, "ago_s", MAX(0, get_age_ms(msg)) / 1000);
 	value_put(request, answer, msg_payload(msg), msg->payload_size, value_bytes);
 }
 

@@ -44,7 +44,7 @@ msg_made_ns(const VmqMsg *msg)
 {
 	int64_t made_ns;
 
-	memcpy(&made_ns, find_last_field(msg), sizeof(made_ns));
+	memcpy(&made_ns, find_last_field(msg) + vmq_msg_get_connection(msg).size, sizeof(made_ns));
 	return made_ns;
 }
 
@@ -189,9 +189,8 @@ measure_trailer(const VmqDraft *draft, bool is_timed, Trailer *trailer)
 	                     .is_timed = is_timed && !has_connection};
 	g_assert(trailer->origin_size <= UINT16_MAX);
 	return trailer->source_size + trailer->origin_size + trailer->group_size +
-	       (has_connection ? sizeof(connection)
-	        : is_timed     ? sizeof(int64_t)
-	                       : 0);
+	       (has_connection ? sizeof(connection) : 0) +
+	       (is_timed || draft->is_will ? sizeof(int64_t) : 0);
 }
 
 static void
@@ -208,8 +207,10 @@ put_trailer(VmqMsg *msg, uint8_t *at, const VmqDraft *draft, const Trailer *trai
 	}
 	at = writer_put_bytes(at + trailer->source_size,
 	                      (VmqBytes){(const uint8_t *) draft->origin, trailer->origin_size});
-	if (trailer->is_timed)
-		memcpy(at + trailer->group_size, &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
+	if (trailer->is_timed || draft->is_will)
+		memcpy(at + trailer->group_size +
+		               (trailer->has_connection ? sizeof(connection) : 0),
+		       &(int64_t){clock_monotonic_ns()}, sizeof(int64_t));
 	if (trailer->group_size > 0) {
 		msg->is_stamped_job = draft->retain && draft->stamp != 0 && *draft->group != '\0';
 		*at = draft->n_refusals;

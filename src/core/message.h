@@ -57,7 +57,7 @@ struct VmqMsg {
 	 * the properties and the payload. Then, with a NUL after each: the client identifier,
 	 * listener and user name of the publisher, if the message is retained, the origin, and
 	 * the group, after a byte with the number of refusals. Last comes the time, if `is_timed`.
-	 * A will ends with the name of its connection, and has no time.
+	 * A will always has the time, behind the name of its connection if it has one.
 	 */
 	uint8_t body[];
 };
@@ -154,7 +154,7 @@ msg_group(const VmqMsg *msg)
 	return (const char *) payload.data + payload.size + msg->source_size + msg->origin_size + 1;
 }
 
-/* When the message was made; only for those with `is_timed`. */
+/* When the message was made; only for wills, and those with `is_timed`. */
 int64_t msg_made_ns(const VmqMsg *msg);
 
 /* The size of the message in memory, for limits. */

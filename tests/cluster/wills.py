@@ -4,6 +4,7 @@
 Nor do subscribers get it then: the last that they hear of a client is that it is online.
 """
 from lib import cluster, packet as p
+from lib.clock import set_clock, with_clock
 from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.wait import in_less_than, wait_until, with_enough_time
@@ -124,6 +125,52 @@ def a_will_replaces_what_others_have_published_elsewhere(nodes):
     await_status(nodes, b"in maintenance")
     client.drop()
     await_status(nodes, b"offline")
+
+
+def await_age(node, is_right):
+    def ages():
+        return [line["ago_s"] for line in node.answer("retained", filter="status")]
+    wait_until(lambda: ages() and is_right(ages()[0]), 20, ages)
+
+
+def die_after_an_hour(nodes):
+    for node in nodes.nodes:
+        node.stop()
+        set_clock(node, 0)
+        with_clock(node).start()
+    wait_until(lambda: all(node.peers() for node in nodes.nodes), 30, "the links")
+    device = online(nodes[1])
+    await_status(nodes, b"node1")
+    for node in nodes.nodes:
+        set_clock(node, 3600)
+        await_age(node, lambda age_s: age_s >= 3600)
+    device.drop()
+    await_status(nodes, b"offline")
+    for node in nodes.nodes:
+        await_age(node, lambda age_s: age_s < 600)
+
+
+@test
+@within(90)
+@config(n=2)
+def the_age_of_a_retained_will_counts_from_its_publication(nodes):
+    die_after_an_hour(nodes)
+    nodes[2].stop()
+    for node in nodes.nodes:
+        set_clock(node, 7200)
+    await_age(nodes[1], lambda age_s: age_s > 0)
+    await_age(nodes[2].start(), lambda age_s: age_s >= 3600)     # the copy that it fetches does not look new
+
+
+@test
+@within(90)
+@config(n=2)
+def the_node_of_a_retained_will_knows_its_age_after_a_restart(nodes):
+    nodes[1].settings["plugins"].append({"name": "persist", "path": nodes[1].dir + "/journal", "file_size": "64KiB"})
+    die_after_an_hour(nodes)
+    nodes[1].stop()
+    set_clock(nodes[1], 7200)
+    await_age(nodes[1].start(), lambda age_s: 3600 <= age_s < 4200)
 
 
 run(given=for_test)
