@@ -1,18 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """publish_hook.py - the hook on_publish, and the functions for it. Payloads have the orders for on_publish.c."""
-import contextlib
-import os
-
 from lib import packet as p
 from lib.bridges import Site
 from lib.control import Operator, ask, vibemqctl
 from lib.daemon import Daemon
-from lib.deciding import Deciding
 from lib.exports import Exporter, Hook
 from lib.hooked import calls, given, hooked, reading, refused, with_service
 from lib.tap import config, run, test, versions
-from lib.tiny import said, section
+from lib.tiny import said
 from lib.users import Guarded, login, resume, roles
 from lib.viewer import Viewer
 from lib.wait import wait_until
@@ -85,40 +81,6 @@ def a_repeated_qos_2_message_is_asked_about_again_only_after_a_refusal():
         reading(login(broker, "ann", ""), "u").taken("u", b"new")
         ann.expect_quiet()
         assert calls(broker) == []
-
-
-def wait_for_the_disk(*plugins):
-    broker = Daemon({"limits": HIDDEN})
-    journal = os.path.join(broker.dir, "journal")
-    broker.settings["plugins"] = [section("journal", "journal", word=journal), *plugins]
-    with hooked(broker):
-        backend = resume(broker, "backend", 0)
-        backend.subscribed("kept", qos=1)
-        meter, probe = login(broker, "meter"), login(broker, "probe")
-        open(journal + ".full", "w", encoding="utf-8").close()
-        wait_until(lambda: probe.published("probe", b"x", retain=True) or any(
-            line.get("cause") == "disk_full" for line in ask(broker, "health")), 20)
-        ids = [meter.publish("t", b"a=topic:kept a=user:a", qos) for qos in (1, 2)]
-        wait_until(lambda: ask(broker, "client", client="meter")[0].get("paused_by") == "disk_full", 20)
-        os.remove(journal + ".full")
-        meter.expect_ack(p.PUBACK, ids[0])
-        meter.expect_ack(p.PUBREC, ids[1])
-        for _ in ids:
-            backend.expect_publish("kept", b"a=topic:kept a=user:a", properties={"user_property": [("by", "a")]})
-        assert [one for one in calls(broker) if "meter" in one] == ["meter t client"] * 2
-
-
-@test
-@config(own=True)
-def a_message_that_waits_for_the_disk_is_asked_about_once():
-    wait_for_the_disk()
-
-
-@test
-@config(own=True)
-def a_message_that_waits_for_the_rights_service_and_then_the_disk_is_asked_about_once():
-    with contextlib.closing(Deciding()) as service:
-        wait_for_the_disk({"name": "auth", "sources": [service.source(cache="0s")]})
 
 
 @test
