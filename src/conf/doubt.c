@@ -56,12 +56,18 @@ check_host(VmqConf *node, const VmqOption *option)
 		warn(node, option, "a host name has a comma", "; separate servers with spaces");
 }
 
-/* SQL is written in several lines. A list gets a better warning of its own. */
-static bool
-may_have_lines(const VmqOption *option)
+/* SQL may have several lines, and a final semicolon. A list of lines gets a better warning of its own. */
+static const char *
+find_artifact(const char *text, const VmqOption *option)
 {
-	return option->type == VMQ_OPTION_LIST || g_str_equal(option->key, "select") ||
-	       g_str_has_suffix(option->key, "_query");
+	bool is_sql = g_str_equal(option->key, "select") || g_str_has_suffix(option->key, "_query");
+	g_autofree char *copy = g_strdup(text);
+
+	if ((is_sql || option->type == VMQ_OPTION_LIST) && strchr(text, '\n') != NULL)
+		return NULL;
+	for (size_t n = strlen(copy); is_sql && n > 0 && strchr("; ", copy[n - 1]) != NULL; n--)
+		copy[n - 1] = '\0';
+	return vmq_text_find_artifact(copy);
 }
 
 static bool
@@ -75,8 +81,8 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 		               odd);
 		return false;
 	}
-	odd = is_free_text ? vmq_text_find_artifact(text) : NULL;
-	if (odd != NULL && (!may_have_lines(option) || strchr(text, '\n') == NULL))
+	odd = is_free_text ? find_artifact(text, option) : NULL;
+	if (odd != NULL)
 		warn(node, option, "a part of this value is ", odd);
 	if (option->type == VMQ_OPTION_STRING)
 		check_host(node, option);

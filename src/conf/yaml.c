@@ -3,6 +3,7 @@
 #include "conf/yaml.h"
 
 #include "conf/doubt.h"
+#include "conf/unfold.h"
 
 #include <vibemq/text.h>
 
@@ -200,6 +201,20 @@ is_name(const char *text, size_t size)
 	return size > 0 && !g_ascii_isdigit(text[0]);
 }
 
+/* EMQX writes the values of a client like variables. Returns "" for other names. */
+static char *
+explain_placeholder(const char *name)
+{
+	static const char *const others[] = {"peerhost", "mountpoint", "cert_common_name", NULL};
+	bool is_in_rules = g_str_equal(name, "username") || g_str_equal(name, "clientid");
+
+	if (!is_in_rules && !g_strv_contains(others, name))
+		return g_strdup("");
+	return g_strconcat(
+		"; in login_query and rights_query, write $", name, " without braces or quotes",
+		is_in_rules ? "; access rules have %u and %c, and mount_point has %u" : "", NULL);
+}
+
 /* Appends the value of a variable. `inside` is the text between "${" and "}". */
 static bool
 append_variable(GString *out, const char *inside, size_t size, NodePlace place, GError **error)
@@ -219,13 +234,12 @@ append_variable(GString *out, const char *inside, size_t size, NodePlace place, 
 	const char      *value = g_getenv(name);
 
 	if (value == NULL && dash == NULL) {
+		g_autofree char *hint = explain_placeholder(name);
+
 		node_set_error(place, error,
 		               "the environment variable %s is not set: set it, or write "
 		               "${%s:-default}%s",
-		               name, name,
-		               g_str_equal(name, "username") || g_str_equal(name, "clientid")
-		                       ? "; access rules have %u and %c, and mount_point has %u"
-		                       : "");
+		               name, name, hint);
 		return false;
 	}
 	if (value != NULL && (*value != '\0' || dash == NULL))
@@ -343,16 +357,24 @@ is_null(const yaml_event_t *event)
 	       (*text == '\0' || g_str_equal(text, "~") || g_str_equal(text, "null"));
 }
 
-/* What follows the current event in its line, after spaces. Events come in the order of the text. */
+/* Returns the place of a mark in the text. Marks must come in the order of the text. */
+static const char *
+seek(Reader *reader, yaml_mark_t mark)
+{
+	const char *end = reader->text + reader->size;
+
+	for (; reader->n_before_cursor < mark.index && reader->cursor < end;
+	     reader->n_before_cursor++)
+		reader->cursor = g_utf8_next_char(reader->cursor);
+	return MIN(reader->cursor, end);
+}
+
+/* What follows the current event in its line, after spaces. */
 static const char *
 find_rest(Reader *reader)
 {
-	const char *end = reader->text + reader->size, *rest;
+	const char *rest = seek(reader, reader->event.end_mark);
 
-	for (; reader->n_before_cursor < reader->event.end_mark.index && reader->cursor < end;
-	     reader->n_before_cursor++)
-		reader->cursor = g_utf8_next_char(reader->cursor);
-	rest = MIN(reader->cursor, end);
 	return rest + strspn(rest, " \t");
 }
 
@@ -376,6 +398,18 @@ read_null(Reader *reader, NodePlace place)
 	return node;
 }
 
+static char *
+read_unfolded(Reader *reader, NodePlace place)
+{
+	const yaml_event_t *event = &reader->event;
+	const char         *start = seek(reader, event->start_mark);
+	g_autofree char    *source =
+		g_strndup(start, (size_t) (seek(reader, event->end_mark) - start));
+	g_autofree char *lines = unfold_scalar((const char *) event->data.scalar.value, source);
+
+	return substitute(lines, place, NULL);
+}
+
 static VmqConf *
 read_scalar(Reader *reader, GError **error)
 {
@@ -395,6 +429,8 @@ read_scalar(Reader *reader, GError **error)
 	VmqConf *node = node_new_scalar(*text == '\0' && is_plain ? NULL : text, place);
 
 	node->is_plain = is_plain;
+	if (event->data.scalar.style != YAML_LITERAL_SCALAR_STYLE && strstr(text, "--") != NULL)
+		node->unfolded = read_unfolded(reader, place);
 	if (g_str_has_prefix((const char *) event->data.scalar.value, "${") &&
 	    (is_plain || text[strspn(text, " \t\r\n")] == '['))
 		node->as_list = yaml_read_list(text, place);

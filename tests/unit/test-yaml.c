@@ -2,6 +2,8 @@
 #include "conf/yaml.h"
 #include "unit.h"
 
+#include <internal/folding.h>
+
 static VmqConf *
 read_text(const char *text, GError **error)
 {
@@ -248,7 +250,36 @@ START_TEST(the_size_of_files_and_values_is_limited)
 }
 END_TEST
 
-UNIT_MAIN("yaml", every_node_knows_its_line_and_column, an_empty_file_is_an_empty_mapping,
+static bool
+hides_line(const char *scalar)
+{
+	g_autofree char *text = g_strconcat("größe: ü\nq: ", scalar, "\nnext: 1\n", NULL);
+	g_autoptr(VmqConf) root = read_well(text);
+	const char *query = text_at(root, "q");
+
+	return vmq_conf_comment_hides_line(root, "q", (size_t) (strstr(query, "--") - query));
+}
+
+START_TEST(a_comment_hides_the_lines_that_yaml_joins_with_it)
+{
+	ck_assert(hides_line(">- # why\n  a -- b\n  c"));
+	ck_assert(hides_line(">\r\n  -- b\r\n  -- c\r\n  d\r\n\r\n  e"));
+	ck_assert(hides_line("ä $$ ${UNSET_NAME:-x\n  y} -- b\n  c"));
+	ck_assert(hides_line("'x ''a'' -- b\n  c'"));
+	ck_assert(hides_line("\"\\u00e4\\x20\\n\\\"\\\\ -- b\\\n  c\""));
+	ck_assert(hides_line("a -- b\n  /* c */ d"));
+	ck_assert(!hides_line("|\n  a -- b\n  c"));
+	ck_assert(!hides_line(">\n  a -- b\n\n  c"));
+	ck_assert(!hides_line(">\n  a -- b\n    c"));
+	ck_assert(!hides_line(">-\n  a\n  b -- c\n  -- d\n  /* e\n  f */ ;"));
+	ck_assert(!hides_line("\"a\\t\\x41 -- b\\n\n  c\""));
+	ck_assert(!hides_line("'x ''a''\n  -- b\n  '"));
+	ck_assert(!hides_line("a -- b c"));
+}
+END_TEST
+
+UNIT_MAIN("yaml", a_comment_hides_the_lines_that_yaml_joins_with_it,
+          every_node_knows_its_line_and_column, an_empty_file_is_an_empty_mapping,
           only_unquoted_empty_and_null_scalars_have_no_value,
           variables_are_replaced_by_their_values, a_dollar_sign_without_a_brace_is_kept,
           values_of_variables_are_not_parsed_as_yaml, an_error_names_the_place_and_the_cause,

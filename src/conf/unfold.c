@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "conf/unfold.h"
+
+#include "conf/node.h"
+
+#include <internal/folding.h>
+#include <string.h>
+
+#define NEXT_LINE 0x85 /* libyaml takes this character for a line break */
+
+static bool
+is_break(gunichar c)
+{
+	return c == '\n' || c == '\r' || c == NEXT_LINE;
+}
+
+static bool
+is_blank(gunichar c)
+{
+	return c == ' ' || c == '\t' || is_break(c);
+}
+
+/* Skips one character or escape sequence. Returns whether it stands for more than white space. */
+static bool
+skip_character(const char **source, char style)
+{
+	const char *at = *source;
+
+	*source = g_utf8_next_char(at);
+	if (style == '\'' && at[0] == '\'' && at[1] == '\'')
+		++*source;
+	if (style != '"' || at[0] != '\\' || at[1] == '\0')
+		return !is_blank(g_utf8_get_char(at));
+	if (is_blank(g_utf8_get_char(at + 1)))
+		return false;
+
+	size_t           n_digits = at[1] == 'x' ? 2 : at[1] == 'u' ? 4 : at[1] == 'U' ? 8 : 0;
+	g_autofree char *digits = g_strndup(at + 2, n_digits);
+
+	*source += 1 + strlen(digits);
+	return strchr("nrtN", at[1]) == NULL &&
+	       !is_blank((gunichar) g_ascii_strtoull(digits, NULL, 16));
+}
+
+/* Folding changes only white space, so the other characters of both texts correspond. */
+char *
+unfold_scalar(const char *value, const char *source)
+{
+	GString *out = g_string_new(NULL);
+	char     style = *source;
+	bool     begins_line = false;
+
+	source += style == '>' ? strcspn(source, "\r\n") : (size_t) (style == '"' || style == '\'');
+	while (*source != '\0') {
+		begins_line |= is_break(g_utf8_get_char(source));
+		if (!skip_character(&source, style))
+			continue;
+		for (; is_blank(g_utf8_get_char(value)); value = g_utf8_next_char(value))
+			g_string_append_unichar(out, g_utf8_get_char(value));
+		if (*value == '\0')
+			break;
+		if (begins_line)
+			g_string_append_c(out, '\n');
+		begins_line = false;
+		g_string_append_unichar(out, g_utf8_get_char(value));
+		value = g_utf8_next_char(value);
+	}
+	return g_string_free(g_string_append(out, value), FALSE);
+}
+
+/* Returns the place in the unfolded text that follows the first `size` bytes of the value. */
+static const char *
+find_unfolded(const VmqConf *node, size_t size)
+{
+	const char *at = node->unfolded;
+
+	for (size_t i = 0; i < size && *at != '\0'; at++)
+		i += *at == node->text[i];
+	return at;
+}
+
+/* Whether the SQL has more than complete comments and semicolons. */
+static bool
+has_code(const char *at, const char *end)
+{
+	unsigned depth = 0;
+
+	while (at < end) {
+		if (depth == 0 && at[0] == '-' && at[1] == '-') {
+			at += strcspn(at, "\n");
+		} else if (at[0] == '/' && at[1] == '*') {
+			depth++;
+			at += 2;
+		} else if (depth > 0 && at[0] == '*' && at[1] == '/') {
+			depth--;
+			at += 2;
+		} else if (depth > 0 || g_ascii_isspace(*at) || *at == ';') {
+			at++;
+		} else {
+			return true;
+		}
+	}
+	return depth > 0;
+}
+
+bool
+vmq_conf_comment_hides_line(const VmqConf *conf, const char *key, size_t offset)
+{
+	const NodeEntry *entry = node_find(conf, key);
+
+	if (entry == NULL || entry->value->unfolded == NULL)
+		return false;
+
+	const VmqConf *node = entry->value;
+	size_t         end = offset + strcspn(node->text + offset, "\r\n");
+
+	return has_code(find_unfolded(node, offset), find_unfolded(node, end));
+}
