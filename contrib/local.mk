@@ -34,6 +34,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemq-bench.install \
 	contrib/debian/vibemq-bridge.install \
 	contrib/debian/vibemq-cluster.install \
+	contrib/debian/vibemq-auth.lintian-overrides \
 	contrib/debian/vibemq-cluster.lintian-overrides \
 	contrib/debian/vibemq-dev.examples \
 	contrib/debian/vibemq-dev.install \

@@ -102,4 +102,18 @@ def a_tagged_release_needs_its_date_in_the_first_line_of_news(folder):
     assert "building" in build("0.8.0, not yet released")
 
 
+@test
+def the_last_line_of_a_failed_release_names_the_step(folder):
+    """The fake docker runs the container's script here, with a ./dev of which one command fails."""
+    top = pathlib.Path(folder)
+    for name, script in (("git", ""), ("tar", ""), ("sed", ""), ("dev", '[ "$1" != "$FAILS" ]'),
+                         ("docker", '[ "$FAILS" != docker ] || exit 125; until [ "$1" = sh ]; do shift; done; "$@"')):
+        (top / name).write_text("#!/bin/sh\n%s\n" % script)
+        (top / name).chmod(0o755)
+    for fails, step in ("docker", "run the container"), ("manual", "build the manual"), ("deb", "build the packages"):
+        result = subprocess.run([TOP / "contrib/release/build", "0.8.0"], cwd=top, capture_output=True, text=True,
+                                check=False, env={"PATH": folder + ":/usr/bin:/bin", "FAILS": fails})
+        assert result.returncode == 1 and step in result.stderr.splitlines()[-1], result
+
+
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
