@@ -55,6 +55,13 @@ static _Atomic uint64_t scratch_bytes, before_scratch;
 
 static _Atomic uint64_t installed_bytes; /* of the control group or machine; 0: not read yet */
 
+/*
+ * What bursts have freed stays resident until a trim. So beside what they have now, these are the
+ * most since the last trim began, and while that trim runs, the most before it.
+ */
+static _Atomic uint64_t        burst_bytes, burst_peak, burst_earlier_peak;
+static _Atomic MemoryForBursts burst_level;
+
 static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
 static VmqTimer    *timer, *spare_timer;
 static int64_t      next_trim_ms, next_early_trim_ms;
@@ -85,6 +92,21 @@ bool
 memory_is_pressed(void)
 {
 	return atomic_load_explicit(&is_pressed, memory_order_relaxed) || memory_is_exhausted();
+}
+
+MemoryForBursts
+memory_get_burst_level(void)
+{
+	return memory_is_tight() ? MEMORY_BURSTS_END : burst_level;
+}
+
+void
+memory_count_burst(int64_t bytes)
+{
+	uint64_t now = burst_bytes += (uint64_t) bytes;
+
+	if (now > burst_peak)
+		burst_peak = now;
 }
 
 bool
@@ -300,6 +322,7 @@ on_trimmed(void *unused)
 
 	(void) unused;
 	is_trimming = false;
+	burst_earlier_peak = 0;
 	bytes -= children_bytes; /* nothing that is freed here would make them smaller */
 	if (!may_relieve || limit == 0 || !memory_is_short() || bytes < low_mark(limit))
 		return;
@@ -315,6 +338,8 @@ trim(void)
 	if (is_trimming || vmq_now_ms() < *next_ms)
 		return;
 	is_trimming = true;
+	burst_earlier_peak = burst_peak;
+	burst_peak = burst_bytes;
 	may_relieve = relieve != NULL && memory_is_exhausted();
 	*next_ms = vmq_now_ms() + (children_bytes > 0 && !memory_is_exhausted() ? FAILOVER_TRIM_MS : TRIM_MS);
 	vmq_offload(on_trim, on_trimmed, NULL);
@@ -396,8 +421,13 @@ static void
 set_levels(uint64_t bytes, uint64_t limit)
 {
 	uint64_t children = children_bytes, own = bytes - MIN(bytes, children);
+	uint64_t pressed = limit / 100 * PRESSED_PERCENT, peak = burst_peak;
 
-	is_pressed = limit != 0 && own >= limit / 100 * PRESSED_PERCENT;
+	if (limit == 0 || own < pressed)
+		burst_level = MEMORY_BURSTS_GROW;
+	else
+		burst_level = own < low_mark(limit) ? MEMORY_BURSTS_SHRINK : MEMORY_BURSTS_END;
+	is_pressed = limit != 0 && own >= pressed + MAX(peak, burst_earlier_peak);
 	is_overdrawn = limit != 0 && own >= limit / 100 * 110;
 	reserve_measure(limit);
 }
@@ -421,7 +451,7 @@ on_look(void *unused)
 		memory_return_large_blocks();
 	else if (block_bytes != 0 || (hooks_has_claim() && bytes >= limit / RETURN_DIVISOR))
 		return_blocks_from(LARGE_BLOCK_BYTES);
-	if (memory_is_tight() || memory_is_pressed() || children_bytes > 0)
+	if (memory_get_burst_level() != MEMORY_BURSTS_GROW || children_bytes > 0)
 		trim();
 	vmq_timer_set(timer, LOOK_MS);
 }

@@ -41,8 +41,18 @@ void memory_return_large_blocks(void);
 void memory_watch(void);
 void memory_unwatch(void);
 
-bool memory_is_pressed(void);   /* from 85 % of the limit on, without the child processes */
-bool memory_is_overdrawn(void); /* likewise, from 110 % on */
+bool memory_is_pressed(void);   /* from 85 % of the limit on, without child processes and bursts */
+bool memory_is_overdrawn(void); /* from 110 % on, without child processes */
+
+/* Bursts (session/burst.h) use only memory that nothing else needs. Any worker. */
+typedef enum {
+	MEMORY_BURSTS_GROW,
+	MEMORY_BURSTS_SHRINK, /* from 85 % of the limit on */
+	MEMORY_BURSTS_END,    /* from 95 % on, and while memory is tight */
+} MemoryForBursts;
+
+MemoryForBursts memory_get_burst_level(void);
+void            memory_count_burst(int64_t bytes); /* bursts have taken this much, or freed it */
 
 bool memory_is_tight(void); /* also while it is short */
 bool memory_is_short(void);

@@ -28,9 +28,9 @@
 #define SUBSCRIPTION_BYTES 200
 
 _Atomic ReserveLevel reserve_level;
-_Atomic bool         reserve_slows_start;
+_Atomic bool         reserve_slows_start, reserve_stops_bursts;
 
-static _Atomic int64_t retained_bytes;
+static _Atomic int64_t retained_bytes, burst_bytes;
 
 static struct {
 	Lock        lock;
@@ -42,6 +42,12 @@ reserve_count_retained(int sign, uint32_t payload_size)
 {
 	atomic_fetch_add_explicit(&retained_bytes, sign * ((int64_t) payload_size + MESSAGE_BYTES),
 	                          memory_order_relaxed);
+}
+
+void
+reserve_count_burst(int sign, uint32_t payload_size)
+{
+	burst_bytes += sign * ((int64_t) payload_size + MESSAGE_BYTES);
 }
 
 uint64_t
@@ -57,17 +63,19 @@ reserve_closes_queues(void)
 }
 
 static int64_t
-weigh_messages(void)
+weigh_messages(int64_t ignored)
 {
-	return vmq_counter_read(core.counters.message_bytes) +
-	       vmq_counter_read(core.counters.messages) * MESSAGE_BYTES;
+	int64_t bytes = vmq_counter_read(core.counters.message_bytes) +
+	                vmq_counter_read(core.counters.messages) * MESSAGE_BYTES;
+
+	return MAX(bytes - ignored, 0);
 }
 
 static int64_t
-weigh_unsealable(void)
+weigh_unsealable(int64_t ignored)
 {
 	int64_t bytes =
-		weigh_messages() - retained_bytes -
+		weigh_messages(ignored) - retained_bytes -
 		(reserve_closes_queues() ? 0 : vmq_counter_read(core.counters.queue_memory));
 
 	return MAX(bytes, 0);
@@ -75,20 +83,21 @@ weigh_unsealable(void)
 
 /* The bytes that count towards the share. Queues that can be sealed have a budget of their own. */
 static int64_t
-weigh(void)
+weigh(int64_t ignored)
 {
 	int64_t sessions = vmq_counter_read(core.counters.sessions) * SESSION_BYTES +
 	                   vmq_counter_read(core.counters.subscriptions) * SUBSCRIPTION_BYTES;
 
 	if (segments_get_disk_bytes() == 0)
-		return 2 * (sessions + weigh_messages());
-	return sessions + weigh_unsealable() + retained_bytes * SHARE_PERCENT / RETAINED_PERCENT;
+		return 2 * (sessions + weigh_messages(ignored));
+	return sessions + weigh_unsealable(ignored) +
+	       retained_bytes * SHARE_PERCENT / RETAINED_PERCENT;
 }
 
 static ReserveLevel
-find_level(int64_t limit)
+find_level(int64_t limit, int64_t ignored)
 {
-	int64_t percent = weigh() * 100 / limit;
+	int64_t percent = weigh(ignored) * 100 / limit;
 
 	if (percent >= SHARE_PERCENT)
 		return RESERVE_OVER;
@@ -101,11 +110,14 @@ void
 reserve_measure(uint64_t memory_limit)
 {
 	ReserveLevel level = RESERVE_FREE;
+	bool         has_share = memory_limit != 0 && follow_is_safe();
 
-	reserve_slows_start = memory_limit != 0 && !reserve_closes_queues() &&
-	                      weigh_unsealable() > (int64_t) (memory_limit / SLOW_START_DIVISOR);
-	if (memory_limit != 0 && follow_is_safe())
-		level = find_level((int64_t) memory_limit);
+	reserve_slows_start =
+		memory_limit != 0 && !reserve_closes_queues() &&
+		weigh_unsealable(burst_bytes) > (int64_t) (memory_limit / SLOW_START_DIVISOR);
+	if (has_share)
+		level = find_level((int64_t) memory_limit, burst_bytes);
+	reserve_stops_bursts = has_share && find_level((int64_t) memory_limit, 0) == RESERVE_OVER;
 	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)
 		return;
 	lock_take(&closed.lock);

@@ -435,12 +435,9 @@ conn_send_pubrel(void *conn, uint16_t packet_id)
 	conn_send_step(conn, MQTT_PUBREL, packet_id, VMQ_REASON_SUCCESS);
 }
 
-bool
-conn_has_room(void *data)
+static inline bool
+has_less_than(const Conn *conn, uint64_t most)
 {
-	const Conn *conn = data;
-	uint64_t    most = memory_bound(core_limits()->max_unsent_bytes);
-
 	/* During a stall only the messages in flight are held, and QoS 0 has to pass them. */
 	if (buf_size(&conn->held) >= most && !journal_is_stalled())
 		return false; /* the session continues when the journal is safe */
@@ -448,6 +445,18 @@ conn_has_room(void *data)
 		return true;
 	stream_want_drained(conn->stream); /* then the session continues */
 	return false;
+}
+
+bool
+conn_has_room(void *conn)
+{
+	return has_less_than(conn, memory_bound(core_limits()->max_unsent_bytes));
+}
+
+bool
+conn_is_half_empty(void *conn)
+{
+	return has_less_than(conn, memory_bound(core_limits()->max_unsent_bytes) / 2);
 }
 
 uint64_t

@@ -238,6 +238,7 @@ static const SessionOutlet outlet = {
 	.publish = conn_send_publish,
 	.pubrel = conn_send_pubrel,
 	.has_room = conn_has_room,
+	.is_half_empty = conn_is_half_empty,
 	.get_unread = conn_get_unread,
 	.set_throttled = on_set_throttled,
 	.is_held_up = is_held_up,

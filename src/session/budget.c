@@ -7,6 +7,7 @@
 #include "queue/totals.h"
 #include "run/worker.h"
 #include "segment/store.h"
+#include "session/burst_memory.h"
 
 #define N_BUDGETS BUDGET_NONE
 
@@ -184,7 +185,7 @@ get_price_of_part(Load load, uint64_t part, uint64_t all)
 static bool
 do_queues_use(unsigned divisor)
 {
-	return queue_get_totals().memory_bytes > core_limits()->memory_limit / divisor;
+	return burst_memory_get_other_queued().memory_bytes > core_limits()->memory_limit / divisor;
 }
 
 static bool
@@ -228,10 +229,10 @@ is_used_up(const Session *session, Budget budget, size_t size)
 	if (budget == BUDGET_INODES)
 		return segments_lack_inodes() && uses_disk(session);
 
-	uint64_t most = get_total_limit(budget);
+	uint64_t    most = get_total_limit(budget);
+	QueueTotals used = burst_memory_get_other_queued(); /* bursts give way by themselves */
 
-	return most != 0 && (budget == BUDGET_MESSAGES ? queue_get_totals().n + 1
-	                                               : queue_get_totals().bytes + size) > most;
+	return most != 0 && (budget == BUDGET_MESSAGES ? used.n + 1 : used.bytes + size) > most;
 }
 
 /* The largest queue stops growing before memory is short: otherwise not even its own client could connect. */

@@ -3,8 +3,11 @@
 #include "session/burst.h"
 
 #include "base/container.h"
+#include "core/reserve.h"
 #include "run/worker.h"
+#include "session/budget.h"
 #include "session/burst_memory.h"
+#include "session/deferred.h"
 #include "session/drops.h"
 #include "session/inspect.h"
 
@@ -23,6 +26,8 @@ static const struct {
 
 #define LOG_MS 10000
 
+static const char too_far_behind[] = "QoS 0, and the client was too far behind";
+
 typedef struct {
 	GList    link;
 	Delivery delivery;
@@ -33,23 +38,28 @@ typedef struct {
 	uint64_t bytes;   /* by burst_memory_weigh() */
 } Backlog;
 
-/* BURST_OPEN ends after limits.max_burst_time. The other states last until the subscriber has caught up. */
 typedef enum {
 	BURST_OPEN,
-	BURST_SHRINKING, /* it was gaining on its backlog, so new messages get most of the room that it frees */
-	BURST_CLOSED,
+	BURST_CLOSED, /* from limits.max_burst_time on, until the subscriber has caught up */
 } BurstState;
 
 typedef struct Burst {
 	Session   *session;
 	BurstState state;
-	Backlog    deferred, covered;
+	Deferred   deferred;
+	Backlog    covered;
 	uint64_t   uncovered_bytes; /* the size of the queue before its first covered message */
 	int64_t    since_ms;        /* since then it has held messages without a break */
-	uint64_t   peak;            /* the most that it has held in that time */
 
-	/* After BURST_OPEN: what may still join the backlog, so that an old burst does not shut out all new messages. */
+	/* What may join a backlog that has to shrink: three quarters of the room that the subscriber has freed. */
 	uint64_t allowance;
+
+	int64_t position,
+		scan_position;      /* of a new message and of the newest scan: see deferred.h */
+	bool     has_blocked_queue; /* since the queue was last empty */
+	bool     has_unsubscribed;  /* so a message that waits may be unwanted */
+	bool     has_overflowed;    /* a message has found no room behind the others */
+	TurnTask drop_unwanted;
 
 	Timer          tick;
 	bool           has_read;         /* it has made progress since its first tick */
@@ -72,7 +82,8 @@ static atomic_bool is_reclaiming;
 static uint64_t
 get_held(const Burst *burst)
 {
-	return burst->deferred.bytes + burst->covered.bytes;
+	return burst->deferred.bytes + deferred_count(&burst->deferred) * BURST_ENTRY_BYTES +
+	       burst->covered.bytes;
 }
 
 /* The time from which it is idle. */
@@ -132,20 +143,24 @@ get_delivery(const GList *link)
 	return &((const Entry *) link->data)->delivery;
 }
 
-static Delivery
-take(Burst *burst, Backlog *backlog, GList *link)
+/* The delivery has left one of the two lists. */
+static void
+release(Burst *burst, const Delivery *delivery)
 {
-	g_autofree Entry *entry = link->data;
-
-	g_queue_unlink(&backlog->entries, link);
-	backlog->bytes -= burst_memory_weigh(&entry->delivery);
-	burst_memory_give_back(&entry->delivery);
-	if (burst->state == BURST_SHRINKING)
-		burst->allowance += burst_memory_weigh(&entry->delivery) / 4 * 3;
-	burst->session->has_deferred = burst->deferred.bytes > 0;
+	burst_memory_give_back(delivery);
+	burst->allowance += burst_memory_weigh(delivery) / 4 * 3;
 	if (get_held(burst) == 0)
 		list_holder(burst);
-	return entry->delivery;
+}
+
+static Delivery
+take_deferred(Burst *burst, DeferredEntry *entry)
+{
+	Delivery delivery = deferred_remove(&burst->deferred, entry);
+
+	burst->session->has_deferred = burst->deferred.bytes > 0;
+	release(burst, &delivery);
+	return delivery;
 }
 
 /* Gives back the room of as many covered messages as the queue has lost, at the end where it has lost them. */
@@ -168,26 +183,45 @@ uncover(Burst *burst)
 		if (queue_size_in_memory(queue).bytes > burst->uncovered_bytes + other_bytes)
 			return;
 
-		Delivery copy = take(burst, covered, link);
+		g_autofree Entry *entry = link->data;
 
-		delivery_clear(&copy);
+		g_queue_unlink(&covered->entries, link);
+		covered->bytes -= burst_memory_weigh(&entry->delivery);
+		burst_memory_count_queued(-1, &entry->delivery);
+		release(burst, &entry->delivery);
+		delivery_clear(&entry->delivery);
 	}
 }
 
 /* ---- taking room back ---- */
 
+static bool
+lacks_memory(void)
+{
+	return memory_get_burst_level() != MEMORY_BURSTS_GROW;
+}
+
 static DropReason
 get_reason(VmqCounter counter)
 {
-	return memory_is_pressed()
-	               ? (DropReason){"limits.memory_limit", core.counters.dropped_memory}
-	               : (DropReason){"limits.max_burst_bytes", counter};
+	return lacks_memory() ? (DropReason){"limits.memory_limit", core.counters.dropped_memory}
+	                      : (DropReason){"limits.max_burst_bytes", counter};
 }
 
 static void
-drop_deferred(Burst *burst, GList *link, DropReason reason)
+drop_deferred(Burst *burst, DeferredEntry *entry, DropReason reason)
 {
-	queue_refuse(&burst->session->queue, take(burst, &burst->deferred, link), reason);
+	queue_refuse(&burst->session->queue, take_deferred(burst, entry), reason);
+}
+
+static void
+drop_covered(Burst *burst, DropReason reason)
+{
+	Session *session = burst->session;
+
+	drops_evict(session, drops_take_oldest(session) ? QUEUE_OLDEST : QUEUE_NEWEST, reason);
+	drops_disconnect(session);
+	uncover(burst);
 }
 
 /*
@@ -203,7 +237,7 @@ get_usual_limit(void)
 static bool
 is_room_short(void)
 {
-	return burst_memory_get_used() > get_usual_limit() || memory_is_pressed();
+	return burst_memory_get_used() > get_usual_limit() || lacks_memory();
 }
 
 /* Drops messages, first those with QoS 0: all of them, or while room is short. `limit` is NULL for the usual name. */
@@ -222,14 +256,11 @@ take_back(Burst *burst, bool takes_all, const char *limit)
 		"%" G_GINT64_FORMAT " ms (%s)",
 		session->owner.client_id, vmq_now_ms() - burst->read_ms, full.name);
 	while (burst->deferred.bytes > 0 && (takes_all || is_room_short()))
-		drop_deferred(burst, burst->deferred.entries.tail, unsent);
+		drop_deferred(burst, deferred_get_newest(&burst->deferred), unsent);
 	queue_drop_expired(&session->queue);
-	for (uncover(burst); burst->covered.bytes > 0 && (takes_all || is_room_short());
-	     uncover(burst)) {
-		drops_evict(session, drops_take_oldest(session) ? QUEUE_OLDEST : QUEUE_NEWEST,
-		            full);
-		drops_disconnect(session);
-	}
+	uncover(burst);
+	while (burst->covered.bytes > 0 && (takes_all || is_room_short()))
+		drop_covered(burst, full);
 }
 
 /* Returns the worker of the subscriber that became idle first, or WORKER_MAX if none did before `before_ms`. */
@@ -316,7 +347,7 @@ static void
 close_burst(Burst *burst)
 {
 	g_assert(burst->state == BURST_OPEN);
-	burst->state = get_held(burst) < burst->peak / 8 * 7 ? BURST_SHRINKING : BURST_CLOSED;
+	burst->state = BURST_CLOSED;
 	burst->allowance = core_limits()->max_unsent_bytes;
 	vmq_warn_limited(
 		LOG_MS, "session",
@@ -337,7 +368,11 @@ on_tick(Timer *timer)
 	if (get_held(burst) > 0 && burst->state == BURST_OPEN &&
 	    MIN(burst->since_ms, burst->read_ms) <= overdue_ms)
 		close_burst(burst);
-	if (get_held(burst) > 0 && memory_is_tight())
+	if (lacks_memory())
+		burst->allowance = MIN(burst->allowance, core_limits()->max_unsent_bytes);
+	while (burst->covered.bytes > 0 && queue_is_total_exceeded(core_limits(), 0))
+		drop_covered(burst, budget_get_limit(BUDGET_BYTES));
+	if (get_held(burst) > 0 && memory_get_burst_level() == MEMORY_BURSTS_END)
 		take_back(burst, true, "limits.memory_limit");
 	else if (get_held(burst) > 0 && burst->read_ms <= overdue_ms && is_not_reading(burst))
 		take_back(burst, true, "limits.max_burst_time");
@@ -372,6 +407,7 @@ burst_end(Session *session)
 	uncover(burst);
 	g_assert(get_held(burst) == 0);
 	worker_stop_timer(worker_here(), &burst->tick);
+	worker_cancel(worker_here(), &burst->drop_unwanted);
 	session_change_rare(session)->burst = NULL;
 }
 
@@ -381,8 +417,10 @@ burst_end(Session *session)
 static bool
 may_hold(const Burst *burst, uint64_t bytes)
 {
-	return !memory_is_pressed() &&
-	       (burst->state == BURST_OPEN || (get_held(burst) > 0 && bytes <= burst->allowance)) &&
+	bool may_grow = burst->state == BURST_OPEN && !lacks_memory();
+
+	return (may_grow || (get_held(burst) > 0 && bytes <= burst->allowance)) &&
+	       memory_get_burst_level() != MEMORY_BURSTS_END &&
 	       get_held(burst) + bytes <= core_limits()->max_burst_bytes / 2;
 }
 
@@ -396,8 +434,8 @@ get_limit_for(const Burst *burst)
 	                                                               : get_usual_limit();
 }
 
-bool
-burst_has_room(const Session *session, size_t size)
+static bool
+has_room(const Session *session, size_t size)
 {
 	static const Burst fresh;
 	const Burst       *burst = session->rare->burst != NULL ? session->rare->burst : &fresh;
@@ -409,56 +447,71 @@ burst_has_room(const Session *session, size_t size)
 bool
 session_can_defer(const Session *session)
 {
-	return core_limits()->is_unsent_default && burst_has_room(session, 0);
+	return core_limits()->is_unsent_default && has_room(session, 0);
 }
 
+/* Takes room for a delivery that is then added to a list. With `is_owed`, no limit applies. */
 static bool
-hold(Burst *burst, Backlog *backlog, const Delivery *delivery)
+hold(Burst *burst, const Delivery *delivery, bool is_owed)
 {
 	uint64_t bytes = burst_memory_weigh(delivery);
-	bool is_taken = may_hold(burst, bytes) && burst_memory_take(delivery, get_limit_for(burst));
+	bool     is_taken = (is_owed || may_hold(burst, bytes)) &&
+	                burst_memory_take(delivery, is_owed ? UINT64_MAX : get_limit_for(burst));
 
 	reclaim_if_short();
-	if (!is_taken) {
-		if (burst->state == BURST_OPEN && core_limits()->max_burst_bytes > 0)
-			vmq_warn_limited(LOG_MS, "session",
-			                 "client=%s gets no more room beyond its limits: it has "
-			                 "%" G_GUINT64_FORMAT " KiB, and all subscribers have "
-			                 "%" G_GUINT64_FORMAT " of %" G_GUINT64_FORMAT " KiB (%s)",
-			                 burst->session->owner.client_id, get_held(burst) / 1024,
-			                 burst_memory_get_used() / 1024, get_usual_limit() / 1024,
-			                 get_reason(0).name);
-		return false;
+	burst->has_overflowed |= !is_taken && get_held(burst) > 0;
+	if (is_taken) {
+		burst->allowance -= MIN(burst->allowance, bytes);
+		memory_allocated(bytes);
+	} else if (burst->state == BURST_OPEN && core_limits()->max_burst_bytes > 0) {
+		vmq_warn_limited(LOG_MS, "session",
+		                 "client=%s gets no more room beyond its limits: it has "
+		                 "%" G_GUINT64_FORMAT " KiB, and all subscribers have "
+		                 "%" G_GUINT64_FORMAT " of %" G_GUINT64_FORMAT " KiB (%s)",
+		                 burst->session->owner.client_id, get_held(burst) / 1024,
+		                 burst_memory_get_used() / 1024, get_usual_limit() / 1024,
+		                 get_reason(0).name);
 	}
-
-	Entry *entry = g_new(Entry, 1);
-
-	*entry = (Entry){{.data = entry}, delivery_copy(delivery)};
-	g_queue_push_tail_link(&backlog->entries, &entry->link);
-	backlog->bytes += bytes;
-	burst->allowance -= MIN(burst->allowance, bytes);
-	memory_allocated(bytes);
-	if (get_held(burst) == bytes) {
-		burst->since_ms = vmq_now_ms();
-		burst->peak = 0;
-		list_holder(burst);
-	}
-	burst->peak = MAX(burst->peak, get_held(burst));
-	return true;
+	return is_taken;
 }
 
-void
-burst_defer(Session *session, const Delivery *delivery)
+static void
+note_added(Burst *burst)
 {
-	Burst  *burst = watch(session);
-	GQueue *waiting = &burst->deferred.entries;
+	if (burst->place != NULL)
+		return;
+	burst->since_ms = vmq_now_ms();
+	list_holder(burst);
+}
+
+/* ---- deferred messages ---- */
+
+/* A message that was dropped from the middle of the queue makes this too high, which keeps the order, too. */
+static int64_t
+get_first_position(const Burst *burst)
+{
+	return burst->position - (int64_t) queue_size(&burst->session->queue).n;
+}
+
+static void
+defer(Burst *burst, const Delivery *delivery, int64_t position, bool is_owed)
+{
+	Session  *session = burst->session;
+	Deferred *list = &burst->deferred;
 
 	/* One stays, as the subscriber has not caught up. */
-	while (waiting->length > 1 &&
-	       msg_is_expired(get_delivery(waiting->head)->msg, vmq_now_ms()))
-		drop_deferred(burst, waiting->head, DROP_EXPIRED);
-	if (core_limits()->is_unsent_default && hold(burst, &burst->deferred, delivery)) {
+	while (deferred_count(list) > 1 &&
+	       msg_is_expired(deferred_get_oldest(list)->delivery.msg, vmq_now_ms()))
+		drop_deferred(burst, deferred_get_oldest(list), DROP_EXPIRED);
+
+	/* The member has offered room for this job, which would otherwise have stayed with its group. */
+	if (delivery->is_shared && session->has_deferred &&
+	    list->job_bytes < core_limits()->max_unsent_bytes)
+		is_owed = true;
+	if (core_limits()->is_unsent_default && hold(burst, delivery, is_owed)) {
+		deferred_add(list, delivery_copy(delivery), position);
 		session->has_deferred = true;
+		note_added(burst);
 		return;
 	}
 
@@ -469,21 +522,112 @@ burst_defer(Session *session, const Delivery *delivery)
 		limit = "max_unsent_bytes";
 	vmq_counter_add(is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
 	drops_note(session, 1, delivery->msg,
-	           is_short ? "limits.memory_limit was reached"
-	                    : "QoS 0, and the client was too far behind",
-	           true);
+	           is_short ? "limits.memory_limit was reached" : too_far_behind, true);
 	vmq_warn_limited(LOG_MS, "session",
 	                 "QoS 0 messages dropped: client=%s at %s is too far behind (limits.%s)",
 	                 session->owner.client_id, session->client->address,
-	                 memory_is_pressed() ? "memory_limit" : limit);
+	                 lacks_memory() ? "memory_limit" : limit);
 }
 
-Delivery
-burst_take_deferred(Session *session)
+void
+burst_defer(Session *session, const Delivery *delivery)
+{
+	Burst *burst = watch(session);
+
+	defer(burst, delivery, burst->position, false);
+}
+
+/*
+ * New messages with QoS 0 are queued as long as one is, so a stream would never leave the queue. It does so even without
+ * room once it loses messages anyway. With limits.queue_qos0, only a queued message outlasts the connection.
+ */
+bool
+burst_wants_queued(const Session *session, const Delivery *first)
 {
 	Burst *burst = session->rare->burst;
 
-	return take(burst, &burst->deferred, burst->deferred.entries.head);
+	if (!core_limits()->is_unsent_default ||
+	    (core_limits()->queue_qos0 && !session->has_deferred))
+		return false;
+	return burst->covered.bytes > 0 || burst->has_overflowed ||
+	       has_room(session, delivery_bytes(first));
+}
+
+/* While the queue is beyond its limits, the room only changes from one list to the other. */
+void
+burst_defer_queued(Session *session, const Delivery *delivery)
+{
+	Burst   *burst = watch(session);
+	uint64_t allowance = burst->allowance;
+	bool     is_covered = burst->covered.bytes > 0;
+
+	defer(burst, delivery, get_first_position(burst), is_covered);
+	uncover(burst);
+	if (is_covered)
+		burst->allowance = allowance;
+}
+
+/* Half of the output stays free for the messages that pass. */
+bool
+burst_take_deferred(Session *session, bool only_due, Delivery *delivery)
+{
+	Burst         *burst = session->rare->burst;
+	DeferredEntry *entry = deferred_find_due(&burst->deferred, get_first_position(burst));
+
+	if (entry == NULL && !only_due && session->outlet->is_half_empty(session->conn))
+		entry = deferred_get_next(&burst->deferred);
+	if (entry == NULL || !session->outlet->has_room(session->conn))
+		return false;
+	if (entry != deferred_get_oldest(&burst->deferred))
+		burst_note_passed(session, &entry->delivery);
+	*delivery = take_deferred(burst, entry);
+	return true;
+}
+
+bool
+burst_blocks(Session *session, VmqMsg *msg, BurstWaiter waiter)
+{
+	Burst        *burst = session->rare->burst;
+	const int64_t positions[] = {[BURST_FOR_NEW] = INT64_MAX,
+	                             [BURST_FOR_QUEUED] = get_first_position(burst),
+	                             [BURST_FOR_RETAINED] = burst->scan_position};
+
+	if (deferred_find_blocker(&burst->deferred, msg, positions[waiter]) == NULL)
+		return false;
+	burst->has_blocked_queue = true;
+	return true;
+}
+
+static void
+displace(Burst *burst, DeferredEntry *entry)
+{
+	vmq_warn_limited(LOG_MS, "session",
+	                 "QoS 0 messages dropped: client=%s at %s is too far behind, and messages "
+	                 "with QoS 1 or 2 that wait for them have filled its queue",
+	                 burst->session->owner.client_id, burst->session->client->address);
+	drop_deferred(burst, entry, (DropReason){too_far_behind, core.counters.dropped_unsent});
+}
+
+void
+burst_unblock_queue(Session *session)
+{
+	Burst          *burst = session->rare->burst;
+	const Delivery *first = queue_peek(&session->queue, 0);
+
+	while (first != NULL && burst_blocks(session, first->msg, BURST_FOR_QUEUED))
+		displace(burst, burst->deferred.blocker);
+}
+
+bool
+burst_has_jobs(const Session *session)
+{
+	return session->rare->burst->deferred.job_bytes > 0;
+}
+
+void
+burst_note_passed(Session *session, const Delivery *delivery)
+{
+	deferred_note_passed(&session->rare->burst->deferred, delivery_bytes(delivery));
 }
 
 QueueSize
@@ -492,10 +636,9 @@ burst_get_deferred(const Session *session)
 	if (!session->has_deferred)
 		return (QueueSize){0};
 
-	const Backlog *deferred = &session->rare->burst->deferred;
-	uint64_t       n = deferred->entries.length;
+	const Deferred *list = &session->rare->burst->deferred;
 
-	return (QueueSize){n, deferred->bytes - n * BURST_ENTRY_BYTES};
+	return (QueueSize){deferred_count(list), list->bytes};
 }
 
 void
@@ -504,7 +647,7 @@ burst_purge(Session *session, DropReason reason)
 	Burst *burst = session->rare->burst;
 
 	while (session->has_deferred)
-		drop_deferred(burst, burst->deferred.entries.head, reason);
+		drop_deferred(burst, deferred_get_oldest(&burst->deferred), reason);
 }
 
 void
@@ -516,9 +659,98 @@ burst_drop_deferred(Session *session)
 		return;
 	vmq_warn_limited(LOG_MS, "session",
 	                 "QoS 0 messages dropped: client=%s has disconnected before it got %u",
-	                 session->owner.client_id, burst->deferred.entries.length);
+	                 session->owner.client_id, (unsigned) deferred_count(&burst->deferred));
 	burst_purge(session,
 	            (DropReason){"QoS 0, and the connection ended", core.counters.dropped_unsent});
+}
+
+/* ---- subscriptions ---- */
+
+void
+burst_note_scan(Session *session)
+{
+	if (session->rare->burst != NULL)
+		session->rare->burst->scan_position = session->rare->burst->position;
+}
+
+/* A job stays, as no other member can get it any more. */
+static bool
+is_wanted(const Session *session, const Delivery *delivery)
+{
+	Matches own = {0};
+
+	router_match_own(core.router, msg_topic(delivery->msg), session->addr, &own);
+
+	bool has_match = delivery->is_shared || own.n > 0;
+
+	matches_free(&own);
+	worker_take_steps(worker_here(), has_match || session->n_no_local == 0
+	                                         ? 1
+	                                         : session_count_filters(session));
+	return has_match || session_has_no_local_match(session, msg_topic(delivery->msg));
+}
+
+/* The client has asked for that, so it is no failure for the health status. */
+static void
+drop_unwanted(Session *session, Delivery delivery)
+{
+	vmq_counter_add(core.counters.dropped_unsent, 1);
+	drops_note(session, 1, delivery.msg, "QoS 0, and the client has unsubscribed", false);
+	delivery_clear(&delivery);
+}
+
+static void
+on_drop_unwanted(TurnTask *task)
+{
+	Burst *burst = container_of(task, Burst, drop_unwanted);
+
+	while (worker_steps_left(worker_here()) > 0) {
+		DeferredEntry *entry = deferred_visit(&burst->deferred);
+
+		if (entry == NULL)
+			return;
+		if (!is_wanted(burst->session, &entry->delivery))
+			drop_unwanted(burst->session, take_deferred(burst, entry));
+	}
+	worker_at_turn_end(worker_here(), TURN_WORK, task);
+}
+
+void
+burst_note_unsubscribed(Session *session)
+{
+	Burst *burst = session->rare->burst;
+
+	if (burst == NULL || get_held(burst) == 0)
+		return;
+	burst->has_unsubscribed = true;
+	burst->drop_unwanted.run = on_drop_unwanted;
+	deferred_begin_visit(&burst->deferred);
+	on_drop_unwanted(&burst->drop_unwanted);
+}
+
+bool
+burst_drop_if_unwanted(Session *session, Delivery *delivery)
+{
+	if (!session->rare->burst->has_unsubscribed || is_wanted(session, delivery))
+		return false;
+	drop_unwanted(session, *delivery);
+	return true;
+}
+
+/* ---- the queue ---- */
+
+/* Unlike a deferred message, a queued one counts for the limits of all queues, and may have a replica. */
+static bool
+may_queue_more(const Session *session, size_t size)
+{
+	return !queue_is_total_exceeded(core_limits(), size) &&
+	       !(session->is_durable && reserve_stops_bursts);
+}
+
+bool
+burst_can_cover(const Session *session, size_t size)
+{
+	return may_queue_more(session, size) && has_room(session, size);
 }
 
 bool
@@ -527,9 +759,33 @@ burst_cover(Session *session, const Delivery *delivery)
 	Burst *burst = watch(session);
 
 	uncover(burst);
+	if (!may_queue_more(session, delivery_bytes(delivery)))
+		return false;
+
+	/* No acknowledged message is lost because the queue has had to wait for messages with QoS 0. */
+	while (delivery->qos > 0 && burst->has_blocked_queue && session->has_deferred &&
+	       !has_room(session, delivery_bytes(delivery)))
+		displace(burst, deferred_get_newest(&burst->deferred));
 	if (burst->covered.bytes == 0)
 		burst->uncovered_bytes = queue_size_in_memory(&session->queue).bytes;
-	return hold(burst, &burst->covered, delivery);
+	if (!hold(burst, delivery, false))
+		return false;
+
+	Entry *entry = g_new(Entry, 1);
+
+	*entry = (Entry){{.data = entry}, delivery_copy(delivery)};
+	g_queue_push_tail_link(&burst->covered.entries, &entry->link);
+	burst->covered.bytes += burst_memory_weigh(delivery);
+	burst_memory_count_queued(1, delivery);
+	note_added(burst);
+	return true;
+}
+
+void
+burst_note_queued(Session *session, uint64_t n)
+{
+	if (session->rare->burst != NULL)
+		session->rare->burst->position += (int64_t) n;
 }
 
 void
@@ -538,6 +794,7 @@ burst_note_shorter(Session *session)
 	Burst *burst = session->rare->burst;
 
 	uncover(burst);
+	burst->has_blocked_queue &= !queue_is_empty(&session->queue);
 	if (session->rare->scheduler != NULL) /* a client's progress is measured */
 		note_progress(burst);
 }

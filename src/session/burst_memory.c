@@ -3,6 +3,7 @@
 #include "session/burst_memory.h"
 
 #include "core/core.h"
+#include "core/reserve.h"
 #include "run/lock.h"
 
 #include <stdatomic.h>
@@ -12,7 +13,10 @@
 /* A smaller message counts for each subscriber, which saves the lock and the table. */
 #define SHARED_BYTES 512
 
-static _Atomic uint64_t used;
+/* What the allocator and the table of topics add to BURST_ENTRY_BYTES in the resident set. */
+#define OVERHEAD_BYTES 64
+
+static _Atomic uint64_t used, n_queued, queued_bytes;
 static Lock             lock = LOCK_INIT;
 static GHashTable      *holders; /* a large message -> their number; NULL: there is none */
 
@@ -55,7 +59,14 @@ count_holder(const Delivery *delivery, int sign)
 		lock_release(&lock);
 		n_others = sign > 0 ? n - 1 : n;
 	}
-	return burst_memory_weigh(delivery) - (n_others > 0 ? msg_bytes(msg) : 0);
+
+	uint64_t bytes = burst_memory_weigh(delivery) - (n_others > 0 ? msg_bytes(msg) : 0);
+
+	if (n_others == 0)
+		reserve_count_burst(sign, msg->payload_size);
+	memory_count_burst(sign * (int64_t) (bytes + OVERHEAD_BYTES));
+	vmq_counter_add(core.counters.burst_bytes, sign * (int64_t) bytes);
+	return bytes;
 }
 
 bool
@@ -63,7 +74,6 @@ burst_memory_take(const Delivery *delivery, uint64_t most)
 {
 	uint64_t bytes = count_holder(delivery, 1);
 
-	vmq_counter_add(core.counters.burst_bytes, (int64_t) bytes);
 	if (atomic_fetch_add(&used, bytes) + bytes <= most)
 		return true;
 	burst_memory_give_back(delivery);
@@ -73,8 +83,22 @@ burst_memory_take(const Delivery *delivery, uint64_t most)
 void
 burst_memory_give_back(const Delivery *delivery)
 {
-	uint64_t bytes = count_holder(delivery, -1);
+	used -= count_holder(delivery, -1);
+}
 
-	vmq_counter_add(core.counters.burst_bytes, -(int64_t) bytes);
-	used -= bytes;
+void
+burst_memory_count_queued(int sign, const Delivery *delivery)
+{
+	n_queued += (uint64_t) sign;
+	queued_bytes += (uint64_t) sign * delivery_bytes(delivery);
+}
+
+QueueTotals
+burst_memory_get_other_queued(void)
+{
+	QueueTotals all = queue_get_totals();
+	uint64_t    n = n_queued, bytes = queued_bytes;
+
+	return (QueueTotals){all.n - MIN(all.n, n), all.bytes - MIN(all.bytes, bytes),
+	                     all.memory_bytes - MIN(all.memory_bytes, bytes)};
 }

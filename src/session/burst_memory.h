@@ -9,8 +9,9 @@
 #pragma once
 
 #include "queue/delivery.h"
+#include "queue/totals.h"
 
-/* What a subscriber needs to remember one delivery. */
+/* What one delivery counts for in limits.max_burst_bytes, beside its message. */
 #define BURST_ENTRY_BYTES 64
 
 /* limits.max_burst_bytes, or less on a node with little memory. */
@@ -23,3 +24,9 @@ uint64_t burst_memory_weigh(const Delivery *delivery);
 /* Returns false, and takes nothing, if more than `most` would be used. The caller keeps the message alive. */
 bool burst_memory_take(const Delivery *delivery, uint64_t most);
 void burst_memory_give_back(const Delivery *delivery);
+
+/* A queue has got a delivery beyond its limits (1), or has one less (-1). */
+void burst_memory_count_queued(int sign, const Delivery *delivery);
+
+/* queue_get_totals() without those deliveries. */
+QueueTotals burst_memory_get_other_queued(void);

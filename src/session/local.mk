@@ -2,6 +2,7 @@
 noinst_LTLIBRARIES += libsession.la
 libsession_la_SOURCES = \
 	src/session/burst.c src/session/burst.h src/session/burst_memory.c src/session/burst_memory.h \
+	src/session/deferred.c src/session/deferred.h \
 	src/session/failure.c \
 	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
 	src/session/events.h src/session/filters.c \
@@ -88,4 +89,9 @@ tests_unit_test_window_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_window_CFLAGS = $(UNIT_CFLAGS)
 endif
 dist_check_SCRIPTS += tests/wire/burst_room.py tests/wire/burst_promises.py
+dist_check_SCRIPTS += tests/cluster/burst_streams.py
 EXTRA_DIST += tests/lib/bursts.py
+check_PROGRAMS += tests/unit/test-burst
+tests_unit_test_burst_SOURCES = tests/unit/test-burst.c
+tests_unit_test_burst_LDADD = $(FAKE_CLOCK) $(SESSION_TEST_LIBS)
+tests_unit_test_burst_CFLAGS = $(UNIT_CFLAGS)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member.c - a session in shared groups: it offers its room, and returns what it cannot be sent */
+#include "session/burst.h"
 #include "session/session_priv.h"
 
 #include "base/container.h"
@@ -23,7 +24,9 @@ find_room(const Session *session)
 	const Window *window = &session->window;
 
 	if (session->outlet == NULL || session->hold != HOLD_NONE ||
-	    !journal_is_safe(session->rare->joined_in) || !session_has_output_room(session))
+	    !journal_is_safe(session->rare->joined_in) ||
+	    (session->has_deferred && burst_has_jobs(session)) ||
+	    !session->outlet->has_room(session->conn))
 		return (VmqGroupRoom){0};
 
 	const ClientLimits *limits = session_limits_fast(session);

@@ -394,20 +394,16 @@ why_not_sent(const RetainedScans *scans, const Scan *scan, const VmqMsg *msg)
 }
 
 VmqMsg *
-retained_scans_next(RetainedScans *scans, const char **filter, VmqGrant *grant)
+retained_scans_peek(RetainedScans *scans)
 {
 	while (retained_scans_continue(scans) == SCAN_FOUND) {
 		Scan       *scan = first(scans);
-		VmqMsg     *msg = scan->messages->pdata[scan->next++];
+		VmqMsg     *msg = scan->messages->pdata[scan->next];
 		const char *why_not = why_not_sent(scans, scan, msg);
 
-		*filter = scan->filter;
-		*grant = scan->grant;
-		if (why_not == NULL) {
-			if (journal_is_open())
-				note_place(scan, msg);
+		if (why_not == NULL)
 			return msg;
-		}
+		scan->next++;
 
 		VmqBytes topic = msg_topic(msg);
 
@@ -415,4 +411,17 @@ retained_scans_next(RetainedScans *scans, const char **filter, VmqGrant *grant)
 		          (int) topic.size, (const char *) topic.data, scans->client_id, why_not);
 	}
 	return NULL;
+}
+
+VmqMsg *
+retained_scans_take(RetainedScans *scans, const char **filter, VmqGrant *grant)
+{
+	Scan   *scan = first(scans);
+	VmqMsg *msg = scan->messages->pdata[scan->next++];
+
+	*filter = scan->filter;
+	*grant = scan->grant;
+	if (journal_is_open())
+		note_place(scan, msg);
+	return msg;
 }

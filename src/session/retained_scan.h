@@ -55,7 +55,7 @@ void retained_scans_set_progress(RetainedScans *scans, const char *filter,
                                  const ScanProgress *progress);
 
 typedef enum {
-	SCAN_FOUND,     /* retained_scans_next() has a message to look at */
+	SCAN_FOUND,     /* retained_scans_peek() has a message to look at */
 	SCAN_POSTPONED, /* the worker has no steps left in this turn */
 	SCAN_COMPLETE,  /* no scan is left */
 } ScanResult;
@@ -64,10 +64,13 @@ typedef enum {
 ScanResult retained_scans_continue(RetainedScans *scans);
 
 /*
- * The next message for the client, and the subscription that it is for. All is borrowed until the
- * next call. NULL: there is none in this turn; see the result of retained_scans_continue().
+ * The next message for the client, which is borrowed until the next call. NULL: there is none in
+ * this turn; see the result of retained_scans_continue().
  */
-VmqMsg *retained_scans_next(RetainedScans *scans, const char **filter, VmqGrant *grant);
+VmqMsg *retained_scans_peek(RetainedScans *scans);
+
+/* Moves past the message that was just peeked. Returns it, and the subscription that it is for. */
+VmqMsg *retained_scans_take(RetainedScans *scans, const char **filter, VmqGrant *grant);
 
 /*
  * Releases all messages, because the client has disconnected. The scan finds those that were not

@@ -230,6 +230,15 @@ may_burst(const Session *session, const Delivery *delivery, size_t size)
 	                   : session->outlet != NULL);
 }
 
+bool
+room_is_at_hard_limit(const Session *session, const Delivery *delivery)
+{
+	size_t size = delivery_bytes(delivery);
+
+	return find_own_limit(session, delivery, size).name != NULL &&
+	       !may_burst(session, delivery, size);
+}
+
 DropReason
 room_find_exceeded(const Session *session, const Delivery *delivery)
 {
@@ -237,7 +246,7 @@ room_find_exceeded(const Session *session, const Delivery *delivery)
 	DropReason limit = find_own_limit(session, delivery, size);
 
 	if (limit.name != NULL &&
-	    !(may_burst(session, delivery, size) && burst_has_room(session, size)))
+	    !(may_burst(session, delivery, size) && burst_can_cover(session, size)))
 		return limit;
 	return budget_get_limit(budget_find_exceeded(session, size));
 }
@@ -404,6 +413,8 @@ warn_at_half(const Session *session, const Delivery *pushed)
 void
 room_note_push(Session *session, const Delivery *delivery)
 {
+	if (G_UNLIKELY(session->rare->burst != NULL))
+		burst_note_queued(session, 1);
 	if (msg_origin(delivery->msg) != NULL && is_slow_consumer(session))
 		slow_consumers_add(session->addr);
 	if (queue_has_segments(&session->queue) && session_rules(session)->warns_at_half)

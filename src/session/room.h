@@ -32,6 +32,9 @@ room_suffices(const Session *session, const Delivery *delivery)
 	return room_find_exceeded(session, delivery).name == NULL;
 }
 
+/* Whether the delivery would exceed a limit of this queue that no burst can extend. */
+bool room_is_at_hard_limit(const Session *session, const Delivery *delivery);
+
 bool room_is_half_full(const Session *session);
 
 /* Whether the queue of a group has used half of its room for such a job, although members are connected. */

@@ -81,13 +81,31 @@ write_qos0(Session *session, const Delivery *delivery)
 	}
 }
 
+static void
+pump_later(Session *session)
+{
+	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->continue_scans);
+}
+
 static inline void
 send_qos0(Session *session, const Delivery *delivery)
 {
-	if (G_LIKELY(session_has_output_room(session)))
+	if (G_LIKELY(session_has_output_room(session))) {
 		write_qos0(session, delivery);
-	else
-		burst_defer(session, delivery);
+		return;
+	}
+	burst_defer(session, delivery);
+	if (delivery->is_shared) { /* it passes the other deferred messages */
+		member_update(session);
+		pump_later(session);
+	}
+}
+
+/* Whether an earlier message of its topic is deferred. */
+static inline bool
+is_blocked(Session *session, VmqMsg *msg, BurstWaiter waiter)
+{
+	return G_UNLIKELY(session->has_deferred) && burst_blocks(session, msg, waiter);
 }
 
 void
@@ -154,6 +172,8 @@ send_new(Session *session, Delivery delivery, bool is_live)
 		shares_count(session, delivery.group);
 	if (G_UNLIKELY(delivery.msg->retain))
 		last_value_note_sent(session, &flight->delivery);
+	if (G_UNLIKELY(session->has_deferred))
+		burst_note_passed(session, &flight->delivery);
 	if (session_is_written(session, flight))
 		session_write_sent(session, flight, is_live);
 	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, dup) ==
@@ -222,8 +242,7 @@ enqueue(Session *session, Delivery delivery)
 		member_give_back(session);
 	}
 	if (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2) /* it may pass */
-		worker_at_turn_end(worker_here(), TURN_WORK,
-		                   &session_change_rare(session)->continue_scans);
+		pump_later(session);
 }
 
 /*
@@ -291,6 +310,22 @@ enqueue_routed(Session *session, Delivery delivery)
 	session->newest_moved = clock_stamp_new();
 }
 
+/*
+ * A stream can keep the output from ever being empty. So when a client that is behind gets a new
+ * message, those that wait get the free room first.
+ */
+static void
+serve_waiting(Session *session, VmqMsg *msg, uint8_t qos)
+{
+	if (session->outlet == NULL)
+		return;
+	if (qos > 0 && session->has_deferred &&
+	    room_is_at_hard_limit(session, &(Delivery){.msg = msg}))
+		burst_unblock_queue(session);
+	if (session->outlet->has_room(session->conn))
+		session_pump(session);
+}
+
 /* `is_written`: the publisher's worker has written the delivery into the journal. */
 static void
 deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
@@ -306,6 +341,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 		return;
 	}
 	limit_hold(session, msg);
+	if (G_UNLIKELY(session->rare->burst != NULL))
+		serve_waiting(session, msg, qos);
 	if (qos == 0 && session->outlet != NULL &&
 	    !has_to_wait(session, qos, grant->group != 0 && msg->qos > 0)) {
 		/* Borrows the message, so that its reference count need not change. */
@@ -333,7 +370,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
 		failure_prepare(session, &delivery);
 	if (session->outlet != NULL && !has_to_wait(session, qos, false) &&
-	    has_room_for_new(session))
+	    has_room_for_new(session) && !is_blocked(session, msg, BURST_FOR_NEW))
 		send_new(session, delivery, true);
 	else
 		enqueue_routed(session, delivery);
@@ -356,7 +393,8 @@ session_receive(Session *session, Delivery delivery)
 		delivery_clear(&delivery);
 	} else if (delivery.qos == 0 && session->outlet == NULL && !core_limits()->queue_qos0) {
 		delivery_clear(&delivery);
-	} else if (may_send && has_room_for_new(session)) {
+	} else if (may_send && has_room_for_new(session) &&
+	           !is_blocked(session, delivery.msg, BURST_FOR_NEW)) {
 		send_new(session, delivery, false);
 	} else {
 		enqueue(session, delivery);
@@ -426,7 +464,7 @@ session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	return verdict == VMQ_MOVE_TAKE;
 }
 
-/* Whether session_give() would do nothing but send_qos0(), and nothing of the grant goes into the packet. */
+/* Whether session_give() would do nothing but write_qos0(), and nothing of the grant goes into the packet. */
 static inline bool
 is_plain_qos0(const Session *session, const VmqMsg *msg, const VmqGrant *grant)
 {
@@ -434,7 +472,8 @@ is_plain_qos0(const Session *session, const VmqMsg *msg, const VmqGrant *grant)
 	       grant->group == 0 && session->outlet != NULL && session->move == NULL &&
 	       session->n_no_local == 0 && session->hold == HOLD_NONE && session->scans == NULL &&
 	       session_is_trusted(session) && queue_is_empty(&session->queue) &&
-	       window_is_all_sent(&session->window);
+	       window_is_all_sent(&session->window) && session->rare->burst == NULL &&
+	       session->outlet->has_room(session->conn);
 }
 
 static void
@@ -443,7 +482,7 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 	Session *session = data;
 
 	if (is_plain_qos0(session, msg, grant))
-		send_qos0(session, &(Delivery){.msg = msg});
+		write_qos0(session, &(Delivery){.msg = msg});
 	else if (G_LIKELY(session->move == NULL) || session_may_take(session, msg, grant))
 		session_give(session, msg, grant);
 }
@@ -452,16 +491,19 @@ const VmqSinkOps session_sink_ops = {.deliver = on_deliver};
 
 /* ---- sending retained and queued messages ---- */
 
-/* Takes the delivery. */
+/* Takes the delivery. Unless it comes from the queue, the output has room for it. */
 static void
-send_waiting(Session *session, Delivery delivery)
+send_waiting(Session *session, Delivery delivery, bool was_queued)
 {
 	if (msg_is_expired(delivery.msg, vmq_now_ms())) {
 		queue_refuse(&session->queue, delivery, DROP_EXPIRED);
 	} else if (delivery.qos > 0) {
 		send_new(session, delivery, false);
-	} else {
-		send_qos0(session, &delivery);
+	} else if (session->rare->burst == NULL || !burst_drop_if_unwanted(session, &delivery)) {
+		if (was_queued && !session_has_output_room(session))
+			burst_defer_queued(session, &delivery);
+		else
+			write_qos0(session, &delivery);
 		delivery_clear(&delivery);
 	}
 }
@@ -475,8 +517,7 @@ session_find_retained(Session *session)
 	case SCAN_FOUND:
 		return true;
 	case SCAN_POSTPONED:
-		worker_at_turn_end(worker_here(), TURN_WORK,
-		                   &session_change_rare(session)->continue_scans);
+		pump_later(session);
 		return false;
 	case SCAN_COMPLETE:
 		g_clear_pointer(&session->scans, retained_scans_free);
@@ -507,6 +548,7 @@ enqueue_retained(Session *session, Delivery delivery)
 		return;
 	}
 	queue_add(&session->queue, delivery, QUEUE_BACK);
+	burst_note_queued(session, 1);
 	session->has_queued_retained = true;
 }
 
@@ -516,13 +558,17 @@ send_retained(Session *session)
 	const char *filter;
 	VmqGrant    grant;
 
-	while (session->scans != NULL && !session->has_deferred && has_room_for_new(session) &&
+	while (session->scans != NULL && has_room_for_new(session) &&
 	       (!room_is_half_full(session) ||
-	        (is_queue_stuck(session) && !session->has_queued_retained)) &&
-	       session_find_retained(session)) {
-		VmqMsg *msg = retained_scans_next(session->scans, &filter, &grant);
+	        (is_queue_stuck(session) && !session->has_queued_retained))) {
+		VmqMsg *msg = retained_scans_peek(session->scans);
 
-		if (msg != NULL && (session_is_trusted(session) || may_read(session, msg))) {
+		if (msg == NULL && session_find_retained(session))
+			continue;
+		if (msg == NULL || is_blocked(session, msg, BURST_FOR_RETAINED))
+			return;
+		retained_scans_take(session->scans, &filter, &grant);
+		if (session_is_trusted(session) || may_read(session, msg)) {
 			uint8_t qos = MIN(msg->qos, grant.qos);
 
 			if (qos > 0)
@@ -533,7 +579,7 @@ send_retained(Session *session)
 			if (waits_for_disk(session, qos))
 				enqueue_retained(session, delivery);
 			else
-				send_waiting(session, delivery);
+				send_waiting(session, delivery, false);
 		}
 		/* The scans may be complete, even if there is no room now. */
 		session_find_retained(session);
@@ -547,8 +593,30 @@ static void
 let_pass(Session *session, uint8_t qos)
 {
 	queue_put_first(&session->queue, qos);
+	burst_note_queued(session, queue_size(&session->queue).n);
 	if (qos == 0) /* QoS 1 need not wait until the stall ends */
 		successors_repeat(session, 1);
+}
+
+/* Returns false if the turn has done enough. The session then continues in a later one. */
+static bool
+has_steps(Session *session)
+{
+	if (worker_steps_left(worker_here()) == 0)
+		pump_later(session);
+	return worker_steps_left(worker_here()) > 0;
+}
+
+/* Whether the first message of the queue can leave it without room in the window or the output. */
+static bool
+can_defer_first(Session *session)
+{
+	const Delivery *first = queue_peek(&session->queue, 0);
+
+	if (first->qos > 0 || !burst_wants_queued(session, first) || !has_steps(session))
+		return false;
+	worker_take_steps(worker_here(), 1);
+	return true;
 }
 
 /* Whether the first message of the queue can be sent. During a stall, one that can is made the first. */
@@ -563,13 +631,20 @@ find_sendable(Session *session)
 		queue_fetch(queue);
 		return false;
 	}
-	if ((session->scans == NULL || room_is_half_full(session)) &&
-	    window_is_all_sent(&session->window) && has_room_for_new(session)) {
+
+	bool is_its_turn = (session->scans == NULL || room_is_half_full(session)) &&
+	                   window_is_all_sent(&session->window);
+
+	if (G_UNLIKELY(session->rare->burst != NULL) && is_its_turn && can_defer_first(session))
+		return true;
+	if (is_its_turn && has_room_for_new(session)) {
 		if (is_queue_stuck(session) && queue_count_qos(queue, 2) < queue_size(queue).n &&
 		    !queue_has_segments(queue))
 			let_pass(session, 1);
 		return !is_queue_stuck(session) &&
-		       !(session->has_deferred && queue_peek(queue, 0)->qos == 0);
+		       !(session->has_deferred &&
+		         (queue_peek(queue, 0)->qos == 0 ||
+		          burst_blocks(session, queue_peek(queue, 0)->msg, BURST_FOR_QUEUED)));
 	}
 	if (queue_count_qos(queue, 0) == 0 || queue_has_segments(queue) || !is_jammed(session) ||
 	    !session_has_output_room(session))
@@ -581,32 +656,21 @@ find_sendable(Session *session)
 
 /* ---- all that waits ---- */
 
-/* Returns true if it has sent the last one, for which retained messages and the queue may have waited. */
+/* Sends one deferred message, for which retained messages or the queue may have waited, or returns false. */
 static bool
-send_deferred(Session *session)
+send_deferred(Session *session, bool only_due)
 {
-	if (G_LIKELY(!session->has_deferred))
+	Delivery delivery;
+
+	if (!has_steps(session) || !burst_take_deferred(session, only_due, &delivery))
 		return false;
-	while (session->has_deferred && session->outlet->has_room(session->conn)) {
-		if (worker_steps_left(worker_here()) == 0) {
-			worker_at_turn_end(worker_here(), TURN_WORK,
-			                   &session_change_rare(session)->continue_scans);
-			return false;
-		}
-		worker_take_steps(worker_here(), 1);
-
-		Delivery delivery = burst_take_deferred(session);
-
-		if (msg_is_expired(delivery.msg, vmq_now_ms())) {
-			queue_refuse(&session->queue, delivery, DROP_EXPIRED);
-		} else if (!session_is_trusted(session) && !may_read(session, delivery.msg)) {
-			withhold_waiting(session, delivery);
-		} else {
-			write_qos0(session, &delivery);
-			delivery_clear(&delivery);
-		}
-	}
-	return !session->has_deferred;
+	worker_take_steps(worker_here(), 1);
+	if (session_is_trusted(session) || msg_is_expired(delivery.msg, vmq_now_ms()) ||
+	    may_read(session, delivery.msg))
+		send_waiting(session, delivery, false);
+	else
+		withhold_waiting(session, delivery);
+	return true;
 }
 
 /* Returns whether it has sent something. */
@@ -630,7 +694,7 @@ send_queue(Session *session)
 		if (G_UNLIKELY(delivery.is_passed))
 			delivery.is_passed = false;
 		if (!is_denied)
-			send_waiting(session, delivery);
+			send_waiting(session, delivery, true);
 		else
 			withhold_waiting(session, delivery);
 		if (has_copy)
@@ -682,8 +746,10 @@ session_pump(Session *session)
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
 		if (!send_again(session, flight))
 			break;
+	while (G_UNLIKELY(session->has_deferred) &&
+	       send_deferred(session, window_is_all_sent(&session->window)))
+		;
 	if (!window_is_all_sent(&session->window)) {
-		send_deferred(session);
 		if (journal_is_stalled())
 			send_queue(session);
 		member_update(session);
@@ -691,7 +757,7 @@ session_pump(Session *session)
 	}
 	do
 		send_retained(session);
-	while (send_queue(session) || send_deferred(session));
+	while (send_queue(session) || (session->has_deferred && send_deferred(session, false)));
 	if (G_UNLIKELY(session->rare->late_values != NULL))
 		last_value_repeat(session, session_offer);
 	member_update(session);

@@ -38,6 +38,7 @@ typedef struct {
 
 	/* False: too many bytes are unsent. session_pump() is called when they have been sent. */
 	bool (*has_room)(void *conn);
+	bool (*is_half_empty)(void *conn); /* the same, with half as many bytes */
 
 	/* The bytes that have not reached the client yet, with those that the kernel has. */
 	uint64_t (*get_unread)(void *conn);

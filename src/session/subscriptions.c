@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* subscriptions.c - the subscriptions of a session */
+#include "session/burst.h"
 #include "session/session_priv.h"
 
 #include "base/clock.h"
@@ -299,6 +300,7 @@ session_add_scan(Session *session, const SubscribeRequest *request)
 	if (session->scans == NULL)
 		session->scans = retained_scans_new(session->owner.client_id);
 	retained_scans_add(session->scans, request->filter, &grant);
+	burst_note_scan(session);
 }
 
 static gint
@@ -493,7 +495,12 @@ unsubscribe(Session *session, const char *filter, bool tells_group)
 VmqReason
 session_unsubscribe(Session *session, const char *filter)
 {
-	return unsubscribe(session, filter, is_shared(filter));
+	bool      tells_group = is_shared(filter);
+	VmqReason reason = unsubscribe(session, filter, tells_group);
+
+	if (reason == VMQ_REASON_SUCCESS && !tells_group)
+		burst_note_unsubscribed(session);
+	return reason;
 }
 
 void

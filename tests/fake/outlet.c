@@ -87,6 +87,7 @@ static const SessionOutlet fake_outlet = {
 	.publish = on_publish,
 	.pubrel = on_pubrel,
 	.has_room = on_has_room,
+	.is_half_empty = on_has_room,
 	.get_unread = on_get_unread,
 	.set_throttled = on_set_throttled,
 	.close = on_close,

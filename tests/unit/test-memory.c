@@ -170,8 +170,26 @@ START_TEST(a_child_process_makes_memory_short_but_not_exhausted)
 }
 END_TEST
 
+START_TEST(bursts_give_way_before_memory_is_pressed)
+{
+	g_autofree char *block = take();
+
+	fixture_start(1);
+	memory_count_burst(TAKEN / 2);
+	limit_to(memory_now() / 70 * 100);
+	ck_assert(memory_get_burst_level() == MEMORY_BURSTS_GROW);
+	limit_to(memory_now() / 90 * 100);
+	ck_assert(memory_get_burst_level() == MEMORY_BURSTS_SHRINK && !memory_is_pressed());
+	limit_to(memory_now() / 98 * 100);
+	ck_assert(memory_get_burst_level() == MEMORY_BURSTS_END && !memory_is_pressed());
+	ck_assert_int_eq(block[0], 1);
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("memory", the_maximum_is_at_least_the_present_size, allocated_memory_is_measured,
           memory_is_short_above_the_limit_only, memory_is_short_until_5_percent_are_free,
           memory_is_measured_every_100_ms_while_there_is_a_limit,
           a_large_allocation_causes_a_measurement,
-          a_child_process_makes_memory_short_but_not_exhausted)
+          a_child_process_makes_memory_short_but_not_exhausted,
+          bursts_give_way_before_memory_is_pressed)

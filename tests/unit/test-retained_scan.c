@@ -16,13 +16,20 @@ scan(const char *filter)
 	return scans;
 }
 
+static VmqMsg *
+take_next(RetainedScans *scans, const char **filter, VmqGrant *given)
+{
+	return retained_scans_peek(scans) != NULL ? retained_scans_take(scans, filter, given)
+	                                          : NULL;
+}
+
 /* Checks the topic of the next message; NULL: there is none. */
 static void
 expect_next(RetainedScans *scans, const char *topic)
 {
 	const char *filter;
 	VmqGrant    given;
-	VmqMsg     *msg = retained_scans_next(scans, &filter, &given);
+	VmqMsg     *msg = take_next(scans, &filter, &given);
 
 	if (topic == NULL) {
 		ck_assert_ptr_null(msg);
@@ -85,8 +92,8 @@ START_TEST(a_scan_finds_each_message_once)
 
 	ck_assert_int_eq(retained_scans_continue(scans), SCAN_FOUND);
 
-	const VmqMsg *first = retained_scans_next(scans, &filter, &given);
-	const VmqMsg *second = retained_scans_next(scans, &filter, &given);
+	const VmqMsg *first = take_next(scans, &filter, &given);
+	const VmqMsg *second = take_next(scans, &filter, &given);
 
 	ck_assert_ptr_nonnull(first);
 	ck_assert_ptr_nonnull(second);
@@ -158,7 +165,7 @@ take(RetainedScans *scans, unsigned most, GHashTable *found)
 	unsigned    n = 0;
 
 	journal_open_ = true; /* otherwise nothing is noted */
-	for (; n < most && (msg = retained_scans_next(scans, &filter, &given)) != NULL; n++)
+	for (; n < most && (msg = take_next(scans, &filter, &given)) != NULL; n++)
 		ck_assert(g_hash_table_add(found, msg));
 	journal_open_ = false;
 	return n;

@@ -179,7 +179,8 @@ def subscribers_that_do_not_read_lose_the_room_first(broker):
         assert counter(broker, "burst_bytes") <= 48 * MIB
     wait_until(lambda: broker.logged("client=hung. .* does not read"), 10)
     client = viewer(broker)
-    send(broker, range(50))
+    for first in range(0, 50, 5):   # another worker gives the room back, and may get no core for a while
+        send(broker, range(first, first + 5))
     assert take(client, 50) == list(range(50))
     assert not broker.logged("warn .*client=viewer .*limits")
     assert broker.logged("client=hung0 .*limits.max_burst_bytes")

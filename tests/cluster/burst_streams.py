@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""burst_streams.py - a subscriber with TLS is far behind, in a cluster; tests/unit/test-burst.c has the long streams"""
+import contextlib
+import random
+import socket
+
+from lib import packet as p
+from lib.bursts import SIZE, send, take, viewer
+from lib.daemon import shadow
+from lib.dead_nodes import SESSION, Nodes
+from lib.layers import certified, conversation, tls
+from lib.pair import await_filters
+from lib.secure import Authority
+from lib.tap import run, skip, test, within
+from lib.wait import wait_until
+
+USUAL_BYTES = 16 << 20      # more than limits.max_unsent_bytes and the kernel's buffers
+
+
+def counter(node, name):
+    return next(line["value"] for line in node.answer("counters") if line["counter"] == "vibemq_" + name)
+
+
+@contextlib.contextmanager
+def for_test(_):
+    with Authority() as authority:
+        authority.certificate("server")
+        nodes = Nodes(settings={}, ack_timeout="30s")
+        nodes.tls = tls(authority.context())
+        nodes[1].settings["listeners"].append({"address": "127.0.0.1:0", "tls": certified(authority)})
+        with nodes:
+            yield nodes
+
+
+@test
+@within(120)
+def messages_of_another_node_keep_the_order_of_their_topic_and_pass_other_topics(nodes):
+    client = conversation(nodes[1], nodes.tls).connected("viewer")
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 256 * 1024)
+    for topic, qos in ("camera", 0), ("state/+", 1), ("$share/g/jobs", 1):
+        client.subscribed(topic, qos=qos)
+    await_filters(nodes[1], nodes[2])
+    device, rand = nodes[2].client(), random.Random(1)
+    send(nodes[2], range(80))
+    wait_until(lambda: counter(nodes[1], "burst_bytes") + counter(nodes[1], "publishes_sent_total") * SIZE >= 80 * SIZE)
+    states = [("state/%d" % rand.randrange(3), int(rand.random() < 0.03)) for _ in range(300)]
+    states += [("state/%d" % i, 1) for i in range(3)] + [("jobs", 1)] * 3
+    for number, (topic, qos) in enumerate(states):
+        (device.published if qos else device.publish)(topic, b"%d" % number, qos)
+    last = nodes[1].client()
+    last.subscribed("end", qos=1)
+    device.published("end", b"", 1, retain=True)
+    last.expect(p.PUBLISH)
+
+    got, n_pictures = [], 0
+    while len(got) < len(states):
+        packet = client.expect(p.PUBLISH)
+        if packet.qos > 0:
+            client.ack(p.PUBACK, packet.id)
+        if len(packet.payload) == SIZE:
+            n_pictures += 1
+        else:
+            got.append(int(packet.payload))
+            assert states[got[-1]][0] == "jobs" or n_pictures * SIZE < USUAL_BYTES
+    for topic in dict(states):
+        assert [n for n in got if states[n][0] == topic] == [n for n, state in enumerate(states) if state[0] == topic]
+    assert take(client, 80 - n_pictures) == list(range(n_pictures, 80))
+
+
+@test
+@within(120)
+def a_burst_does_not_use_the_memory_that_offline_clients_share_with_a_failover(nodes):
+    """Without disks, messages count twice, and long queues are closed at a fifth of the limit."""
+    if shadow() > 1:
+        skip("built with sanitizers, which use much of the resident memory themselves")
+    node, limit = nodes[1], 256 << 20
+    node.reload(limits={"memory_limit": limit})
+    backend = node.client("backend", **SESSION)
+    backend.subscribed("orders", qos=1)
+    backend.drop()
+    client = viewer(node)
+    send(node, range((limit // 8 + USUAL_BYTES) // SIZE))
+    assert counter(node, "burst_bytes") > limit // 10
+    send(node, range(10), "orders")
+    client.drop()
+    assert take(node.client("backend", session_present=1, **SESSION), 10) == list(range(10))
+
+
+run(given=for_test)
