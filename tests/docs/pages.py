@@ -57,11 +57,12 @@ def each_source_file_that_the_guides_for_developers_name_exists():
 
 
 @test
-def the_table_of_the_auth_plugin_names_each_of_its_source_files_once():
-    cells = re.findall(r"^\| (`\w+\.c`.*?) \|", read("docs/internals/access.md"), re.M)
-    named = re.findall(r"`(\w+\.c)`", " ".join(cells))
-    files = [path.name for path in TOP.glob("plugins/auth/**/*.c")]
-    assert files and sorted(named) == sorted(files), set(named) ^ set(files) or "a file is named twice"
+def the_tables_of_the_auth_and_export_plugins_name_each_source_file_once():
+    for plugin, page in ("auth", "access"), ("export", "exports"):
+        cells = re.findall(r"^\| (`\w+\.c`.*?) \|", read("docs/internals/%s.md" % page), re.M)
+        named = re.findall(r"`(\w+\.c)`", " ".join(cells))
+        files = [path.name for path in TOP.glob("plugins/%s/**/*.c" % plugin)]
+        assert files and sorted(named) == sorted(files), set(named) ^ set(files) or "a file is named twice"
 
 
 def prose_of(text):
