@@ -20,6 +20,9 @@ VMQ_EXPORT VmqBytes vmq_client_get_password(const VmqConnect *connect);
  */
 VMQ_EXPORT char *vmq_client_format_subject(const VmqClient *client);
 
+/* The same for the Common Name, in UTF-8. It is also empty if the subject has no unambiguous one. */
+VMQ_EXPORT char *vmq_client_format_common_name(const VmqClient *client);
+
 /* In on_connect, with VMQ_ALLOW: appends a valid mount point to that of the client's listener. */
 VMQ_EXPORT void vmq_client_add_mount(VmqConnect *connect, const char *mount);
 

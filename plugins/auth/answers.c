@@ -198,10 +198,19 @@ answers_remove(Answers *answers, const VmqAccess *access)
 }
 
 void
+answers_end_at(Answers *answers, int64_t now_ms)
+{
+	for (GList *link = answers->oldest.head; link != NULL; link = link->next) {
+		Answer *answer = link->data;
+
+		answer->ends_ms = answer->denial == NULL ? MIN(answer->ends_ms, now_ms) : INT64_MIN;
+	}
+}
+
+void
 answers_end_all(Answers *answers)
 {
-	for (GList *link = answers->oldest.head; link != NULL; link = link->next)
-		((Answer *) link->data)->ends_ms = INT64_MIN;
+	answers_end_at(answers, INT64_MIN);
 }
 
 int64_t

@@ -31,6 +31,10 @@ bool answers_find_last_yes(const Answers *answers, const VmqAccess *access, int6
 
 void answers_remove(Answers *answers, const VmqAccess *access);
 void answers_end_all(Answers *answers);
+
+/* Like answers_end_all(), but each yes ends now unless it has ended before, so rights_grace applies. */
+void answers_end_at(Answers *answers, int64_t now_ms);
+
 void answers_set_limits(Answers *answers, unsigned lifetime_ms, unsigned max_answers);
 
 /* If set, an answer about a filter holds with any "$share/GROUP/", and without one. */

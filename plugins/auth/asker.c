@@ -30,9 +30,10 @@ typedef struct {
 	RightsQuestion      text;
 	const ServiceTexts *texts;
 	unsigned            worker;
-	bool                is_patient;  /* VMQ_ASK_PATIENTLY */
-	bool                is_in_grace; /* its failure would be a yes */
-	VmqAsker           *asker;       /* NULL: it was freed. That worker only */
+	bool                is_patient;   /* VMQ_ASK_PATIENTLY */
+	bool                is_in_grace;  /* its failure would be a yes */
+	bool                delays_grace; /* messages in rights_grace may wait behind it */
+	VmqAsker           *asker;        /* NULL: it was freed. That worker only */
 
 	/* Worker 0 only, until the question has ended. */
 	HttpRights  *rights; /* NULL: it has */
@@ -60,7 +61,8 @@ struct VmqAsker {
 	int64_t  down_until_ms; /* rights_grace applies without a question until then */
 	unsigned grace_ms;
 
-	const ServiceTexts *texts; /* of the last service that was asked */
+	const ServiceTexts *texts;  /* of the last service that was asked */
+	const char         *digest; /* of its options */
 
 	Query        *query; /* NULL: none */
 	VmqRulingFunc done;
@@ -105,6 +107,7 @@ clear_query(void *data)
 	g_free((char *) query->text.topic);
 	g_free((char *) query->text.attributes);
 	g_free((char *) query->text.subject);
+	g_free((char *) query->text.common_name);
 }
 
 static void
@@ -139,7 +142,8 @@ on_answer(void *query, RightsAnswer answer, const char *why)
 static bool
 fail_into_grace(Query *query)
 {
-	if (!query->is_in_grace || !http_rights_is_down(query->rights))
+	if (!(query->is_in_grace || query->delays_grace) ||
+	    !http_rights_is_down(query->rights, query->text.kind))
 		return false;
 	checks_remove_guest(query->checks, &query->guest);
 	end_query(query, RIGHTS_UNUSABLE, query->texts->is_down);
@@ -390,14 +394,17 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
 	                                  : purpose != VMQ_ASK_STILL_REFUSED;
 	query->is_in_grace = is_for_packet && is_in_grace(asker, access);
+	query->delays_grace = purpose == VMQ_ASK_FOR_REVIEW && asker->grace_ms > 0;
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
 	query->text.blocks_client = query->is_patient && !query->is_in_grace;
 	query->text.attributes =
 		g_strdup(login_rights_get_attributes(source_get_login_rights(access)));
 	query->text.listener = vmq_client_get_listener(access->client);
-	if (source != NULL && service_get_backend(source)->sends_certificate)
+	if (source != NULL && service_get_backend(source)->sends_certificate) {
 		query->text.subject = vmq_client_format_subject(access->client);
+		query->text.common_name = vmq_client_format_common_name(access->client);
+	}
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	query->texts = asker->texts;
@@ -426,6 +433,9 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqAskP
 	VmqAsker *asker = *own;
 
 	g_assert(asker->query == NULL && asker->timer_job == TIMER_EXPIRES);
+	if (asker->digest != options.digest)
+		answers_end_all(asker->answers);
+	asker->digest = options.digest;
 	answers_set_limits(asker->answers, options.cache_ms, options.cache_size);
 	answers_set_ignores_groups(asker->answers, options.ignores_groups);
 	asker->grace_ms = options.grace_ms;
@@ -484,7 +494,8 @@ void
 asker_reset(VmqAsker *asker)
 {
 	abandon_query(asker);
-	answers_end_all(asker->answers);
+	answers_end_at(asker->answers, vmq_now_ms());
+	asker->down_until_ms = 0; /* asker_ask() must see the new options before any grace */
 	expire_answers(asker);
 	asker->bucket = (TokenBucket){0}; /* the rate may be another one now */
 }

@@ -7,6 +7,7 @@
  *
  * If the question for a packet fails and the last answer was a yes, that yes holds during rights_grace.
  * Once the outage is known, such a question does not wait for a place. Otherwise the asker pauses, and then has the broker ask again.
+ * A reload ends the answers, but keeps their grace if the options of the source are the same.
  *
  * Threads: the client's worker.
  */

@@ -77,8 +77,9 @@ typedef struct {
 struct Backend {
 	const BackendType *type;
 	const FormTraits  *traits;
-	const char        *routes[N_ASK_KINDS]; /* the URL or query; NULL: that is not asked */
-	const char        *hosts[N_ASK_KINDS];  /* for messages */
+	const char        *routes[N_ASK_KINDS];  /* the URL or query; NULL: that is not asked */
+	const char        *hosts[N_ASK_KINDS];   /* for messages */
+	const char        *servers[N_ASK_KINDS]; /* equal pointers, also NULL, mean one server */
 	unsigned           timeout_ms, login_cache_ms;
 	bool               asks_reads; /* ASK_READ follows a yes to ASK_SUBSCRIBE */
 	bool               gives_mounts, ignores_groups, checks_certified, checks_passwordless;

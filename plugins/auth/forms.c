@@ -8,6 +8,9 @@
 
 #define MAX_SECRET_FILE 16384u
 
+/* A member that is renamed to this replaces it, as configurations from before 0.9.0 expect. */
+#define COMMON_NAME "cert_common_name"
+
 /* The members of each AskKind, as "name=fact" with a fact of list_facts(). "name" is "name=name". */
 typedef const char *const Members[N_ASK_KINDS];
 
@@ -145,6 +148,7 @@ list_facts(const Question *question, bool has_port)
 		  {"any_mount", mount}, /* left out if it is empty */
 		  {"tenant", tenant},
 		  {"cert_subject", question->subject},
+		  {COMMON_NAME, question->common_name},
 		  {"listener", question->listener},
 		  {"empty", ""}};
 	JsonObject *facts = json_object_new(), *filter = json_object_new();
@@ -329,7 +333,9 @@ change_member(Form *form, const VmqConf *item, GError **error)
 			continue;
 		is_known = true;
 		json_object_remove_member(members, name);
-		if (json_object_has_member(members, rename))
+		if (json_object_has_member(members, rename) &&
+		    !(g_str_equal(rename, COMMON_NAME) &&
+		      g_str_equal(json_get_string(members, rename), COMMON_NAME)))
 			return fail(item, error, "rename", "another member has this name");
 		if (*rename != '\0')
 			json_object_set_string_member(members, rename, fact);
@@ -383,6 +389,7 @@ begin_question(Form *form, const VmqConf *conf, AskKind kind)
 	if (vmq_conf_get_bool(conf, "send_certificate")) {
 		json_object_set_string_member(form->members[kind], "cert_subject", "cert_subject");
 		json_object_set_string_member(form->members[kind], "listener", "listener");
+		json_object_set_string_member(form->members[kind], COMMON_NAME, COMMON_NAME);
 	}
 	if (form->rule.keeps_attributes && kind >= ASK_PUBLISH)
 		json_object_set_string_member(form->members[kind], "client_attrs", "client_attrs");

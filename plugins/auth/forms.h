@@ -32,9 +32,9 @@ typedef struct {
 	char        *mount;       /* NULL or empty: none */
 	bool         was_granted; /* so a bare 404 is more likely that of a proxy than a no */
 
-	char       *attributes; /* of the login, in JSON; NULL: none */
-	char       *subject;    /* NULL without send_certificate */
-	const char *listener;   /* interned */
+	char       *attributes;            /* of the login, in JSON; NULL: none */
+	char       *subject, *common_name; /* NULL without send_certificate */
+	const char *listener;              /* interned */
 } Question;
 
 /* What the broker of a form does, so that its services rely on it. */

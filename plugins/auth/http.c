@@ -139,6 +139,21 @@ read_target(Http *http, const VmqConf *conf, AskKind kind, GError **error)
 	return false;
 }
 
+/* Returns an interned digest of the URL up to its path. Accepts NULL. */
+static const char *
+name_server(const char *url)
+{
+	const char *slashes = url != NULL ? strstr(url, "//") : NULL;
+
+	if (slashes == NULL)
+		return g_intern_string(url);
+
+	const char      *end = slashes + 2 + strcspn(slashes + 2, "/?#");
+	g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, url, end - url);
+
+	return g_intern_string(digest);
+}
+
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
@@ -175,6 +190,7 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 		}
 		http->backend.routes[kind] = http->targets[kind].url;
 		http->backend.hosts[kind] = http->targets[kind].host;
+		http->backend.servers[kind] = name_server(http->targets[kind].url);
 	}
 	return service_new(&http->backend, conf, limits);
 }

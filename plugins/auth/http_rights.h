@@ -26,16 +26,17 @@ typedef struct {
 	unsigned    cache_size;     /* rights_cache_size: answers for each client */
 	bool        ignores_groups; /* send_group is false */
 
+	const char         *digest; /* of all options of the source; interned */
 	const ServiceTexts *texts;
 } HttpRightsOptions;
 
 typedef struct {
 	const char   *client_id;
-	const char   *username;                        /* NULL: none */
-	const char   *address;                         /* as vmq_client_get_address() has it */
-	const char   *mount;                           /* as vmq_client_get_mount() has it */
-	const char   *topic;                           /* with group and mount point */
-	const char   *attributes, *subject, *listener; /* as in Question */
+	const char   *username; /* NULL: none */
+	const char   *address;  /* as vmq_client_get_address() has it */
+	const char   *mount;    /* as vmq_client_get_mount() has it */
+	const char   *topic;    /* with group and mount point */
+	const char   *attributes, *subject, *common_name, *listener; /* as in Question */
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;
@@ -66,8 +67,8 @@ const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* a
 HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */
 void                     http_rights_unref(HttpRights *rights);
 
-/* Whether questions about publishing keep failing, other than by answers that are not understood. */
-bool http_rights_is_down(const HttpRights *rights);
+/* Whether questions of this kind keep failing, other than by answers that are not understood. */
+bool http_rights_is_down(const HttpRights *rights, VmqAccessKind kind);
 
 /*
  * Copies the question, and holds a reference. done(data, …) is called once, but never from within this

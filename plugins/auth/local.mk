@@ -37,6 +37,7 @@ libauth_la_SOURCES = \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/pace.c plugins/auth/pace.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
+	plugins/auth/pg_files.c plugins/auth/pg_files.h \
 	plugins/auth/pg_pool.c plugins/auth/pg_pool.h \
 	plugins/auth/pg_query.c plugins/auth/pg_query.h \
 	plugins/auth/pg_rows.c plugins/auth/pg_rows.h \

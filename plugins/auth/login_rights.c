@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "login_rights.h"
 
+#include <vibemq/broker.h>
+
 #include <string.h>
 
 #define ANY       7u
@@ -272,6 +274,46 @@ login_rights_read(LoginRights **rights, const char *name, JsonNode *value)
 		return read_list((*rights)->rules, rule, value, read_vernemq_rule);
 	/* Behind the grants of another list, its denials would come too late. */
 	return (*rights)->rules->len == 0 && read_emqx((*rights)->rules, rule, value);
+}
+
+const char *
+login_rights_find_fault(JsonNode *item, bool is_vernemq)
+{
+	g_autoptr(GArray) rules = g_array_new(FALSE, FALSE, sizeof(Rule));
+	const Rule any = {.kinds = ANY, .qos = ANY, .retains = ANY};
+
+	g_array_set_clear_func(rules, clear_rule);
+	if (is_vernemq ? read_vernemq_rule(rules, any, item) : read_emqx_rule(rules, any, item))
+		return NULL;
+	if (!JSON_NODE_HOLDS_OBJECT(item))
+		return "a rule must be a JSON object";
+
+	JsonObject *object = json_node_get_object(item);
+	const char *topic = json_get_string(object, is_vernemq ? "pattern" : "topic");
+	const char *permission = json_get_string(object, "permission");
+	unsigned    n_read = 1;
+
+	if (topic == NULL)
+		return "its topic is NULL or missing";
+	if (!is_vernemq && g_str_has_prefix(topic, "eq "))
+		topic += strlen("eq ");
+	if (g_str_has_prefix(topic, "$share/"))
+		return "leave out $share and the group, as a rule includes shared subscriptions";
+	if (!vmq_filter_is_valid(topic))
+		return "its topic is no valid filter";
+	if (read_set(object, is_vernemq ? "max_qos" : "qos", &n_read) == 0)
+		return "its QoS must be 0, 1 or 2";
+	if (read_set(object, is_vernemq ? "allowed_retain" : "retain", &n_read) == 0)
+		return "its retain flag must be true or false";
+	if (is_vernemq)
+		return json_object_get_size(object) != n_read
+		               ? "it may only have pattern, max_qos and allowed_retain"
+		               : "the only placeholders are %u and %c, as whole levels";
+	if (g_strcmp0(permission, "allow") != 0 && g_strcmp0(permission, "deny") != 0)
+		return "its permission must be allow or deny";
+	if (!json_object_has_member(object, "action") || read_set(object, "action", &n_read) == 0)
+		return "its action must be publish, subscribe or all";
+	return "the only placeholders are ${username} and ${clientid}";
 }
 
 static void

@@ -45,6 +45,9 @@ bool login_rights_is_superuser(const LoginRights *rights);
 /* Adds the rules that a member of the answer has; *rights begins as NULL. False: one cannot be applied. */
 bool login_rights_read(LoginRights **rights, const char *name, JsonNode *value);
 
+/* Why one rule of EMQX or VerneMQ cannot be applied, as a static string; NULL: it can. */
+const char *login_rights_find_fault(JsonNode *item, bool is_vernemq);
+
 /*
  * Reads an "acl" of EMQX in a token. NULL if it is not valid, or if Rights cannot say the same: they know
  * neither QoS, RETAIN nor "eq", and their denials come before all grants.

@@ -8,6 +8,9 @@
 /* Without another failure it is over after this time. */
 #define QUIET_MS 90000
 
+/* The same if the server answers other requests. Clients that still wait try again sooner. */
+#define SHORT_QUIET_MS 10000
+
 void
 outage_note(Outage *outage, guint sender, bool is_harmless, int64_t now_ms)
 {
@@ -15,7 +18,16 @@ outage_note(Outage *outage, guint sender, bool is_harmless, int64_t now_ms)
 		*outage = (Outage){.first_ms = now_ms, .sender = sender};
 	outage->n = MIN(outage->n + 1, LEAST_FAILURES);
 	outage->last_ms = now_ms;
+	outage->answers_others = false;
 	outage->is_general |= is_harmless || sender != outage->sender;
+}
+
+void
+outage_note_other_answer(Outage *outage)
+{
+	if (outage->was_unreachable)
+		*outage = (Outage){0};
+	outage->answers_others = true;
 }
 
 bool
@@ -23,5 +35,5 @@ outage_is_lasting(const Outage *outage, int64_t now_ms)
 {
 	return outage->is_general && outage->n == LEAST_FAILURES &&
 	       outage->last_ms - outage->first_ms >= LEAST_MS &&
-	       now_ms - outage->last_ms <= QUIET_MS;
+	       now_ms - outage->last_ms <= (outage->answers_others ? SHORT_QUIET_MS : QUIET_MS);
 }

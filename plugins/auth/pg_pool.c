@@ -7,6 +7,7 @@
 
 #ifdef LIBPQ_HAS_PIPELINING
 
+#	include "file.h"
 #	include "wipe.h"
 
 #	include <vibemq/log.h>
@@ -19,6 +20,15 @@
 /* The server gets this time to report its own timeout, after which the connection is still usable. */
 #	define SLACK_MS 250
 
+/* After it got no new connection, a pool prefers the existing ones for this time. */
+#	define GROWTH_PAUSE_MS 1000
+
+/* The time in which the server stops counting the connections that it has refused. */
+#	define RECOUNT_MS 100
+
+/* Outdated statements stay in the server, so a connection replaces them only so often. */
+#	define MAX_GENERATIONS 100
+
 #	define STOP_WAIT_MS (5 * LIBPQ_POLL_MS)
 
 #	define LIMITS_SQL                                                      \
@@ -29,7 +39,9 @@ struct PgPool {
 	LibpqTarget target; /* owns its strings, except for the static ones */
 	unsigned    max_rows;
 	atomic_bool has_pooler; /* such as PgBouncer, which has mixed up prepared statements */
-	GQueue      idle;       /* of Link; the last one that was used comes first */
+	char       *login;      /* a digest of the URL and of all credentials */
+	int64_t     full_until_ms;
+	GQueue      spare; /* of Link, without a connection */
 };
 
 /* The limits and the query, and before each of them perhaps its preparation. */
@@ -44,6 +56,7 @@ typedef enum {
 
 typedef enum {
 	SEND_QUERY,
+	SEND_UNPREPARED,
 	SEND_PLAN,          /* EXPLAIN binds the values and plans the query, but reads no row */
 	SEND_PLAN_OF_NULLS, /* the same with NULL for each value */
 } SendMode;
@@ -54,10 +67,12 @@ typedef struct {
 	PGconn           *conn; /* NULL: it is not connected */
 	PgJob            *job;
 	uint64_t          job_number;
+	bool              was_connected; /* when it got the job */
 	_Atomic LinkState state;
 
 	/* Its thread only. */
 	GSList     *prepared;         /* the SQL texts that `conn` has prepared */
+	unsigned    generation;       /* a part of their names */
 	const char *steps[MAX_STEPS]; /* of the pipeline: the text that each prepares, or NULL */
 	unsigned    n_steps;
 	SendMode    mode;
@@ -65,7 +80,12 @@ typedef struct {
 	bool may_be_stale; /* the error may be that of a statement that was prepared earlier */
 } Link;
 
-static GQueue      busy; /* of Link, from all pools */
+/* These are for all pools. */
+static GQueue busy;    /* of Link */
+static GQueue idle;    /* of Link, with a connection; the last one that was used comes first */
+static GQueue waiting; /* of PgJob, for a busy link */
+
+static uint64_t    n_jobs;
 static atomic_bool is_stopping;
 
 /* ---- on the thread of a connection ---- */
@@ -106,9 +126,11 @@ note_error(Link *link, const PGresult *result)
 		return;
 	}
 
-	PgOutcome   outcome = g_str_has_prefix(code, "22")    ? PG_BAD_VALUE
-	                      : g_str_has_prefix(code, "57P") ? PG_UNREACHABLE
-	                                                      : PG_FAILED;
+	/* PgBouncer has one code for all of its reasons to close a connection. */
+	bool        is_closed = g_str_has_prefix(code, "57P") || g_str_equal(code, "08P01");
+	PgOutcome   outcome = g_str_has_prefix(code, "22") ? PG_BAD_VALUE
+	                      : is_closed                  ? PG_UNREACHABLE
+	                                                   : PG_FAILED;
 	const char *text = g_str_has_prefix(code, "42") ? message
 	                   : g_str_equal(code, "57014") ? "the query took longer than timeout"
 	                   : g_str_equal(code, "25006") ? "the query must not write"
@@ -121,8 +143,9 @@ note_error(Link *link, const PGresult *result)
 		link->pool->has_pooler = true;
 	/* After ALTER TABLE, the types of its result or of its parameters may be wrong. */
 	link->may_be_stale =
-		is_mixed_up || (!link->pool->has_pooler && link->steps[link->n_steps - 2] == NULL &&
-	                        (g_str_equal(code, "0A000") || g_str_has_prefix(code, "42")));
+		is_mixed_up || (link->mode == SEND_QUERY &&
+	                        (g_str_equal(code, "0A000") || g_str_has_prefix(code, "42") ||
+	                         outcome == PG_BAD_VALUE));
 	fail(job, outcome, g_strdup_printf("SQLSTATE %.5s: %s", code, text));
 }
 
@@ -174,6 +197,9 @@ await_result(const Link *link, int64_t due_us)
 			fail(link->job, PG_FAILED,
 			     g_strdup_printf("it has not answered for %u ms (timeout)",
 			                     link->pool->target.timeout_ms));
+			/* A pooler accepts more connections than it can serve. */
+			if (!link->was_connected && link->job->outcome == PG_FAILED)
+				link->job->admission = PG_IGNORED;
 			return false;
 		}
 		if (!PQconsumeInput(link->conn))
@@ -186,12 +212,13 @@ await_result(const Link *link, int64_t due_us)
 static bool
 send_statement(Link *link, const char *sql, int n_values, const char *const *values)
 {
-	if (link->pool->has_pooler || link->mode != SEND_QUERY) {
+	if (link->mode != SEND_QUERY) {
 		link->steps[link->n_steps++] = NULL;
 		return PQsendQueryParams(link->conn, sql, n_values, NULL, values, NULL, NULL, 0);
 	}
 
-	g_autofree char *name = g_compute_checksum_for_string(G_CHECKSUM_SHA1, sql, -1);
+	g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, sql, -1);
+	g_autofree char *name = g_strdup_printf("%s_%u", digest, link->generation);
 
 	if (g_slist_find_custom(link->prepared, sql, (GCompareFunc) strcmp) == NULL) {
 		link->steps[link->n_steps++] = sql;
@@ -211,7 +238,7 @@ send_query(Link *link)
 	const char             *limits[] = {timeout};
 	g_autofree const char **values = g_new0(const char *, query->names->len);
 	g_autofree char        *plan =
-                link->mode != SEND_QUERY ? g_strconcat("EXPLAIN ", query->sql, NULL) : NULL;
+                link->mode >= SEND_PLAN ? g_strconcat("EXPLAIN ", query->sql, NULL) : NULL;
 	const char *sql = plan != NULL ? plan : query->sql;
 
 	for (unsigned i = 0; link->mode != SEND_PLAN_OF_NULLS && i < query->names->len; i++)
@@ -251,7 +278,7 @@ read_results(Link *link)
 		} else if (status == PGRES_COMMAND_OK && n_ended < link->n_steps &&
 		           link->steps[n_ended] != NULL) {
 			link->prepared =
-				g_slist_prepend(link->prepared, (char *) link->steps[n_ended]);
+				g_slist_prepend(link->prepared, g_strdup(link->steps[n_ended]));
 		} else if (status != PGRES_SINGLE_TUPLE && status != PGRES_TUPLES_OK) {
 			fail(link->job, PG_FAILED, g_strdup("the query is no SELECT statement"));
 			return false;
@@ -266,7 +293,8 @@ static void
 disconnect(Link *link)
 {
 	g_clear_pointer(&link->conn, PQfinish);
-	g_clear_pointer(&link->prepared, g_slist_free);
+	g_clear_slist(&link->prepared, g_free);
+	link->generation = 0;
 }
 
 static PgOutcome
@@ -275,21 +303,39 @@ attempt(Link *link, SendMode mode)
 	PgJob *job = link->job;
 	char  *error = NULL;
 
-	link->mode = mode;
+	link->mode = mode == SEND_QUERY && link->pool->has_pooler ? SEND_UNPREPARED : mode;
 	link->may_be_stale = false;
 	link->sent_us = 0;
 	job->outcome = PG_ROWS;
+	job->admission = PG_ADMITTED;
 	g_clear_pointer(&job->error, g_free);
 	g_ptr_array_set_size(job->rows.cells, 0);
 	if (link->conn == NULL)
 		link->conn = libpq_connect(&link->pool->target, &error);
-	if (link->conn == NULL)
+	if (link->conn == NULL) {
+		job->admission = error != NULL ? PG_REFUSED : PG_IGNORED;
 		fail(job, PG_UNREACHABLE,
 		     error != NULL ? error
 		                   : g_strdup("no server has accepted the connection (timeout)"));
-	else if (!send_query(link) || !read_results(link))
+	} else if (!send_query(link) || !read_results(link) || job->outcome == PG_UNREACHABLE) {
 		disconnect(link);
+		if (job->outcome == PG_UNREACHABLE && !link->was_connected)
+			job->admission = PG_REFUSED;
+	}
 	return job->outcome;
+}
+
+/* If a statement is outdated right after its preparation, a pooler keeps an older one for that text. */
+static void
+retry_unprepared(Link *link)
+{
+	bool was_new = link->steps[link->n_steps - 2] != NULL;
+
+	if (attempt(link, SEND_UNPREPARED) != PG_ROWS)
+		return;
+	g_clear_slist(&link->prepared, g_free);
+	if (was_new || ++link->generation >= MAX_GENERATIONS)
+		link->pool->has_pooler = true;
 }
 
 /* The values are the cause if the error comes without reading a row, and does not come without them. */
@@ -302,42 +348,32 @@ find_cause(Link *link)
 
 	g_free(link->job->error);
 	link->job->error = error;
+	link->job->admission = PG_ADMITTED;
 	link->job->outcome = is_of_values ? PG_BAD_VALUE : PG_FAILED;
 }
 
-static void
-on_done(void *data)
-{
-	Link  *link = data;
-	PgJob *job = link->job;
-
-	if (is_stopping)
-		return;
-	g_assert(link->state == LINK_REPORTS);
-	link->state = LINK_IDLE;
-	g_queue_remove(&busy, link);
-	g_queue_push_head(&link->pool->idle, link);
-	job->done(job);
-}
+static void on_done(void *data);
 
 static void
 on_work(void *data)
 {
 	Link     *link = data;
 	PgJob    *job = link->job;
-	bool      was_connected = link->conn != NULL;
 	LinkState works = LINK_WORKS;
 
+	if (job->has_retried && !link->was_connected && strstr(job->error, "too many") != NULL)
+		poll(NULL, 0, RECOUNT_MS);
 	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
 	attempt(link, SEND_QUERY);
 	/* An idle connection may have died. */
-	if ((was_connected && job->outcome == PG_UNREACHABLE) || link->may_be_stale) {
-		disconnect(link);
+	if (link->was_connected && job->outcome == PG_UNREACHABLE)
 		attempt(link, SEND_QUERY);
-	}
+	if (link->may_be_stale)
+		retry_unprepared(link);
 	if (job->outcome == PG_BAD_VALUE && job->needs_cause)
 		find_cause(link);
-	job->read(job);
+	if (job->admission == PG_ADMITTED)
+		job->read(job);
 	job->took_us = link->sent_us != 0 ? g_get_monotonic_time() - link->sent_us : 0;
 	g_clear_pointer(&job->rows.cells, g_ptr_array_unref);
 	if (atomic_compare_exchange_strong(&link->state, &works, LINK_REPORTS))
@@ -346,22 +382,123 @@ on_work(void *data)
 
 /* ---- on worker 0 ---- */
 
-void
-pg_pool_run(PgPool *pool, PgJob *job)
+/* Without `link`, the job opens a new connection. */
+static void
+start_job(PgJob *job, Link *link)
 {
-	Link *link = g_queue_pop_head(&pool->idle);
-
+	if (link == NULL)
+		link = g_queue_pop_head(&job->pool->spare);
 	if (link == NULL) {
 		link = g_new0(Link, 1);
-		link->pool = pool;
 		link->thread = vmq_serial_new();
 	}
+	link->pool = job->pool;
 	link->job = job;
+	link->was_connected = link->conn != NULL;
 	g_queue_push_tail(&busy, link);
 	if (is_stopping)
 		return;
 	link->state = LINK_WORKS;
 	link->job_number = vmq_serial_add(link->thread, on_work, NULL, link);
+}
+
+static Link *
+take_idle(const PgPool *pool, bool from_any_pool)
+{
+	for (GList *item = idle.head; item != NULL; item = item->next) {
+		Link *link = item->data;
+
+		if (link->pool == pool ||
+		    (from_any_pool && g_str_equal(link->pool->login, pool->login))) {
+			g_queue_delete_link(&idle, item);
+			return link;
+		}
+	}
+	return NULL;
+}
+
+/* After a refusal, links that still connect count, too: they may have taken the server's last places. */
+static bool
+can_wait(const PgJob *job)
+{
+	for (const GList *item = busy.head; item != NULL; item = item->next) {
+		const Link *link = item->data;
+
+		if ((link->was_connected ||
+		     (job->admission == PG_REFUSED && link->job->number <= job->last_rival)) &&
+		    g_str_equal(link->pool->login, job->pool->login))
+			return true;
+	}
+	return false;
+}
+
+/* Starts or queues the job. False: it has tried to connect, and there is no connection to wait for. */
+static bool
+place_job(PgJob *job)
+{
+	bool  has_tried = job->admission != PG_ADMITTED;
+	bool  is_full = has_tried || vmq_now_ms() < job->pool->full_until_ms;
+	Link *link = take_idle(job->pool, is_full);
+
+	if (link != NULL && has_tried)
+		vmq_warn_limited(60000, "auth",
+		                 "the database gives no further connection, so queries wait for "
+		                 "the open ones; "
+		                 "if this lasts, lower max_connections: %s",
+		                 job->error);
+	if (link == NULL && is_full && can_wait(job))
+		g_queue_push_tail(&waiting, job);
+	else if (link != NULL || !has_tried)
+		start_job(job, link);
+	else
+		return false;
+	return true;
+}
+
+/* done() may run a job or free a pool, so those calls come last. */
+static void
+on_done(void *data)
+{
+	Link  *link = data;
+	PgJob *job = link->job;
+	GQueue unplaced = waiting, ended = G_QUEUE_INIT;
+
+	if (is_stopping)
+		return;
+	g_assert(link->state == LINK_REPORTS);
+	link->state = LINK_IDLE;
+	g_queue_remove(&busy, link);
+	g_queue_push_head(link->conn != NULL ? &idle : &link->pool->spare, link);
+	g_queue_init(&waiting);
+	if (job->admission != PG_ADMITTED) {
+		job->pool->full_until_ms = vmq_now_ms() + GROWTH_PAUSE_MS;
+		job->last_rival = n_jobs;
+	}
+	/* PostgreSQL counts simultaneous attempts for its limit, and can refuse all. So the last tries again. */
+	if (job->admission == PG_REFUSED && !job->has_retried && unplaced.length > 0 &&
+	    !can_wait(job)) {
+		job->has_retried = true;
+		start_job(job, take_idle(job->pool, true));
+	} else {
+		g_queue_push_tail(job->admission == PG_ADMITTED ? &ended : &unplaced, job);
+	}
+	while ((job = g_queue_pop_head(&unplaced)) != NULL) {
+		if (!place_job(job)) {
+			job->read(job);
+			g_queue_push_tail(&ended, job);
+		}
+	}
+	while ((job = g_queue_pop_head(&ended)) != NULL)
+		job->done(job);
+}
+
+void
+pg_pool_run(PgPool *pool, PgJob *job)
+{
+	job->pool = pool;
+	job->admission = PG_ADMITTED;
+	job->number = ++n_jobs;
+	place_job(job);
 }
 
 void
@@ -393,7 +530,9 @@ pg_pool_free(PgPool *pool)
 {
 	if (pool == NULL)
 		return;
-	for (Link *link; (link = g_queue_pop_head(&pool->idle)) != NULL; g_free(link)) {
+	for (Link *link; (link = take_idle(pool, false)) != NULL;)
+		g_queue_push_head(&pool->spare, link);
+	for (Link *link; (link = g_queue_pop_head(&pool->spare)) != NULL; g_free(link)) {
 		vmq_serial_free(link->thread);
 		disconnect(link);
 	}
@@ -402,6 +541,7 @@ pg_pool_free(PgPool *pool)
 	g_free((char *) pool->target.ca);
 	g_free((char *) pool->target.cert);
 	g_free((char *) pool->target.key);
+	g_free(pool->login);
 	g_free(pool);
 }
 
@@ -463,6 +603,23 @@ read_pem(const char **path, const VmqConf *conf, const char *key, GError **error
 	return text != NULL;
 }
 
+static char *
+digest_login(const LibpqTarget *target)
+{
+	const char *files[] = {target->ca, target->cert, target->key};
+	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(files); i++) {
+		uint32_t digest = files[i] != NULL ? file_digest(files[i]) : 0;
+
+		g_checksum_update(sum, (const guchar *) &digest, sizeof(digest));
+	}
+	g_checksum_update(sum, (const guchar *) target->url, (gssize) strlen(target->url) + 1);
+	if (target->password != NULL)
+		g_checksum_update(sum, (const guchar *) target->password, -1);
+	return g_strdup(g_checksum_get_string(sum));
+}
+
 PgPool *
 pg_pool_new(const VmqConf *conf, GError **error)
 {
@@ -483,8 +640,10 @@ pg_pool_new(const VmqConf *conf, GError **error)
 	if (check_url(conf, error) && read_password(target, conf, error) &&
 	    read_pem(&target->ca, conf, "ca", error) &&
 	    read_pem(&target->cert, conf, "cert", error) &&
-	    read_pem(&target->key, conf, "key", error))
+	    read_pem(&target->key, conf, "key", error)) {
+		pool->login = digest_login(target);
 		return pool;
+	}
 	pg_pool_free(pool);
 	return NULL;
 }
@@ -493,6 +652,14 @@ char *
 pg_pool_describe(const VmqConf *conf, GPtrArray *hosts)
 {
 	return libpq_describe_url(vmq_conf_get_string(conf, "url"), hosts);
+}
+
+char *
+pg_pool_get_url_option(const VmqConf *conf, const char *key)
+{
+	g_autoptr(PQconninfoOption) url = PQconninfoParse(vmq_conf_get_string(conf, "url"), NULL);
+
+	return g_strdup(libpq_find_option(url, key));
 }
 
 bool
@@ -521,6 +688,7 @@ void  pg_pool_run(G_GNUC_UNUSED PgPool *pool, G_GNUC_UNUSED PgJob *job) {}
 void  pg_pools_start(void) {}
 void  pg_pools_stop(void) {}
 char *pg_pool_describe(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED GPtrArray *hosts) { return NULL; }
+char *pg_pool_get_url_option(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key) { return NULL; }
 bool  pg_pool_verifies_server(G_GNUC_UNUSED const VmqConf *conf) { return false; }
 /* clang-format on */
 

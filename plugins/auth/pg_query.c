@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-static const char *const names[PG_N_NAMES] = {"$username", "$clientid", "$peerhost", "$mountpoint"};
+static const char *const names[PG_N_NAMES] = {"$username", "$clientid", "$peerhost", "$mountpoint",
+                                              "$cert_common_name"};
 
 static bool
 is_letter(char c)
@@ -91,12 +92,37 @@ find_name(const char *at, size_t size)
 	return name;
 }
 
+/* The outline of a query has no comments and strings, but a quote for each placeholder of another broker. */
+static void
+add_to_outline(GString *outline, const char *at, size_t size)
+{
+	static const char *const foreign[] = {"'%u'",          "'%c'",          "'%a'", "'%C'",
+	                                      "'${username}'", "'${clientid}'", NULL};
+	g_autofree char         *token = g_ascii_isspace(*at) ? g_strdup("") : g_strndup(at, size);
+
+	if (g_strv_contains(foreign, token))
+		g_string_append(outline, "' ");
+	else if (*token != '\0' && !g_str_has_prefix(token, "--") && !g_str_has_prefix(token, "/*"))
+		g_string_append_printf(outline, "%s ",
+		                       strchr(token, '\'') != NULL ? "text" : token);
+}
+
+/* As an argument of replace(), a placeholder is meant. */
+static bool
+has_comparison(const GString *outline)
+{
+	return g_regex_match_simple("(=|< >|like|\\bin \\(( \\S+ ,)*) (\\w+ \\( )?'|' (=|in )",
+	                            outline->str, G_REGEX_CASELESS | G_REGEX_RAW, 0);
+}
+
 const char *
 pg_query_parse(PgQuery *query, const char *text)
 {
 	g_autoptr(GString) sql = g_string_new(NULL);
+	g_autoptr(GString) outline = g_string_new(NULL);
 
-	*query = (PgQuery){.names = g_byte_array_new()};
+	*query = (PgQuery){.names = g_byte_array_new(),
+	                   .comments = g_array_new(FALSE, FALSE, sizeof(size_t))};
 	if (text[strspn(text, " \t\r\n;")] == '\0')
 		return "it is empty: write a SELECT statement, or remove the option";
 	for (const char *at = text, *end; *at != '\0'; at = end) {
@@ -104,29 +130,42 @@ pg_query_parse(PgQuery *query, const char *text)
 		if (end == NULL)
 			return "a string, a quoted identifier or a comment in it has no end";
 
-		size_t  size = (size_t) (end - at);
+		size_t  size = (size_t) (end - at), offset = (size_t) (at - text);
 		uint8_t name = find_name(at, size);
 
+		add_to_outline(outline, at, size);
+		if (at[0] == '-' && at[1] == '-')
+			g_array_append_val(query->comments, offset);
 		if (*at == '\'' && find_name(at + 1, size - 2) != PG_N_NAMES)
 			query->has_quoted_name = true;
 		if (name != PG_N_NAMES) {
 			g_byte_array_append(query->names, &name, 1);
 			g_string_append_printf(sql, "$%u", query->names->len);
 		} else if (*at == '$' && (size == 1 || end[-1] != '$')) {
-			return "it has an unknown parameter: write $username, $clientid, $peerhost "
-			       "or "
-			       "$mountpoint; the password is never sent to the database";
+			return "it has an unknown parameter: write $username, $clientid, "
+			       "$peerhost, "
+			       "$mountpoint or $cert_common_name; the password is never sent to "
+			       "the database";
 		} else {
 			g_string_append_len(sql, at, (gssize) size);
 		}
 	}
+	query->compares_placeholder = has_comparison(outline);
 	query->sql = g_strdup(sql->str);
 	return NULL;
+}
+
+bool
+pg_query_uses(const PgQuery *query, PgName name)
+{
+	return query->names != NULL && query->names->len > 0 &&
+	       memchr(query->names->data, (int) name, query->names->len) != NULL;
 }
 
 void
 pg_query_clear(PgQuery *query)
 {
+	g_clear_pointer(&query->comments, g_array_unref);
 	g_clear_pointer(&query->sql, g_free);
 	g_clear_pointer(&query->names, g_byte_array_unref);
 }

@@ -43,33 +43,80 @@ pg_rows_check_columns(const PgRows *rows, bool is_login)
 
 /* ---- logins ---- */
 
-/* PBKDF2$DIGEST$ITERATIONS$SALT$HASH, as mosquitto-go-auth writes it. */
+/* `key_size` is 0 if the format does not state it. */
 static char *
-convert_go_auth(const char *stored, bool has_text_salt)
+join_pbkdf2(const char *digest, const char *iterations, const char *salt, bool is_text_salt,
+            const char *key, uint64_t key_size)
 {
-	g_auto(GStrv) parts = g_strsplit(stored, "$", 6);
-	uint8_t salt[SALTED_MAX_BYTES], key[SALTED_MAX_BYTES];
-	size_t  salt_size = 0, key_size;
+	uint8_t salt_bytes[SALTED_MAX_BYTES], key_bytes[SALTED_MAX_BYTES];
+	size_t  salt_size = 0, size;
 	char    hex[2 * SALTED_MAX_BYTES + 1];
 
-	if (g_strv_length(parts) != 5 || !g_ascii_isdigit(*parts[2]) ||
-	    !base64_decode(parts[4], strlen(parts[4]), key, sizeof(key), &key_size) ||
-	    (!has_text_salt &&
-	     !base64_decode(parts[3], strlen(parts[3]), salt, sizeof(salt), &salt_size)))
+	if (!g_ascii_isdigit(*iterations) ||
+	    !base64_decode(key, strlen(key), key_bytes, sizeof(key_bytes), &size) ||
+	    (key_size != 0 && size != key_size) ||
+	    (!is_text_salt &&
+	     !base64_decode(salt, strlen(salt), salt_bytes, sizeof(salt_bytes), &salt_size)))
 		return NULL;
-	for (size_t i = 0; i < key_size; i++)
-		g_snprintf(hex + 2 * i, 3, "%02x", key[i]);
-	return salted_join(parts[1], parts[2],
-	                   has_text_salt ? vmq_bytes(parts[3]) : (VmqBytes){salt, salt_size}, hex);
+	for (size_t i = 0; i < size; i++)
+		g_snprintf(hex + 2 * i, 3, "%02x", key_bytes[i]);
+	return salted_join(digest, iterations,
+	                   is_text_salt ? vmq_bytes(salt) : (VmqBytes){salt_bytes, salt_size}, hex);
+}
+
+static char *
+pad_base64(const char *text)
+{
+	return g_strdup_printf("%s%.*s", text, (int) ((4 - strlen(text) % 4) % 4), "===");
+}
+
+/* The PHC string format, whose Base64 has no padding. */
+static char *
+convert_phc(const char *digest, const char *parameters, const char *salt, const char *key)
+{
+	g_auto(GStrv) numbers = g_strsplit(parameters, ",l=", 2);
+	g_autofree char *padded_salt = pad_base64(salt);
+	g_autofree char *padded_key = pad_base64(key);
+	guint64          size = 0;
+
+	if (!g_str_has_prefix(parameters, "i=") ||
+	    (numbers[1] != NULL &&
+	     !g_ascii_string_to_unsigned(numbers[1], 10, 1, SALTED_MAX_BYTES, &size, NULL)))
+		return NULL;
+	return join_pbkdf2(digest, numbers[0] + strlen("i="), padded_salt, false, padded_key, size);
+}
+
+/*
+ * Converts these formats, and copies any other:
+ *
+ *	PBKDF2$DIGEST$ITERATIONS$SALT$KEY               mosquitto-go-auth
+ *	$pbkdf2-DIGEST$i=ITERATIONS,l=SIZE$SALT$KEY     ChirpStack 4
+ *	pbkdf2_DIGEST$ITERATIONS$SALT$KEY               Django
+ */
+static char *
+convert_auto(const char *stored, bool has_text_salt)
+{
+	g_auto(GStrv) parts = g_strsplit(stored, "$", 6);
+	unsigned n = g_strv_length(parts);
+
+	if (n == 5 && g_str_equal(parts[0], "PBKDF2"))
+		return join_pbkdf2(parts[1], parts[2], parts[3], has_text_salt, parts[4], 0);
+	if (n == 5 && g_str_has_prefix(stored, "$pbkdf2-"))
+		return convert_phc(parts[1] + strlen("pbkdf2-"), parts[2], parts[3], parts[4]);
+	if (n != 4 || !g_str_has_prefix(stored, "pbkdf2_"))
+		return g_strdup(stored);
+
+	const char *digest =
+		g_str_equal(parts[0], "pbkdf2_sha1") ? "sha" : parts[0] + strlen("pbkdf2_");
+
+	return join_pbkdf2(digest, parts[1], parts[2], true, parts[3], salted_get_size(digest));
 }
 
 static char *
 convert(const char *stored, VmqBytes salt, const PgHashing *hashing)
 {
 	if (g_str_equal(hashing->hash, "auto"))
-		return g_str_has_prefix(stored, "PBKDF2$")
-		               ? convert_go_auth(stored, hashing->has_text_salt)
-		               : g_strdup(stored);
+		return convert_auto(stored, hashing->has_text_salt);
 	if (g_str_has_prefix(hashing->hash, PG_PBKDF2)) {
 		g_autofree char *mix = g_strdup_printf("%u", hashing->iterations);
 
@@ -138,18 +185,27 @@ make_rule(const PgRows *rows, unsigned row)
 	return rule;
 }
 
+/* NULL: the text is not one JSON value. */
+static JsonNode *
+parse_list(const char *text)
+{
+	g_autofree char *whole = g_strconcat("{\"list\":", text, "}", NULL);
+	g_autoptr(JsonObject) object = json_read_object(vmq_bytes(whole));
+
+	return object != NULL && json_object_get_size(object) == 1 && !json_repeats_a_name(whole)
+	               ? json_object_dup_member(object, "list")
+	               : NULL;
+}
+
 static bool
 read_list(const char *text, PgColumn column, LoginRights **rights)
 {
 	if (text == NULL)
 		return true;
 
-	g_autofree char *whole = g_strconcat("{\"list\":", text, "}", NULL);
-	g_autoptr(JsonObject) object = json_read_object(vmq_bytes(whole));
+	g_autoptr(JsonNode) list = parse_list(text);
 
-	return object != NULL && json_object_get_size(object) == 1 && !json_repeats_a_name(whole) &&
-	       login_rights_read(rights, pg_column_names[column],
-	                         json_object_get_member(object, "list"));
+	return list != NULL && login_rights_read(rights, pg_column_names[column], list);
 }
 
 bool
@@ -169,4 +225,57 @@ pg_rows_read_rights(const PgRows *rows, LoginRights **rights)
 	g_autoptr(JsonNode) acl = json_node_init_array(json_node_alloc(), rules);
 
 	return login_rights_read(rights, "acl", acl);
+}
+
+/* Returns NULL if the rule is valid. */
+static char *
+explain_rule(unsigned row, JsonNode *rule, bool is_vernemq)
+{
+	const char *fault = login_rights_find_fault(rule, is_vernemq);
+
+	if (fault == NULL)
+		return NULL;
+
+	g_autofree char *json = json_to_string(rule, FALSE);
+	g_autofree char *text = g_strdup_printf("row %u has %.300s; %s", row + 1, json, fault);
+
+	return g_utf8_make_valid(text, -1);
+}
+
+static char *
+explain_list(const PgRows *rows, unsigned row, PgColumn column)
+{
+	const char *text = get_cell(rows, row, column);
+	g_autoptr(JsonNode) list = parse_list(text != NULL ? text : "null");
+	char *fault = NULL;
+
+	if (list != NULL && JSON_NODE_HOLDS_NULL(list))
+		return NULL;
+	if (list == NULL || !JSON_NODE_HOLDS_ARRAY(list))
+		return g_strdup_printf("%s of row %u is no valid JSON array",
+		                       pg_column_names[column], row + 1);
+
+	JsonArray *rules = json_node_get_array(list);
+
+	for (unsigned i = 0; fault == NULL && i < json_array_get_length(rules); i++)
+		fault = explain_rule(row, json_array_get_element(rules, i), true);
+	return fault;
+}
+
+char *
+pg_rows_explain_invalid(const PgRows *rows)
+{
+	char *fault = NULL;
+
+	for (unsigned row = 0; fault == NULL && row < pg_rows_count(rows); row++) {
+		g_autoptr(JsonObject) rule = make_rule(rows, row);
+		g_autoptr(JsonNode) node = json_node_init_object(json_node_alloc(), rule);
+
+		if (!has_lists(rows))
+			fault = explain_rule(row, node, false);
+		for (PgColumn column = PG_PUBLISH_ACL; fault == NULL && column <= PG_SUBSCRIBE_ACL;
+		     column++)
+			fault = explain_list(rows, row, column);
+	}
+	return fault;
 }

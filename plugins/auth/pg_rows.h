@@ -60,3 +60,6 @@ bool pg_rows_is_of_user(const PgRows *rows, const char *username);
 
 /* False: a row is invalid. The caller frees *rights in either case; they are NULL if there are no rules. */
 bool pg_rows_read_rights(const PgRows *rows, LoginRights **rights);
+
+/* Names the first invalid row of rights and its fault, for the log; NULL: there is none. Free it. */
+char *pg_rows_explain_invalid(const PgRows *rows);

@@ -4,6 +4,7 @@
 #include "file.h"
 #include "hash.h"
 #include "http_options.h"
+#include "pg_files.h"
 #include "pg_pool.h"
 #include "salted.h"
 #include "users.h"
@@ -11,6 +12,7 @@
 #include "wipe.h"
 
 #include <internal/digest.h>
+#include <internal/folding.h>
 #include <vibemq/plugin.h>
 
 typedef struct {
@@ -45,6 +47,7 @@ typedef struct {
 	bool  is_slow; /* it has yet to be verified */
 
 	const char *warning; /* about the user's rows; NULL: none */
+	char       *detail;  /* follows the warning; NULL: none */
 } Call;
 
 static VmqCounter failures;
@@ -137,8 +140,8 @@ read_rights(Call *call)
 	if (!pg_rows_read_rights(&call->job.rows, &rights)) {
 		call->reply.why = "the database has an invalid rule for the client";
 		call->warning =
-			"is denied everything, because rights_query returns an invalid row: "
-			"see vibemq-auth-postgresql(7)";
+			"is denied everything, because rights_query returns an invalid row: ";
+		call->detail = pg_rows_explain_invalid(&call->job.rows);
 	} else if (login_rights_decide(rights, &access, &names) == LOGIN_ALLOWS) {
 		call->reply.verdict.kind = VERDICT_YES;
 	}
@@ -178,6 +181,7 @@ call_free(Call *call)
 	g_free(call->job.values[PG_PEERHOST]);
 	g_free(call->job.values[PG_MOUNTPOINT]);
 	g_free(call->job.error);
+	g_free(call->detail);
 	wipe_free(call->hash);
 	g_free(call);
 }
@@ -226,8 +230,9 @@ on_query_done(PgJob *job)
 		                 question->kind == ASK_LOGIN ? "login_query" : "rights_query",
 		                 question->client_id, user, job->error);
 	if (call->warning != NULL)
-		vmq_warn_limited(10000, "auth", "in the database at %s, client=%s user=%s %s",
-		                 database->host, question->client_id, user, call->warning);
+		vmq_warn_limited(10000, "auth", "in the database at %s, client=%s user=%s %s%s",
+		                 database->host, question->client_id, user, call->warning,
+		                 call->detail != NULL ? call->detail : "");
 	if (call->is_user) {
 		wipe_free(database->decoy);
 		database->decoy = g_strdup(call->hash);
@@ -268,6 +273,7 @@ send_query(Backend *backend, const Question *question, ReplyFunc done, void *dat
 	               .hash = is_login ? g_strdup(database->decoy) : NULL};
 	call->job.values[PG_USERNAME] = question->username;
 	call->job.values[PG_CLIENTID] = question->client_id;
+	call->job.values[PG_COMMON_NAME] = question->common_name;
 	call->job.values[PG_PEERHOST] = form_strip_address(question->address);
 	call->job.values[PG_MOUNTPOINT] =
 		g_strndup(mount, strlen(mount) - g_str_has_suffix(mount, "/"));
@@ -371,6 +377,12 @@ read_query(PgQuery *query, const VmqConf *conf, const char *key, GError **error)
 	                            ? pg_query_parse(query, vmq_conf_get_string(conf, key))
 	                            : NULL;
 
+	for (unsigned i = 0; query->comments != NULL && i < query->comments->len; i++)
+		if (vmq_conf_comment_hides_line(conf, key,
+		                                g_array_index(query->comments, size_t, i)))
+			fault = "YAML has joined a -- comment with a later line, so PostgreSQL "
+				"would ignore that line: "
+				"write | after the colon, and the query below it";
 	return fault == NULL || fail(conf, error, key, fault);
 }
 
@@ -431,6 +443,8 @@ postgresql_new(const VmqConf *conf, Checks *passwords, const CheckLimits *limits
 	                                [ASK_SUBSCRIBE] = database->rights_query.sql},
 	                     .timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout"),
 	                     .ignores_groups = true};
+	backend->sends_certificate = pg_query_uses(&database->login_query, PG_COMMON_NAME) ||
+	                             pg_query_uses(&database->rights_query, PG_COMMON_NAME);
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
 		backend->hosts[kind] = database->host;
 	return service_new(backend, conf, limits);
@@ -439,12 +453,35 @@ postgresql_new(const VmqConf *conf, Checks *passwords, const CheckLimits *limits
 static void
 warn_of_query(const VmqConf *conf, const char *key)
 {
-	PgQuery query = {0};
+	if (!vmq_conf_has(conf, key))
+		return;
 
-	if (read_query(&query, conf, key, NULL) && query.has_quoted_name)
+	g_autofree char *text = g_strstrip(g_strdup(vmq_conf_get_string(conf, key)));
+	PgQuery          query;
+
+	pg_query_parse(&query, text);
+	if (query.has_quoted_name)
 		vmq_warn("auth",
 		         "%s has a parameter in quotes, such as '$username', which is only text: "
 		         "remove the quotes to get the client's value",
+		         key);
+	else if (query.compares_placeholder)
+		vmq_warn("auth",
+		         "%s compares with a placeholder of another broker, such as '%%u' or "
+		         "'%%c', which is only text: "
+		         "write $username, $clientid, $peerhost or $cert_common_name, without "
+		         "quotes",
+		         key);
+	else if (query.names->len == 0)
+		vmq_warn("auth",
+		         "%s has no parameter, so it returns the same rows for every client: "
+		         "compare with $username or $clientid",
+		         key);
+	if (query.comments->len > 0 && strpbrk(text, "\r\n") == NULL)
+		vmq_warn("auth",
+		         "%s is one line with a -- comment, so PostgreSQL ignores all that "
+		         "follows, also lines that Helm has joined: "
+		         "write | and several lines, or use /* */",
 		         key);
 	pg_query_clear(&query);
 }
@@ -464,6 +501,7 @@ postgresql_warn(const VmqConf *conf)
 			         *host);
 	if (vmq_conf_has(conf, "password_file"))
 		file_warn_if_public(vmq_conf_get_string(conf, "password_file"));
+	pg_files_warn(conf);
 	warn_of_query(conf, "login_query");
 	warn_of_query(conf, "rights_query");
 }

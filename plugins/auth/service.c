@@ -8,6 +8,7 @@
 #include "wall_clock.h"
 #include "wipe.h"
 
+#include <internal/digest.h>
 #include <internal/rights_service.h>
 #include <vibemq/hash.h>
 #include <vibemq/plugin.h>
@@ -95,6 +96,20 @@ note_failure(const HttpAsk *ask, bool was_sent)
 	            vmq_now_ms());
 }
 
+/* An answer also says something about the other kinds of questions to the same server. */
+static void
+note_success(Service *service, AskKind kind)
+{
+	const char *const *servers = service->backend->servers;
+
+	service->outages[kind] = (Outage){0};
+	if (servers[kind] == servers[ASK_PUBLISH] && service->outages[ASK_PUBLISH].was_unreachable)
+		service->blocking_last_ms = 0;
+	for (AskKind other = 0; other < N_ASK_KINDS; other++)
+		if (servers[other] == servers[kind])
+			outage_note_other_answer(&service->outages[other]);
+}
+
 /* Logs and counts what is not understood. */
 static Verdict
 read_answer(const HttpAsk *ask, const Reply *reply)
@@ -106,10 +121,11 @@ read_answer(const HttpAsk *ask, const Reply *reply)
 	Verdict  verdict = reply->verdict;
 
 	if (verdict.kind != VERDICT_UNCLEAR) {
-		service->outages[kind] = (Outage){0};
+		note_success(service, kind);
 		return verdict;
 	}
 	note_failure(ask, reply->was_sent);
+	service->outages[kind].was_unreachable = !reply->was_sent && verdict.doubt == NULL;
 
 	const char *effect =
 		kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet";
@@ -147,6 +163,7 @@ question_clear(Question *question)
 	g_free(question->mount);
 	g_free(question->attributes);
 	g_free(question->subject);
+	g_free(question->common_name);
 	g_free((char *) question->about.topic);
 	wipe_free(question->password);
 }
@@ -179,6 +196,7 @@ question_copy(Question *to, const Question *from)
 		.mount = g_strdup(from->mount),
 		.attributes = g_strdup(from->attributes),
 		.subject = g_strdup(from->subject),
+		.common_name = g_strdup(from->common_name),
 		.listener = from->listener,
 		.was_granted = true};
 }
@@ -445,6 +463,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.mount = g_strdup(question->mount);
 	ask->question.attributes = g_strdup(question->attributes);
 	ask->question.subject = g_strdup(question->subject);
+	ask->question.common_name = g_strdup(question->common_name);
 	ask->question.listener = question->listener;
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
@@ -460,9 +479,11 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 }
 
 bool
-http_rights_is_down(const HttpRights *rights)
+http_rights_is_down(const HttpRights *rights, VmqAccessKind kind)
 {
-	return outage_is_lasting(&rights->outages[ASK_PUBLISH], vmq_now_ms()) &&
+	return outage_is_lasting(
+		       &rights->outages[kind == VMQ_ACCESS_PUBLISH ? ASK_PUBLISH : ASK_SUBSCRIBE],
+		       vmq_now_ms()) &&
 	       !rights->was_unclear;
 }
 
@@ -714,8 +735,10 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	ask->question.mount = g_string_free(mount, FALSE);
 	if (fault == NULL)
 		ask->question.password = g_strndup((const char *) password.data, password.size);
-	ask->question.subject =
-		backend->sends_certificate ? vmq_client_format_subject(client) : NULL;
+	if (backend->sends_certificate) {
+		ask->question.subject = vmq_client_format_subject(client);
+		ask->question.common_name = vmq_client_format_common_name(client);
+	}
 	ask->question.listener = vmq_client_get_listener(client);
 	ask->is_certified = vmq_client_is_certified(client);
 	ask->question.is_clean_start = vmq_client_is_clean_start(client);
@@ -750,8 +773,9 @@ on_free(Source *source)
 Source *
 service_new(Backend *backend, const VmqConf *conf, const CheckLimits *limits)
 {
-	ServiceSource *own = g_new0(ServiceSource, 1);
-	Service       *service = g_atomic_rc_box_new0(Service);
+	ServiceSource   *own = g_new0(ServiceSource, 1);
+	Service         *service = g_atomic_rc_box_new0(Service);
+	g_autofree char *digest = vmq_digest_section(conf, "*");
 
 	service->backend = backend;
 	service->approvals = approvals_new(backend->login_cache_ms);
@@ -761,6 +785,7 @@ service_new(Backend *backend, const VmqConf *conf, const CheckLimits *limits)
 			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, question_free);
 	service->options = (HttpRightsOptions){
 		.host = backend->hosts[ASK_PUBLISH],
+		.digest = g_intern_string(digest),
 		.texts = &backend->type->texts,
 		.cache_ms = (unsigned) vmq_conf_get_int(conf, "rights_cache"),
 		.grace_ms = (unsigned) vmq_conf_get_int(conf, "rights_grace"),

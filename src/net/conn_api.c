@@ -27,6 +27,17 @@ vmq_client_format_subject(const VmqClient *client)
 	return certificate != NULL ? tls_format_subject(certificate) : g_strdup("");
 }
 
+char *
+vmq_client_format_common_name(const VmqClient *client)
+{
+	const Conn        *conn = container_of((VmqClient *) client, Conn, client);
+	const Certificate *certificate =
+		conn->stream != NULL ? stream_get_certificate(conn->stream) : NULL;
+	char *name = certificate != NULL ? tls_get_common_name(certificate) : NULL;
+
+	return name != NULL ? name : g_strdup("");
+}
+
 typedef struct {
 	char       *client_id, *mount;
 	VmqKickWill will;

@@ -421,8 +421,8 @@ has_rival_uid(const Tls *tls)
 	return false;
 }
 
-static char *
-common_name(X509 *cert)
+char *
+tls_get_common_name(const Certificate *cert)
 {
 	X509_NAME_ENTRY *entry = find_common_name(X509_get_subject_name(cert));
 	uint8_t *text = NULL;
@@ -472,7 +472,7 @@ find_user(const Tls *tls)
 		return has_used_key(tls->ssl) ? g_strdup(tls->key.identity) : NULL;
 	if (has_rival_uid(tls))
 		return NULL;
-	return tls->context->identity == TLS_IDENTITY_CN ? common_name(cert)
+	return tls->context->identity == TLS_IDENTITY_CN ? tls_get_common_name(cert)
 	                                                 : alternative_name(cert);
 }
 
@@ -524,7 +524,7 @@ refuse(const Tls *tls)
 		tls_describe(tls->offered, &text);
 		refusal.user = user = tls->context->identity == TLS_IDENTITY_SAN
 		                              ? alternative_name(tls->offered)
-		                              : common_name(tls->offered);
+		                              : tls_get_common_name(tls->offered);
 	} else if (tls->offered_key != NULL) {
 		refusal.kind = "key";
 		refusal.subject = refusal.user = tls->offered_key;

@@ -47,6 +47,9 @@ void tls_describe(const Certificate *certificate, CertificateText *text);
 /* For programs: the whole subject as in RFC 2253, in ASCII; empty if that fails. Free it. */
 char *tls_format_subject(const Certificate *certificate);
 
+/* The Common Name of the holder; NULL: there is no unambiguous one. Free it. */
+char *tls_get_common_name(const Certificate *cert);
+
 GBytes *tls_encode(const Certificate *certificate); /* in DER; NULL if that fails */
 
 /* A client whose certificate or pre-shared key was refused. It has chosen the names, and proved none. */

@@ -191,7 +191,7 @@ def with_recipe(db, recipe, **settings):
 
 
 def checks_password(broker, user, **options):
-    assert not broker.logged("warn +settings"), broker.log()
+    assert not broker.logged("warn +(settings|auth: .*_query)"), broker.log()
     assert attempt(broker, user, "wrong", **options).code == BAD_LOGIN
     return login(broker, user, **options)
 
@@ -305,6 +305,25 @@ def the_tables_of_emqx_4_grant_what_emqx_grants(db):
 
 @test
 @within(120)
+def an_updated_row_keeps_the_place_that_it_has_for_emqx(db):
+    """A scan of an index finds the row at its old place, although the row has a new ctid."""
+    create_emqx5(db)
+    insert(db, "mqtt_user (username, password_hash, salt)", ("ann", sha256(PASSWORD), ""))
+    db.sql("""ALTER TABLE mqtt_user ADD password text; UPDATE mqtt_user SET password = password_hash;
+              ALTER TABLE mqtt_acl ADD allow int, ADD access int DEFAULT 3, ADD ipaddr text, ADD clientid text;
+              CREATE INDEX ON mqtt_acl (username); CREATE INDEX ON mqtt_acl (ipaddr);
+              CREATE INDEX ON mqtt_acl (clientid)""")
+    insert(db, "mqtt_acl (username, permission, allow, action, topic)", ("ann", "deny", 1, "all", "old"),
+           ("ann", "allow", 0, "all", "key"), ("ann", "allow", 1, "all", "free"))
+    db.sql("UPDATE mqtt_acl SET topic = 'key' WHERE topic = 'old'")
+    for name in "EMQX 5", "EMQX 4":
+        with with_recipe(db, RECIPES[name]) as broker:
+            db.sql("ALTER ROLE broker SET enable_seqscan = off")
+            check(login(broker, "ann"), "!key free")
+
+
+@test
+@within(120)
 def the_table_of_vernemq_grants_what_vernemq_grants(db):
     db.sql("""CREATE TABLE vmq_auth_acl (mountpoint varchar(10), client_id varchar(128), username varchar(128),
                   password varchar(128), publish_acl json, subscribe_acl json,
@@ -318,6 +337,15 @@ def the_table_of_vernemq_grants_what_vernemq_grants(db):
         ("", "group", "group", '[{"pattern": "a"}]', '[{"pattern": "$share/g/a"}]'),
         ("", "nil", "nil", None, None), ("", "odd", "odd", '[{"pattern": "a", "max_payload_size": 1}]', "[]"))))
     listeners = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "mount_point": "plant/"}]
+    with with_recipe(db, RECIPES["VerneMQ"], listeners=listeners) as broker:
+        assert attempt(broker, "ann").code == BAD_LOGIN
+        db.sql("CREATE TABLE tenants AS SELECT * FROM vmq_auth_acl WHERE mountpoint <> ''; "
+               "DELETE FROM vmq_auth_acl WHERE mountpoint <> ''")
+        ann = login(broker, "ann", client_id="c1")
+        check(ann, "q")
+        db.sql("INSERT INTO vmq_auth_acl TABLE tenants")
+        check(ann, "!u/ann/c1")
+    listeners[0]["mount_point"] = "_default/"
     with with_recipe(db, RECIPES["VerneMQ"], listeners=listeners) as broker:
         ann = checks_password(broker, "ann", client_id="c1")
         check(ann, "u/ann/c1 !u/ann/c2 q !any !inside !a/1", "a/1 a/+ $share/g/a/1 !a/# !q")

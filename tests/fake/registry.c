@@ -4,6 +4,7 @@
 #include "operators.h"
 
 #include <internal/digest.h>
+#include <internal/folding.h>
 #include <internal/rights_service.h>
 #include <internal/service_name.h>
 #include <vibemq/hash.h>
@@ -201,6 +202,19 @@ char *
 vmq_client_format_subject(G_GNUC_UNUSED const VmqClient *client)
 {
 	return g_strdup("");
+}
+
+char *
+vmq_client_format_common_name(G_GNUC_UNUSED const VmqClient *client)
+{
+	return g_strdup("");
+}
+
+bool
+vmq_conf_comment_hides_line(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key,
+                            G_GNUC_UNUSED size_t offset)
+{
+	return false;
 }
 
 void

@@ -48,6 +48,8 @@ read_rights(const PgRows *rows)
 
 	if (pg_rows_read_rights(rows, &rights))
 		login_rights_decide(rights, &access, &names);
+	else
+		g_free(pg_rows_explain_invalid(rows));
 	g_assert(!login_rights_is_superuser(rights));
 	login_rights_free(rights);
 }

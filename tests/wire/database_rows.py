@@ -3,11 +3,13 @@
 """database_rows.py - which rows let a client in, and grant a right; unlike database_users.py, it needs no server"""
 import contextlib
 import hashlib
+import pathlib
 import socket
 import struct
 import threading
 
 from lib import packet as p
+from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.tap import run, test
 
@@ -77,7 +79,7 @@ def given(_):
     with contextlib.closing(Database()) as database:
         source = {"url": database.url, "hash": "sha256", "login_query": "users", "rights_query": "rules",
                   "timeout": "60s"}
-        with Daemon({"plugins": [{"name": "auth", "sources": [{"postgresql": source}]}]}) as broker:
+        with with_control(Daemon({"plugins": [{"name": "auth", "sources": [{"postgresql": source}]}]})) as broker:
             broker.tables = database.tables
             yield broker
 
@@ -127,6 +129,26 @@ def only_a_rule_that_allows_grants_a_right(broker):
 def only_a_true_value_makes_a_superuser(broker):
     for value in "t", "1", "f", "0", "", None:
         assert may_publish(broker, "user %s" % value, is_superuser=value) == (value in ("t", "1")), value
+
+
+@test
+def a_comment_that_hides_a_line_of_a_query_is_refused(broker):
+    def reload(key, style, *lines):
+        folder = pathlib.Path(broker.dir, "conf.d")
+        folder.mkdir(exist_ok=True)
+        head = "plugins:\n- name: auth\n  sources:\n  - postgresql:\n      url: host=127.0.0.1 port=1\n      %s: %s"
+        (folder / "a.yaml").write_text("\n        ".join([head % (key, style), *lines]) + "\n", encoding="utf-8")
+        return ask(broker, "reload")[0].get("error", "")
+
+    del broker.settings["plugins"][0]["sources"]
+    broker.write_settings()
+    assert not reload("login_query", "|", "SELECT * FROM t -- note", "WHERE name = $username")
+    assert not reload("login_query", ">-", "SELECT '--', $a$--$a$ /* -- */", "WHERE name = $username")
+    assert not broker.logged("comment")
+    assert not reload("login_query", ">", "SELECT * FROM t", "WHERE name = $username -- note", "-- more")
+    assert broker.logged("login_query is one line with a -- comment")
+    for key, style in ("login_query", ">-"), ("rights_query", ">"), ("rights_query", ""):
+        assert "write | after" in reload(key, style, "SELECT * FROM t -- note", "WHERE name = $username")
 
 
 run(given=given)

@@ -6,14 +6,17 @@ import contextlib
 import hashlib
 import json
 import os
+import pathlib
 import shutil
 import socket
 
 from lib import packet as p
+from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
-from lib.exports import empty_postgres, write_file
+from lib.exports import Postgres, Server, empty_postgres, write_file
+from lib.layers import certified, tls
 from lib.secure import Authority
 from lib.tap import run, test, within
 from lib.users import PASSWORD, login, resume, write_users
@@ -22,6 +25,11 @@ from lib.wait import wait_until
 FAILED, BAD_PASSWORD, DENIED, UNAVAILABLE = 0x80, 0x86, 0x87, 0x88
 DIGEST = hashlib.sha256(PASSWORD.encode() + b"NaCl").hexdigest()
 BCRYPT = "$2a$06$abcdefghijklmnopqrstuuFnOjnJnUd4SpUGXqP.DDu1hnTZwdTOO"    # of "walnut"
+# Also of "walnut": by Django 3.2, and by the crate pbkdf2 0.12, which ChirpStack 4 uses.
+DJANGO = ("pbkdf2_sha256$10000$0HRoGs9w4NPYjX1J3oEYRU$lPOTEjdmWsqXma1wYgszzDBqfcJRzuxcGk6EnGB0tRc=",
+          "pbkdf2_sha1$10000$XankRLDUuo4BLDyxTm9yxs$OlHk2DoEle5Rt3MRFyxWlrMp9QQ=")
+CHIRPSTACK = ("$pbkdf2-sha512$i=10000,l=32$+/8AYSBzYWx0IG9mIDE2IQ$1OXaUAUT3wzyNpktMrXE3+qIYG3/Typ0L5nqBc837pQ",
+              "$pbkdf2-sha256$i=10000,l=32$+/8AYSBzYWx0IG9mIDE2IQ$ZNiVh+PW+IrW77SAUMs4Y3A1ahr/OUqpDk4U66f0fl0")
 TABLES = """
     CREATE TABLE users (name text, password_hash text DEFAULT '%s', salt text DEFAULT 'NaCl', is_superuser boolean);
     INSERT INTO users (name, is_superuser) VALUES ('ann', NULL), ('bob', false), ('chief', true);
@@ -139,6 +147,7 @@ def each_kind_of_hash_admits_only_its_password(db):
              ({"hash": "sha512", "salt_position": "prefix"}, hashlib.sha512(b"Swalnut").hexdigest(), "S"),
              ({"hash": "pbkdf2-sha256", "iterations": 10}, derive("sha256", b"S").hex(), "S"),
              ({}, BCRYPT, "S"), ({}, of_go_auth(b"salt", 2000), None),
+             *(({}, stored, None) for stored in DJANGO + CHIRPSTACK),
              ({"salt_encoding": "text"}, of_go_auth(b"c2FsdA==", 10), None)]
     with site(db) as broker:
         for options, stored, salt in kinds:
@@ -170,6 +179,8 @@ def an_empty_or_unknown_hash_admits_nobody(db):
                 ("sha256", hashlib.sha256(b"pw").hexdigest()[:16], "pw"), ("auto", of_go_auth(1, b""), "pw"),
                 ("auto", of_go_auth(1, hashlib.pbkdf2_hmac("sha256", b"pw", b"salt", 1, 1)), "pw"),
                 ("auto", of_go_auth("suffix", hashlib.sha256(b"pwsalt").digest()), "pw"),
+                ("auto", DJANGO[0][:-4], "walnut"), ("auto", CHIRPSTACK[0][:-3], "walnut"),
+                ("auto", "!" + DJANGO[0], "walnut"), ("auto", "$pbkdf2-sha512$$$", ""),
                 ("auto", "$1$salt$dPjvSBNqcqBSYqxQNO1FX.", "pw")]:
             db.sql("UPDATE users SET salt = NULL, password_hash = " + ("NULL" if stored is None else "'%s'" % stored))
             broker.change(hash=kind)
@@ -219,6 +230,22 @@ def a_name_that_does_not_fit_the_type_or_encoding_is_no_outage(db):
         assert publish(login(broker, "ann"), "a/1") == DENIED
 
 
+@test
+def queries_get_the_common_name_only_of_a_verified_certificate(db):
+    broker = site(db, login_query=LOGIN.replace("$username", "$cert_common_name"),
+                  rights_query=RIGHTS.replace("$username", "$cert_common_name"))
+    with Authority() as authority:
+        authority.certificate("server")
+        authority.certificate("device", "ann")
+        broker.settings["listeners"].append(
+            {"address": "127.0.0.1:0", "tls": certified(authority, client_ca=authority.path("ca.pem"))})
+        with broker:
+            assert broker.attempt("ann", PASSWORD, "ann") == BAD_PASSWORD
+            client = broker.open(5, at=1)
+            client.socket = tls(authority.context("device"))(client.socket)
+            assert publish(client.connected("c", username="any", password=PASSWORD), "a/1") == 0
+
+
 # ---- rights ----
 
 @test
@@ -247,7 +274,12 @@ def an_invalid_row_denies_everything(db):
             db.sql("DELETE FROM rules WHERE id > 1; "
                    "INSERT INTO rules (name, permission, action, topic, qos) VALUES ('ann', %s)" % row)
             assert publish(login(broker, "ann"), "a/1") == DENIED, row
-        broker.await_log("user=ann is denied everything, because rights_query returns an invalid row")
+        broker.await_log("user=ann is denied everything, because rights_query returns an invalid row: "
+                         "row 2 has .*its permission must be allow or deny")
+    lists = """SELECT '[{"pattern": "a"}, {"pattern": "$share/g/b"}]' AS subscribe_acl"""
+    with Site(db.url, rights_query=lists) as broker:
+        assert subscribe(login(broker, "ann"), "a") == DENIED
+        broker.await_log("row 1 has .*share/g/b.*leave out")
 
 
 @test
@@ -423,7 +455,9 @@ def prepared_statements_survive_changed_tables_and_a_pooler_that_loses_them(db):
         db.sql("ALTER TABLE users ADD note text")
         assert broker.attempt("ann") == 0
         db.sql("ALTER TABLE users ALTER name TYPE int USING ascii(name)")
-        assert broker.attempt("97") == 0
+        assert [broker.attempt("97") for _ in range(2)] == [0, 0]
+        db.sql("ALTER TABLE users ALTER name TYPE text; INSERT INTO users VALUES ('eve')")
+        assert broker.attempt("eve") == 0
         db.sql("CREATE FUNCTION forget() RETURNS int LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; RETURN 1; END'")
         broker.change(login_query=LOGIN.replace("*", "*, forget()"))
         assert [broker.attempt("97") for _ in range(4)] == [0] * 4
@@ -471,7 +505,8 @@ def a_silent_server_times_out_and_does_not_delay_the_stop(_):
 @test
 @within(90)
 def an_outage_loses_no_session_and_shows_in_the_health_status(db):
-    with site(db) as broker, Site(db.url, rights_query=None) as logins_only:
+    with site(db) as broker, Site(db.url, rights_query=None) as logins_only, Site(db.url) as rights_first:
+        bob = login(rights_first, "bob")
         ann, chief = resume(broker, "ann", 0), login(broker, "chief")
         ann.subscribed("a/1", qos=1)
         ann.disconnect()
@@ -481,10 +516,99 @@ def an_outage_loses_no_session_and_shows_in_the_health_status(db):
         def is_named(one):
             assert one.attempt("ann", PASSWORD, "ann") == UNAVAILABLE
             return "the database at 127.0.0.1 keeps failing" in json.dumps(ask(one, "health"))
-        wait_until(lambda: all([is_named(broker), is_named(logins_only)]), 30)
+        wait_until(lambda: all([is_named(broker), is_named(logins_only), is_named(rights_first)]), 30)
         db.start()
         resume(broker, "ann", 1).expect_publish("a/1", b"during")
+        assert publish(bob, "a/1") == DENIED and ask(rights_first, "health")[0]["health"] == "healthy"
         assert logins_only.attempt("ann") == 0 and ask(logins_only, "health")[0]["health"] == "healthy"
+
+
+@test
+def a_reload_in_an_outage_keeps_the_grace_but_applies_the_acl_file(db):
+    with site(db, rights_grace="1h") as broker:
+        ann = login(broker, "ann", will=p.Will("a/will", b""))
+        assert [subscribe(ann, "a/in"), publish(ann, "a/1"), publish(ann, "a/2")] == [0, 0, 0]
+        db.stop()
+        broker.auth["acl"] = write_file(
+            broker.dir, "acl", "roles: [{name: r, publish: [a/1, a/will], subscribe: [a/in]}]\nauthenticated: [r]\n")
+        broker.reload()
+        assert [publish(ann, one) for one in ("a/2", "a/1", "a/2")] == [DENIED, 0, DENIED]
+
+
+@test
+def a_crowd_and_other_listeners_share_the_connections_that_the_database_allows(db):
+    db.sql(TABLES + "; CREATE ROLE writer LOGIN PASSWORD 'pw' IN ROLE pg_read_all_data; "
+           "GRANT USAGE ON SCHEMA public TO PUBLIC")
+    broker = Site(db.url.replace("admin@", "writer:pw@"), login_query=LOGIN + " AND pg_sleep(0.01) IS NOT NULL")
+    other = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    broker.settings["listeners"].append({"address": other})
+    broker.auth["listeners"] = [{"address": other, "allow_anonymous": False}]
+
+    def admits_crowd():
+        clients = [broker.begin("ann") for _ in range(24)]
+        assert [one.expect(p.CONNACK, 25).reason for one in clients] == [0] * 24
+        for one in clients:
+            one.disconnect()
+        return True
+    db.sql("ALTER ROLE writer CONNECTION LIMIT 1")
+    with broker:
+        wait_until(lambda: admits_crowd() and broker.logged("lower max_connections.*too many connections"), 20)
+        broker.open(at=1).connected("other", username="ann", password=PASSWORD)
+        assert broker.attempt("ann") == 0
+        db.sql("ALTER ROLE writer CONNECTION LIMIT -1")
+        wait_until(lambda: admits_crowd() and count_connections(db) > 1, 20)
+
+
+@test
+def a_listener_takes_no_connection_to_another_database(db):
+    broker, other = site(db), "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    broker.settings["listeners"].append({"address": other})
+    broker.auth["listeners"] = [{"address": other, "sources": [{"postgresql": {**broker.source, "url": db.url + "2"}}]}]
+    with broker:
+        assert broker.attempt("ann") == 0
+        client = broker.open(at=1)
+        client.connect("", username="ann", password=PASSWORD)
+        client.expect(p.CONNACK, 25, reason=UNAVAILABLE)
+
+
+@test
+def the_primary_serves_while_the_preferred_standby_is_silent(db):
+    db.sql(TABLES)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = "host=localhost,localhost port=%d,%d user=admin dbname=postgres target_session_attrs=prefer-standby"
+        with Site(url % (db.port, silent.getsockname()[1]), timeout="500ms") as broker:
+            wait_until(lambda: broker.attempt("ann") == 0, 20, broker.log)
+
+
+class PgBouncer(Server):
+    user = Postgres.user
+
+    def __init__(self, db):
+        super().__init__("/usr/sbin/pgbouncer")
+        self.url = db.url.replace(str(db.port), str(self.port))
+        db.own(self.dir)
+        db.own(write_file(self.dir, "ini", "\n".join([
+            "[databases]", "postgres = host=127.0.0.1 port=%d user=admin" % db.port, "[pgbouncer]",
+            "listen_addr = 127.0.0.1", "listen_port = %d" % self.port, "unix_socket_dir =", "auth_type = any",
+            "pool_mode = transaction", "client_idle_timeout = 1", ""])))
+
+    def command(self):
+        return ["ini"]
+
+    def answers(self):
+        with socket.create_connection(("127.0.0.1", self.port)):
+            return True
+
+
+@test
+def logins_outlast_a_changed_table_and_the_idle_timeout_of_pgbouncer(db):
+    db.sql(TABLES)
+    with PgBouncer(db) as pooler, Site(pooler.url) as broker:
+        assert broker.attempt("ann") == 0
+        db.sql("ALTER TABLE users ALTER password_hash TYPE varchar(200)")
+        assert [broker.attempt("ann") for _ in range(3)] == [0] * 3
+        wait_until(lambda: "client_idle_timeout" in pooler.log(), 20, pooler.log)
+        assert broker.attempt("ann") == 0
 
 
 # ---- options ----
@@ -534,6 +658,20 @@ def wrong_options_are_refused_without_showing_a_password(_):
     assert "add iterations" in check(hash="pbkdf2-sha256") and "needs a hash such as" in check(iterations=5)
     assert "both cert and key" in check(cert="/dev/null") and "password_file" in check(password_file="/nonexistent")
     assert "must be the last source" in check({"http": {"url": "http://127.0.0.1:1/"}})
+    assert "write $username without braces" in check(login_query="SELECT ${username}")
+    assert "has no parameter" in check(rights_query="TABLE rules", status=0)
+    for condition in "a='%u'", "a IN ('x', '%c')", "'%u' = a", "lower(a) = lower('%u')":
+        assert "placeholder of another broker" in check(login_query=LOGIN + " AND " + condition, status=0)
+    assert "_query" not in check(login_query=LOGIN + " AND a = replace(b, '%u', 'x');", status=0)
+    with Authority() as authority:
+        files = {"ca": authority.path("ca.pem"), **authority.certificate("db")}
+        os.chmod(files["key"], 0o600)
+        assert "libpq" not in check(status=0, **files)
+        os.chmod(files["key"], 0o644)
+        assert "chmod 600" in check(status=0, **files)
+        ca = pathlib.Path(files["ca"])
+        ca.write_text(ca.read_text(encoding="ascii"), encoding="utf-16")
+        assert "libpq will refuse the ca file" in check(status=0, ca=files["ca"])
     remote = "postgresql://a:hunter@db.invalid/a"    # --check-config does not connect
     assert "read hashes from the database at db.invalid" in check(url=remote, status=0)
     assert "read hashes" not in check(url=remote + "?sslmode=verify-full", status=0) + check(status=0)

@@ -77,7 +77,7 @@ def by_default_neither_is_sent(broker):
     use_topics(login_with(broker, ["device"]))
     assert len(broker.service.questions) == 2
     for question in broker.service.heard + broker.service.questions:
-        assert not {"client_attrs", "cert_subject", "listener"} & set(question), question
+        assert not {"client_attrs", "cert_subject", "cert_common_name", "listener"} & set(question), question
 
 
 @test
@@ -126,6 +126,20 @@ def the_subject_is_empty_unless_it_was_verified_and_no_cached_login_stands_for_a
         use_topics(login_with(broker, ["device"], user))
     assert broker.service.heard == []
     assert take_members(broker.service.questions, "cert_subject") == ["O=Example,CN=7"] * 4
+
+
+@test
+@config(send_certificate=True)
+def the_common_name_comes_only_from_a_verified_certificate(broker):
+    broker.authority.certificate("device", "7, left/O=Example")
+    for certificate, at, name in (["device"], 1, "7, left"), ([], 1, ""), (["device"], 2, ""):
+        use_topics(login_with(broker, certificate, at=at))
+        assert take_members(broker.service.heard, "cert_common_name") == [name]
+        assert take_members(broker.service.questions, "cert_common_name") == [name] * 2
+    broker.source["http"]["members"] = [{"name": "cert_subject", "rename": "cert_common_name"}]
+    broker.reload()
+    login_with(broker, ["device"])
+    assert take_members(broker.service.heard, "cert_common_name") == ["O=Example,CN=7\\, left"]
 
 
 @test

@@ -10,6 +10,7 @@ from lib.habits import (DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions,
                         topics)
 from lib.layers import certified, tls
 from lib.secure import Authority
+from lib.shelves import counter
 from lib.tap import run, test
 from lib.users import login, resume, take, write_users
 from lib.wait import wait_until
@@ -320,6 +321,42 @@ def rights_grace_lets_only_the_last_yes_hold_and_only_for_its_time():
         assert ask(broker, "client", client="ann")[0]["paused_by"] == "rights"
         broker.decide = lambda _: NO
         ann.expect(p.PUBACK, id=id, reason=DENIED)
+
+
+def expect_no_grace(broker, client):
+    """The message waits for the service, which then denies it."""
+    before = counter(broker, "auth_rights_repeated_total")
+    id = client.publish("t", b"", 1)
+    wait_until(lambda: counter(broker, "auth_rights_repeated_total") > before)
+    broker.decide = lambda _: NO
+    client.expect(p.PUBACK, id=id, reason=DENIED)
+
+
+@test
+def a_reload_keeps_the_grace_unless_the_source_has_changed():
+    with started("vibemq", rights_cache="1h", rights_grace="1h") as broker:
+        ann = login(broker, "ann")
+        assert [publish(ann, topic) for topic in ("t", "revoked")] == [0x10, 0x10]
+        broker.decide = lambda _: NO
+        broker.reload()
+        assert publish(ann, "revoked") == DENIED
+        broker.decide = lambda _: DOWN
+        broker.reload()
+        assert [publish(ann, topic) for topic in ("revoked", "t")] == [UNSPECIFIED, 0x10]
+        broker.http["rights_url"] += "?other"
+        broker.reload()
+        expect_no_grace(broker, ann)
+
+
+@test
+def a_reload_does_not_extend_the_grace():
+    with started("vibemq", rights_cache="0s", rights_grace="1s") as broker:
+        ann = login(broker, "ann")
+        ann.published("t", b"", 1)
+        broker.decide = lambda _: DOWN
+        time.sleep(1.1)     # until the grace has passed; longer does no harm
+        broker.reload()
+        expect_no_grace(broker, ann)
 
 
 run()
