@@ -6,15 +6,19 @@ Nodes store these values, or compare them in a rolling upgrade: see docs/interna
 fails, change the code, and never the recorded value. A new setting may have a new digest of its own.
 """
 import contextlib
+import functools
 import json
+import pathlib
+import re
 import socket
 
-from lib.control import ask
+from lib.control import ask, with_control
 from lib.daemon import Daemon, shadow
 from lib.exports import Hook
+from lib.machine import need_ipv6
 from lib.pair import Secured
 from lib.secure import Authority
-from lib.tap import run, skip
+from lib.tap import run, skip, test
 from lib.users import HASH
 from lib.wait import wait_until
 from released.releases import RECORD, for_releases, path
@@ -84,6 +88,35 @@ def every_option_gives_the_same_digests_and_notes(authority, release):
 @for_releases("defaults-digests.json")
 def the_defaults_give_the_same_digests_and_notes(authority, release):
     check_digests(authority, release, "defaults")
+
+
+@for_releases("hosts-digests.json")
+def addresses_that_do_not_look_like_loopback_give_the_same_digests(authority, release):
+    need_ipv6()
+    check_digests(authority, release, "hosts")
+
+
+def g_str_hash(text):
+    return functools.reduce(lambda value, byte: (value * 33 + byte) % 2 ** 32, text.encode(), 5381)
+
+
+@test
+def the_names_that_depend_on_the_machine_are_derived_as_in_0_8_0(authority):
+    """These are a bridge's default client identifier, and the mark of a boot in an export's label."""
+    nodes, journal = Secured(secured=True, n=1), pathlib.Path(authority.path("journal"))
+    mark = (g_str_hash(read("/proc/sys/kernel/random/boot_id")) + g_str_hash("node1") | 1) % 2 ** 24
+    with with_control(Daemon()) as hub, Hook() as hook:
+        hook.always(503)
+        remote = {"name": "a", "address": "mqtt://%s:%d" % hub.addresses[0], "topics": [{"out": "u"}]}
+        nodes[1].settings["plugins"] += [{"name": "persist", "path": str(journal)},
+                                         {"name": "bridge", "remotes": [remote]},
+                                         {"name": "export", "to": [{"webhook": hook.url, "topics": ["t"]}]}]
+        with nodes:
+            wait_until(lambda: socket.gethostname() + ".a" in [line.get("client") for line in ask(hub, "clients")], 30)
+            wait_until(lambda: len(find_owners(nodes)) == 2, 30)
+            nodes[1].client().published("t", b"1", 1)
+    label = b"[0-9a-f]{34}%06x[0-9a-f]{10}" % mark
+    assert any(re.search(label, file.read_bytes()) for file in journal.rglob("*.wal"))
 
 
 def find_owners(nodes):

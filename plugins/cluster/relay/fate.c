@@ -13,8 +13,7 @@
 /* A node that refuses connections for this long has probably ended. */
 #define REFUSAL_MS 5000
 
-#define MAX_TOLD   64
-#define WORD_BYTES 32
+#define MAX_TOLD 64
 
 struct Fate {
 	uint64_t left_generation;  /* of its last process that stopped and left nothing behind */
@@ -37,23 +36,17 @@ fate_set_deserted(Fate *fate, bool is_deserted)
 /* ---- peers that have left nothing behind ---- */
 
 static void
-make_word(char word[WORD_BYTES], const char *name, uint64_t generation)
-{
-	g_snprintf(word, WORD_BYTES, "%x.%" G_GINT64_MODIFIER "x", g_str_hash(name), generation);
-}
-
-static void
 tell_who_is_empty(const Cluster *cluster)
 {
 	g_autoptr(GString) words = g_string_new("");
 	unsigned n = 0;
 
 	FOR_EACH_PEER (peer, cluster) {
-		char word[WORD_BYTES];
+		char word[FATE_WORD_BYTES];
 
 		if (n == MAX_TOLD || peer->fate->empty_generation == 0)
 			continue;
-		make_word(word, peer->name, peer->fate->empty_generation);
+		fate_make_word(word, peer->name, peer->fate->empty_generation);
 		g_string_append_printf(words, n++ > 0 ? " %s" : "%s", word);
 	}
 	gossip_set(cluster->gossip, CLUSTER_KEY_EMPTY, words->str, vmq_now_ms());
@@ -63,9 +56,9 @@ static bool
 is_said_to_be_empty(const Cluster *cluster, const Node *node)
 {
 	const State *state = gossip_state(cluster->gossip);
-	char         word[WORD_BYTES];
+	char         word[FATE_WORD_BYTES];
 
-	make_word(word, node->id.name, node->id.generation);
+	fate_make_word(word, node->id.name, node->id.generation);
 	for (unsigned i = 1; i < state_count(state); i++)
 		if (link_caps_have(node_get(state_at(state, i), CLUSTER_KEY_EMPTY), word))
 			return true;

@@ -23,3 +23,13 @@ void peer_check_fate(Peer *peer);
 
 /* Whether this process has stopped, and has left nothing behind. */
 bool peer_node_has_left(const Cluster *cluster, const Node *node);
+
+#define FATE_WORD_BYTES 32
+
+/* Writes the word that stands for a process in the gossip key x.empty. */
+static inline void
+fate_make_word(char word[FATE_WORD_BYTES], const char *name, uint64_t generation)
+{
+	g_snprintf(word, FATE_WORD_BYTES, "%x.%" G_GINT64_MODIFIER "x", g_str_hash(name),
+	           generation);
+}
