@@ -302,9 +302,9 @@ queue_peek_unchecked(const Queue *queue)
 }
 
 void
-queue_take(Queue *queue, Delivery *delivery)
+queue_take(Queue *queue, uint64_t place, Delivery *delivery)
 {
-	take_at(queue, 0, delivery);
+	take_at(queue, place, delivery);
 }
 
 void

@@ -129,10 +129,10 @@ void queue_fetch(Queue *queue);
 void queue_stop_fetching(Queue *queue);
 
 /*
- * Takes the first delivery, which must be in memory. It stays in the journal until the owner
+ * Takes the delivery at `place`, which must be in memory. It stays in the journal until the owner
  * records it as sent or dropped.
  */
-void queue_take(Queue *queue, Delivery *delivery);
+void queue_take(Queue *queue, uint64_t place, Delivery *delivery);
 
 /*
  * Returns the first delivery, which must be in memory, if the owner must check the access rights

@@ -5,9 +5,9 @@
 #include "base/container.h"
 #include "core/reserve.h"
 #include "run/worker.h"
+#include "session/blocked.h"
 #include "session/budget.h"
 #include "session/burst_memory.h"
-#include "session/deferred.h"
 #include "session/drops.h"
 #include "session/inspect.h"
 
@@ -47,6 +47,7 @@ typedef struct Burst {
 	Session   *session;
 	BurstState state;
 	Deferred   deferred;
+	Blocked    blocked;
 	Backlog    covered;
 	uint64_t   uncovered_bytes; /* the size of the queue before its first covered message */
 	int64_t    since_ms;        /* since then it has held messages without a break */
@@ -54,8 +55,12 @@ typedef struct Burst {
 	/* What may join a backlog that has to shrink: three quarters of the room that the subscriber has freed. */
 	uint64_t allowance;
 
-	int64_t position,
-		scan_position;      /* of a new message and of the newest scan: see deferred.h */
+	/*
+	 * Small messages would use up the allowance before it suffices for a large one. So a message may also borrow room,
+	 * if it is larger than this debt. Half of the new allowance pays the debt back.
+	 */
+	uint64_t debt;
+
 	bool     has_blocked_queue; /* since the queue was last empty */
 	bool     has_unsubscribed;  /* so a message that waits may be unwanted */
 	bool     has_overflowed;    /* a message has found no room behind the others */
@@ -147,8 +152,12 @@ get_delivery(const GList *link)
 static void
 release(Burst *burst, const Delivery *delivery)
 {
+	uint64_t earned = burst_memory_weigh(delivery) / 4 * 3,
+		 repaid = MIN(burst->debt, earned / 2);
+
 	burst_memory_give_back(delivery);
-	burst->allowance += burst_memory_weigh(delivery) / 4 * 3;
+	burst->debt -= repaid;
+	burst->allowance += earned - repaid;
 	if (get_held(burst) == 0)
 		list_holder(burst);
 }
@@ -159,6 +168,8 @@ take_deferred(Burst *burst, DeferredEntry *entry)
 	Delivery delivery = deferred_remove(&burst->deferred, entry);
 
 	burst->session->has_deferred = burst->deferred.bytes > 0;
+	if (!burst->session->has_deferred)
+		blocked_clear(&burst->blocked);
 	release(burst, &delivery);
 	return delivery;
 }
@@ -413,13 +424,19 @@ burst_end(Session *session)
 
 /* ---- giving room ---- */
 
+static bool
+may_grow(const Burst *burst)
+{
+	return burst->state == BURST_OPEN && !lacks_memory();
+}
+
 /* One subscriber gets at most half of the option, so that two bursts fit. */
 static bool
 may_hold(const Burst *burst, uint64_t bytes)
 {
-	bool may_grow = burst->state == BURST_OPEN && !lacks_memory();
+	bool is_allowed = bytes <= burst->allowance || bytes > burst->debt;
 
-	return (may_grow || (get_held(burst) > 0 && bytes <= burst->allowance)) &&
+	return (may_grow(burst) || (get_held(burst) > 0 && is_allowed)) &&
 	       memory_get_burst_level() != MEMORY_BURSTS_END &&
 	       get_held(burst) + bytes <= core_limits()->max_burst_bytes / 2;
 }
@@ -461,7 +478,10 @@ hold(Burst *burst, const Delivery *delivery, bool is_owed)
 	reclaim_if_short();
 	burst->has_overflowed |= !is_taken && get_held(burst) > 0;
 	if (is_taken) {
-		burst->allowance -= MIN(burst->allowance, bytes);
+		if (bytes > burst->allowance && !is_owed && !may_grow(burst))
+			burst->debt += bytes;
+		else
+			burst->allowance -= MIN(burst->allowance, bytes);
 		memory_allocated(bytes);
 	} else if (burst->state == BURST_OPEN && core_limits()->max_burst_bytes > 0) {
 		vmq_warn_limited(LOG_MS, "session",
@@ -486,15 +506,8 @@ note_added(Burst *burst)
 
 /* ---- deferred messages ---- */
 
-/* A message that was dropped from the middle of the queue makes this too high, which keeps the order, too. */
-static int64_t
-get_first_position(const Burst *burst)
-{
-	return burst->position - (int64_t) queue_size(&burst->session->queue).n;
-}
-
 static void
-defer(Burst *burst, const Delivery *delivery, int64_t position, bool is_owed)
+defer(Burst *burst, const Delivery *delivery, int64_t position, bool is_owed, bool is_urgent)
 {
 	Session  *session = burst->session;
 	Deferred *list = &burst->deferred;
@@ -509,7 +522,8 @@ defer(Burst *burst, const Delivery *delivery, int64_t position, bool is_owed)
 	    list->job_bytes < core_limits()->max_unsent_bytes)
 		is_owed = true;
 	if (core_limits()->is_unsent_default && hold(burst, delivery, is_owed)) {
-		deferred_add(list, delivery_copy(delivery), position);
+		deferred_add(list, delivery_copy(delivery), position,
+		             is_urgent || delivery->is_shared);
 		session->has_deferred = true;
 		note_added(burst);
 		return;
@@ -534,7 +548,17 @@ burst_defer(Session *session, const Delivery *delivery)
 {
 	Burst *burst = watch(session);
 
-	defer(burst, delivery, burst->position, false);
+	defer(burst, delivery, burst->blocked.position, false, false);
+}
+
+/* A scan cannot go back, so it may use all room of the node. */
+void
+burst_defer_retained(Session *session, const Delivery *delivery)
+{
+	Burst *burst = session->rare->burst;
+
+	defer(burst, delivery, blocked_get_next_position(&burst->blocked, &session->queue),
+	      burst_memory_get_used() < burst_memory_get_limit(), true);
 }
 
 /*
@@ -542,7 +566,7 @@ burst_defer(Session *session, const Delivery *delivery)
  * room once it loses messages anyway. With limits.queue_qos0, only a queued message outlasts the connection.
  */
 bool
-burst_wants_queued(const Session *session, const Delivery *first)
+burst_wants_queued(const Session *session, const Delivery *next)
 {
 	Burst *burst = session->rare->burst;
 
@@ -550,7 +574,7 @@ burst_wants_queued(const Session *session, const Delivery *first)
 	    (core_limits()->queue_qos0 && !session->has_deferred))
 		return false;
 	return burst->covered.bytes > 0 || burst->has_overflowed ||
-	       has_room(session, delivery_bytes(first));
+	       has_room(session, delivery_bytes(next));
 }
 
 /* While the queue is beyond its limits, the room only changes from one list to the other. */
@@ -558,44 +582,69 @@ void
 burst_defer_queued(Session *session, const Delivery *delivery)
 {
 	Burst   *burst = watch(session);
-	uint64_t allowance = burst->allowance;
+	uint64_t allowance = burst->allowance, debt = burst->debt;
 	bool     is_covered = burst->covered.bytes > 0;
 
-	defer(burst, delivery, get_first_position(burst), is_covered);
+	defer(burst, delivery, blocked_get_next_position(&burst->blocked, &session->queue),
+	      is_covered, false);
 	uncover(burst);
-	if (is_covered)
+	if (is_covered) {
 		burst->allowance = allowance;
+		burst->debt = debt;
+	}
 }
 
 /* Half of the output stays free for the messages that pass. */
 bool
 burst_take_deferred(Session *session, bool only_due, Delivery *delivery)
 {
-	Burst         *burst = session->rare->burst;
-	DeferredEntry *entry = deferred_find_due(&burst->deferred, get_first_position(burst));
+	Burst    *burst = session->rare->burst;
+	Deferred *list = &burst->deferred;
+	bool      is_due =
+		deferred_is_due(list, blocked_get_first_position(&burst->blocked, &session->queue));
 
-	if (entry == NULL && !only_due && session->outlet->is_half_empty(session->conn))
-		entry = deferred_get_next(&burst->deferred);
-	if (entry == NULL || !session->outlet->has_room(session->conn))
+	if (is_due ? !session->outlet->has_room(session->conn)
+	           : only_due || !session->outlet->is_half_empty(session->conn))
 		return false;
-	if (entry != deferred_get_oldest(&burst->deferred))
+
+	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
+	DeferredEntry *entry = deferred_choose(list, is_due ? deferred_get_oldest(list) : blocker);
+	bool           ends_turn = entry == blocker;
+
+	if (entry != deferred_get_oldest(list) && !is_due)
 		burst_note_passed(session, &entry->delivery);
 	*delivery = take_deferred(burst, entry);
+	if (ends_turn)
+		blocked_end_turn(&burst->blocked, list);
 	return true;
 }
 
 bool
-burst_blocks(Session *session, VmqMsg *msg, BurstWaiter waiter)
+burst_blocks(const Session *session, VmqMsg *msg)
 {
-	Burst        *burst = session->rare->burst;
-	const int64_t positions[] = {[BURST_FOR_NEW] = INT64_MAX,
-	                             [BURST_FOR_QUEUED] = get_first_position(burst),
-	                             [BURST_FOR_RETAINED] = burst->scan_position};
+	return deferred_find_blocker(&session->rare->burst->deferred, msg, INT64_MAX) != NULL;
+}
 
-	if (deferred_find_blocker(&burst->deferred, msg, positions[waiter]) == NULL)
-		return false;
-	burst->has_blocked_queue = true;
-	return true;
+uint64_t
+burst_find_free(Session *session)
+{
+	Burst   *burst = session->rare->burst;
+	uint64_t place = blocked_find_free(&burst->blocked, &session->queue, &burst->deferred);
+
+	burst->has_blocked_queue |= burst->blocked.turns.length > 0;
+	return place;
+}
+
+void
+burst_note_taken(Session *session, uint64_t place)
+{
+	blocked_note_taken(&session->rare->burst->blocked, place);
+}
+
+bool
+burst_blocks_whole_queue(const Session *session)
+{
+	return blocked_is_whole_queue(&session->rare->burst->blocked, &session->queue);
 }
 
 static void
@@ -611,11 +660,13 @@ displace(Burst *burst, DeferredEntry *entry)
 void
 burst_unblock_queue(Session *session)
 {
-	Burst          *burst = session->rare->burst;
-	const Delivery *first = queue_peek(&session->queue, 0);
+	Burst         *burst = session->rare->burst;
+	DeferredEntry *blocker;
 
-	while (first != NULL && burst_blocks(session, first->msg, BURST_FOR_QUEUED))
-		displace(burst, burst->deferred.blocker);
+	if (burst_find_free(session) != QUEUE_NOWHERE)
+		return;
+	while ((blocker = blocked_find_blocker(&burst->blocked, &burst->deferred)) != NULL)
+		displace(burst, blocker);
 }
 
 bool
@@ -665,13 +716,6 @@ burst_drop_deferred(Session *session)
 }
 
 /* ---- subscriptions ---- */
-
-void
-burst_note_scan(Session *session)
-{
-	if (session->rare->burst != NULL)
-		session->rare->burst->scan_position = session->rare->burst->position;
-}
 
 /* A job stays, as no other member can get it any more. */
 static bool
@@ -782,10 +826,22 @@ burst_cover(Session *session, const Delivery *delivery)
 }
 
 void
-burst_note_queued(Session *session, uint64_t n)
+burst_note_queued(Session *session)
 {
 	if (session->rare->burst != NULL)
-		session->rare->burst->position += (int64_t) n;
+		session->rare->burst->blocked.position++;
+}
+
+/* The positions are lost, so all deferred messages now count as earlier than the queued ones. */
+void
+burst_note_reordered(Session *session)
+{
+	Burst *burst = session->rare->burst;
+
+	if (burst == NULL)
+		return;
+	blocked_clear(&burst->blocked);
+	burst->blocked.position += (int64_t) queue_size(&session->queue).n;
 }
 
 void

@@ -6,7 +6,7 @@
  *
  * - *Deferred* messages have QoS 0, and found limits.max_unsent_bytes reached. They wait here, and not in the output,
  *   so that answers pass them. They are not in the queue either, where they would displace acknowledged messages.
- *   Other messages pass them, too, except those of the same topic (deferred.h). They are dropped when the connection ends.
+ *   Other messages pass them, too, except those of the same topic (blocked.h). They are dropped when the connection ends.
  * - *Covered* messages are in the queue, beyond its limits. This module only accounts for them.
  *
  * All subscribers of a node share the room (burst_memory.h). When one needs more than is left, another that has
@@ -24,8 +24,8 @@
 /* Keeps a copy of a new delivery. If there is no room, it drops the message, and counts that. */
 void burst_defer(Session *session, const Delivery *delivery);
 
-/* Whether the first delivery of the queue, which has QoS 0, should become deferred, so that the others can pass it. */
-bool burst_wants_queued(const Session *session, const Delivery *first);
+/* Whether the next delivery of the queue, which has QoS 0, should become deferred, so that the others can pass it. */
+bool burst_wants_queued(const Session *session, const Delivery *next);
 
 /* As burst_defer(), for such a delivery after queue_take(). */
 void burst_defer_queued(Session *session, const Delivery *delivery);
@@ -35,24 +35,24 @@ void burst_defer_queued(Session *session, const Delivery *delivery);
 /* Takes the next message if the output has room for it. With `only_due`, it must be one that precedes the queue. */
 bool burst_take_deferred(Session *session, bool only_due, Delivery *delivery);
 
-typedef enum {
-	BURST_FOR_NEW,
-	BURST_FOR_QUEUED,   /* the first message of the queue */
-	BURST_FOR_RETAINED, /* the next message of a scan */
-} BurstWaiter;
+/* Whether a new message has to wait for a deferred one of its topic. */
+bool burst_blocks(const Session *session, VmqMsg *msg);
 
-/* Whether an earlier message of its topic is deferred. If so, that topic is sent next. */
-bool burst_blocks(Session *session, VmqMsg *msg, BurstWaiter waiter);
+/* As burst_defer(), for such a message of a retained scan. */
+void burst_defer_retained(Session *session, const Delivery *delivery);
 
-/* Drops the messages that block the first one of the queue. */
+/* These call the functions of blocked.h. */
+uint64_t burst_find_free(Session *session);
+void     burst_note_taken(Session *session, uint64_t place);
+bool     burst_blocks_whole_queue(const Session *session);
+
+/* Drops deferred messages until a blocked one can leave the queue. */
 void burst_unblock_queue(Session *session);
 
 bool burst_has_jobs(const Session *session);
 void burst_note_passed(Session *session, const Delivery *delivery); /* it was sent before them */
 
 /* ---- subscriptions ---- */
-
-void burst_note_scan(Session *session); /* a scan of retained messages was added */
 
 /* Begins to drop the deferred messages that match no subscription. That can take several turns. */
 void burst_note_unsubscribed(Session *session);
@@ -68,8 +68,8 @@ bool burst_can_cover(const Session *session, size_t size);
 /* Precedes queue_add() of a delivery that exceeds a limit. Returns false if there is no room. */
 bool burst_cover(Session *session, const Delivery *delivery);
 
-/* The last `n` messages of the queue are later than all that are deferred now. */
-void burst_note_queued(Session *session, uint64_t n);
+void burst_note_queued(Session *session);
+void burst_note_reordered(Session *session);
 
 /* Messages have left the queue of a session that has a `burst`. */
 void burst_note_shorter(Session *session);

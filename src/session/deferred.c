@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 
-/* Without rule 1, a steady flow of messages with QoS 1 could stop the list for ever. */
+/* A message is due when so many times its size has passed it. Otherwise a steady flow could stop the list for ever. */
 #define PASSING_FACTOR 8
 
 static VmqBytes
@@ -36,12 +36,12 @@ find_oldest_of_topic(const Deferred *list, VmqMsg *msg)
 }
 
 void
-deferred_add(Deferred *list, Delivery delivery, int64_t position)
+deferred_add(Deferred *list, Delivery delivery, int64_t position, bool is_urgent)
 {
 	DeferredEntry *oldest = find_oldest_of_topic(list, delivery.msg);
 	DeferredEntry *entry = g_new(DeferredEntry, 1);
 
-	*entry = (DeferredEntry){{.data = entry}, delivery, entry, entry, position};
+	*entry = (DeferredEntry){{.data = entry}, delivery, entry, entry, position, is_urgent};
 	if (list->topics == NULL)
 		list->topics = g_hash_table_new(hash_topic, have_same_topic);
 	if (oldest == NULL) {
@@ -51,7 +51,7 @@ deferred_add(Deferred *list, Delivery delivery, int64_t position)
 		entry->older = oldest->older;
 		entry->newer->older = entry->older->newer = entry;
 	}
-	g_queue_push_tail_link(delivery.is_shared ? &list->jobs : &list->others, &entry->link);
+	g_queue_push_tail_link(entry->is_urgent ? &list->urgent : &list->others, &entry->link);
 	list->bytes += delivery_bytes(&delivery);
 	if (delivery.is_shared)
 		list->job_bytes += delivery_bytes(&delivery);
@@ -69,13 +69,11 @@ deferred_remove(Deferred *list, DeferredEntry *entry)
 		g_hash_table_add(list->topics, entry->newer);
 	entry->older->newer = entry->newer;
 	entry->newer->older = entry->older;
-	if (list->blocker == entry)
-		list->blocker = NULL;
 	if (list->unvisited == &entry->link)
 		list->unvisited = entry->link.next;
-	if (list->others.head == &entry->link)
+	if (entry == deferred_get_oldest(list))
 		list->passed_bytes -= MIN(list->passed_bytes, bytes * PASSING_FACTOR);
-	g_queue_unlink(delivery.is_shared ? &list->jobs : &list->others, &entry->link);
+	g_queue_unlink(entry->is_urgent ? &list->urgent : &list->others, &entry->link);
 	g_free(entry);
 	list->bytes -= bytes;
 	if (delivery.is_shared)
@@ -90,50 +88,47 @@ deferred_remove(Deferred *list, DeferredEntry *entry)
 DeferredEntry *
 deferred_get_oldest(const Deferred *list)
 {
-	return (list->others.length > 0 ? list->others : list->jobs).head->data;
+	return (list->others.length > 0 ? list->others : list->urgent).head->data;
 }
 
 DeferredEntry *
 deferred_get_newest(const Deferred *list)
 {
-	return (list->others.length > 0 ? list->others : list->jobs).tail->data;
+	return (list->others.length > 0 ? list->others : list->urgent).tail->data;
 }
 
 DeferredEntry *
-deferred_find_blocker(Deferred *list, VmqMsg *msg, int64_t position)
+deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position)
 {
 	DeferredEntry *oldest = find_oldest_of_topic(list, msg);
 
-	if (oldest == NULL || oldest->position > position)
-		return NULL;
-	list->blocker = oldest;
-	return oldest;
+	return oldest != NULL && oldest->position <= position ? oldest : NULL;
 }
 
 void
 deferred_note_passed(Deferred *list, size_t bytes)
 {
-	if (list->others.length > 0)
-		list->passed_bytes += bytes;
+	list->passed_bytes += bytes;
+}
+
+bool
+deferred_is_due(const Deferred *list, int64_t position)
+{
+	const DeferredEntry *oldest = deferred_get_oldest(list);
+
+	return oldest->position <= position &&
+	       delivery_bytes(&oldest->delivery) <= list->passed_bytes / PASSING_FACTOR;
 }
 
 DeferredEntry *
-deferred_find_due(const Deferred *list, int64_t position)
+deferred_choose(Deferred *list, DeferredEntry *wanted)
 {
-	const DeferredEntry *due = deferred_get_oldest(list);
-
-	if (due->position > position ||
-	    delivery_bytes(&due->delivery) > list->passed_bytes / PASSING_FACTOR)
-		due = list->jobs.head != NULL ? list->jobs.head->data : NULL;
-	return due != NULL ? find_oldest_of_topic(list, due->delivery.msg) : NULL;
-}
-
-DeferredEntry *
-deferred_get_next(const Deferred *list)
-{
-	return list->blocker != NULL
-	               ? list->blocker
-	               : find_oldest_of_topic(list, deferred_get_oldest(list)->delivery.msg);
+	list->was_urgent = list->urgent.length > 0 && (wanted == NULL || !list->was_urgent);
+	if (list->was_urgent)
+		wanted = list->urgent.head->data;
+	else if (wanted == NULL)
+		wanted = deferred_get_oldest(list);
+	return find_oldest_of_topic(list, wanted->delivery.msg);
 }
 
 void

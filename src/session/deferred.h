@@ -2,12 +2,9 @@
 /*
  * deferred.h - the QoS 0 messages that wait in a burst (burst.h), and which of them is sent next
  *
- * The messages of one topic always leave in their order. Between topics, the first rule that applies decides:
- *
- * 1. The oldest message is *due* when other messages of eight times its size have passed it.
- * 2. The topic of the oldest job of a shared subscription is due.
- * 3. The topic for which a queued or retained message waits is next.
- * 4. Otherwise the oldest message is next.
+ * Messages leave in their order, except for topics that something waits for: a queued message (blocked.h), or an
+ * *urgent* message in this list. Jobs and the retained messages of a new subscription are urgent. The messages of one
+ * topic always keep their order.
  *
  * The *position* of a message is the number of messages that had entered the session's queue before it. So it is
  * earlier than a queued message unless its position is higher.
@@ -23,44 +20,46 @@ typedef struct DeferredEntry {
 	GList                 link;
 	Delivery              delivery;
 	struct DeferredEntry *older, *newer; /* a ring of the messages of its topic */
-	int64_t               position;
+	int64_t               position  : 63;
+	bool                  is_urgent : 1;
 } DeferredEntry;
 
 /* Only deferred.c changes the fields. */
 typedef struct {
-	GQueue         jobs, others;     /* the oldest comes first */
-	uint64_t       bytes, job_bytes; /* of all messages and of the jobs, by delivery_bytes() */
-	GHashTable    *topics;           /* a set of the oldest entry of each topic */
-	DeferredEntry *blocker;          /* the last result of deferred_find_blocker() */
-	uint64_t       passed_bytes;     /* that have passed the oldest message */
-	GList         *unvisited;        /* the next result of deferred_visit() */
+	GQueue      urgent, others;   /* the oldest comes first */
+	uint64_t    bytes, job_bytes; /* of all messages and of the jobs, by delivery_bytes() */
+	GHashTable *topics;           /* a set of the oldest entry of each topic */
+	bool        was_urgent;       /* the last result of deferred_choose() */
+	uint64_t    passed_bytes;     /* that have passed the oldest message */
+	GList      *unvisited;        /* the next result of deferred_visit() */
 } Deferred;
 
 static inline uint64_t
 deferred_count(const Deferred *list)
 {
-	return (uint64_t) list->jobs.length + list->others.length;
+	return (uint64_t) list->urgent.length + list->others.length;
 }
 
-void     deferred_add(Deferred *list, Delivery delivery, int64_t position); /* takes the delivery */
+/* The list owns its deliveries. */
+void     deferred_add(Deferred *list, Delivery delivery, int64_t position, bool is_urgent);
 Delivery deferred_remove(Deferred *list, DeferredEntry *entry);
 
-/* These return a job only if the list has nothing else. It must not be empty. */
+/* These return an urgent one only if the list has nothing else. It must not be empty. */
 DeferredEntry *deferred_get_oldest(const Deferred *list);
 DeferredEntry *deferred_get_newest(const Deferred *list);
 
-/* Returns the oldest message that must precede `msg`, which has this position, or NULL. Rule 3 then applies. */
-DeferredEntry *deferred_find_blocker(Deferred *list, VmqMsg *msg, int64_t position);
+/* Returns the oldest message that must precede `msg`, which has this position, or NULL. */
+DeferredEntry *deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position);
 
 /* A message of this size was sent before those of the list. */
 void deferred_note_passed(Deferred *list, size_t bytes);
 
-/* Applies rules 1 and 2, or returns NULL. `position` is that of the first queued message. */
-DeferredEntry *deferred_find_due(const Deferred *list, int64_t position);
+/* Whether so much has passed the oldest message that one is *due* before the queued message with this position. */
+bool deferred_is_due(const Deferred *list, int64_t position);
 
-/* Applies rules 3 and 4. The list must not be empty. */
-DeferredEntry *deferred_get_next(const Deferred *list);
+/* Returns the message to send. Urgent topics take turns with `wanted`, which may be NULL. The list must not be empty. */
+DeferredEntry *deferred_choose(Deferred *list, DeferredEntry *wanted);
 
-/* A visit returns each message that is no job, and then NULL. The list may change meanwhile. */
+/* A visit returns each message that is not urgent, and then NULL. The list may change meanwhile. */
 void           deferred_begin_visit(Deferred *list);
 DeferredEntry *deferred_visit(Deferred *list);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member.c - a session in shared groups: it offers its room, and returns what it cannot be sent */
 #include "session/burst.h"
+#include "session/room.h"
 #include "session/session_priv.h"
 
 #include "base/container.h"
@@ -37,13 +38,18 @@ find_room(const Session *session)
 
 	if (max_bytes != 0)
 		bytes = MIN(bytes, max_bytes - MIN(max_bytes, window->bytes));
-	if (!queue_is_empty(&session->queue))
+	if (!queue_is_empty(&session->queue) &&
+	    !(session->has_deferred && burst_blocks_whole_queue(session) &&
+	      room_suffices(session, NULL)))
 		n = 0;
 	if (queue_has_qos0(&session->queue) || session->scans != NULL ||
 	    !window_is_all_sent(window))
 		bytes = 0; /* not even with QoS 0 */
-	return (VmqGroupRoom){.n_idle =
-	                              MIN(n, minus_or_zero(KEEPS_UP_MESSAGES, window->n_in_flight)),
+
+	uint32_t n_idle =
+		session->has_deferred ? 0 : minus_or_zero(KEEPS_UP_MESSAGES, window->n_in_flight);
+
+	return (VmqGroupRoom){.n_idle = MIN(n, n_idle),
 	                      .n_free = MIN(n, OFFER_MESSAGES),
 	                      .bytes = (uint32_t) bytes};
 }

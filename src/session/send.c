@@ -103,9 +103,9 @@ send_qos0(Session *session, const Delivery *delivery)
 
 /* Whether an earlier message of its topic is deferred. */
 static inline bool
-is_blocked(Session *session, VmqMsg *msg, BurstWaiter waiter)
+is_blocked(Session *session, VmqMsg *msg)
 {
-	return G_UNLIKELY(session->has_deferred) && burst_blocks(session, msg, waiter);
+	return G_UNLIKELY(session->has_deferred) && burst_blocks(session, msg);
 }
 
 void
@@ -241,8 +241,9 @@ enqueue(Session *session, Delivery delivery)
 		member_update(session);
 		member_give_back(session);
 	}
-	if (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2) /* it may pass */
-		pump_later(session);
+	if (session->has_deferred ||
+	    (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2))
+		pump_later(session); /* it may pass */
 }
 
 /*
@@ -370,7 +371,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
 		failure_prepare(session, &delivery);
 	if (session->outlet != NULL && !has_to_wait(session, qos, false) &&
-	    has_room_for_new(session) && !is_blocked(session, msg, BURST_FOR_NEW))
+	    has_room_for_new(session) && !is_blocked(session, msg))
 		send_new(session, delivery, true);
 	else
 		enqueue_routed(session, delivery);
@@ -393,8 +394,7 @@ session_receive(Session *session, Delivery delivery)
 		delivery_clear(&delivery);
 	} else if (delivery.qos == 0 && session->outlet == NULL && !core_limits()->queue_qos0) {
 		delivery_clear(&delivery);
-	} else if (may_send && has_room_for_new(session) &&
-	           !is_blocked(session, delivery.msg, BURST_FOR_NEW)) {
+	} else if (may_send && has_room_for_new(session) && !is_blocked(session, delivery.msg)) {
 		send_new(session, delivery, false);
 	} else {
 		enqueue(session, delivery);
@@ -548,8 +548,20 @@ enqueue_retained(Session *session, Delivery delivery)
 		return;
 	}
 	queue_add(&session->queue, delivery, QUEUE_BACK);
-	burst_note_queued(session, 1);
+	burst_note_queued(session);
 	session->has_queued_retained = true;
+}
+
+/* The scan goes on, and only this message waits for the deferred ones of its topic. */
+static void
+postpone_retained(Session *session, Delivery delivery)
+{
+	if (delivery.qos > 0) {
+		enqueue(session, delivery);
+	} else {
+		burst_defer_retained(session, &delivery);
+		delivery_clear(&delivery);
+	}
 }
 
 static void
@@ -560,12 +572,15 @@ send_retained(Session *session)
 
 	while (session->scans != NULL && has_room_for_new(session) &&
 	       (!room_is_half_full(session) ||
-	        (is_queue_stuck(session) && !session->has_queued_retained))) {
+	        (is_queue_stuck(session) && !session->has_queued_retained) ||
+	        (session->has_deferred && !journal_is_stalled() &&
+	         burst_blocks_whole_queue(session)))) {
 		VmqMsg *msg = retained_scans_peek(session->scans);
 
 		if (msg == NULL && session_find_retained(session))
 			continue;
-		if (msg == NULL || is_blocked(session, msg, BURST_FOR_RETAINED))
+		if (msg == NULL ||
+		    (is_blocked(session, msg) && !room_suffices(session, &(Delivery){.msg = msg})))
 			return;
 		retained_scans_take(session->scans, &filter, &grant);
 		if (session_is_trusted(session) || may_read(session, msg)) {
@@ -578,6 +593,8 @@ send_retained(Session *session)
 
 			if (waits_for_disk(session, qos))
 				enqueue_retained(session, delivery);
+			else if (is_blocked(session, msg))
+				postpone_retained(session, delivery);
 			else
 				send_waiting(session, delivery, false);
 		}
@@ -593,7 +610,7 @@ static void
 let_pass(Session *session, uint8_t qos)
 {
 	queue_put_first(&session->queue, qos);
-	burst_note_queued(session, queue_size(&session->queue).n);
+	burst_note_reordered(session);
 	if (qos == 0) /* QoS 1 need not wait until the stall ends */
 		successors_repeat(session, 1);
 }
@@ -607,21 +624,26 @@ has_steps(Session *session)
 	return worker_steps_left(worker_here()) > 0;
 }
 
-/* Whether the first message of the queue can leave it without room in the window or the output. */
+/* For a client that is behind. A message with QoS 0 can become deferred, which needs no room. */
 static bool
-can_defer_first(Session *session)
+find_sendable_in_burst(Session *session, uint64_t *place)
 {
-	const Delivery *first = queue_peek(&session->queue, 0);
-
-	if (first->qos > 0 || !burst_wants_queued(session, first) || !has_steps(session))
+	if (session->has_deferred)
+		*place = burst_find_free(session);
+	if (!has_steps(session) || *place == QUEUE_NOWHERE)
 		return false;
+
+	const Delivery *next = queue_peek(&session->queue, *place);
+
 	worker_take_steps(worker_here(), 1);
-	return true;
+	if (next->qos == 0)
+		return burst_wants_queued(session, next);
+	return has_room_for_new(session) && !waits_for_disk(session, next->qos);
 }
 
-/* Whether the first message of the queue can be sent. During a stall, one that can is made the first. */
+/* Whether a message of the queue can be sent, usually the first. During a stall, one that can is made the first. */
 static bool
-find_sendable(Session *session)
+find_sendable(Session *session, uint64_t *place)
 {
 	Queue *queue = &session->queue;
 
@@ -634,18 +656,16 @@ find_sendable(Session *session)
 
 	bool is_its_turn = (session->scans == NULL || room_is_half_full(session)) &&
 	                   window_is_all_sent(&session->window);
+	bool may_send = is_its_turn && has_room_for_new(session);
 
-	if (G_UNLIKELY(session->rare->burst != NULL) && is_its_turn && can_defer_first(session))
+	if (may_send && is_queue_stuck(session) &&
+	    queue_count_qos(queue, 2) < queue_size(queue).n && !queue_has_segments(queue))
+		let_pass(session, 1);
+	if (G_UNLIKELY(session->rare->burst != NULL) && is_its_turn &&
+	    find_sendable_in_burst(session, place))
 		return true;
-	if (is_its_turn && has_room_for_new(session)) {
-		if (is_queue_stuck(session) && queue_count_qos(queue, 2) < queue_size(queue).n &&
-		    !queue_has_segments(queue))
-			let_pass(session, 1);
-		return !is_queue_stuck(session) &&
-		       !(session->has_deferred &&
-		         (queue_peek(queue, 0)->qos == 0 ||
-		          burst_blocks(session, queue_peek(queue, 0)->msg, BURST_FOR_QUEUED)));
-	}
+	if (may_send)
+		return !is_queue_stuck(session) && !session->has_deferred;
 	if (queue_count_qos(queue, 0) == 0 || queue_has_segments(queue) || !is_jammed(session) ||
 	    !session_has_output_room(session))
 		return false;
@@ -679,14 +699,18 @@ send_queue(Session *session)
 {
 	bool has_sent = false;
 
-	while (find_sendable(session)) {
-		const Delivery *unchecked = queue_peek_unchecked(&session->queue);
+	for (uint64_t place = 0; find_sendable(session, &place); place = 0) {
+		const Delivery *unchecked = queue_peek_unchecked(&session->queue) != NULL
+		                                    ? queue_peek(&session->queue, place)
+		                                    : NULL;
 		bool            is_denied = unchecked != NULL && !may_read(session, unchecked->msg);
 		Delivery delivery, copy;
 
 		if (is_denied && withhold_keeps(session, unchecked))
 			break;
-		queue_take(&session->queue, &delivery);
+		queue_take(&session->queue, place, &delivery);
+		if (G_UNLIKELY(session->has_deferred))
+			burst_note_taken(session, place);
 
 		bool has_copy =
 			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);

@@ -300,7 +300,6 @@ session_add_scan(Session *session, const SubscribeRequest *request)
 	if (session->scans == NULL)
 		session->scans = retained_scans_new(session->owner.client_id);
 	retained_scans_add(session->scans, request->filter, &grant);
-	burst_note_scan(session);
 }
 
 static gint

@@ -177,7 +177,7 @@ teardown(void)
 static Message *
 submit(int topic, uint8_t qos, size_t size, bool retain)
 {
-	static uint8_t payload[2 * PICTURE];
+	static uint8_t payload[20 * PICTURE];
 	VmqDraft       draft = draft_of(topics[topic], "", qos);
 
 	g_assert(n_messages < MOST_MESSAGES && size <= sizeof(payload));
@@ -416,6 +416,7 @@ START_TEST(a_last_will_waits_only_for_its_own_topic)
 {
 	setup();
 	publish(CAMERA, 0, 1000);
+	publish(CAMERA, 1, 1);
 	publish(STATUS, 0, 1);
 	publish(STATUS, 1, 1);
 	pass(OUTPUT_STEPS);
@@ -473,7 +474,7 @@ START_TEST(a_queue_that_waits_for_qos_0_loses_no_acknowledged_message)
 		publish(CAMERA, 1, 1);
 		for (int i = 0; i < 900; i++, pass(1)) {
 			publish(CAMERA, 0, 6);
-			publish(YARD, 1, i % 2);
+			publish(CAMERA, 1, i % 2);
 		}
 		read_the_rest();
 		ck_assert_int_eq(count_missing(-1, 1), 0);
@@ -513,6 +514,100 @@ START_TEST(a_shared_subscription_whose_member_keeps_reading_is_not_idle)
 }
 END_TEST
 
+START_TEST(other_topics_pass_the_queued_messages_of_a_stream_with_mixed_qos)
+{
+	setup();
+	subscribe(&viewer, "$share/g/jobs", 1);
+	for (int i = 0; i < 100; i++) {
+		play_stream(unit_seed() + (unsigned) i, 10);
+		publish(i % 2 == 0 ? DOOR : JOBS, 1, 1);
+	}
+	read_the_rest();
+	ck_assert_int_eq(count_missing(-1, 1), 0);
+	ck_assert_int_le(find_highest_lag(DOOR), OUTPUT_STEPS);
+	ck_assert_int_le(find_highest_lag(JOBS), OUTPUT_STEPS);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_full_queue_that_drops_blocked_messages_keeps_the_order)
+{
+	setup();
+	limits.is_queue_default = false;
+	limits.max_queued_messages = 10;
+	limits.max_inflight = 1;
+	for (int drops_oldest = 0; drops_oldest < 2; drops_oldest++) {
+		limits.drop_policy = drops_oldest ? DROP_OLDEST : DROP_NEWEST;
+		begin(BURST_BYTES);
+		play_stream(unit_seed(), 1000);
+		read_the_rest();
+		ck_assert_int_gt(count_missing(-1, 1), 0);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(messages_with_qos_1_pass_a_shared_stream_with_qos_0)
+{
+	setup();
+	subscribe(&viewer, "$share/g/jobs", 0);
+	for (int i = 0; i < 400; i++, pass(1)) {
+		publish(JOBS, 0, 6);
+		publish(DOOR, 1, i % 10 == 0);
+	}
+	read_the_rest();
+	ck_assert_int_eq(count_missing(DOOR, 1), 0);
+	ck_assert_int_le(find_highest_lag(DOOR), OUTPUT_STEPS);
+	teardown();
+}
+END_TEST
+
+START_TEST(an_idle_member_gets_the_jobs_before_one_that_is_behind)
+{
+	setup();
+	subscribe(&viewer, "$share/g/jobs", 1);
+	attach(&other, "other", "$share/g/jobs");
+	publish(CAMERA, 0, 1000);
+	pass(OUTPUT_STEPS);
+	for (int i = 0; i < 20; i++, pass(1))
+		publish(JOBS, 1, 1);
+	ck_assert_int_eq(other.client.n_sent, 20);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_stream_of_small_messages_does_not_shut_out_large_ones)
+{
+	setup();
+	for (int i = 0; i < 1200; i++, pass(1)) {
+		publish(CAMERA, 0, 4);
+		if (i % 10 == 0)
+			submit(YARD, 0, (size_t) 15 * PICTURE, false);
+	}
+	read_the_rest();
+	ck_assert_int_le(find_longest_gap(YARD, 0), OUTPUT_STEPS);
+	ck_assert_int_le(find_longest_gap(CAMERA, 0), OUTPUT_STEPS);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_retained_message_that_waits_for_its_topic_delays_no_other)
+{
+	setup();
+	for (uint8_t qos = 0; qos < 2; qos++) {
+		begin(BURST_BYTES);
+		publish(CAMERA, 0, 1000);
+		submit(CAMERA, qos, 10, true);
+		subscribe(&viewer, "a/camera", 1);
+		publish(DOOR, 1, 1);
+		pass(OUTPUT_STEPS);
+		ck_assert_int_eq(count_missing(DOOR, 1), 0);
+		fixture_retain("a/camera", "", 0);
+	}
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("burst",
           a_stream_that_is_too_fast_loses_a_share_of_qos_0_and_no_more_than_without_the_buffer,
           a_burst_with_mixed_qos_arrives_whole_only_with_the_buffer,
@@ -524,4 +619,10 @@ UNIT_MAIN("burst",
           unsubscribe_drops_only_unmatched_messages_with_qos_0,
           a_queue_that_waits_for_qos_0_loses_no_acknowledged_message,
           a_burst_gives_way_to_other_queues_at_the_limit_for_all_queues,
-          a_shared_subscription_whose_member_keeps_reading_is_not_idle)
+          a_shared_subscription_whose_member_keeps_reading_is_not_idle,
+          other_topics_pass_the_queued_messages_of_a_stream_with_mixed_qos,
+          a_full_queue_that_drops_blocked_messages_keeps_the_order,
+          messages_with_qos_1_pass_a_shared_stream_with_qos_0,
+          an_idle_member_gets_the_jobs_before_one_that_is_behind,
+          a_stream_of_small_messages_does_not_shut_out_large_ones,
+          a_retained_message_that_waits_for_its_topic_delays_no_other)

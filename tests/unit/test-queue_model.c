@@ -164,15 +164,19 @@ take(void)
 {
 	for (unsigned n = 1 + roll(5); n > 0 && queue_peek(&run.queue, 0) != NULL; n--) {
 		bool     is_unchecked = queue_peek_unchecked(&run.queue) != NULL;
+		unsigned place = n == 5 && queue_peek(&run.queue, 1) != NULL;
 		Delivery delivery;
 
-		queue_take(&run.queue, &delivery);
-		EXPECT(number_of(delivery.msg) == item(0)->number);
-		EXPECT(is_unchecked || !item(0)->needs_check);
+		queue_take(&run.queue, place, &delivery);
+		EXPECT(number_of(delivery.msg) == item(place)->number);
+		EXPECT(is_unchecked || !item(place)->needs_check);
 		++*(is_unchecked ? &seen.unchecked : &seen.checked);
-		remove_items(0, 1);
+		remove_items(place, 1);
 		delivery_write_drop(&run.queue, &delivery);
-		g_array_append_val(run.taken, delivery);
+		if (place == 0)
+			g_array_append_val(run.taken, delivery);
+		else
+			delivery_clear(&delivery);
 	}
 	if (queue_peek(&run.queue, 0) == NULL || roll(4) == 0)
 		queue_fetch(&run.queue);

@@ -188,10 +188,11 @@ def subscribers_that_do_not_read_lose_the_room_first(broker):
 
 @test
 @within(90)
-def a_slow_subscriber_keeps_its_backlog_but_gets_no_more_room_until_it_has_caught_up(broker):
+def a_slow_subscriber_keeps_its_backlog_but_gets_less_room_than_it_frees_until_it_has_caught_up(broker):
     client, numbers = viewer(broker), []
     send(broker, range(150))
     numbers += take(client, 10)
+    n_sent = counter(broker, "publishes_sent_total")
     broker.reload(limits={"max_burst_time": "1s"})
     while not broker.logged("client=viewer .*limits.max_burst_time"):
         numbers += take(client, 1)
@@ -199,7 +200,8 @@ def a_slow_subscriber_keeps_its_backlog_but_gets_no_more_room_until_it_has_caugh
     send(broker, [150], size=10)
     numbers += take(client, 1)
     send(broker, range(151, 191))
-    assert dropped(broker) >= 30
+    n_freed = counter(broker, "publishes_sent_total") - n_sent
+    assert 40 - dropped(broker) <= 4 * MIB / SIZE + n_freed * 3 / 4 + 2, "two may borrow room"
     numbers += takes_the_rest(broker, client, 191 - len(numbers))
     assert numbers[:151] == list(range(151)), "the backlog, and a small message that follows it"
     assert not broker.logged("does not read")

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* blocked.c - queued messages that wait for deferred messages of their topic */
+#include "session/blocked.h"
+
+#include "run/worker.h"
+
+#include <vibemq/hash.h>
+
+typedef struct {
+	GList   turn;
+	GBytes *name;     /* empty for jobs */
+	GQueue  messages; /* of GSequenceIter; never empty */
+} Topic;
+
+typedef struct {
+	VmqMsg *msg;
+	int64_t position;
+	Topic  *topic;
+} Message;
+
+static void
+free_topic(void *data)
+{
+	Topic *topic = data;
+
+	g_bytes_unref(topic->name);
+	g_queue_clear(&topic->messages);
+	g_free(topic);
+}
+
+static void
+free_message(void *message)
+{
+	vmq_msg_unref(((Message *) message)->msg);
+	g_free(message);
+}
+
+void
+blocked_clear(Blocked *self)
+{
+	g_clear_pointer(&self->messages, g_sequence_free);
+	g_clear_pointer(&self->topics, g_hash_table_unref);
+	g_queue_init(&self->turns);
+}
+
+static uint64_t
+count(const Blocked *self)
+{
+	return self->messages != NULL ? (uint64_t) g_sequence_get_length(self->messages) : 0;
+}
+
+static Message *
+get_at(const Blocked *self, uint64_t place)
+{
+	return g_sequence_get(g_sequence_get_iter_at_pos(self->messages, (int) place));
+}
+
+/* A message that has left the queue behind that one makes this too high, which keeps the order, too. */
+int64_t
+blocked_get_next_position(const Blocked *self, const Queue *queue)
+{
+	return self->position - (int64_t) queue_size(queue).n + (int64_t) count(self);
+}
+
+int64_t
+blocked_get_first_position(const Blocked *self, const Queue *queue)
+{
+	return count(self) > 0 ? get_at(self, 0)->position : blocked_get_next_position(self, queue);
+}
+
+bool
+blocked_is_whole_queue(const Blocked *self, const Queue *queue)
+{
+	if (count(self) == 0 || count(self) < queue_size(queue).n)
+		return false;
+
+	g_autoptr(GBytes) jobs = g_bytes_new_static("", 0);
+
+	return !g_hash_table_contains(self->topics, jobs);
+}
+
+/* Returns false if the delivery, which follows the blocked ones, is free. */
+static bool
+add_if_blocked(Blocked *self, const Delivery *delivery, int64_t position, const Deferred *deferred)
+{
+	VmqBytes text = msg_topic(delivery->msg);
+	g_autoptr(GBytes) name =
+		delivery->is_shared ? g_bytes_new_static("", 0) : g_bytes_new(text.data, text.size);
+	Topic *topic = self->topics != NULL ? g_hash_table_lookup(self->topics, name) : NULL;
+
+	if (topic == NULL && deferred_find_blocker(deferred, delivery->msg, position) == NULL)
+		return false;
+	if (self->messages == NULL) {
+		self->messages = g_sequence_new(free_message);
+		self->topics =
+			g_hash_table_new_full(vmq_bytes_hash, g_bytes_equal, NULL, free_topic);
+	}
+	if (topic == NULL) {
+		topic = g_new(Topic, 1);
+		*topic = (Topic){{.data = topic}, g_bytes_ref(name)};
+		g_hash_table_insert(self->topics, name, topic);
+		g_queue_push_tail_link(&self->turns, &topic->turn);
+	}
+
+	Message message = {vmq_msg_ref(delivery->msg), position, topic};
+
+	g_queue_push_tail(&topic->messages,
+	                  g_sequence_append(self->messages, g_memdup2(&message, sizeof(message))));
+	return true;
+}
+
+void
+blocked_note_taken(Blocked *self, uint64_t place)
+{
+	if (place >= count(self))
+		return;
+
+	Topic *topic = get_at(self, place)->topic;
+
+	g_assert(g_sequence_get(topic->messages.head->data) == get_at(self, place));
+	g_sequence_remove(g_queue_pop_head(&topic->messages));
+	g_queue_unlink(&self->turns, &topic->turn);
+	if (topic->messages.length > 0)
+		g_queue_push_tail_link(&self->turns, &topic->turn);
+	else
+		g_hash_table_remove(self->topics, topic->name);
+}
+
+static bool
+is_still_at(const Blocked *self, const Queue *queue, uint64_t place)
+{
+	const Delivery *delivery = queue_peek(queue, place);
+
+	return delivery != NULL && delivery->msg == get_at(self, place)->msg;
+}
+
+static GSequenceIter *
+get_first_in_turn(const Blocked *self)
+{
+	return ((const Topic *) self->turns.head->data)->messages.head->data;
+}
+
+DeferredEntry *
+blocked_find_blocker(const Blocked *self, const Deferred *deferred)
+{
+	if (self->turns.length == 0)
+		return NULL;
+
+	const Message *first = g_sequence_get(get_first_in_turn(self));
+
+	return deferred_find_blocker(deferred, first->msg, first->position);
+}
+
+void
+blocked_end_turn(Blocked *self, const Deferred *deferred)
+{
+	if (blocked_find_blocker(self, deferred) != NULL)
+		g_queue_push_tail_link(&self->turns, g_queue_pop_head_link(&self->turns));
+}
+
+uint64_t
+blocked_find_free(Blocked *self, const Queue *queue, const Deferred *deferred)
+{
+	/* The queue may have dropped messages, usually its first ones, or have moved them to the disk. */
+	while (count(self) > 0 && !is_still_at(self, queue, 0))
+		blocked_note_taken(self, 0);
+	if (count(self) > 0 && !is_still_at(self, queue, count(self) - 1))
+		blocked_clear(self);
+	if (count(self) > 0 && blocked_find_blocker(self, deferred) == NULL) {
+		uint64_t place = (uint64_t) g_sequence_iter_get_position(get_first_in_turn(self));
+
+		if (is_still_at(self, queue, place))
+			return place;
+		blocked_clear(self);
+	}
+	for (; worker_steps_left(worker_here()) > 0; worker_take_steps(worker_here(), 1)) {
+		const Delivery *next = queue_peek(queue, count(self));
+
+		if (next == NULL)
+			break;
+		if (next->qos == 0 ||
+		    !add_if_blocked(self, next, blocked_get_next_position(self, queue), deferred))
+			return count(self);
+	}
+	return QUEUE_NOWHERE;
+}

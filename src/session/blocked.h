@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * blocked.h - queued messages that wait for deferred messages of their topic (deferred.h)
+ *
+ * Blocked messages stay at the front of the queue, and those of other topics pass them. The blocked topics take
+ * turns, so a last will need not wait for a large transfer. All jobs count as one topic, which keeps their order.
+ * Nothing passes a part of the queue that is on the disk.
+ *
+ * Owner:   a burst. A zeroed one is empty.   Memory: holds references to the messages.
+ * Threads: the worker of the session.
+ */
+#pragma once
+
+#include "queue/queue.h"
+#include "session/deferred.h"
+
+typedef struct {
+	int64_t     position; /* of the next new message; the owner counts it */
+	GSequence  *messages; /* one for each blocked place of the queue; NULL: there is none */
+	GHashTable *topics;
+	GQueue turns; /* the same topics; the deferred messages of the first one are sent next */
+} Blocked;
+
+/*
+ * Returns the place of the next message that is not blocked, or QUEUE_NOWHERE. That may be one with QoS 0, whatever
+ * its topic. The search also ends when the worker has no steps left.
+ */
+uint64_t blocked_find_free(Blocked *self, const Queue *queue, const Deferred *deferred);
+
+/* The message at the place that was just found is taken from the queue. */
+void blocked_note_taken(Blocked *self, uint64_t place);
+
+/* Returns the deferred message that the first topic waits for, or NULL. */
+DeferredEntry *blocked_find_blocker(const Blocked *self, const Deferred *deferred);
+
+/* That message was sent. If its topic is still blocked, another one is next. */
+void blocked_end_turn(Blocked *self, const Deferred *deferred);
+
+/* The position of the first queued message that is not known to be blocked. */
+int64_t blocked_get_next_position(const Blocked *self, const Queue *queue);
+int64_t blocked_get_first_position(const Blocked *self, const Queue *queue); /* of all messages */
+
+/* Whether all queued messages are blocked, and none is a job. */
+bool blocked_is_whole_queue(const Blocked *self, const Queue *queue);
+
+void blocked_clear(Blocked *self);
