@@ -388,6 +388,9 @@ on_tick(Timer *timer)
 	else if (get_held(burst) > 0 && burst->read_ms <= overdue_ms && is_not_reading(burst))
 		take_back(burst, true, "limits.max_burst_time");
 	reclaim_if_short();
+	if (burst->session->has_deferred) /* nothing else reports that the kernel has fewer bytes */
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(burst->session)->continue_scans);
 	if (has_caught_up(burst))
 		burst_end(burst->session);
 	else

@@ -676,13 +676,31 @@ find_sendable(Session *session, uint64_t *place)
 
 /* ---- all that waits ---- */
 
+/*
+ * The queue sends one window in the time that the client needs for all unread bytes. So while it nears a
+ * configured limit, deferred messages keep those bytes to this part of limits.max_unsent_bytes.
+ */
+#define CROWDED_DIVISOR 16
+
+static bool
+yields_to_queue(Session *session)
+{
+	const ClientLimits *limits = session_limits_fast(session);
+
+	return !(limits->is_queue_default && limits->is_queue_bytes_default) &&
+	       room_is_half_full(session) && !burst_blocks_whole_queue(session) &&
+	       session->outlet->get_unread(session->conn) >=
+	               core_limits()->max_unsent_bytes / CROWDED_DIVISOR;
+}
+
 /* Sends one deferred message, for which retained messages or the queue may have waited, or returns false. */
 static bool
 send_deferred(Session *session, bool only_due)
 {
 	Delivery delivery;
 
-	if (!has_steps(session) || !burst_take_deferred(session, only_due, &delivery))
+	if (!has_steps(session) ||
+	    !burst_take_deferred(session, only_due || yields_to_queue(session), &delivery))
 		return false;
 	worker_take_steps(worker_here(), 1);
 	if (session_is_trusted(session) || msg_is_expired(delivery.msg, vmq_now_ms()) ||

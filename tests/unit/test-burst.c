@@ -608,6 +608,20 @@ START_TEST(a_retained_message_that_waits_for_its_topic_delays_no_other)
 }
 END_TEST
 
+START_TEST(a_burst_does_not_slow_a_small_queue_until_it_overflows)
+{
+	setup();
+	limits.is_queue_default = false;
+	begin(BURST_BYTES);
+	publish(CAMERA, 0, 1000);
+	for (int i = 0; i < 500; i++, pass(1))
+		publish(DOOR, 1, 8);
+	read_the_rest();
+	ck_assert_int_eq(count_dropped(), 0);
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("burst",
           a_stream_that_is_too_fast_loses_a_share_of_qos_0_and_no_more_than_without_the_buffer,
           a_burst_with_mixed_qos_arrives_whole_only_with_the_buffer,
@@ -625,4 +639,5 @@ UNIT_MAIN("burst",
           messages_with_qos_1_pass_a_shared_stream_with_qos_0,
           an_idle_member_gets_the_jobs_before_one_that_is_behind,
           a_stream_of_small_messages_does_not_shut_out_large_ones,
-          a_retained_message_that_waits_for_its_topic_delays_no_other)
+          a_retained_message_that_waits_for_its_topic_delays_no_other,
+          a_burst_does_not_slow_a_small_queue_until_it_overflows)
