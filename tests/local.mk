@@ -1,6 +1,6 @@
 # tests: tests of the whole daemon, and modules that tests share. One file on each line avoids merge conflicts.
 EXTRA_DIST += tests/bench/fanout.py
-EXTRA_DIST += tests/cross/root.sh tests/cross/container.sh
+EXTRA_DIST += tests/cross/root.sh tests/cross/container.sh tests/cross/installed.sh
 EXTRA_DIST += tests/interop/chitchat-peer/Cargo.lock
 EXTRA_DIST += tests/interop/chitchat-peer/Cargo.toml
 EXTRA_DIST += tests/interop/chitchat-peer/src/main.rs
