@@ -88,6 +88,7 @@ EXTRA_DIST += \
 	tests/contrib/mosquitto/home.conf
 
 EXTRA_DIST += contrib/allowlist/Makefile contrib/allowlist/allowlist.c
+EXTRA_DIST += contrib/inbox/Makefile contrib/inbox/inbox.c
 EXTRA_DIST += contrib/timestamp/Makefile contrib/timestamp/timestamp.c
 EXTRA_DIST += contrib/validate/Makefile contrib/validate/validate.c
 

@@ -4,14 +4,14 @@
 # need goes into include/internal, is included as <internal/NAME.h>, and is listed in EXTRA_DIST.
 dist_pluginheader_DATA += \
 	include/vibemq/abi.h include/vibemq/broker.h include/vibemq/client.h include/vibemq/conf.h include/vibemq/control.h \
-	include/vibemq/property.h include/vibemq/publish.h \
+	include/vibemq/property.h include/vibemq/publish.h include/vibemq/subscribe.h \
 	include/vibemq/group.h include/vibemq/hash.h include/vibemq/hooks.h include/vibemq/http.h include/vibemq/journal.h \
 	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h include/vibemq/presence.h \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \
 	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h
 dist_pluginheader_DATA += include/vibemq/segment.h
 dist_pluginheader_DATA += include/vibemq/tap.h
-EXTRA_DIST += include/internal/dead_letters.h include/internal/losses.h include/internal/segment.h include/internal/tap.h
+EXTRA_DIST += include/internal/dead_letters.h include/internal/losses.h include/internal/metrics.h include/internal/segment.h include/internal/tap.h
 EXTRA_DIST += include/internal/bucket.h include/internal/damage.h include/internal/long_queues.h
 EXTRA_DIST += include/internal/journal_identity.h include/internal/scrub_pause.h
 EXTRA_DIST += include/internal/json_tree.h include/internal/survey.h include/internal/timeline.h

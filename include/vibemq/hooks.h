@@ -2,7 +2,8 @@
 /*
  * hooks.h - the functions of a plugin that the broker calls
  *
- * docs/writing-a-plugin.md has a table of all hooks. Besides on_publish, there are three kinds:
+ * docs/writing-a-plugin.md has a table of all hooks. Besides on_publish and on_subscribe, there are
+ * three kinds:
  *
  *	Decisions	are made by the first plugin that returns anything but VMQ_NEXT. Plugins are
  *			asked in the order of `plugins:` in the configuration. `auth` decides
@@ -105,7 +106,10 @@ typedef struct {
 
 typedef enum { VMQ_ACCESS_PUBLISH, VMQ_ACCESS_SUBSCRIBE } VmqAccessKind;
 
-/* A client that publishes or subscribes. */
+/*
+ * A client that publishes or subscribes. The members before `why` are only for reading. `topic`
+ * begins with the client's mount point.
+ */
 typedef struct {
 	VmqAccessKind    kind;
 	const VmqClient *client;
@@ -181,7 +185,8 @@ typedef struct {
 	VmqStamp last_stamp;
 } VmqClaim;
 
-typedef struct VmqPublish VmqPublish; /* <vibemq/publish.h> */
+typedef struct VmqPublish   VmqPublish;   /* <vibemq/publish.h> */
+typedef struct VmqSubscribe VmqSubscribe; /* <vibemq/subscribe.h> */
 
 /* Unused hooks are NULL. A broker refuses a plugin that sets a hook of a later version. */
 typedef struct {
@@ -255,6 +260,9 @@ typedef struct {
 	 * has not changed the client's session yet. The plugin returns VMQ_NEXT, or VMQ_PENDING and
 	 * later VMQ_ALLOW or VMQ_DENY with the ticket. It must decide: no other limit ends the wait.
 	 * The ticket stays valid until the connection ends, for vmq_ticket_take_over().
+	 *
+	 * `cluster` is asked last, wherever it is listed, and also after another plugin has answered
+	 * with VMQ_ALLOW. Each plugin gets a VmqClaim of its own.
 	 */
 	VmqVerdict (*on_claim)(void *state, VmqClaim *claim, VmqTicket ticket);
 
@@ -300,7 +308,8 @@ typedef struct {
 
 	/*
 	 * A client, which the hook is not told, has subscribed to these filters; NULL follows the last
-	 * one. To learn who subscribes, use on_authorize. If the plugin returns
+	 * one. This hook is for plugins that connect nodes; others use on_subscribe. Every plugin is
+	 * called, without waiting for the answer of another one. If a plugin returns
 	 * VMQ_PENDING, SUBACK and the client's next packets wait until it answers the ticket with
 	 * VMQ_ALLOW. No limit ends that wait. Else it returns VMQ_NEXT. Control thread.
 	 */
@@ -319,6 +328,23 @@ typedef struct {
 	 * letters, what exports republish, or vmq_publish().
 	 */
 	VmqVerdict (*on_publish)(void *state, VmqPublish *publish);
+
+	/*
+	 * May lower the QoS of a subscription (<vibemq/subscribe.h>). Returns VMQ_NEXT, or VMQ_DENY
+	 * to refuse the filter, at once. Every plugin is asked until one refuses; VMQ_ALLOW is the
+	 * same as VMQ_NEXT.
+	 *
+	 * It runs once for each authorized filter of a SUBSCRIBE, on the client's node and worker,
+	 * before the session stores it. A limit or a full disk may still refuse it then. It does not
+	 * run for sessions that are restored, moved or reviewed, nor for bridges and exports.
+	 */
+	VmqVerdict (*on_subscribe)(void *state, VmqSubscribe *subscribe);
+
+	/*
+	 * An UNSUBSCRIBE has removed a subscription. On the client's node and worker. Not called
+	 * when a session ends, nor for bridges and exports.
+	 */
+	void (*on_unsubscribe)(void *state, const VmqSubscribe *subscribe);
 } VmqHooks;
 
 #define VMQ_HOOKS_INIT .size = sizeof(VmqHooks)

@@ -31,6 +31,7 @@
 #include <vibemq/publish.h>
 #include <vibemq/sink.h>
 #include <vibemq/stream.h>
+#include <vibemq/subscribe.h>
 
 G_BEGIN_DECLS
 

@@ -45,6 +45,7 @@ struct VmqPublish {
  * VMQ_REASON_UNSPECIFIED, _IMPLEMENTATION_SPECIFIC, _NOT_AUTHORIZED, _TOPIC_NAME_INVALID,
  * _PACKET_ID_IN_USE, _QUOTA_EXCEEDED or _PAYLOAD_FORMAT_INVALID. The first 200 bytes of `why`, which
  * may be NULL, go into the log and the trace, and except with Not authorized to the client.
+ * Control characters and noncharacters become spaces.
  */
 VMQ_EXPORT VmqVerdict vmq_publish_refuse(VmqPublish *publish, VmqReason reason, const char *why);
 

@@ -49,7 +49,8 @@ VMQ_EXPORT void vmq_sink_close(VmqAddr sink);
 
 /*
  * Sends a message to one sink, whatever it has subscribed to. The sink gets it after everything that
- * this worker has published or sent before, and before what follows.
+ * this worker has published or sent before, and before what follows. The address in a ticket is no
+ * sink: the message is dropped, and an error is logged. To answer a client, use vmq_client_send().
  *
  * Threads: any worker.
  */
@@ -102,6 +103,10 @@ VMQ_EXPORT void vmq_sink_want_all(VmqAddr sink, bool wanted);
  * If there is a journal (journal.h), it can keep a sink with its subscriptions and the QoS 1 and 2
  * messages that it has not done yet. When the broker starts again, the hook on_restore gets them.
  * Without a journal these functions do nothing.
+ *
+ * This holds only for a single broker. In a cluster, the sink and its messages are lost in a failover,
+ * and when the node stops and hands over its sessions. vmq_sink_keep() warns of that. Use retained
+ * messages or the registry (registry.h) there.
  *
  * Threads: control.
  */

@@ -2,6 +2,7 @@
 /* metrics.c - the state of this node, as Prometheus reads it */
 #include "metrics.h"
 
+#include <internal/metrics.h>
 #include <vibemq/control.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
@@ -93,7 +94,16 @@ put_head(GString *out, const char *name, const char *help, const char *type)
 static void
 put_counter(const char *name, const char *help, int64_t value, void *out)
 {
-	put_head(out, name, help, g_str_has_suffix(name, "_total") ? "counter" : "gauge");
+	if (help != NULL) {
+		g_autofree char *family = g_strndup(name, strcspn(name, "{"));
+		g_autofree char *valid = g_utf8_make_valid(help, -1);
+		g_autoptr(GString) text = g_string_new(g_strdelimit(valid, "\r", ' '));
+
+		g_string_replace(text, "\\", "\\\\", 0);
+		g_string_replace(text, "\n", "\\n", 0);
+		put_head(out, family, text->str,
+		         g_str_has_suffix(family, "_total") ? "counter" : "gauge");
+	}
 	g_string_append_printf(out, "%s %" G_GINT64_FORMAT "\n", name, value);
 }
 
@@ -385,7 +395,7 @@ metrics_print(JsonArray *lines)
 	put_hold(out, lines);
 	put_health(out, json_array_get_object_element(lines, 0));
 	put_problems(out, lines);
-	vmq_counter_foreach(put_counter, out);
+	vmq_counter_foreach_valid(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);
 	return g_string_free(out, FALSE);
 }

@@ -2,7 +2,16 @@
 /* metrics.c - the memory of the counters, and histograms */
 #include "base/metrics.h"
 
+#include <internal/metrics.h>
+#include <vibemq/log.h>
+
 #define SHARED_ROW METRICS_MAX_WORKERS
+
+/* Counters that find no room share the cells from here on, which are enough for a histogram. */
+#define SPARE_CELLS (METRICS_MAX_COUNTERS - VMQ_HISTOGRAM_LIMITS - 2)
+
+/* Plugins of other authors leave this many cells for those of ours that start after them. */
+#define RESERVED_CELLS 200
 
 static MetricsRow rows[METRICS_MAX_WORKERS + 1];
 
@@ -10,6 +19,7 @@ _Thread_local MetricsRow *metrics_row;
 
 static struct {
 	const char *name, *help;
+	const char *family; /* the interned name without labels; NULL: the name is invalid */
 	bool is_histogram; /* this counter is the first one of a histogram; the others have no name */
 } counters[METRICS_MAX_COUNTERS];
 
@@ -31,6 +41,40 @@ metrics_use_row(unsigned i)
 	metrics_row = &rows[i];
 }
 
+static const char *plugin; /* see metrics_set_plugin() */
+
+void
+metrics_set_plugin(const char *name)
+{
+	plugin = name;
+}
+
+/* Whether the text is {label="value",...}, without a reserved or repeated label. */
+static bool
+are_labels(const char *text)
+{
+	static const char pattern[] = "^\\{(?:(?!__)([a-zA-Z_][a-zA-Z0-9_]*)="
+				      "\"(?:[^\"\\\\\\n]|\\\\[\"\\\\n])*\""
+				      "(?!.*, *\\1=\")(?:, *|(?=\\})))+\\}\\z";
+
+	return g_utf8_validate(text, -1, NULL) && g_regex_match_simple(pattern, text, 0, 0);
+}
+
+static const char *
+find_family(const char *name)
+{
+	size_t           size = strspn(name, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "_:");
+	g_autofree char *family = g_strndup(name, size);
+
+	if (size > 0 && !g_ascii_isdigit(*name) && (name[size] == '\0' || are_labels(name + size)))
+		return g_intern_string(family);
+	vmq_error("plugin",
+	          "%s: the counter \"%s\" is left out of /metrics: Prometheus needs a name such as "
+	          "my_total or my_total{label=\"value\"}",
+	          plugin != NULL ? plugin : "a plugin", name);
+	return NULL;
+}
+
 /* Returns the first of `n` counters that follow each other. */
 static unsigned
 add(const char *name, const char *help, unsigned n)
@@ -40,7 +84,14 @@ add(const char *name, const char *help, unsigned n)
 	for (unsigned i = 0; i < n_counters; i++)
 		if (g_strcmp0(counters[i].name, name) == 0)
 			return i;
-	g_assert(n_counters + n <= METRICS_MAX_COUNTERS);
+	if (n_counters + n > SPARE_CELLS - (plugin != NULL ? RESERVED_CELLS : 0)) {
+		vmq_error_limited(10000, "plugin",
+		                  "%s: there is no room for more than %u counters, so \"%s\" and "
+		                  "further ones are not shown: register fewer",
+		                  plugin != NULL ? plugin : "a plugin", n_counters, name);
+		return SPARE_CELLS;
+	}
+	counters[first].family = find_family(name);
 	counters[first].name = g_intern_string(name);
 	counters[first].help = g_intern_string(help);
 	n_counters += n;
@@ -53,7 +104,7 @@ vmq_counter_register(const char *name, const char *help)
 	for (unsigned i = 0; i < n_aliases; i++)
 		if (g_strcmp0(aliases[i].name, name) == 0)
 			return aliases[i].counter;
-	return add(name, help, 1);
+	return add(name != NULL ? name : "", help != NULL ? help : "", 1);
 }
 
 void
@@ -91,6 +142,27 @@ vmq_counter_foreach(VmqCounterEach each, void *data)
 	for (unsigned i = 0; i < n_counters; i++)
 		if (counters[i].name != NULL && !counters[i].is_histogram)
 			each(counters[i].name, counters[i].help, vmq_counter_read(i), data);
+	for (unsigned i = 0; i < n_aliases; i++)
+		each(aliases[i].name, aliases[i].help, vmq_counter_read(aliases[i].counter), data);
+}
+
+void
+vmq_counter_foreach_valid(VmqCounterEach each, void *data)
+{
+	bool is_listed[METRICS_MAX_COUNTERS] = {false};
+
+	for (unsigned first = 0; first < n_counters; first++) {
+		if (is_listed[first] || counters[first].family == NULL)
+			continue;
+		for (unsigned i = first; i < n_counters; i++) {
+			if (counters[i].family != counters[first].family)
+				continue;
+			is_listed[i] = true;
+			if (!counters[first].is_histogram)
+				each(counters[i].name, i == first ? counters[i].help : NULL,
+				     vmq_counter_read(i), data);
+		}
+	}
 	for (unsigned i = 0; i < n_aliases; i++)
 		each(aliases[i].name, aliases[i].help, vmq_counter_read(aliases[i].counter), data);
 }

@@ -13,7 +13,7 @@
 
 #include <stdatomic.h>
 
-#define METRICS_MAX_COUNTERS 320
+#define METRICS_MAX_COUNTERS 1024
 #define METRICS_MAX_WORKERS  64
 
 typedef struct {
@@ -35,6 +35,9 @@ metrics_add(VmqCounter counter, int64_t amount)
 	atomic_store_explicit(cell, atomic_load_explicit(cell, memory_order_relaxed) + amount,
 	                      memory_order_relaxed);
 }
+
+/* Names the plugin of another author that registers the next counters; NULL: none. Control. */
+void metrics_set_plugin(const char *name);
 
 /* Gives a counter a second name, under which it is also found and listed. Control. */
 void metrics_register_alias(const char *name, const char *help, VmqCounter counter);

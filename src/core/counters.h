@@ -83,6 +83,8 @@
 	        "Messages and wills that the hook on_publish of a plugin has refused") \
 	COUNTER(plugin_taken, "vibemq_publishes_taken_by_plugin_total", \
 	        "Messages that the hook on_publish of a plugin has taken") \
+	COUNTER(plugin_refused_filters, "vibemq_subscribes_refused_by_plugin_total", \
+	        "Topic filters that the hook on_subscribe of a plugin has refused") \
 	COUNTER(subscribes_refused, "vibemq_subscribes_refused_total", \
 	        "Subscriptions refused because of a limit") \
 	COUNTER(publishes_denied, "vibemq_publishes_denied_total", \

@@ -294,7 +294,7 @@ deliver_describe(const VmqMsg *msg, JobKind kind)
 uint64_t
 vmq_group_get_returns(const char *group, const VmqMsg *msg)
 {
-	if (!msg->has_returned)
+	if (!(msg->marks & MSG_RETURNED))
 		return 0;
 
 	Returns  returns = returns_get(msg, router_find_group(core.router, group));

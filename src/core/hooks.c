@@ -3,6 +3,7 @@
 #include "core/hooks.h"
 
 #include "core/client.h"
+#include "core/core.h"
 #include "core/registry.h"
 #include "run/worker.h"
 
@@ -11,6 +12,8 @@
 #include <internal/service_name.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
+#include <vibemq/publish.h>
+#include <vibemq/subscribe.h>
 
 typedef struct {
 	const char *plugin;
@@ -27,10 +30,29 @@ static unsigned      n_entries;
 /* Whether any plugin has each of these hooks. If none has, the hook costs a PUBLISH nothing. */
 static struct {
 	atomic_bool authorize, rewrite, filter_changed, group_changed, retained_changed, auth,
-		claim, review, subscribed;
+		claim, review, subscribe;
 } any;
 
 atomic_bool hooks_any_publish;
+
+_Thread_local const HookCall *hooks_call;
+
+static const Entry *claimers[HOOKS_MAX_PLUGINS]; /* those with on_claim, in the order of asking */
+static atomic_uint  n_claimers, n_subscribed;
+
+/* The plugin that connects the nodes: the one whose init() has named this node. */
+static const Entry *connector;
+
+/* The connector stays last: it ends the client's other connections, which a refusal cannot undo. */
+static void
+add_claimer(const Entry *entry)
+{
+	unsigned at = n_claimers++;
+
+	if (at > 0 && claimers[at - 1] == connector)
+		claimers[at--] = connector;
+	claimers[at] = entry;
+}
 
 static unsigned
 n_open(void)
@@ -55,8 +77,13 @@ hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 	any.auth |= entry->hooks.on_auth != NULL;
 	any.claim |= entry->hooks.on_claim != NULL;
 	any.review |= entry->hooks.on_review != NULL;
-	any.subscribed |= entry->hooks.on_subscribed != NULL;
+	any.subscribe |= entry->hooks.on_subscribe != NULL || entry->hooks.on_unsubscribe != NULL;
 	hooks_any_publish |= entry->hooks.on_publish != NULL;
+	n_subscribed += entry->hooks.on_subscribed != NULL;
+	if (connector == NULL && core.node_id != NULL)
+		connector = entry;
+	if (entry->hooks.on_claim != NULL)
+		add_claimer(entry);
 }
 
 void
@@ -167,30 +194,43 @@ hooks_has_claim(void)
 	return any.claim;
 }
 
+unsigned
+hooks_count_claim(void)
+{
+	return n_claimers;
+}
+
+bool
+hooks_has_cluster_claim(void)
+{
+	return connector != NULL && connector->hooks.on_claim != NULL;
+}
+
 bool
 hooks_claim(VmqClaim *claim, VmqTicket ticket)
 {
-	for (unsigned i = 0; i < n_open(); i++)
-		if (entries[i].hooks.on_claim != NULL &&
-		    entries[i].hooks.on_claim(entries[i].state, claim, ticket) == VMQ_PENDING)
-			return true;
-	return false;
+	const Entry *entry = claimers[ticket.serial];
+
+	return stage == HOOKS_OPEN &&
+	       entry->hooks.on_claim(entry->state, claim, ticket) == VMQ_PENDING;
 }
 
-bool
-hooks_has_subscribed(void)
+unsigned
+hooks_count_subscribed(void)
 {
-	return any.subscribed;
+	return n_subscribed;
 }
 
-bool
+unsigned
 hooks_subscribed(const char *const *filters, VmqTicket ticket)
 {
+	unsigned n_pending = 0;
+
 	for (unsigned i = 0; i < n_open(); i++)
 		if (entries[i].hooks.on_subscribed != NULL &&
 		    entries[i].hooks.on_subscribed(entries[i].state, filters, ticket) == VMQ_PENDING)
-			return true;
-	return false;
+			n_pending++;
+	return n_pending;
 }
 
 bool
@@ -376,7 +416,15 @@ hooks_next_publish(int *plugin)
 VmqVerdict
 hooks_publish(int plugin, VmqPublish *publish)
 {
-	return entries[plugin].hooks.on_publish(entries[plugin].state, publish);
+	HookCall call = {publish->client, entries[plugin].plugin, false};
+
+	hooks_call =
+		publish->kind == VMQ_PUBLISHER_CLIENT && !publish->draft->is_will ? &call : NULL;
+
+	VmqVerdict verdict = entries[plugin].hooks.on_publish(entries[plugin].state, publish);
+
+	hooks_call = NULL;
+	return verdict;
 }
 
 bool
@@ -388,6 +436,46 @@ hooks_rewrite(VmqDraft *draft)
 		if (entries[i].hooks.on_rewrite != NULL)
 			entries[i].hooks.on_rewrite(entries[i].state, draft);
 	return true;
+}
+
+/* ---- subscriptions ---- */
+
+bool
+hooks_has_subscribe(void)
+{
+	return any.subscribe;
+}
+
+bool
+hooks_next_subscribe(int *plugin)
+{
+	while (++*plugin < (int) n_open())
+		if (entries[*plugin].hooks.on_subscribe != NULL)
+			return true;
+	return false;
+}
+
+VmqVerdict
+hooks_subscribe(int plugin, VmqSubscribe *subscribe)
+{
+	hooks_call = &(HookCall){subscribe->client, entries[plugin].plugin, true};
+
+	VmqVerdict verdict = entries[plugin].hooks.on_subscribe(entries[plugin].state, subscribe);
+
+	hooks_call = NULL;
+	return verdict;
+}
+
+void
+hooks_unsubscribe(const VmqSubscribe *subscribe)
+{
+	for (unsigned i = 0; i < n_open(); i++) {
+		if (entries[i].hooks.on_unsubscribe == NULL)
+			continue;
+		hooks_call = &(HookCall){subscribe->client, entries[i].plugin, false};
+		entries[i].hooks.on_unsubscribe(entries[i].state, subscribe);
+		hooks_call = NULL;
+	}
 }
 
 /* ---- notifications ---- */
@@ -447,7 +535,13 @@ hooks_reload(unsigned plugin, const VmqConf *conf)
 void
 hooks_client_online(const VmqClient *client)
 {
-	NOTIFY_ALL(on_client_online, client);
+	for (unsigned i = 0; i < n_open(); i++) {
+		if (entries[i].hooks.on_client_online == NULL)
+			continue;
+		hooks_call = &(HookCall){client, entries[i].plugin, false};
+		entries[i].hooks.on_client_online(entries[i].state, client);
+		hooks_call = NULL;
+	}
 }
 
 void

@@ -63,12 +63,35 @@ bool       hooks_has_review(void);
 bool hooks_has_auth(void);  /* whether a plugin has this hook */
 bool hooks_has_claim(void); /* the same */
 
-/* Returns whether a plugin will decide with the ticket; else the client may have its session. */
-bool hooks_claim(VmqClaim *claim, VmqTicket ticket);
+/*
+ * Asks one of the plugins that have on_claim: that with the number `ticket.serial`, counted from 0.
+ * The plugin that connects the nodes has the last number. Returns whether it will answer the ticket.
+ */
+bool     hooks_claim(VmqClaim *claim, VmqTicket ticket);
+unsigned hooks_count_claim(void);
+bool     hooks_has_cluster_claim(void); /* whether the last one does connect nodes */
 
-/* Likewise for SUBACK. Control. */
-bool hooks_subscribed(const char *const *filters, VmqTicket ticket);
-bool hooks_has_subscribed(void); /* on any worker */
+/* Calls all plugins that have on_subscribed, and returns how many will answer the ticket. Control. */
+unsigned hooks_subscribed(const char *const *filters, VmqTicket ticket);
+unsigned hooks_count_subscribed(void); /* on any worker */
+
+/* Whether a plugin has on_subscribe or on_unsubscribe. */
+bool hooks_has_subscribe(void);
+
+/* Like hooks_next_publish() and hooks_publish(). */
+bool       hooks_next_subscribe(int *plugin);
+VmqVerdict hooks_subscribe(int plugin, VmqSubscribe *subscribe);
+void       hooks_unsubscribe(const VmqSubscribe *subscribe);
+
+/* A running hook that may use vmq_client_send() and the like. */
+typedef struct {
+	const VmqClient *client;
+	const char      *plugin;
+	bool             precedes_suback;
+} HookCall;
+
+/* NULL: none. A function for plugins clears it while it may cause other hooks. */
+extern _Thread_local const HookCall *hooks_call;
 
 extern atomic_bool hooks_any_publish;
 

@@ -15,7 +15,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/access.c src/core/access.h
 libcore_la_SOURCES += src/core/gate_queue.c src/core/gate_queue.h src/core/gate.c src/core/gate.h
-libcore_la_SOURCES += src/core/publish_hook.c src/core/publish_hook.h
+libcore_la_SOURCES += src/core/publish_hook.c src/core/publish_hook.h src/core/subscribe_hook.c src/core/subscribe_hook.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h src/core/capture.c src/core/capture.h
 libcore_la_SOURCES += src/core/denial_stats.c src/core/denial_stats.h

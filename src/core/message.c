@@ -323,7 +323,7 @@ void
 msg_set_returned(VmqMsg *msg, MsgForget forget)
 {
 	forget_returned = forget;
-	msg->has_returned = true;
+	msg->marks |= MSG_RETURNED;
 }
 
 void
@@ -344,7 +344,7 @@ vmq_msg_unref(VmqMsg *msg)
 		return;
 	if (G_UNLIKELY(msg->is_interned))
 		atomic_load(&forget_interned)(msg);
-	if (G_UNLIKELY(msg->has_returned))
+	if (G_UNLIKELY(msg->marks & MSG_RETURNED))
 		atomic_load(&forget_returned)(msg);
 	count(-1, -(int64_t) msg->payload_size);
 	/* The name of a group may be long, and must not stay with a small block. */

@@ -18,6 +18,12 @@
 
 #include <string.h>
 
+typedef enum {
+	MSG_RETURNED = 1,       /* returns.h may know it. */
+	MSG_DIRECT = 2,         /* A plugin has sent it to one sink, which needs no subscription. */
+	MSG_NEEDS_NO_RIGHT = 4, /* It comes from vmq_client_send(). */
+} MsgMark;
+
 struct VmqMsg {
 	gint     refs;
 	uint8_t      qos         : 2;
@@ -37,7 +43,7 @@ struct VmqMsg {
 	uint32_t is_will         : 1;
 	uint32_t is_timed        : 1; /* see msg_made_ns() */
 	uint32_t is_stamped_job  : 1; /* see msg_job_stamp() */
-	_Atomic bool has_returned;    /* returns.h may know it */
+	_Atomic uint8_t marks;            /* MsgMark */
 	int64_t  expires_ms;  /* monotonic; 0: never */
 	VmqStamp stamp;
 

@@ -103,6 +103,25 @@ vmq_publish_add_user_property(VmqPublish *publish, VmqBytes name, VmqBytes value
 	buf_free(&all);
 }
 
+char *
+publish_hook_clean_text(const char *why)
+{
+	if (why == NULL)
+		return NULL;
+
+	g_autofree char *valid = g_utf8_make_valid(why, (gssize) strnlen(why, WHY_BYTES));
+	GString         *clean = g_string_new(NULL);
+
+	/* A client may close the connection for these characters (MQTT 5.0, 1.5.4). */
+	for (const char *at = valid; *at != '\0'; at = g_utf8_next_char(at)) {
+		gunichar c = g_utf8_get_char(at);
+		bool     is_noncharacter = (c >= 0xfdd0 && c <= 0xfdef) || (c & 0xfffe) == 0xfffe;
+
+		g_string_append_unichar(clean, g_unichar_iscntrl(c) || is_noncharacter ? ' ' : c);
+	}
+	return g_string_free(clean, FALSE);
+}
+
 VmqVerdict
 vmq_publish_refuse(VmqPublish *publish, VmqReason reason, const char *why)
 {
@@ -110,8 +129,7 @@ vmq_publish_refuse(VmqPublish *publish, VmqReason reason, const char *why)
 
 	message->reason = reason;
 	g_free(message->why);
-	message->why =
-		why != NULL ? g_utf8_make_valid(why, (gssize) strnlen(why, WHY_BYTES)) : NULL;
+	message->why = publish_hook_clean_text(why);
 	return VMQ_DENY;
 }
 
@@ -136,8 +154,8 @@ check_topic(VmqBytes topic, VmqBytes mount)
 	return NULL;
 }
 
-static const char *
-check_properties(VmqBytes block)
+const char *
+publish_hook_check_properties(VmqBytes block)
 {
 	MqttProperties properties;
 
@@ -175,7 +193,7 @@ check_changes(const HookedMessage *message)
 
 	if (!is_same(draft->topic, original->topic))
 		mistake = check_topic(draft->topic, vmq_bytes(mount != NULL ? mount : ""));
-	if (mistake != NULL || (mistake = check_properties(draft->properties)) != NULL)
+	if (mistake != NULL || (mistake = publish_hook_check_properties(draft->properties)) != NULL)
 		return mistake;
 	if (has_wrong_format(draft) && !has_wrong_format(original))
 		return "the payload is not UTF-8, though its Payload Format Indicator says so";

@@ -43,6 +43,12 @@ bool publish_hook_needs_rights(const HookedMessage *message);
 /* Copies the bytes of the publisher, so that both drafts stay valid when its packet is freed. */
 void publish_hook_keep(HookedMessage *message);
 
+/* Makes a plugin's text fit for a Reason String. Returns NULL for NULL. The caller frees it. */
+char *publish_hook_clean_text(const char *why);
+
+/* Returns why subscribers cannot be sent these properties, or NULL. */
+const char *publish_hook_check_properties(VmqBytes block);
+
 void publish_hook_free(HookedMessage *message); /* accepts NULL */
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HookedMessage, publish_hook_free)

@@ -26,7 +26,7 @@ compare(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer unused)
 Returns
 returns_get(const VmqMsg *msg, uint32_t group)
 {
-	if (!msg->has_returned)
+	if (!(msg->marks & MSG_RETURNED))
 		return (Returns){0};
 	lock_take(&lock);
 	const Entry *entry = g_tree_lookup(entries, &(Entry){(uintptr_t) msg, .group = group});

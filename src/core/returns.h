@@ -35,5 +35,6 @@ void    returns_set(VmqMsg *msg, uint32_t group, Returns returns);
 static inline bool
 returns_is_failing(const VmqMsg *msg, uint32_t group)
 {
-	return G_UNLIKELY(msg->has_returned) && returns_get(msg, group).n >= RETURNS_FAILING;
+	return G_UNLIKELY(msg->marks & MSG_RETURNED) &&
+	       returns_get(msg, group).n >= RETURNS_FAILING;
 }

@@ -171,8 +171,21 @@ send_with(VmqAddr addr, VmqMsg *msg, uint8_t flags)
 {
 	Match   match = {.addr = addr, .qos = msg->qos, .flags = flags};
 	Matches matches = {.items = &match, .n = 1};
+	const HookCall *call = g_steal_pointer(&hooks_call);
 
+	msg->marks |= MSG_DIRECT;
 	deliver_send(msg, &matches);
+	hooks_call = call;
+}
+
+void
+sink_refuse_message(G_GNUC_UNUSED void *owner, VmqMsg *msg, G_GNUC_UNUSED const VmqGrant *grant)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	vmq_error_limited(10000, "plugin",
+	                  "vmq_sink_send() has dropped a message, because the address in a ticket "
+	                  "is no sink; use vmq_client_send(): topic=%.*s",
+	                  (int) msg->topic_size, (const char *) msg_topic(msg).data);
 }
 
 void
@@ -405,6 +418,19 @@ write_state(const PluginSink *self, RecordFlags flags)
 	                   .client_id = record_string(self->name)});
 }
 
+/* Runs in a later turn, because `cluster` may start after the plugin that keeps the sink. */
+static void
+warn_if_in_cluster(void *data)
+{
+	g_autofree char *name = data;
+
+	if (core.node_id != NULL)
+		vmq_warn("plugin",
+		         "the kept sink %s loses its messages when this node of a cluster stops or "
+		         "fails: its plugin should use retained messages or the registry",
+		         name);
+}
+
 void
 vmq_sink_keep(VmqAddr addr, const char *name)
 {
@@ -415,6 +441,8 @@ vmq_sink_keep(VmqAddr addr, const char *name)
 		return;
 	if (placeholders != NULL)
 		g_hash_table_remove(placeholders, name);
+	if (!g_str_has_prefix(name, "cluster/"))
+		vmq_invoke(0, warn_if_in_cluster, g_strdup(name), g_free);
 	self->name = g_strdup(name);
 	write_state(self, 0);
 	if (core.node_id != NULL && journal_is_open()) /* such sinks relay to other nodes */

@@ -34,6 +34,9 @@ void    sink_write_copy(const Slot *slot);
 
 /* ---- for session/sink_queue.c, which restores its sinks itself ---- */
 
+/* The deliver() of a slot that is no sink, but whose address plugins get in tickets. */
+void sink_refuse_message(void *owner, VmqMsg *msg, const VmqGrant *grant);
+
 /* As vmq_sink_keep(). In a round, `write` writes the messages of the sink. */
 void sink_keep_queue(VmqAddr addr, const char *name, void (*write)(void *sink));
 bool sink_is_queue(const ImageSession *stored);

@@ -786,7 +786,6 @@ broker_run(VmqConf *conf, const Settings *settings, BrokerLoad load)
 	broker.conf = conf;
 	broker.settings = *settings;
 	broker.load = load;
-	signals_block();
 	notify_set_file(settings->status_file);
 	notify_status("starting");
 

@@ -473,6 +473,9 @@ static const VmqDigestKind file_kind = {"listener_files", "the contents of their
                                         "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind plugin_kind = {
 	"plugin", "the plugin ", "logins or rights depend on the node", VMQ_DIGEST_EXPECTED};
+static const VmqDigestKind hook_kind = {
+	"plugin_hooks", "the plugins that check messages or subscriptions",
+	"what a client can publish or subscribe to depends on its node", VMQ_DIGEST_OPTIONAL};
 
 static void
 add_limit_digest(G_GNUC_UNUSED void *unused, const char *key, const char *value)
@@ -565,6 +568,24 @@ add_listener_digest(void)
 	vmq_digest_add(&listener_kind, NULL, text);
 }
 
+/* A node without such plugins says "none", which tells it from an older node without this digest. */
+static void
+add_hook_digest(void)
+{
+	g_autoptr(GSList) names = NULL;
+	g_autoptr(GString) text = g_string_new(NULL);
+	PluginInfo plugin;
+
+	for (unsigned i = 0; plugins_get(i, broker.first, &plugin); i++)
+		if (plugin.checks_traffic)
+			names = g_slist_insert_sorted(
+				names, (char *) (*plugin.kind != '\0' ? plugin.kind : plugin.name),
+				(GCompareFunc) strcmp);
+	for (const GSList *at = names; at != NULL; at = at->next)
+		g_string_append_printf(text, "%s%s", at != names ? " and " : "", (char *) at->data);
+	drift_add_value(&hook_kind, NULL, names != NULL ? text->str : "none");
+}
+
 void
 in_force_add_digests(void)
 {
@@ -576,6 +597,7 @@ in_force_add_digests(void)
 	add_limit_digest(NULL, "memory_limit", "auto"); /* a written one replaces it */
 	list_limits(add_limit_digest, NULL);
 	add_listener_digest();
+	add_hook_digest();
 	vmq_digests_remove(&file_kind);
 	add_file_digest("client_ca", list_pem_blocks);
 	add_file_digest("crl", list_pem_blocks);

@@ -9,6 +9,7 @@
 #include "daemon/cmdline.h"
 #include "daemon/in_use.h"
 #include "daemon/settings.h"
+#include "daemon/signals.h"
 #include "daemon/version.h"
 #include "plugin/plugin.h"
 
@@ -74,6 +75,8 @@ run(void)
 	Settings settings;
 	VmqConf *conf;
 
+	/* A plugin may start threads while it is loaded, as those in Go do. They inherit the mask. */
+	signals_block();
 	log_set_name(g_getenv(BROKER_STAND_IN));
 	if (g_getenv(BROKER_STAND_IN) != NULL)
 		log_set_quiet(VMQ_LOG_WARN); /* its node has warned about this configuration */

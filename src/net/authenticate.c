@@ -13,13 +13,14 @@
 #include "base/container.h"
 #include "core/core.h"
 #include "core/hooks.h"
+#include "core/sink.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
 
 #include <internal/logins.h>
 
 /* The Slot.kind of a connection with an Exchange. */
-static const char exchange_kind;
+static const VmqSinkOps exchange_kind = {.deliver = sink_refuse_message};
 
 typedef struct {
 	VmqVerdict  verdict;

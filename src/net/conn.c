@@ -493,6 +493,12 @@ conn_end_claim(Conn *conn)
 	slots_remove(worker_slots(worker_here()), ticket->addr);
 	if (ticket->claim.data != NULL && ticket->claim.free_data != NULL)
 		ticket->claim.free_data(ticket->claim.data);
+	for (GSList *at = ticket->others; at != NULL; at = at->next) {
+		const VmqClaim *other = at->data;
+
+		other->free_data(other->data);
+	}
+	g_slist_free_full(ticket->others, g_free);
 	g_free(ticket);
 }
 

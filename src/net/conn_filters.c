@@ -6,11 +6,13 @@
 #include "core/denial_stats.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/subscribe_hook.h"
 #include "core/tap.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
 #include "net/mount.h"
 #include "net/prefixes.h"
+#include "session/for_plugins.h"
 #include "session/inspect.h"
 #include "session/rights.h"
 
@@ -103,10 +105,55 @@ refuse_for_quota(const Conn *conn, const char *filter, Subscribing *work)
 	return refuse_filter(conn, VMQ_REASON_QUOTA_EXCEEDED, limit, &work->why);
 }
 
+static bool
+is_hooked(const Conn *conn)
+{
+	return hooks_has_subscribe() && !client_is_inside(&conn->client);
+}
+
+/* As session_subscribe(), with the hook on_subscribe. Sets *refusal if a plugin refuses the filter. */
+static VmqReason
+subscribe_hooked(Conn *conn, SubscribeRequest request, char **refusal)
+{
+	FilterRight right;
+
+	if (!session_authorize_filter(conn->session, &request, &right))
+		return VMQ_REASON_NOT_AUTHORIZED;
+
+	VmqSubscribe asked = {.client = &conn->client,
+	                      .filter = request.filter,
+	                      .qos = request.qos,
+	                      .is_new = !session_has_filter(conn->session, request.filter),
+	                      .is_restricted = right.is_denied};
+	VmqReason    reason = subscribe_hook_run(asked, refusal);
+
+	if (vmq_reason_is_failure(reason))
+		return reason;
+	request.qos = (uint8_t) reason;
+	request.next_qos = 0; /* a plugin may refuse the next filter */
+	return session_subscribe_authorized(conn->session, &request, &right);
+}
+
+/* Traces the text of a plugin's refusal, and keeps it for SUBACK. */
+static void
+note_refusal(const Conn *conn, const MqttSubscription *asked, VmqReason reason, const char *refusal,
+             Subscribing *work)
+{
+	if (trace_is_on())
+		trace(&(TraceEvent){.client = conn->client.id,
+		                    .what = "refused",
+		                    .topic = asked->filter,
+		                    .is_filter = true,
+		                    .qos = asked->qos,
+		                    .detail = refusal});
+	if (reason != VMQ_REASON_NOT_AUTHORIZED && work->why == NULL)
+		work->why = work->plugin_why = g_strdup(refusal);
+}
+
 /* `rest` has the filters after this one. `granted`, if not NULL, gets the filter unless it is refused. */
 static VmqReason
 subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscribing *work,
-              GPtrArray *granted)
+              GPtrArray *granted, char **refusal)
 {
 	const char     **why = &work->why;
 	g_autofree char *queue = find_queue(conn, asked->filter);
@@ -160,8 +207,9 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 	                            : 0,
 	};
 
-	reason = session_subscribe(conn->session, &request);
-	if (reason == VMQ_REASON_QUOTA_EXCEEDED)
+	reason = is_hooked(conn) ? subscribe_hooked(conn, request, refusal)
+	                         : session_subscribe(conn->session, &request);
+	if (reason == VMQ_REASON_QUOTA_EXCEEDED && *refusal == NULL)
 		return refuse_for_quota(conn, filter, work);
 	if (granted != NULL && !vmq_reason_is_failure(reason))
 		g_ptr_array_add(granted, g_steal_pointer(&filter));
@@ -249,16 +297,19 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 
 	MqttSubscription asked;
 	g_autoptr(GPtrArray) granted =
-		hooks_has_subscribed() ? g_ptr_array_new_with_free_func(g_free) : NULL;
+		hooks_count_subscribed() > 0 ? g_ptr_array_new_with_free_func(g_free) : NULL;
 
 	for (unsigned i = 0;
 	     i < FILTERS_PER_TURN && mqtt_subscribe_next(rest, conn->client.protocol, &asked);
 	     i++) {
-		VmqReason reason = subscribe_one(conn, &asked, *rest, work, granted);
+		g_autofree char *refusal = NULL;
+		VmqReason reason = subscribe_one(conn, &asked, *rest, work, granted, &refusal);
 
 		if (reason == VMQ_REASON_NOT_AUTHORIZED)
 			denial_stats_add(DENIED_SUBSCRIBE, &conn->client, asked.filter);
-		if (trace_is_on())
+		if (refusal != NULL)
+			note_refusal(conn, &asked, reason, refusal, work);
+		else if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
 		if (outage_is_hidden(work->outage, &conn->client)) {
 			conn_set_outage(conn, work->outage);
@@ -324,6 +375,8 @@ conn_on_unsubscribe(Conn *conn, const MqttPacket *packet)
 			vmq_counter_add(core.counters.journal_refused, 1);
 		} else if (filter != NULL) {
 			reason = session_unsubscribe(conn->session, filter);
+			if (reason == VMQ_REASON_SUCCESS && is_hooked(conn))
+				subscribe_hook_tell_removed(&conn->client, filter);
 		}
 		buf_append_u8(&reasons, (uint8_t) reason);
 	}

@@ -82,7 +82,9 @@ typedef struct {
 /* What a plugin has for on_claim; until the connection ends. */
 typedef struct {
 	VmqAddr  addr; /* of the connection, in the ticket */
-	VmqClaim claim;
+	VmqClaim claim;   /* of the last plugin that has returned VMQ_PENDING; else all 0 */
+	GSList  *others;  /* the VmqClaim of each other plugin that has data to free */
+	unsigned n_asked; /* plugins */
 } ClaimTicket;
 
 /* A SUBSCRIBE that goes on in later turns: it has very many filters, or needs the rights service. */
@@ -97,6 +99,7 @@ typedef struct {
 	uint32_t    id;      /* Subscription Identifier; 0: none */
 	uint16_t    packet_id;
 	const char *why; /* the limit that refused a filter; NULL: none */
+	char       *plugin_why; /* the memory of `why`, if a plugin has refused one */
 } Subscribing;
 
 typedef struct Conn    Conn;
@@ -271,6 +274,7 @@ subscribing_clear(Subscribing *work)
 	buf_free(&work->filters);
 	buf_free(&work->reasons);
 	buf_free(&work->rulings);
+	g_clear_pointer(&work->plugin_why, g_free);
 }
 
 /*

@@ -10,6 +10,7 @@
 
 #include "base/container.h"
 #include "core/hooks.h"
+#include "core/sink.h"
 
 /* Further SUBSCRIBE packets are read when these have been answered. */
 #define MAX_BATCH 1024
@@ -26,7 +27,7 @@ struct Subacks {
 	unsigned n_asked, n_answered;
 };
 
-static const char subacks_kind;
+static const VmqSinkOps subacks_kind = {.deliver = sink_refuse_message};
 
 static void
 send_suback(Conn *conn, const Subscribing *done)
@@ -40,6 +41,7 @@ static void
 clear_waiting(void *done)
 {
 	buf_free(&((Subscribing *) done)->reasons);
+	g_free(((Subscribing *) done)->plugin_why);
 }
 
 void
@@ -74,7 +76,7 @@ on_own_answer(void *data)
 	subacks_answer(*ticket);
 }
 
-/* Answers a ticket that no plugin has taken. The connection's worker gets the answer as mail. */
+/* Answers a ticket in place of a plugin. The connection's worker gets the answer as mail. */
 static void
 answer_later(VmqTicket ticket)
 {
@@ -85,8 +87,10 @@ static void
 ask_plugins(void *data)
 {
 	const Question *question = data;
+	unsigned        n_pending =
+		hooks_subscribed((const char *const *) question->filters->pdata, question->ticket);
 
-	if (!hooks_subscribed((const char *const *) question->filters->pdata, question->ticket))
+	for (unsigned i = n_pending; i < hooks_count_subscribed(); i++)
 		answer_later(question->ticket);
 	question_free(data);
 }
@@ -111,9 +115,10 @@ subacks_await(Conn *conn, GPtrArray *filters)
 		conn->subacks->move_due_ms = vmq_now_ms() + MOVE_TIMEOUT_MS;
 		session_await_suback(conn->session, true);
 	}
+	conn->subacks->n_asked += hooks_count_subscribed(); /* each plugin answers */
 
 	Question question = {g_steal_pointer(&filters),
-	                     {conn->subacks->addr, ++conn->subacks->n_asked}};
+	                     {conn->subacks->addr, conn->subacks->n_asked}};
 
 	g_ptr_array_add(question.filters, NULL);
 	vmq_invoke(0, ask_plugins, g_memdup2(&question, sizeof(question)), question_free);
@@ -125,19 +130,22 @@ subacks_add(Conn *conn, Subscribing *done)
 	if (conn->subacks != NULL) {
 		g_array_append_val(conn->subacks->waiting, *done);
 		done->reasons = (Buf){0};
+		done->plugin_why = NULL;
 		return;
 	}
 	send_suback(conn, done);
 	buf_free(&done->reasons);
-	session_pump(conn->session);
+	g_clear_pointer(&done->plugin_why, g_free);
+	session_await_suback(conn->session, false); /* see vmq_client_send() */
 }
 
-/* The first answer closes a batch, so that it ends although the client keeps subscribing. */
+/* The first full answer closes a batch, so that it ends although the client keeps subscribing. */
 bool
 subacks_let_pass(const Subacks *batch, MqttType type)
 {
 	if (type == MQTT_SUBSCRIBE)
-		return batch->n_answered == 0 && batch->waiting->len < MAX_BATCH;
+		return batch->n_answered < hooks_count_subscribed() &&
+		       batch->waiting->len < MAX_BATCH;
 	return type == MQTT_PUBACK || type == MQTT_PUBREC || type == MQTT_PUBCOMP;
 }
 

@@ -12,6 +12,7 @@
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/reserve.h"
+#include "core/sink.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
 #include "session/inspect.h"
@@ -438,7 +439,7 @@ attach_session(Conn *conn)
 /* ---- connections of the same client at other nodes ---- */
 
 /* The Slot.kind of a connection with a ClaimTicket. */
-static const char claim_kind;
+static const VmqSinkOps claim_kind = {.deliver = sink_refuse_message};
 
 static Conn *
 find_claiming(VmqTicket ticket)
@@ -446,6 +447,35 @@ find_claiming(VmqTicket ticket)
 	const Slot *slot = slots_find(worker_slots(worker_here()), ticket.conn);
 
 	return slot != NULL && slot->kind == &claim_kind ? slot->owner : NULL;
+}
+
+/* Asks the plugins that are left, until one will answer its ticket. Returns whether one will. */
+static bool
+ask_for_claim(Conn *conn, const VmqClaim *question)
+{
+	ClaimTicket *ticket = conn->claim;
+	bool         is_pending = false;
+
+	if (ticket == NULL) {
+		ticket = conn->claim = g_new0(ClaimTicket, 1);
+		ticket->addr = slots_add(worker_slots(worker_here()), conn, &claim_kind);
+	}
+	while (!is_pending && ticket->n_asked < hooks_count_claim()) {
+		VmqClaim earlier = ticket->claim;
+
+		ticket->claim = *question;
+		is_pending =
+			hooks_claim(&ticket->claim, (VmqTicket){ticket->addr, ticket->n_asked++});
+
+		const VmqClaim *other = is_pending ? &earlier : &ticket->claim;
+
+		if (other->data != NULL && other->free_data != NULL)
+			ticket->others =
+				g_slist_prepend(ticket->others, g_memdup2(other, sizeof(*other)));
+		if (!is_pending)
+			ticket->claim = earlier;
+	}
+	return is_pending;
 }
 
 /*
@@ -456,7 +486,6 @@ static void
 claim_session(Conn *conn)
 {
 	SessionOwner owner = get_owner(conn);
-	ClaimTicket *claim;
 	bool         has_session;
 
 	if (!hooks_has_claim()) {
@@ -479,19 +508,34 @@ claim_session(Conn *conn)
 		return;
 	}
 	conn->request->ends_durable = conn->request->clean_start && session_has_durable(&owner);
-	claim = conn->claim = g_new0(ClaimTicket, 1);
-	claim->addr = slots_add(worker_slots(worker_here()), conn, &claim_kind);
-	claim->claim = (VmqClaim){.client = &conn->client,
-	                          .mount = owner.mount,
-	                          .has_session = has_session,
-	                          .last_stamp = session_get_last_stamp(&owner),
-	                          .is_unchecked = rights_is_unchecked(&conn->client)};
-	if (hooks_claim(&claim->claim, (VmqTicket){.conn = claim->addr})) {
+
+	VmqClaim claim = {.client = &conn->client,
+	                  .mount = owner.mount,
+	                  .has_session = has_session,
+	                  .last_stamp = session_get_last_stamp(&owner),
+	                  .is_unchecked = rights_is_unchecked(&conn->client)};
+
+	if (ask_for_claim(conn, &claim)) {
 		worker_stop_timer(worker_here(), &conn->timer);
 		conn_set_state(conn, CONN_CLAIMING);
-	} else {
+		return;
+	}
+	if (conn->claim->claim.client == NULL) /* no plugin has taken a ticket */
 		conn_end_claim(conn);
+	attach_session(conn);
+}
+
+/* A plugin has decided, so no other one is asked. But the cluster still has to fetch the session. */
+static void
+follow_allowed_claim(Conn *conn)
+{
+	if (conn->claim->n_asked == hooks_count_claim() || !hooks_has_cluster_claim()) {
 		attach_session(conn);
+	} else if (stream_is_at_end(conn->stream)) { /* see follow_former() */
+		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
+	} else {
+		conn->claim->n_asked = hooks_count_claim() - 1;
+		claim_session(conn);
 	}
 }
 
@@ -500,10 +544,11 @@ conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, const 
 {
 	Conn *conn = find_claiming(ticket);
 
-	if (conn == NULL || conn->state != CONN_CLAIMING)
+	if (conn == NULL || conn->state != CONN_CLAIMING ||
+	    ticket.serial + 1 != conn->claim->n_asked)
 		return;
 	if (verdict == VMQ_ALLOW) {
-		attach_session(conn);
+		follow_allowed_claim(conn);
 		return;
 	}
 	conn_set_outage(conn, outage_from_plugin(reason, OUTAGE_SESSION));
@@ -521,6 +566,11 @@ on_take_over(void *data)
 	g_autofree Takeover *takeover = data;
 	Conn                *conn = find_claiming(takeover->ticket);
 
+	if (conn != NULL && conn->state == CONN_CLAIMING &&
+	    takeover->ticket.serial + 1 < conn->claim->n_asked) {
+		conn_deny(conn, VMQ_REASON_SERVER_BUSY, "its client has connected again");
+		return;
+	}
 	if (conn == NULL || conn->state != CONN_ACTIVE)
 		return;
 	session_prepare_takeover(conn->session, takeover->flags);

@@ -2,7 +2,7 @@
 noinst_LTLIBRARIES += libnet.la
 libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/net/address.h \
 	src/net/admission.c src/net/admission.h src/net/authenticate.c src/net/conn.c src/net/conn.h \
-	src/net/conn_filters.c src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_subacks.c src/net/conn_trace.c src/net/connect.c \
+	src/net/conn_filters.c src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_subacks.c src/net/conn_trace.c src/net/connect.c src/net/hook_client.c \
 	src/net/connect_request.c src/net/connect_request.h src/net/layers.c src/net/layers.h src/net/listener.c src/net/listener.h \
 	src/net/mount.c src/net/mount.h src/net/output.c src/net/output.h src/net/stream.c \
 	src/net/stream.h src/net/stream_priv.h src/net/tcp.c src/net/tcp.h src/net/transport.h src/net/tls.c \

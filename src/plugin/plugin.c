@@ -2,6 +2,7 @@
 /* plugin.c - loads plugins, checks that they fit this broker, and starts and ends them */
 #include "plugin/plugin.h"
 
+#include "base/metrics.h"
 #include "conf/conf.h"
 #include "core/hooks.h"
 #include "plugin/abi3.h"
@@ -428,7 +429,10 @@ plugins_init(void (*on_change_)(void), GError **error)
 		VmqHost         *host = &hosts[i];
 		const VmqPlugin *plugin = host->plugin;
 
+		if (own_plugin_get_version(host->module, plugin) == NULL)
+			metrics_set_plugin(host->name);
 		host->state = plugin->init(host, host->section, error);
+		metrics_set_plugin(NULL);
 		if (host->state == NULL) {
 			if (*error == NULL)
 				g_set_error(error, G_IO_ERROR, G_IO_ERROR_FAILED,
@@ -645,6 +649,17 @@ plugins_use(const VmqConf *conf)
 	return false;
 }
 
+static bool
+checks_traffic(const VmqHooks *own)
+{
+	VmqHooks hooks = {0};
+
+	if (own != NULL)
+		memcpy(&hooks, own, MIN(own->size, sizeof(hooks)));
+	return hooks.on_publish != NULL || hooks.on_subscribe != NULL ||
+	       hooks.on_unsubscribe != NULL;
+}
+
 bool
 plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
 {
@@ -662,6 +677,7 @@ plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
 	                     .options = host->options,
 	                     .derive = host->derive,
 	                     .is_guard = has_hook && may_guard(host->file),
+	                     .checks_traffic = checks_traffic(hooks),
 	                     .in_force = (const VmqConf *const *) host->in_force->pdata,
 	                     .section = find_section(host, conf)};
 	return true;

@@ -74,6 +74,7 @@ typedef struct {
 	const VmqConf *const *in_force;
 	VmqDeriveFunc         derive; /* may be NULL */
 	bool                  is_guard; /* it decides on logins or rights */
+	bool checks_traffic;            /* it has on_publish, on_subscribe or on_unsubscribe */
 } PluginInfo;
 
 /* Describes the running plugin with the number `i`, counted from 0. False: there are no more. */

@@ -11,6 +11,7 @@
 #include "base/control_group.h"
 #include "core/core.h"
 #include "core/deliver.h"
+#include "core/hooks.h"
 #include "core/publish.h"
 #include "core/retained.h"
 #include "journal/journal.h"
@@ -23,6 +24,17 @@
 #include "run/commit.h"
 
 #include <signal.h>
+
+/* The hooks and sinks that the message reaches must not change a session while it is delivered. */
+static G_GNUC_NO_INLINE VmqReason
+publish_in_hook(const VmqDraft *draft)
+{
+	const HookCall *call = g_steal_pointer(&hooks_call);
+	VmqReason       reason = publish_submit(draft);
+
+	hooks_call = call;
+	return reason;
+}
 
 /* Subscribers get topic and properties unchanged, so they are checked as if from a client. */
 VmqReason
@@ -46,7 +58,7 @@ vmq_publish(VmqHost *host, const VmqDraft *draft)
 		if ((properties.present & ~MQTT_PROPS_FORWARDED) != 0)
 			return VMQ_REASON_PROTOCOL_ERROR;
 	}
-	return publish_submit(draft);
+	return G_UNLIKELY(hooks_call != NULL) ? publish_in_hook(draft) : publish_submit(draft);
 }
 
 bool

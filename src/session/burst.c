@@ -720,7 +720,7 @@ burst_drop_deferred(Session *session)
 
 /* ---- subscriptions ---- */
 
-/* A job stays, as no other member can get it any more. */
+/* A job stays, as no other member can get it any more. So does a direct message of a plugin. */
 static bool
 is_wanted(const Session *session, const Delivery *delivery)
 {
@@ -728,7 +728,7 @@ is_wanted(const Session *session, const Delivery *delivery)
 
 	router_match_own(core.router, msg_topic(delivery->msg), session->addr, &own);
 
-	bool has_match = delivery->is_shared || own.n > 0;
+	bool has_match = delivery->is_shared || delivery->msg->marks & MSG_DIRECT || own.n > 0;
 
 	matches_free(&own);
 	worker_take_steps(worker_here(), has_match || session->n_no_local == 0

@@ -91,7 +91,7 @@ failure_note_done(Session *session, const Delivery *done)
 	watch->has_finished |= done->is_shared || done->msg == NULL; /* PUBREC has released it */
 	if (watch->n_narrowed > 0 && --watch->n_narrowed == 0)
 		session->client_receive_maximum = watch->receive_maximum;
-	if (done->is_shared && done->msg->has_returned)
+	if (done->is_shared && done->msg->marks & MSG_RETURNED)
 		forget(done);
 }
 

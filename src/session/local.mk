@@ -20,7 +20,7 @@ libsession_la_SOURCES = \
 	src/session/room.c src/session/room.h src/session/round.c src/session/round.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h src/session/shares.c \
 	src/session/shares.h src/session/snapshot.c src/session/snapshot.h src/session/stored.c \
-	src/session/stored.h src/session/subscriptions.c src/session/successors.c src/session/table.c \
+	src/session/for_plugins.h src/session/stored.h src/session/subscriptions.c src/session/successors.c src/session/table.c \
 	src/session/consumer.c src/session/consumer.h \
 	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/will_outcome.h src/session/window.c \
 	src/session/window.h src/session/withhold.c src/session/write.c

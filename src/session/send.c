@@ -2,6 +2,7 @@
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/burst.h"
 #include "session/drops.h"
+#include "session/for_plugins.h"
 #include "session/last_value.h"
 #include "session/rights.h"
 #include "session/room.h"
@@ -141,6 +142,8 @@ note_qos(Session *session, uint8_t qos)
 static bool
 may_read(Session *session, const VmqMsg *msg)
 {
+	if (msg->marks & MSG_NEEDS_NO_RIGHT)
+		return true;
 	if (session->rare->last_denied != NULL && !rights_may_read(session, msg_topic(msg), true) &&
 	    rights_reads_nothing(session, true))
 		return false;
@@ -368,7 +371,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	delivery.is_written = is_written;
 	if (is_written)
 		session->is_known = true;
-	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
+	if (G_UNLIKELY(delivery.is_shared) && msg->marks & MSG_RETURNED)
 		failure_prepare(session, &delivery);
 	if (session->outlet != NULL && !has_to_wait(session, qos, false) &&
 	    has_room_for_new(session) && !is_blocked(session, msg))
@@ -382,8 +385,8 @@ session_receive(Session *session, Delivery delivery)
 {
 	limit_hold(session, delivery.msg);
 
-	bool is_withheld =
-		session->outlet != NULL && !rights_may_take(session, msg_topic(delivery.msg));
+	bool is_withheld = session->outlet != NULL && !(delivery.msg->marks & MSG_NEEDS_NO_RIGHT) &&
+	                   !rights_may_take(session, msg_topic(delivery.msg));
 	bool may_send = session->outlet != NULL && !is_withheld &&
 	                !has_to_wait(session, delivery.qos, false);
 
@@ -401,6 +404,26 @@ session_receive(Session *session, Delivery delivery)
 		if (session->outlet == NULL || is_withheld)
 			queue_recheck_all(&session->queue);
 	}
+}
+
+VmqReason
+session_send_direct(Session *session, const VmqDraft *draft)
+{
+	g_autoptr(VmqMsg) msg = msg_freeze(draft, vmq_now_ms());
+
+	if (session_is_revoked(session))
+		return VMQ_REASON_NOT_AUTHORIZED;
+	if (session->is_durable && msg->qos > 0 && !journal_has_room(msg_bytes(msg), false))
+		return VMQ_REASON_QUOTA_EXCEEDED;
+	msg->marks |= MSG_DIRECT | MSG_NEEDS_NO_RIGHT;
+	session_receive(session, delivery_new(msg, &(VmqGrant){0}, msg->qos, false));
+	return VMQ_REASON_SUCCESS;
+}
+
+void
+session_pump_later(Session *session)
+{
+	pump_later(session);
 }
 
 void

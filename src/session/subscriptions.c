@@ -13,6 +13,7 @@
 #include "mqtt/topic.h"
 #include "route/dispatch.h"
 #include "run/worker.h"
+#include "session/for_plugins.h"
 #include "session/rights.h"
 #include "session/room.h"
 #include "session/shares.h"
@@ -380,20 +381,38 @@ is_raised_next(const SubscribeRequest *request, VmqAccess access)
 	return request->qos == 0 && request->next_qos > 0 && hooks_authorize(&access) != VMQ_DENY;
 }
 
-VmqReason
+bool
+session_authorize_filter(Session *session, const SubscribeRequest *request, FilterRight *right)
+{
+	size_t group_size;
+
+	right->access = (VmqAccess){.kind = VMQ_ACCESS_SUBSCRIBE,
+	                            .client = session->client,
+	                            .topic = vmq_filter_strip_share(request->filter, &group_size),
+	                            .qos = request->qos};
+	right->is_denied = hooks_authorize(&right->access) == VMQ_DENY;
+	return (!right->is_denied || right->access.is_tolerated) && !session_is_revoked(session);
+}
+
+/* Both halves are inlined, so that the split costs nothing without a plugin. */
+__attribute__((flatten)) VmqReason
 session_subscribe(Session *session, const SubscribeRequest *request)
 {
-	size_t    group_size;
-	bool      is_new = !has(session, request->filter);
-	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
-	                    .client = session->client,
-	                    .topic = vmq_filter_strip_share(request->filter, &group_size),
-	                    .qos = request->qos};
-	bool      is_denied = hooks_authorize(&access) == VMQ_DENY;
-	bool      is_change = session->is_durable && !has_same(session, request);
+	FilterRight right;
 
-	if ((is_denied && !access.is_tolerated) || session_is_revoked(session))
-		return VMQ_REASON_NOT_AUTHORIZED;
+	return session_authorize_filter(session, request, &right)
+	               ? session_subscribe_authorized(session, request, &right)
+	               : VMQ_REASON_NOT_AUTHORIZED;
+}
+
+VmqReason
+session_subscribe_authorized(Session *session, const SubscribeRequest *request,
+                             const FilterRight *right)
+{
+	bool is_new = !has(session, request->filter);
+	bool is_denied = right->is_denied;
+	bool is_change = session->is_durable && !has_same(session, request);
+
 	if ((is_new && is_full(session)) ||
 	    (session_is_frozen(session, request->filter) && (is_change || durable_is_overrun())))
 		return VMQ_REASON_QUOTA_EXCEEDED;
@@ -406,7 +425,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 
 	rights_subscribe(session, request->filter);
 	/* Other workers are routing, and no message may find the QoS lowered in between. */
-	if (!is_new && !is_denied && is_raised_next(request, access)) {
+	if (!is_new && !is_denied && is_raised_next(request, right->access)) {
 		if (needs_scan)
 			session_add_scan(session, request);
 		return VMQ_REASON_SUCCESS;
@@ -416,7 +435,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 			journal_unit(); /* SUBACK comes before a backlog */
 		member_update(session);
 	}
-	if (is_denied && !access.is_partial && is_shared(request->filter))
+	if (is_denied && !right->access.is_partial && is_shared(request->filter))
 		session->rights.has_left_groups = true;
 	else
 		route(session, request);

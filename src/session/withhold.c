@@ -128,7 +128,9 @@ rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool 
 		return false; /* the client has answered it already */
 	if (!flight->is_sent) /* it has not waited: the session is still sending it */
 		return true;
-	if (rights_may_read(session, msg_topic(flight->delivery.msg), false))
+	if (flight->delivery.msg->marks & MSG_NEEDS_NO_RIGHT
+	            ? !session_is_revoked(session)
+	            : rights_may_read(session, msg_topic(flight->delivery.msg), false))
 		return true;
 	flight->is_unsent = is_new;
 	if (session_is_revoked(session))

@@ -19,7 +19,7 @@ from lib.tiny import said, section
 from lib.users import LASTING, PASSWORD, login, write, write_users
 from lib.wait import wait_until
 
-EXAMPLES = ("allowlist", "timestamp", "validate")
+EXAMPLES = ("allowlist", "inbox", "timestamp", "validate")
 NOT_AUTHORIZED, SERVER_UNAVAILABLE, BAD_PASSWORD, BAD_PAYLOAD = 0x87, 0x88, 0x86, 0x99
 GUIDE = pathlib.Path(SOURCE, "docs", "writing-a-plugin.md").read_text(encoding="utf-8")
 
@@ -62,7 +62,7 @@ def make_nodes(installed, store):
             {"name": "allowlist", "store": "127.0.0.1:%d" % store.server_address[1]},
             {"name": "auth", "users": write_users(node, "ann", "bob"), "allow_anonymous": True},
             {"name": "validate", "filter": "sensors/#", "pattern": "-?[0-9.]+"},
-            {"name": "timestamp"}, section("on_publish", "a")]
+            {"name": "inbox"}, {"name": "timestamp"}, section("on_publish", "a")]
     return nodes
 
 
@@ -144,6 +144,17 @@ def check_messages(nodes):
     return stamps
 
 
+def check_inbox(sender, node, payload):
+    """The client "boxed" is offline when its message is published, and then connects to `node`."""
+    spies = [login(sender, "ann", name, timeout=SESSION["timeout"]) for name in ("+", "#", "boxed/a", "+/a")]
+    cluster.await_interest(spies[0], "inbox/boxed/a", payload)
+    boxed = resume(node, "boxed")
+    take_stamp(boxed, "inbox/boxed/a", payload)
+    for client in boxed, *spies:
+        client.expect_quiet()
+        client.disconnect()
+
+
 def check_failover(nodes):
     """A session with a message has moved to node1, which dies with two wills and an unreleased QoS 2 message."""
     away = resume(nodes[3], "away")
@@ -179,12 +190,15 @@ def the_examples_work_on_three_nodes_with_auth_through_a_restart_and_a_failover(
             cluster.await_whole(nodes.nodes)
             check_logins(nodes, store)
             stamps = check_messages(nodes)
+            resume(nodes[2], "boxed").disconnect()
             nodes[2].stop()
             nodes[2].start()
             cluster.await_whole(nodes.nodes)
             assert retained_stamps(nodes.nodes) == stamps
+            check_inbox(nodes[3], nodes[1], b"restart")
             check_removed_user(nodes[3])
             check_failover(nodes)
+            check_inbox(nodes[2], nodes[3], b"failover")
             assert retained_stamps(nodes.without(nodes[1])) == stamps
 
 

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""subscribe_hook.py - on_subscribe, on_unsubscribe, and the functions for a hook's own client"""
+import contextlib
+
+from lib import bursts, packet as p
+from lib.control import Operator, ask, with_control
+from lib.daemon import Daemon
+from lib.deciding import Deciding
+from lib.tap import run, test
+from lib.tiny import said, section
+from lib.users import Guarded, login, resume, roles
+from lib.wait import wait_until
+
+NO_SUBSCRIPTION, MISUSE, NOT_AUTHORIZED, BAD_FILTER, BAD_TOPIC, QUOTA = 0x11, 0x83, 0x87, 0x8f, 0x90, 0x97
+
+
+def hooked(broker, **options):
+    broker.settings.setdefault("plugins", []).extend([section("on_subscribe", "a", **options),
+                                                      section("on_subscribe", "b")])
+    return with_control(broker)
+
+
+def calls(broker, hook="on_subscribe", label="a"):
+    return [text for who, _, text in said(broker, hook) if who == label]
+
+
+def order(broker, client, function, argument):
+    """Returns the function's result."""
+    n = len(calls(broker, "result"))
+    client.publish(function, argument.encode())
+    wait_until(lambda: len(calls(broker, "result")) > n, 10)
+    return int(calls(broker, "result")[n])
+
+
+@test
+def each_plugin_gets_each_filter_once_and_can_only_lower_its_qos():
+    with hooked(Daemon()) as broker:
+        ann = broker.client("ann")
+        ann.expect(p.SUBACK, id=ann.subscribe("a=1/b=2", "$share/g/a=allow/b=0", "t", ("t", 0), "t", qos=2),
+                   reasons=[1, 0, 2, 0, 2])
+        assert calls(broker, label="b") == ["ann a=1/b=2 none 1 1", "ann a=allow/b=0 g 2 1", "ann t none 2 1",
+                                            "ann t none 0 0", "ann t none 2 0"]
+        broker.client().published("a=1/b=2", b"", 2)
+        ann.taken("a=1/b=2", qos=1)
+        ann.expect(p.UNSUBACK, id=ann.unsubscribe("t", "t", "$share/g/a=allow/b=0"))
+        ann.disconnect()
+        assert calls(broker, "on_unsubscribe") == ["t none", "a=allow/b=0 g"]
+
+
+@test
+def a_refusal_is_told_counted_and_traced():
+    with hooked(Daemon()) as broker:
+        operator, ann, old = Operator(broker), broker.client("ann"), broker.client("old", 4)
+        operator.send("trace", client="ann")
+        wait_until(lambda: ann.pinged() or operator.has_line(), 10)
+        ann.expect(p.SUBACK, id=ann.subscribe("a=151", "a=deny", "a=153", "a=pending"),
+                   reasons=[QUOTA, NOT_AUTHORIZED, MISUSE, MISUSE], properties={"reason_string": "plugin a: one two ."})
+        old.expect(p.SUBACK, id=old.subscribe("a=151"), reasons=[0x80])
+        line = next(line for line in iter(operator.line, None) if line.get("what") == "refused")
+        assert line["detail"] == "plugin a: one two .", line
+        assert ask(broker, "counters", counter="vibemq_subscribes_refused_by_plugin_total")[0]["value"] == 5
+        assert calls(broker, label="b") == []
+        ann.published("a=151")
+        ann.expect_quiet()
+
+
+@test
+def a_message_for_one_client_follows_connack_and_suback():
+    with hooked(Daemon(), word="welcome") as broker:
+        other = broker.client("other")
+        other.subscribed("#")
+        ann = broker.client("ann")
+        ann.taken("welcome", qos=1)
+        ann.subscribed("a=greet")
+        ann.taken("greeting")
+        other.expect_quiet()
+
+
+@test
+def the_functions_stay_below_the_mount_point():
+    with hooked(Daemon({"listeners": [{"address": "127.0.0.1:0", "mount_point": "north/"}]})) as broker:
+        ann = broker.client("ann")
+        for name in "#", "south/t", "north/", "+/t", "$share/north/t", "north/#/t", "":
+            assert [order(broker, ann, function, name) for function in ("send", "add", "remove")] == [
+                BAD_TOPIC, BAD_FILTER, BAD_FILTER], name
+        ann.published("t", b"kept", 1, retain=True)
+        assert order(broker, ann, "add", "north/t") == 0
+        ann.taken("t", b"kept")
+        assert [order(broker, ann, function, "north/t") for function in ("add", "remove", "remove", "send")] == [
+            0, 0, NO_SUBSCRIPTION, 0]
+        ann.taken("t", b"")
+        assert calls(broker) == calls(broker, "on_unsubscribe") == []
+
+
+@test
+def a_call_from_a_wrong_hook_or_thread_fails():
+    with hooked(Daemon()) as broker:
+        ann = broker.client("ann", will=p.Will("send", b"t"))
+        ask(broker, "publish", topic="add", payload="t")
+        order(broker, ann, "thread", "")
+        assert calls(broker, "result") == [str(MISUSE)] * 3
+        assert order(broker, ann, "add", "nested") == 0 and calls(broker, "nested") == [str(MISUSE)]
+        assert broker.logged(r"vmq_client_send\(\) failed: call it only in")
+        ann.expect_quiet()
+
+
+@test
+def subscriptions_need_the_right_and_survive_a_restart():
+    with hooked(Guarded(roles(admin=["#"], ann=["ann/#"])), word="welcome") as broker:
+        ann = resume(broker, "ann", 0)
+        ann.taken("welcome")
+        ann.expect(p.SUBACK, id=ann.subscribe("bob/t", "ann/a=1", qos=2), reasons=[NOT_AUTHORIZED, 1])
+        assert len(calls(broker)) == 1
+        assert [order(broker, ann, "ann/add", name) for name in ("bob/t", "ann/t")] == [NOT_AUTHORIZED, 0]
+        ann.disconnect()
+        broker.stop()
+        broker.start()
+        ann, admin = resume(broker, "ann", 1), login(broker, "admin")
+        ann.taken("welcome")
+        admin.published("bob/t", b"", 2)
+        for topic in "ann/a=1", "ann/t":
+            admin.published(topic, b"", 2)
+            ann.taken(topic, qos=1)
+        assert calls(broker) == []
+
+
+@test
+def the_rights_service_decides_on_a_subscription_of_a_plugin():
+    with contextlib.closing(Deciding()) as service:
+        service.denied.add(("ann", "secret"))
+        with hooked(Daemon({"plugins": [{"name": "auth", "sources": [service.source()]}]}), word="welcome") as broker:
+            ann, bob = login(broker, "ann"), login(broker, "bob")
+            ann.taken("welcome")
+            for topic in "open", "secret":
+                bob.published(topic, b"x", 1, retain=True)
+            order(broker, ann, "add", "open")
+            ann.taken("open", b"x")
+            order(broker, ann, "add", "secret")
+            for topic in "secret", "open":
+                bob.published(topic, b"y", 1)
+            ann.taken("open", b"y", timeout=60)
+
+
+@test
+def unsubscribe_drops_no_buffered_message_that_a_plugin_has_sent():
+    with hooked(Daemon()) as broker:
+        viewer = bursts.viewer(broker)
+        bursts.send(broker, range(40))
+        assert order(broker, viewer, "send", "direct") == order(broker, viewer, "sink", "") == 0
+        viewer.unsubscribe("camera")
+        wait_until(lambda: bursts.dropped(broker), 10)
+        missing = {"direct", "sink"}
+        while missing:
+            missing.discard(getattr(viewer.receive(), "topic", None))
+
+
+run()
