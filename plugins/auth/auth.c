@@ -482,6 +482,36 @@ check_health(void *state, VmqHealth *health)
 	}
 }
 
+static VmqAnswerState
+run_status(void *state, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
+           G_GNUC_UNUSED uint64_t *position)
+{
+	const Settings *settings = get_settings(state);
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->service == NULL)
+			continue;
+
+		const char *failing = http_find_outage(policy->service), *host = failing;
+
+		for (AskKind kind = 0; host == NULL && kind < N_ASK_KINDS; kind++)
+			host = service_get_backend(policy->service)->hosts[kind];
+		vmq_answer_line(answer, "auth_service");
+		vmq_answer_text(answer, "service", get_backend_type(policy)->texts.name);
+		vmq_answer_text(answer, "host", host);
+		vmq_answer_switch(answer, "failing", failing != NULL);
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqCommand commands[] = {
+	{"auth-status", "tells whether the user database or service keeps failing",
+         .run = run_status},
+	{.name = NULL},
+};
+
 /* ---- reviews and reloads ---- */
 
 static unsigned
@@ -622,6 +652,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                   .note_denial = denials_log_access};
 	offer_service(auth);
 	vmq_health_add_check(host, check_health, auth);
+	vmq_commands_add(host, commands, auth);
 	key_url_start_all();
 	auth->failed_reloads =
 		vmq_counter_register("vibemq_auth_reloads_failed_total",

@@ -55,6 +55,10 @@ typedef struct {
 	bool       has_time_in_key, allows_duplicates;
 	bool       has_format, has_partition_by; /* True if these options are written. */
 
+	bool has_folded_comment; /* YAML has joined a comment in `select` with the next line. */
+	bool publishes_below;    /* See fence_reads_parent(). */
+	bool is_draft;           /* There is no export yet, only a query that is being tried. */
+
 	const char *method; /* The HTTP method of a webhook, as an interned string. */
 
 	/* The form of signature that the webhook accepted last, or NULL if the form is fixed. */
@@ -77,6 +81,9 @@ typedef struct {
 
 	/* True if the batch timed out or was too large, so that the next should be smaller. */
 	bool was_too_much;
+
+	/* True if the refusal may be that of a repetition, which does not count for `max_refusals`. */
+	bool is_conflict;
 } Attempt;
 
 /* The result of an attempt. It applies to the items of the batch that are still open. */

@@ -134,10 +134,10 @@ settle(Engine *engine, Item *item)
 	item_restore(item);
 	if (item->fate == FATE_TAKEN) {
 		engine->is_halted = false;
-		unfit_report(item, engine->settings->name);
 		count(engine, COUNT_EXPORTED);
 	}
 	if (item->refusal == NULL) {
+		unfit_report(item, engine->settings->name);
 		acknowledge(engine, item);
 		return;
 	}
@@ -394,7 +394,7 @@ engine_reload(Engine *engine, Settings *settings)
 	engine->failure_log = (VmqLogLimit){0};
 	engine->is_halted = false;
 	if (has_other_query)
-		tally_note_new_query(&engine->tally);
+		tally_forget_query(&engine->tally);
 	if (has_republished && (has_other_window || is_elsewhere || has_other_query)) {
 		restart_republishing(engine);
 	} else if (has_other_window) {
@@ -415,6 +415,7 @@ engine_free(void *data)
 	feed_free(engine->feed);
 	on_lost(engine, NULL);
 	vmq_timer_free(engine->timer);
+	tally_forget_query(&engine->tally);
 	settings_unref(engine->settings);
 	g_free(engine->last_error);
 	g_free(engine->last_dead_letter);
@@ -518,8 +519,10 @@ engine_describe_work(const Engine *engine, VmqAnswer *answer)
 	if (engine->recovered_ms != 0)
 		vmq_answer_number(answer, "recovered_ago_s",
 		                  (vmq_now_ms() - engine->recovered_ms) / 1000);
-	if (engine->last_error == NULL)
-		return;
-	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - engine->error_ms) / 1000);
-	vmq_answer_text(answer, "last_error", engine->last_error);
+	if (engine->last_error != NULL) {
+		vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - engine->error_ms) / 1000);
+		vmq_answer_text(answer, "last_error", engine->last_error);
+	}
+	if (engine->settings->select != NULL)
+		tally_describe_suspicion(&engine->tally, answer);
 }

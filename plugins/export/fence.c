@@ -74,10 +74,11 @@ intersect(GString *both, const char *a, const char *b)
 	return a == b || *(a != NULL ? a : b) == '#'; /* "x/#" also matches "x". */
 }
 
-/* Returns whether the export can get a message that is published within `filter`. */
-static bool
-receives(const Settings *settings, const char *filter, GString *scratch)
+bool
+fence_receives(const Settings *settings, const char *filter)
 {
+	g_autoptr(GString) scratch = g_string_new(NULL);
+
 	for (char **wanted = settings->topics; *wanted != NULL; wanted++) {
 		bool is_received = intersect(scratch, filter, *wanted);
 
@@ -88,6 +89,17 @@ receives(const Settings *settings, const char *filter, GString *scratch)
 			return true;
 	}
 	return false;
+}
+
+bool
+fence_reads_parent(const Settings *settings)
+{
+	if (!g_str_has_suffix(settings->target, "/#"))
+		return false;
+
+	g_autofree char *parent = g_strndup(settings->target, strlen(settings->target) - 2);
+
+	return fence_receives(settings, parent);
 }
 
 /* A breadth-first search. Dead letters can be a part of the loop, but do not begin it. */
@@ -104,12 +116,15 @@ fence_find_loop(const GPtrArray *all, unsigned index)
 	reached[n++] = index;
 	for (unsigned next = 0; next < n && before[index] == 0; next++) {
 		const Settings *from = exports[reached[next]];
+		g_autoptr(GString) outputs = g_string_new(from->target);
 
+		if (from->publishes_below)
+			g_string_insert(outputs, (gssize) outputs->len - 1, "+/");
 		for (unsigned i = 0; i < all->len; i++) {
 			if (before[i] == 0 &&
 			    ((from->driver->republishes &&
-			      receives(exports[i], from->target, way)) ||
-			     (next > 0 && receives(exports[i], from->dead_letter_topic, way)))) {
+			      fence_receives(exports[i], outputs->str)) ||
+			     (next > 0 && fence_receives(exports[i], from->dead_letter_topic)))) {
 				before[i] = reached[next] + 1;
 				reached[n++] = i;
 			}

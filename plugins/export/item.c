@@ -122,6 +122,7 @@ item_free(void *data)
 
 	g_free(item->refusal);
 	g_free(item->censored);
+	g_free(item->suspicion);
 	g_free(item->rewrite);
 	g_free(item);
 }
@@ -235,6 +236,9 @@ item_read_payload(Item *item)
 	Payload payload = payload_read(item->payload);
 
 	item->unfit = (Unfit){payload.n_unfit, "NaN, infinity or invalid JSON"};
+	if (payload.n_unfit >
+	    0) /* A rule has passed the payload on, so these are the same values. */
+		item->n_unreadable = 0;
 	return payload;
 }
 

@@ -81,6 +81,15 @@ typedef struct {
 	bool is_time_refused;
 
 	/*
+	 * A message is *suspicious* if the query has skipped it without finding what it looks for, or
+	 * could not decode it. `suspicion` is the cause, without payload data. It is NULL if the
+	 * message was not examined, and only counts like the last one that was.
+	 */
+	bool     is_suspicious;
+	unsigned n_unreadable; /* The values that the query's column `data` has lost. */
+	char    *suspicion;
+
+	/*
 	 * While the item has an output, `topic`, `payload` and `properties` are those of the output,
 	 * so that drivers need not know of rules. Its headers follow its properties in memory.
 	 */
@@ -94,7 +103,8 @@ typedef struct {
 /* Says which part of a message supplies an SQL column, an InfluxDB tag or the timestamp. */
 typedef struct {
 	char       *name;
-	const char *type; /* The SQL type of the column, as an interned string. */
+	const char *type;     /* The SQL type of the column, as an interned string. */
+	bool        has_type; /* True if that option is written. */
 
 	/* The topic level with the value, counted from 1. If it is 0, `path` applies. */
 	unsigned level;

@@ -14,12 +14,15 @@ libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
 noinst_LTLIBRARIES += librules.la
 librules_la_SOURCES = plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/fence.c plugins/export/fence.h \
+	plugins/export/sql_text.c plugins/export/sql_text.h \
 	plugins/export/mistakes.c plugins/export/mistakes.h \
 	plugins/export/rule.c plugins/export/rule.h plugins/export/query.h
 librules_la_CFLAGS = $(AM_CFLAGS) $(SQLITE_CFLAGS)
 librules_la_LIBADD = $(SQLITE_LIBS)
 if HAVE_SQLITE
 librules_la_SOURCES += plugins/export/query.c \
+	plugins/export/sql_binary.c plugins/export/sql_binary.h \
+	plugins/export/sql_members.c plugins/export/sql_members.h \
 	plugins/export/sql_functions.c plugins/export/sql_functions.h \
 	plugins/export/sql_table.c plugins/export/sql_table.h
 else
@@ -110,6 +113,7 @@ dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_receipts.py tests/plugins/export_republish.py
 dist_check_SCRIPTS += tests/plugins/export_rules.py
 dist_check_SCRIPTS += tests/plugins/export_rules_cluster.py
+dist_check_SCRIPTS += tests/plugins/export_skips.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
 dist_check_SCRIPTS += tests/plugins/export_timestamps.py
 dist_check_SCRIPTS += tests/plugins/export_values.py

@@ -6,6 +6,8 @@
 #define PERIOD_BITS 50
 #define N_PERIODS   (1u << (64 - PERIOD_BITS))
 
+#define MAX_TRIED_ROWS 500 /* The server keeps a plan for each INSERT of a search. */
+
 /* A cell is its index and its bytes. The assignment reads a value as COPY does. */
 #define TRY_CELLS                                                                   \
 	"FOREACH cell SLICE 1 IN ARRAY '{%s}'::text[] LOOP BEGIN "                  \
@@ -221,4 +223,62 @@ lookup_make_null_check(const char *table, const Rows *rows)
 
 	pq_append_literal(g_string_truncate(scratch, 0), program);
 	return g_strconcat("DO ", scratch->str, "; ", NULL);
+}
+
+/* `line` is a row of the COPY. RAISE undoes an INSERT that succeeds. */
+static void
+append_insert(GString *program, const char *table, const GArray *columns, char *line, unsigned row)
+{
+	g_string_append_printf(program, "BEGIN INSERT INTO %s ", table);
+	for (guint k = 0; k < columns->len; k++)
+		pq_append_name(g_string_append(program, k == 0 ? "(" : ","),
+		               g_array_index(columns, Column, k).name);
+	for (guint k = 0; k < columns->len; k++) {
+		const char      *cell = strsep(&line, "\t\n");
+		g_autofree char *value = g_strcompress(cell);
+
+		g_string_append(program, k == 0 ? ") VALUES (" : ",");
+		if (g_strcmp0(cell, "\\N") == 0)
+			g_string_append(program, "NULL");
+		else
+			pq_append_literal(program, value);
+	}
+	g_string_append_printf(program,
+	                       "); RAISE 'undo'; EXCEPTION WHEN unique_violation THEN "
+	                       "bad := array_append(bad, '%u ' || SQLERRM); WHEN OTHERS THEN END; ",
+	                       row);
+}
+
+int
+lookup_conflicts(PGconn *conn, Attempt *attempt, const char *table, const Rows *rows)
+{
+	g_autoptr(GString) program = g_string_new("DECLARE bad text[] := '{}'; BEGIN ");
+	g_autoptr(GString) sql = g_string_new("DO ");
+	g_autoptr(GString) line = g_string_new(NULL);
+	int n = 0;
+
+	for (unsigned i = 0; i < MIN(rows->n, MAX_TRIED_ROWS); i++) {
+		rows_append(g_string_truncate(line, 0), rows, i, 1);
+		if (rows->losses[i] == NULL)
+			append_insert(program, table, rows->columns, line->str, i);
+	}
+	g_string_append(program, "PERFORM set_config('vibemq.bad', bad::text, true); END");
+	pq_append_literal(sql, program->str);
+	g_string_append(sql, "; SELECT unnest(current_setting('vibemq.bad')::text[])");
+
+	g_autoptr(PGresult) result = pq_run(conn, attempt, sql->str, NULL);
+
+	for (int i = 0; i < PQntuples(result); i++) {
+		char   *reason;
+		guint64 row = g_ascii_strtoull(PQgetvalue(result, i, 0), &reason, 10);
+
+		if (row >= rows->n || rows->items[row]->fate != FATE_OPEN)
+			continue;
+		attempt_fail(attempt, "the row conflicts with a stored one (SQLSTATE 23505)");
+		attempt_quote(attempt, reason);
+		attempt_refuse(attempt, rows->items[row]);
+		n++;
+	}
+	/* If the server refuses the search, none is found, and the batch is halved instead. */
+	return pq_is_ok(result) || PQresultErrorField(result, PG_DIAG_SQLSTATE) != NULL ? n : -1;
 }

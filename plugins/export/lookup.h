@@ -38,3 +38,6 @@ int lookup_rejected(PGconn *conn, Attempt *attempt, const Rows *rows);
  * so that it sees the rows of concurrent writers.
  */
 char *lookup_make_null_check(const char *table, const Rows *rows);
+
+/* Refuses the items that conflict with stored rows. Returns their number, or -1. Stores nothing. */
+int lookup_conflicts(PGconn *conn, Attempt *attempt, const char *table, const Rows *rows);

@@ -79,9 +79,22 @@ append_separator(GString *out, const char *at)
 	return is_missing;
 }
 
+/* Returns JSON's word for a literal of Python, or NULL. The name of a member stays a text. */
+static const char *
+translate_python(VmqBytes token)
+{
+	const char *next = (const char *) token.data + token.size;
+	const char *word = text_equals(token, "True")    ? "true"
+	                   : text_equals(token, "False") ? "false"
+	                   : text_equals(token, "None")  ? "null"
+	                                                 : NULL;
+
+	return word != NULL && next[strspn(next, " \t\r\n")] != ':' ? word : NULL;
+}
+
 /* It never adds a bracket or a comma. Without any valid token, as in [ERROR], it is text. */
 static void
-repair(Payload *payload, VmqBytes text)
+repair(Payload *payload, VmqBytes text, PayloadDialect dialect)
 {
 	unsigned n_invalid = !text_is_valid(text);
 
@@ -104,6 +117,9 @@ repair(Payload *payload, VmqBytes text)
 		} else if (payload_as_json(token).size > 0) {
 			text_append(out, token);
 			n_valid++;
+		} else if (dialect == DIALECT_PYTHON && translate_python(token) != NULL) {
+			g_string_append(out, translate_python(token));
+			n_valid++;
 		} else if (text_is_nan(token)) {
 			g_string_append(out, "null");
 			n_nan++;
@@ -122,7 +138,7 @@ repair(Payload *payload, VmqBytes text)
 }
 
 Payload
-payload_read(VmqBytes bytes)
+payload_read_as(VmqBytes bytes, PayloadDialect dialect)
 {
 	skip_prefix(&bytes, "\xef\xbb\xbf");
 
@@ -142,7 +158,7 @@ payload_read(VmqBytes bytes)
 	payload.kind = PAYLOAD_CLEANED;
 	payload.json = payload_as_json(text);
 	if (payload.json.size == 0 && value_has_children(trim(text, true)))
-		repair(&payload, trim(text, true));
+		repair(&payload, trim(text, true), dialect);
 	if (payload.json.size > 0)
 		return payload;
 	/* Nor is a small binary number a control character with padding. */

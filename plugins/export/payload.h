@@ -39,13 +39,22 @@ typedef struct {
 	char *decoded, *repaired;
 } Payload;
 
+/* Whether the bare words True, False and None in an object or array are texts, or JSON's literals. */
+typedef enum { DIALECT_PLAIN, DIALECT_PYTHON } PayloadDialect;
+
 /*
  * Classifies a payload, and repairs malformed JSON if it can. The result may point into `bytes`.
  * The function takes linear time, and allocates nothing for valid JSON.
  */
-Payload payload_read(VmqBytes bytes);
+Payload payload_read_as(VmqBytes bytes, PayloadDialect dialect);
 void    payload_clear(Payload *payload);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Payload, payload_clear)
+
+static inline Payload
+payload_read(VmqBytes bytes)
+{
+	return payload_read_as(bytes, DIALECT_PLAIN);
+}
 
 /* Returns whether the text spells NaN or infinity, such as "nan" or "-Inf". */
 bool text_is_nan(VmqBytes text);

@@ -520,8 +520,9 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	bool   is_definite = running->batch.result == SEND_REFUSED;
 	bool   is_believed =
 		entry->item->is_resent ||
-		(is_definite && (running->is_to_blame || entry->added_at < plan->proved_at ||
-	                         count_refusal(plan, entry->item)));
+		(is_definite &&
+	         (running->is_to_blame || running->batch.attempt.is_conflict ||
+	          entry->added_at < plan->proved_at || count_refusal(plan, entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);

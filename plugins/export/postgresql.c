@@ -171,25 +171,6 @@ make_missing(Database *db, Attempt *attempt)
 	return !has_waited_in_vain(db, attempt, result) && pq_is_ok(result);
 }
 
-static Form
-find_form(const char *marked_type)
-{
-	static const char *const types[FORM_OTHER] = {
-		[FORM_TEXT] = TEXTS,
-		[FORM_JSON] = "|json|jsonb|",
-		[FORM_BYTES] = "|bytea|",
-		[FORM_NUMBER] = "|double precision|real|numeric|",
-		[FORM_INTEGER] = "|bigint|integer|smallint|",
-		[FORM_BOOLEAN] = "|boolean|",
-		[FORM_TIME] = "|timestamp with time zone|timestamp without time zone|",
-	};
-	Form form = 0;
-
-	while (form < FORM_OTHER && strstr(types[form], marked_type) == NULL)
-		form++;
-	return form;
-}
-
 /* A column whose type fits no message must not turn all of them into dead letters. */
 static bool
 use_column(Database *db, Attempt *attempt, const PGresult *description, Column column)
@@ -215,7 +196,7 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 	}
 	column.name = g_intern_string(column.name);
 	column.type = g_intern_string(PQgetvalue(description, row, ABOUT_FULL_TYPE));
-	column.form = find_form(marked);
+	column.form = rows_find_form(type);
 	g_string_append(db->copy, db->columns->len > 0 ? ", " : " (");
 	pq_append_name(db->copy, column.name);
 	g_array_append_val(db->columns, column);
@@ -366,14 +347,26 @@ skip_stored(Database *db, Attempt *attempt, const Rows *rows)
 	return n < 0 ? SEND_FAILED : n > 0 ? SEND_AGAIN : SEND_REFUSED;
 }
 
+/* Halving a repeated batch would take several round trips for each of its rows. */
+static SendResult
+refuse_conflicts(Database *db, Attempt *attempt, const Rows *rows)
+{
+	int n = rows->n > 1 ? lookup_conflicts(db->conn, attempt, db->table->str, rows) : 0;
+
+	return n < 0 ? SEND_FAILED : n > 0 ? SEND_AGAIN : SEND_REFUSED;
+}
+
 static SendResult
 blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 {
 	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
 	/* Without a key, a row that conflicts may be another message's, so it must not be skipped. */
-	if (g_str_equal(code, "23505"))
-		return db->is_keyed ? skip_stored(db, attempt, rows) : SEND_REFUSED;
+	if (g_str_equal(code, "23505")) {
+		attempt->is_conflict = attempt->settings->allows_duplicates;
+		return db->is_keyed ? skip_stored(db, attempt, rows)
+		                    : refuse_conflicts(db, attempt, rows);
+	}
 	/* A database that has run out of transaction numbers answers with class 54, too. */
 	if (g_str_has_prefix(code, "54") && !pq_do(db->conn, attempt, "SELECT txid_current()"))
 		return SEND_FAILED;

@@ -3,6 +3,7 @@
 #include "query.h"
 
 #include "sql_functions.h"
+#include "sql_members.h"
 #include "sql_table.h"
 
 #include <poll.h>
@@ -19,6 +20,10 @@
 #define CHECK_STEPS   10    /* SQLite asks after so many steps whether it may go on. */
 #define CPU_SAMPLE_US 10000 /* The CPU clock needs a system call, so it is read only this often. */
 
+/* The search for missing members may take 0.2 % of the time, averaged over two seconds. */
+#define SEARCH_TIME_RATIO 500
+#define SEARCH_WINDOW_US  2000000
+
 #define UNIX_EPOCH_JULIAN_MS INT64_C(210866760000000)
 
 struct Query {
@@ -29,6 +34,12 @@ struct Query {
 
 	const atomic_bool *is_cancelled;
 	int64_t sampled_us, cpu_us; /* The two clocks, shortly before the message began. */
+
+	bool       calls_json_valid;
+	QueryNotes notes;
+	GArray    *members;        /* The elements are SqlMember. */
+	int64_t    search_due_us;  /* Until then, skipped messages are not searched for them. */
+	bool       was_suspicious; /* The result of the last search. */
 
 	unsigned n_columns;
 	Value   *row;
@@ -64,6 +75,19 @@ reserve_heap(void)
 		poll(NULL, 0, 1);
 	while (n_running > 0)
 		poll(NULL, 0, 1);
+}
+
+/*
+ * Returns whether an allocation may have failed since the last reset. In SQLite 3.40, json_valid()
+ * then returns 0 without an error. Only a query that has reserved the heap may reset.
+ */
+static bool
+was_heap_tight(bool resets)
+{
+	sqlite3_int64 unused, largest_request = 0;
+
+	sqlite3_status64(SQLITE_STATUS_MALLOC_SIZE, &unused, &largest_request, resets);
+	return sqlite3_memory_highwater(resets) + largest_request >= (int64_t) MAX_HEAP_MIB << 20;
 }
 
 /* ---- the system, as SQLite sees it: there are no files, and 'now' is the message's arrival ---- */
@@ -139,7 +163,7 @@ on_authorize(void *data, int action, const char *table, const char *function,
 
 /* The tables are touched before the authorizer is set, because it would refuse their declarations. */
 static bool
-open_connection(Query *query)
+open_connection(Query *query, PayloadDialect dialect)
 {
 	if (sqlite3_vfs_register(&no_files, false) != SQLITE_OK ||
 	    sqlite3_open_v2(":memory:", &query->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
@@ -148,7 +172,8 @@ open_connection(Query *query)
 
 	sqlite3 *db = query->db;
 
-	if ((query->table = sql_table_add(db)) == NULL || !sql_functions_add(db) ||
+	if ((query->table = sql_table_add(db, dialect, &query->notes)) == NULL ||
+	    !sql_functions_add(db, &query->notes) ||
 	    sqlite3_exec(db,
 	                 "PRAGMA temp_store = MEMORY; SELECT 1 FROM message, json_each(1) LIMIT 0",
 	                 NULL, NULL, NULL) != SQLITE_OK)
@@ -162,7 +187,7 @@ open_connection(Query *query)
 }
 
 static char *
-explain_mistake(const Query *query, G_GNUC_UNUSED const char *sql)
+explain_mistake(const Query *query, const char *sql)
 {
 	const char *reason = sqlite3_errmsg(query->db);
 	GString    *why = g_string_new(query->refusal != NULL ? query->refusal : reason);
@@ -182,6 +207,10 @@ explain_mistake(const Query *query, G_GNUC_UNUSED const char *sql)
 	if (strstr(sql, "->") != NULL)
 		g_string_append(why, " (SQLite before 3.38 lacks -> and ->>; use json_extract())");
 #endif
+	if (sql_mask_has(reason, "^no such (table|column: (payload|data)[.])") ||
+	    sql_mask_has(sql, "\\bFROM\\s*\"(?!message\")|\\bpayload[.]\\w"))
+		g_string_append(why, "; write FROM message and data->>'member', as \"From EMQX's "
+		                     "SQL\" in docs/rules.md explains");
 	return g_string_free(why, false);
 }
 
@@ -209,8 +238,10 @@ compile(Query *query, const char *sql)
 {
 	const char   *rest = NULL;
 	sqlite3_stmt *second = NULL;
+	g_auto(SqlText) text = sql_text_read(sql);
 
-	if (!open_connection(query))
+	if (!open_connection(query,
+	                     sql_text_has_python_word(&text) ? DIALECT_PLAIN : DIALECT_PYTHON))
 		return g_strconcat("SQLite cannot start: ", sqlite3_errmsg(query->db), NULL);
 	if (sqlite3_prepare_v2(query->db, sql, -1, &query->statement, &rest) != SQLITE_OK)
 		return explain_mistake(query, sql);
@@ -222,6 +253,8 @@ compile(Query *query, const char *sql)
 	if (has_more || sqlite3_column_count(query->statement) == 0 ||
 	    !sqlite3_stmt_readonly(query->statement) || sqlite3_stmt_isexplain(query->statement))
 		return g_strdup("write exactly one SELECT statement");
+	query->calls_json_valid = sql_mask_has(text.mask, "json_valid");
+	query->members = sql_members_find(query->db, &text);
 	return calls_trim_with_set(query) ? g_strdup(SQL_NO_TRIM) : NULL;
 }
 
@@ -247,6 +280,7 @@ void
 query_free(Query *query)
 {
 	sqlite3_finalize(query->statement);
+	g_clear_pointer(&query->members, g_array_unref);
 	sqlite3_close(query->db);
 	limit_heap(--n_queries);
 	g_string_free(query->bytes, true);
@@ -376,24 +410,96 @@ run_once(Query *query, const Item *item, Attempt *attempt, int *code)
 	return result;
 }
 
+/* Returns a new string that names a missing member, or NULL. Those of WHERE are the last ones. */
+static char *
+find_missing_member(Query *query)
+{
+	for (guint i = query->members->len; i-- > 0 && !on_progress(query);) {
+		const SqlMember *member = &g_array_index(query->members, SqlMember, i);
+		g_autofree char *json = NULL;
+
+		if (sql_member_read(member, &json) && json == NULL)
+			return g_strconcat(member->name, " is missing", NULL);
+	}
+	return query->notes.has_null_number ? g_strdup("number() got NULL") : NULL;
+}
+
+/* The notes cost nothing, but the search for members parses the payload again, so it is sampled. */
+static void
+examine_skip(Query *query, Item *item)
+{
+	const QueryNotes *notes = &query->notes;
+
+	if (notes->lacks_json || notes->has_bad_number) {
+		item->is_suspicious = true;
+		item->suspicion =
+			g_strdup(notes->lacks_json ? QUERY_NO_JSON
+		                                   : "number() got a value that is not a number");
+		return;
+	}
+	if (!notes->has_read_content && !notes->has_null_number)
+		return;
+	if (query->sampled_us >= query->search_due_us) {
+		int64_t before_us = read_cpu_us();
+
+		enter_heap();
+		item->suspicion = find_missing_member(query);
+		n_running--;
+		query->was_suspicious = item->suspicion != NULL;
+		query->search_due_us =
+			MAX(query->search_due_us, query->sampled_us - SEARCH_WINDOW_US) +
+			SEARCH_TIME_RATIO * (read_cpu_us() - before_us);
+	}
+	item->is_suspicious = query->was_suspicious;
+}
+
+void
+query_read_members(Query *query, const Item *item, const Members *members)
+{
+	sql_table_set(query->table, item);
+	enter_heap();
+	for (guint i = 0; i < query->members->len && !on_progress(query); i++) {
+		const SqlMember *member = &g_array_index(query->members, SqlMember, i);
+		g_autofree char *json = NULL;
+
+		if (!sql_member_read(member, &json))
+			continue;
+		g_ptr_array_add(members->names, g_strdup(member->name));
+		g_ptr_array_add(members->values, g_steal_pointer(&json));
+	}
+	n_running--;
+	sql_table_set(query->table, NULL);
+}
+
 QueryResult
-query_run(Query *query, const Item *item, Attempt *attempt, const Value **row)
+query_run(Query *query, Item *item, Attempt *attempt, const Value **row)
 {
 	int code;
 
 	arrival_ms = (int64_t) (item->time_ns / 1000000);
 	query->is_cancelled = attempt->is_cancelled;
+	query->notes = (QueryNotes){0};
 	sql_table_set(query->table, item);
 	enter_heap();
 
 	QueryResult result = run_once(query, item, attempt, &code);
+	bool        repeats = code == SQLITE_NOMEM || (query->calls_json_valid &&
+                                                code != SQLITE_INTERRUPT && was_heap_tight(false));
 
 	n_running--;
-	if (code == SQLITE_NOMEM) {
+	if (repeats) {
 		reserve_heap();
 		result = run_once(query, item, attempt, &code);
+		was_heap_tight(true);
 		is_reserved = false;
 	}
+	g_clear_pointer(&item->suspicion, g_free);
+	item->n_unreadable = query->notes.n_unfit;
+	item->is_suspicious = query->notes.decoding_fault != NULL;
+	if (item->is_suspicious)
+		item->suspicion = g_strdup(query->notes.decoding_fault);
+	else if (result == QUERY_NO_ROW)
+		examine_skip(query, item);
 	sql_table_set(query->table, NULL);
 	*row = query->row;
 	return result;

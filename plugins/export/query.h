@@ -11,6 +11,8 @@
 
 #include "driver.h"
 
+#define QUERY_NO_JSON "the payload is not valid JSON"
+
 typedef struct Query Query;
 
 typedef enum { VALUE_NULL, VALUE_NUMBER, VALUE_TEXT, VALUE_JSON, VALUE_BLOB } ValueKind;
@@ -23,6 +25,12 @@ typedef struct {
 
 typedef enum { QUERY_ROW, QUERY_NO_ROW, QUERY_FAILED, QUERY_CANCELLED } QueryResult;
 
+/* What a query can see of a message. */
+typedef struct {
+	GPtrArray *names;  /* The JSON members that the query names. */
+	GPtrArray *values; /* For each of them its JSON text, or NULL if it is missing. */
+} Members;
+
 #ifndef WITHOUT_SQLITE
 
 /* Compiles the query. Returns NULL after setting *why, which the caller frees. */
@@ -34,9 +42,12 @@ const char *query_get_name(const Query *query, unsigned column);
 
 /*
  * Runs the query. With QUERY_ROW, *row has a value for each column until the next call. With
- * QUERY_FAILED, the attempt has the error.
+ * QUERY_FAILED, the attempt has the error. It notes in the item whether that is suspicious.
  */
-QueryResult query_run(Query *query, const Item *item, Attempt *attempt, const Value **row);
+QueryResult query_run(Query *query, Item *item, Attempt *attempt, const Value **row);
+
+/* Appends new strings to both arrays. Call it right after query_run() has skipped the item. */
+void query_read_members(Query *query, const Item *item, const Members *members);
 
 #else /* No query compiles, so none is ever run. */
 
@@ -60,8 +71,15 @@ query_get_name(G_GNUC_UNUSED const Query *query, G_GNUC_UNUSED unsigned column)
 }
 
 static inline QueryResult
-query_run(G_GNUC_UNUSED Query *query, G_GNUC_UNUSED const Item *item,
-          G_GNUC_UNUSED Attempt *attempt, G_GNUC_UNUSED const Value **row)
+query_run(G_GNUC_UNUSED Query *query, G_GNUC_UNUSED Item *item, G_GNUC_UNUSED Attempt *attempt,
+          G_GNUC_UNUSED const Value **row)
+{
+	g_assert_not_reached();
+}
+
+static inline void
+query_read_members(G_GNUC_UNUSED Query *query, G_GNUC_UNUSED const Item *item,
+                   G_GNUC_UNUSED const Members *members)
 {
 	g_assert_not_reached();
 }

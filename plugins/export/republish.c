@@ -40,6 +40,7 @@ republish_check(Settings *settings, const VmqConf *conf, GError **error)
 
 	unsigned level = fence_find_fixed_level(settings);
 
+	settings->publishes_below = fence_reads_parent(settings);
 	if (level != 0)
 		vmq_warn("export",
 		         "%s: the + in level %u of republish stands for the same level of the "

@@ -269,3 +269,50 @@ rows_append(GString *out, const Rows *rows, unsigned first, unsigned n)
 	}
 	g_free(writer.date);
 }
+
+Form
+rows_find_form(const char *type)
+{
+	static const char *const types[FORM_OTHER] = {
+		[FORM_TEXT] = "|text|character varying|",
+		[FORM_JSON] = "|json|jsonb|",
+		[FORM_BYTES] = "|bytea|",
+		[FORM_NUMBER] = "|double precision|real|numeric|",
+		[FORM_INTEGER] = "|bigint|integer|smallint|",
+		[FORM_BOOLEAN] = "|boolean|",
+		[FORM_TIME] = "|timestamptz|timestamp with time zone|timestamp without time zone|",
+	};
+	g_autofree char *marked = g_strconcat("|", type, "|", NULL);
+	Form             form = 0;
+
+	while (form < FORM_OTHER && strstr(types[form], marked) == NULL)
+		form++;
+	return form;
+}
+
+CellFit
+rows_predict(const Item *item, const Pick *pick, char **value)
+{
+	g_autoptr(GString) cell = g_string_new(NULL);
+	g_autoptr(GString) scratch = g_string_new(NULL);
+	g_auto(Payload) payload = payload_read(item->payload);
+	Writer writer = {.out = cell, .scratch = scratch, .payload = payload};
+	Form   form = rows_find_form(pick->type);
+	bool   fits = append_pick(&writer, &(Column){.form = form, .pick = pick}, item);
+
+	g_free(writer.date);
+	*value = NULL;
+	if (g_str_equal(cell->str, "\\N"))
+		return CELL_FITS;
+	if (!fits)
+		return CELL_UNFIT;
+	*value = g_strcompress(cell->str);
+	if (form == FORM_INTEGER)
+		fits = g_ascii_string_to_signed(*value, 10, INT64_MIN, INT64_MAX, NULL, NULL);
+	else if (form == FORM_NUMBER)
+		fits = g_regex_match_simple("^[-+]?[0-9.]{1,99}([eE][-+]?[0-9]{1,2})?$", *value, 0,
+		                            0);
+	else if (form == FORM_TIME)
+		fits = text_to_time_ns(vmq_bytes(*value), UINT64_MAX) != 0;
+	return fits ? CELL_FITS : CELL_UNCERTAIN;
+}

@@ -106,7 +106,8 @@ check_column(const Rule *rule, Role role, const char *name)
 		return "is only for a webhook and Kafka";
 	if (role == ROLE_KEY && settings->has_partition_by)
 		return "replaces the option partition_by; remove one of them";
-	if ((role == ROLE_QOS || role == ROLE_RETAIN) && !settings->driver->republishes)
+	if ((role == ROLE_QOS || role == ROLE_RETAIN) && !settings->driver->republishes &&
+	    !settings->is_draft)
 		return "is only for republish";
 	return role == ROLE_HEADER ? check_header(settings, name) : NULL;
 }
@@ -258,6 +259,8 @@ settle_topic(Rule *rule, const Item *item, Output *output)
 		return "the new topic does not match the filter of republish, in which each + "
 		       "stands "
 		       "for the same level of the message's topic";
+	if (settings->publishes_below && output->topic.size + strlen("/#") == rule->fence->len)
+		return "the new topic could return to this rule in a loop; add a level to it";
 	return NULL;
 }
 
@@ -353,4 +356,22 @@ rule_apply(Rule *rule, Item *item, const atomic_bool *is_cancelled)
 	}
 	g_free(attempt.error);
 	return result != QUERY_CANCELLED;
+}
+
+GPtrArray *
+rule_list_results(const Rule *rule)
+{
+	GPtrArray *names = g_ptr_array_new();
+
+	for (guint i = 0; i < rule->columns->len; i++)
+		if (g_array_index(rule->columns, RuleColumn, i).role == ROLE_MEMBER)
+			g_ptr_array_add(names, g_array_index(rule->columns, RuleColumn, i).name);
+	return names;
+}
+
+void
+rule_read_members(Rule *rule, const Item *item, const Members *members)
+{
+	g_assert(item->fate == FATE_SKIPPED);
+	query_read_members(rule->query, item, members);
 }

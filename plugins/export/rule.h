@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "query.h"
 
 typedef struct Rule Rule;
 
@@ -33,3 +33,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Rule, rule_free)
  * the query was cancelled, which leaves the item unchanged.
  */
 bool rule_apply(Rule *rule, Item *item, const atomic_bool *is_cancelled);
+
+/* Returns the names of the query's ordinary columns. Free only the array. */
+GPtrArray *rule_list_results(const Rule *rule);
+
+/* See query_read_members(). */
+void rule_read_members(Rule *rule, const Item *item, const Members *members);

@@ -270,8 +270,8 @@ run_rule(Sender *sender)
 			break;
 		g_queue_pop_head(&sender->unruled);
 		work.time_us = g_get_monotonic_time() - begun_us;
-		work.has_selected |= item->fate != FATE_SKIPPED;
-		work.n_skipped_first += !work.has_selected;
+		work.has_selected |= item->fate == FATE_OPEN;
+		work.n_skipped_first += !work.has_selected && item->fate == FATE_SKIPPED;
 
 		int64_t steady_ms = (begun_us + work.time_us) / 1000;
 

@@ -15,7 +15,7 @@ typedef struct {
 	int64_t time_us;
 	unsigned
 		n_skipped_first; /* The messages that were skipped before `has_selected` was set. */
-	bool    has_selected;    /* True if a message was not skipped. */
+	bool    has_selected;    /* True if a message had a result. */
 } RuleWork;
 
 /* The sender's thread reports to the control thread what has happened since its last report. */

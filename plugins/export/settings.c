@@ -4,7 +4,9 @@
 
 #include "mistakes.h"
 #include "rule.h"
+#include "sql_text.h"
 
+#include <internal/folding.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/text.h>
@@ -241,6 +243,7 @@ read_picks(Settings *settings, const VmqConf *conf, GError **error)
 				return fail(one, error, "name", "an earlier one has this name");
 		pick.name = g_strdup(name);
 		pick.path = read_path(member != NULL ? member : name);
+		pick.has_type = has_types && vmq_conf_has(one, "type");
 		if (has_types)
 			pick.type = g_intern_string(vmq_conf_get_string(one, "type"));
 		g_array_append_val(settings->picks, pick);
@@ -342,30 +345,65 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 }
 
 static bool
-check_rule(const Settings *settings, const VmqConf *conf, GError **error)
+has_folded_comment(const VmqConf *conf, const char *select)
 {
-	if (!rule_is_needed(settings))
-		return true;
+	g_auto(SqlText) text = sql_text_read(select);
+
+	for (guint i = 0; i < text.comments->len; i++)
+		if (vmq_conf_comment_hides_line(conf, "select",
+		                                g_array_index(text.comments, size_t, i)))
+			return true;
+	return false;
+}
+
+static bool
+check_rule(Settings *settings, const VmqConf *conf, GError **error)
+{
+	settings->has_folded_comment =
+		settings->select != NULL && has_folded_comment(conf, settings->select);
 
 	g_autofree char *why = NULL;
 	g_autoptr(Rule) rule = rule_new(settings, settings->select, &why);
-	const char *mistake = mistakes_find(settings->select);
+	g_auto(GStrv) warnings = mistakes_find(settings, settings->select, rule);
+	g_autofree char *explained = rule == NULL ? mistakes_append(why, warnings) : NULL;
 
 	if (rule == NULL)
-		return fail(conf, error, settings->select != NULL ? "select" : "republish", why);
-	if (mistake != NULL)
-		vmq_warn("export", "%s: %s", settings->name, mistake);
+		return fail(conf, error, settings->select != NULL ? "select" : "republish",
+		            explained);
+	for (char **warning = warnings; *warning != NULL; warning++)
+		vmq_warn("export", "%s: %s", settings->name, *warning);
 	return true;
 }
 
-Settings *
-settings_new(const VmqConf *conf, GError **error)
+static Settings *
+allocate(void)
 {
 	Settings *settings = g_atomic_rc_box_new0(Settings);
 
 	settings->hidden = g_ptr_array_new_with_free_func(g_free);
 	settings->picks = g_array_new(false, false, sizeof(Pick));
 	g_array_set_clear_func(settings->picks, pick_clear);
+	return settings;
+}
+
+Settings *
+settings_new_draft(void)
+{
+	Settings *settings = allocate();
+
+	settings->is_draft = true;
+	settings->driver = &webhook_driver;
+	settings->target = g_strdup("");
+	settings->topics = g_new0(char *, 1);
+	settings->extras = g_new0(char *, 1);
+	return settings;
+}
+
+Settings *
+settings_new(const VmqConf *conf, GError **error)
+{
+	Settings *settings = allocate();
+
 	if (choose_driver(settings, conf, error) && read_names(settings, conf, error) &&
 	    read_picks(settings, conf, error) && read_files(settings, conf, error) &&
 	    read_target(settings, conf, error) && check_rule(settings, conf, error))

@@ -12,3 +12,6 @@ extern const VmqOption export_options[];
  */
 Settings *settings_new(const VmqConf *conf, GError **error);
 void      settings_unref(void *settings);
+
+/* Returns settings without a name, topics or target, to try a query before its export exists. */
+Settings *settings_new_draft(void);

@@ -2,12 +2,13 @@
 /* sql_functions.c - the SQL functions that a query may call */
 #include "sql_functions.h"
 
-#include "sql_table.h"
+#include "sql_binary.h"
 
 #define MAX_PATH_BYTES 1024
 
-#ifndef SQLITE_RESULT_SUBTYPE /* SQLite 3.45 has introduced it. */
-#	define SQLITE_RESULT_SUBTYPE 0
+/* SQLite needs this flag from 3.45 on, even if the build had older headers. Older ones ignore it. */
+#ifndef SQLITE_RESULT_SUBTYPE
+#	define SQLITE_RESULT_SUBTYPE 0x1000000
 #endif
 
 bool
@@ -27,7 +28,7 @@ sql_function_is_allowed(const char *name)
 		" json_set json_type json_valid"
 		" char concat concat_ws glob hex instr length like lower ltrim octet_length quote"
 		" replace rtrim substr substring trim unicode upper"
-		" base64 level number ";
+		" base64 level number unbase64 unhex unpack ";
 	g_autofree char *word = g_strconcat(" ", name, " ", NULL);
 
 	return strstr(allowed, word) != NULL;
@@ -83,6 +84,32 @@ sql_base64(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **arg
 	sqlite3_result_text64(context, text, size, sqlite3_free, SQLITE_UTF8);
 }
 
+/* A payload that ends with NUL is a BLOB. Returns whether the rest of it is a number. */
+static bool
+give_terminated_number(sqlite3_context *context, sqlite3_value *value)
+{
+	const char *bytes = sqlite3_value_blob(value);
+	size_t      all = (size_t) sqlite3_value_bytes(value), size = all;
+
+	while (bytes != NULL && size > 0 && bytes[size - 1] == '\0')
+		size--;
+	if (size == all || strspn(bytes, "0123456789+-.eE \t\r\n") != size)
+		return false;
+
+	g_autofree char *text = g_strstrip(g_strdup(bytes));
+	char            *end;
+	double           number = g_ascii_strtod(text, &end);
+	gint64           whole;
+
+	if (end == text || *end != '\0' || ABS(number) > G_MAXDOUBLE)
+		return false;
+	if (g_ascii_string_to_signed(text, 10, INT64_MIN, INT64_MAX, &whole, NULL))
+		sqlite3_result_int64(context, whole);
+	else
+		sqlite3_result_double(context, number);
+	return true;
+}
+
 static void
 sql_number(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
 {
@@ -92,6 +119,10 @@ sql_number(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **arg
 		sqlite3_result_int64(context, sqlite3_value_int64(argv[0]));
 	else if (type == SQLITE_FLOAT && ABS(sqlite3_value_double(argv[0])) <= G_MAXDOUBLE)
 		sqlite3_result_double(context, sqlite3_value_double(argv[0]));
+	else if (type == SQLITE_NULL)
+		((QueryNotes *) sqlite3_user_data(context))->has_null_number = true;
+	else if (type != SQLITE_BLOB || !give_terminated_number(context, argv[0]))
+		((QueryNotes *) sqlite3_user_data(context))->has_bad_number = true;
 }
 
 /* ---- SQLite's own versions of these take quadratic time ---- */
@@ -275,21 +306,24 @@ add_setter(sqlite3 *db, const char *name, const char *sql)
 }
 
 bool
-sql_functions_add(sqlite3 *db)
+sql_functions_add(sqlite3 *db, QueryNotes *notes)
 {
 	static const struct {
 		const char *name;
 		int         n_arguments;
 		void (*run)(sqlite3_context *context, int argc, sqlite3_value **argv);
 	} functions[] = {
-		{"level", 2, sql_level}, {"base64", 1, sql_base64},   {"number", 1, sql_number},
-		{"instr", 2, sql_instr}, {"replace", 3, sql_replace}, {"trim", 2, sql_trim},
-		{"ltrim", 2, sql_trim},  {"rtrim", 2, sql_trim},
+		{"level", 2, sql_level},     {"base64", 1, sql_base64},
+		{"number", 1, sql_number},   {"instr", 2, sql_instr},
+		{"replace", 3, sql_replace}, {"trim", 2, sql_trim},
+		{"ltrim", 2, sql_trim},      {"rtrim", 2, sql_trim},
+		{"unhex", 1, sql_unhex},     {"unbase64", 1, sql_unbase64},
+		{"unpack", 3, sql_unpack},
 	};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(functions); i++)
 		if (sqlite3_create_function(db, functions[i].name, functions[i].n_arguments,
-		                            SQLITE_UTF8, NULL, functions[i].run, NULL,
+		                            SQLITE_UTF8, notes, functions[i].run, NULL,
 		                            NULL) != SQLITE_OK)
 			return false;
 	return add_setter(db, "json_set", "SELECT json_set(?1, ?2, iif(?4, json(?3), ?3))") &&

@@ -7,14 +7,13 @@
  */
 #pragma once
 
-#include <sqlite3.h>
-#include <stdbool.h>
+#include "sql_table.h"
 
 /* Why trim(), ltrim() and rtrim() fail with two arguments. */
 #define SQL_NO_TRIM \
 	"trim(), ltrim() and rtrim() take only one argument here; use replace() or substr()"
 
 /* Adds our own functions to the connection. Returns false if memory is short. */
-bool sql_functions_add(sqlite3 *db);
+bool sql_functions_add(sqlite3 *db, QueryNotes *notes);
 
 bool sql_function_is_allowed(const char *name);

@@ -10,6 +10,8 @@
 	"node TEXT, timestamp INT, event TEXT, clientid TEXT, username TEXT, payload, " \
 	"data, properties)"
 
+#define ESCAPED_NUL "\\u0000"
+
 typedef enum {
 	COLUMN_ID,
 	COLUMN_TOPIC,
@@ -27,8 +29,10 @@ typedef enum {
 } MessageColumn;
 
 struct MessageTable {
-	sqlite3_vtab base;
-	const Item  *item;
+	sqlite3_vtab   base;
+	const Item    *item;
+	PayloadDialect dialect;
+	QueryNotes    *notes;
 
 	/* These columns are computed when they are first read. Empty `data` stands for NULL. */
 	GString    *data, *properties;
@@ -57,16 +61,45 @@ give_json(sqlite3_context *context, const GString *json)
 	sqlite3_result_subtype(context, SQL_JSON_SUBTYPE);
 }
 
+/* SQL text cannot hold \u0000. It is dropped at the end of a string, and is U+FFFD elsewhere. */
+static GString *
+replace_escaped_nuls(VmqBytes json)
+{
+	GString *out = g_string_sized_new(json.size);
+	size_t   n_nuls = 0, width = strlen(ESCAPED_NUL);
+
+	for (size_t i = 0, step; i < json.size; i += step) {
+		if (json.size - i >= width && memcmp(json.data + i, ESCAPED_NUL, width) == 0) {
+			step = width;
+			n_nuls++;
+			continue;
+		}
+		for (; n_nuls > 0; n_nuls--)
+			g_string_append(out, json.data[i] == '"' ? "" : "\\ufffd");
+		step = json.data[i] == '\\' && i + 1 < json.size ? 2 : 1;
+		text_append(out, (VmqBytes){json.data + i, step});
+	}
+	return out;
+}
+
 /* Most payloads are a valid object as they are, and need not pass payload_read(). */
 static const char *
-read_data(GString *data, VmqBytes bytes)
+read_data(const MessageTable *table, VmqBytes bytes)
 {
+	GString *data = table->data;
+
 	if (value_has_children(bytes) && bytes.data[bytes.size - 1] == '}' &&
 	    text_is_valid(bytes) && json_disambiguate(data, bytes) == NULL)
 		return NULL;
 
-	g_auto(Payload) payload = payload_read(bytes);
+	bool has_nul = bytes.size > 0 &&
+	               memmem(bytes.data, bytes.size, ESCAPED_NUL, strlen(ESCAPED_NUL)) != NULL;
+	g_autoptr(GString) replaced = has_nul ? replace_escaped_nuls(bytes) : NULL;
+	g_auto(Payload) payload =
+		payload_read_as(has_nul ? text_of(replaced) : bytes, table->dialect);
 
+	table->notes->lacks_json = payload.json.size == 0;
+	table->notes->n_unfit = payload.n_unfit;
 	g_string_truncate(data, 0);
 	return payload.json.size > 0 ? json_disambiguate(data, payload.json) : NULL;
 }
@@ -76,7 +109,7 @@ give_data(sqlite3_context *context, MessageTable *table)
 {
 	if (table->data == NULL) {
 		table->data = g_string_sized_new(table->item->payload.size);
-		table->data_fault = read_data(table->data, table->item->payload);
+		table->data_fault = read_data(table, table->item->payload);
 	}
 	if (table->data_fault != NULL) {
 		g_autofree char *why = g_strconcat("the payload ", table->data_fault, NULL);
@@ -154,6 +187,7 @@ on_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int column)
 	MessageTable *table = (MessageTable *) cursor->pVtab;
 	const Item   *item = table->item;
 
+	table->notes->has_read_content |= column >= COLUMN_PAYLOAD;
 	switch ((MessageColumn) column) {
 	case COLUMN_ID:
 		give_text(context, vmq_bytes(item->id));
@@ -271,7 +305,7 @@ on_rowid(G_GNUC_UNUSED sqlite3_vtab_cursor *cursor, sqlite3_int64 *rowid)
 }
 
 MessageTable *
-sql_table_add(sqlite3 *db)
+sql_table_add(sqlite3 *db, PayloadDialect dialect, QueryNotes *notes)
 {
 	static const sqlite3_module module = {.xConnect = on_connect,
 	                                      .xDisconnect = on_disconnect,
@@ -285,6 +319,8 @@ sql_table_add(sqlite3 *db)
 	                                      .xRowid = on_rowid};
 	MessageTable               *table = g_new0(MessageTable, 1);
 
+	table->dialect = dialect;
+	table->notes = notes;
 	return sqlite3_create_module_v2(db, "message", &module, table, g_free) == SQLITE_OK ? table
 	                                                                                    : NULL;
 }

@@ -11,8 +11,17 @@
 
 typedef struct MessageTable MessageTable;
 
+/* What the table and our functions have noticed while a query ran on one message. */
+typedef struct {
+	bool        has_read_content; /* The query has read `payload`, `data` or `properties`. */
+	bool        lacks_json;       /* It has read `data`, which was NULL. */
+	unsigned    n_unfit;          /* The values that `data` has lost (payload.h). */
+	bool        has_null_number, has_bad_number; /* number() got NULL; another non-number. */
+	const char *decoding_fault; /* Why a function of sql_binary.h has returned NULL. */
+} QueryNotes;
+
 /* Adds the table to the connection, which then owns it. Returns NULL if memory is short. */
-MessageTable *sql_table_add(sqlite3 *db);
+MessageTable *sql_table_add(sqlite3 *db, PayloadDialect dialect, QueryNotes *notes);
 
 /* Sets the row. NULL frees what was computed for the last one. */
 void sql_table_set(MessageTable *table, const Item *item);

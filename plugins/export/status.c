@@ -12,7 +12,7 @@
 
 #define ORPHAN_REMEDY                                                                \
 	"configure it again with \"topics: []\" to send them, or discard them with " \
-	"vibemqctl kick '" VMQ_TAP_PREFIX "NAME' --end-session --mount-point '$inside'"
+	"vibemqctl kick '" VMQ_TAP_PREFIX "%s' --end-session --mount-point '$inside'"
 
 static bool
 is_configured(const Status *status, const char *name)
@@ -33,9 +33,19 @@ describe_queue(const QueueFigures *figures, VmqAnswer *answer)
 	vmq_answer_number(answer, "dropped", figures->n_dropped);
 }
 
+static bool
+is_wanted(const VmqRequest *request, const char *name)
+{
+	const char *wanted = vmq_request_get(request, "export");
+
+	if (wanted != NULL && g_str_has_prefix(wanted, VMQ_TAP_PREFIX))
+		wanted += strlen(VMQ_TAP_PREFIX);
+	return wanted == NULL || g_str_equal(wanted, name);
+}
+
 /* `answer` may be NULL. Before the start and during the stop there are no engines to compare with. */
 static void
-find_orphans(Status *status, const Inquiry *inquiry, VmqAnswer *answer)
+find_orphans(Status *status, const Inquiry *inquiry, const VmqRequest *request, VmqAnswer *answer)
 {
 	g_autofree const char **names = inquiry_list(inquiry);
 	g_autofree char        *known = g_steal_pointer(&status->orphan);
@@ -51,8 +61,8 @@ find_orphans(Status *status, const Inquiry *inquiry, VmqAnswer *answer)
 			vmq_warn("export",
 			         "%s: this export was removed, but its queue still has "
 			         "%" G_GINT64_FORMAT " messages; " ORPHAN_REMEDY,
-			         *name, figures->backlog);
-		if (answer == NULL)
+			         *name, figures->backlog, *name);
+		if (answer == NULL || !is_wanted(request, *name))
 			continue;
 		vmq_answer_line(answer, "export");
 		vmq_answer_text(answer, "export", *name);
@@ -96,7 +106,7 @@ on_timer(void *data)
 		if (status->has_joined && status->engines->len > 0)
 			status->census = census_new(status->engines);
 	} else if (inquiry_is_answered(status->search)) {
-		find_orphans(status, status->search, NULL);
+		find_orphans(status, status->search, NULL, NULL);
 		find_stranded(status, status->search);
 		g_clear_pointer(&status->search, inquiry_free);
 	}
@@ -123,13 +133,15 @@ run_exports(void *state, const VmqRequest *request, VmqAnswer *answer,
 	for (guint i = 0; i < status->engines->len; i++) {
 		const Engine *engine = status->engines->pdata[i];
 
+		if (!is_wanted(request, engine_get_name(engine)))
+			continue;
 		vmq_answer_line(answer, "export");
 		engine_describe(engine, answer);
 		startup_describe(engine_get_queueing(engine), status->has_joined, answer);
 		describe_queue(inquiry_find(inquiry, engine_get_name(engine)), answer);
 		engine_describe_work(engine, answer);
 	}
-	find_orphans(status, inquiry, answer);
+	find_orphans(status, inquiry, request, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -140,15 +152,24 @@ check_health(void *state, VmqHealth *health)
 
 	for (guint i = 0; i < status->engines->len; i++)
 		engine_check_health(status->engines->pdata[i], health);
-	if (status->orphan != NULL)
-		vmq_health_report(health, VMQ_DEGRADED, "export", ORPHAN_REMEDY,
-		                  "the export %s was removed, but messages wait for it",
-		                  status->orphan);
+	if (status->orphan == NULL)
+		return;
+
+	g_autofree char *remedy = g_strdup_printf(ORPHAN_REMEDY, status->orphan);
+
+	vmq_health_report(health, VMQ_DEGRADED, "export", remedy,
+	                  "the export %s was removed, but messages wait for it", status->orphan);
 }
+
+static const VmqArgument arguments[] = {
+	{"export", "NAME", "only this export or rule", .is_first = true},
+	{.name = NULL},
+};
 
 static const VmqCommand commands[] = {
 	{.name = "exports",
          .help = "lists the exports to other systems, their backlogs and their last errors",
+         .arguments = arguments,
          .run = run_exports},
 	{.name = NULL},
 };

@@ -3,6 +3,7 @@
 #include "tally.h"
 
 #include <vibemq/log.h>
+#include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
 #define SUSPICIOUS_SKIPS 1000
@@ -23,8 +24,17 @@ tally_register_counters(void)
 }
 
 void
-tally_add_item(Tally *tally, const Item *item)
+tally_add_item(Tally *tally, Item *item)
 {
+	tally->n_suspicious += item->is_suspicious;
+	if (item->suspicion != NULL) {
+		g_free(tally->suspicion);
+		g_free(tally->suspicious_topic);
+		tally->suspicion = g_steal_pointer(&item->suspicion);
+		tally->suspicious_topic =
+			g_strndup((const char *) item->topic.data, item->topic.size);
+		tally->suspicious_ms = vmq_now_ms();
+	}
 	if (item->fate == FATE_SKIPPED || item->fate == FATE_EXPIRED) {
 		tally->n_skipped++;
 		vmq_counter_add(skipped, 1);
@@ -51,13 +61,15 @@ tally_add_work(Tally *tally, const Report *report, const Settings *settings)
 	if (!has_warned && tally->n_skipped_first >= SUSPICIOUS_SKIPS)
 		vmq_warn("export",
 		         "%s: the query has skipped all of its first %d messages; if that is not "
-		         "intended, look for a misspelt member with \"vibemqctl export try\"",
-		         settings->name, SUSPICIOUS_SKIPS);
+		         "intended, look for a misspelt member with \"vibemqctl export try %s\"",
+		         settings->name, SUSPICIOUS_SKIPS, settings->name);
 }
 
 void
-tally_note_new_query(Tally *tally)
+tally_forget_query(Tally *tally)
 {
+	g_clear_pointer(&tally->suspicion, g_free);
+	g_clear_pointer(&tally->suspicious_topic, g_free);
 	tally->n_skipped_first = 0;
 	tally->has_selected = false;
 }
@@ -70,4 +82,17 @@ tally_describe(const Tally *tally, VmqAnswer *answer)
 		vmq_answer_number(answer, "expired", tally->n_expired);
 	vmq_answer_number(answer, "query_failures", tally->n_failed);
 	vmq_answer_number(answer, "query_ms", tally->query_us / 1000);
+}
+
+void
+tally_describe_suspicion(const Tally *tally, VmqAnswer *answer)
+{
+	vmq_answer_number(answer, "suspicious", tally->n_suspicious);
+	if (!tally->has_selected && tally->n_skipped_first >= SUSPICIOUS_SKIPS)
+		vmq_answer_switch(answer, "skips_all", true);
+	if (tally->suspicion == NULL)
+		return;
+	vmq_answer_number(answer, "suspicious_ago_s", (vmq_now_ms() - tally->suspicious_ms) / 1000);
+	vmq_answer_text(answer, "suspicious_topic", tally->suspicious_topic);
+	vmq_answer_text(answer, "suspicious_cause", tally->suspicion);
 }

@@ -6,6 +6,7 @@
 #include "mistakes.h"
 #include "mqtt/topic.h"
 #include "outbox.h"
+#include "rows.h"
 #include "rule.h"
 #include "settings.h"
 
@@ -17,9 +18,10 @@ typedef struct {
 	Settings   *settings;
 	char       *select; /* NULL: there is no query. */
 	Item       *item;
-	char       *mistake; /* Why the query does not compile. */
-	const char *warning; /* What may be wrong with it nevertheless. */
-	GString    *body;    /* What the target would get. */
+	char       *mistake;  /* Why the query does not compile. */
+	GStrv       warnings; /* What else may be wrong with it. */
+	Members     members;  /* Those of a skipped message. */
+	GString    *body;     /* What the target would get. */
 	atomic_bool is_cancelled;
 	bool        is_done;
 } Trial;
@@ -34,6 +36,9 @@ trial_clear(void *data)
 	g_string_free(trial->body, true);
 	g_free(trial->select);
 	g_free(trial->mistake);
+	g_strfreev(trial->warnings);
+	g_ptr_array_unref(trial->members.names);
+	g_ptr_array_unref(trial->members.values);
 }
 
 static void
@@ -75,10 +80,12 @@ trial_run(void *data)
 	Trial *trial = data;
 	g_autoptr(Rule) rule = rule_new(trial->settings, trial->select, &trial->mistake);
 
-	trial->warning = mistakes_find(trial->select);
+	trial->warnings = mistakes_find(trial->settings, trial->select, rule);
 	if (rule != NULL && rule_apply(rule, trial->item, &trial->is_cancelled) &&
 	    trial->item->fate == FATE_OPEN)
 		format_body(trial);
+	if (trial->item->fate == FATE_SKIPPED)
+		rule_read_members(rule, trial->item, &trial->members);
 }
 
 /* ---- the request ---- */
@@ -130,10 +137,15 @@ find_settings(const GPtrArray *all, const char *name)
 static Trial *
 trial_new(const Trials *trials, const VmqRequest *request, VmqAnswer *answer)
 {
-	Settings   *settings = find_settings(*trials->settings, vmq_request_get(request, "export"));
+	const char *name = vmq_request_get(request, "export");
+	Settings   *settings = name != NULL ? find_settings(*trials->settings, name) : NULL;
 	const char *select = vmq_request_get(request, "select");
 
-	if (settings == NULL) {
+	if (name == NULL && select == NULL) {
+		vmq_answer_error(answer, "give the name of an export, or a query with select");
+		return NULL;
+	}
+	if (name != NULL && settings == NULL) {
 		vmq_answer_error(answer,
 		                 "there is no such export; \"vibemqctl exports\" lists them");
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
@@ -155,7 +167,10 @@ trial_new(const Trials *trials, const VmqRequest *request, VmqAnswer *answer)
 
 	Trial *trial = g_rc_box_new0(Trial);
 
-	trial->settings = g_atomic_rc_box_acquire(settings);
+	trial->settings =
+		settings != NULL ? g_atomic_rc_box_acquire(settings) : settings_new_draft();
+	trial->members = (Members){g_ptr_array_new_with_free_func(g_free),
+	                           g_ptr_array_new_with_free_func(g_free)};
 	trial->select = g_strdup(select);
 	trial->item = make_item(request, message);
 	trial->body = g_string_new(NULL);
@@ -188,6 +203,48 @@ put_pair(VmqAnswer *answer, const char *type, VmqBytes name, VmqBytes value)
 }
 
 static void
+put_remark(VmqAnswer *answer, const char *type, const char *text)
+{
+	vmq_answer_line(answer, type);
+	vmq_answer_text(answer, type, text);
+}
+
+static void
+describe_columns(const GArray *picks, const Item *item, VmqAnswer *answer)
+{
+	g_autoptr(GString) untyped = g_string_new(NULL);
+	g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+
+	for (guint i = 0; i < picks->len; i++) {
+		const Pick      *pick = &g_array_index(picks, Pick, i);
+		g_autofree char *value = NULL;
+		CellFit          fit = rows_predict(item, pick, &value);
+
+		put_pair(answer, "column", vmq_bytes(pick->name),
+		         value != NULL ? vmq_bytes(value) : (VmqBytes){0});
+		if (!pick->has_type)
+			g_string_append_printf(untyped, "%s %s", untyped->len > 0 ? "," : "",
+			                       pick->name);
+		else if (fit != CELL_FITS)
+			g_ptr_array_add(
+				warnings,
+				g_strdup_printf(
+					"the column %s gets NULL %s the value does not fit "
+					"the type %s; a table that does not keep the payload "
+					"then makes a dead letter",
+					pick->name,
+					fit == CELL_UNFIT ? "because" : "if PostgreSQL finds that",
+					pick->type));
+	}
+	for (guint i = 0; i < warnings->len; i++)
+		put_remark(answer, "warning", warnings->pdata[i]);
+	if (untyped->len == 0)
+		return;
+	g_string_prepend(untyped, "the table decides what fits the columns without a type:");
+	put_remark(answer, "note", untyped->str);
+}
+
+static void
 describe_output(const Trial *trial, VmqAnswer *answer)
 {
 	const Settings *settings = trial->settings;
@@ -197,25 +254,15 @@ describe_output(const Trial *trial, VmqAnswer *answer)
 	vmq_answer_bytes(answer, "topic", item->topic);
 	if (g_strv_contains(settings->driver->options, "partition_by"))
 		put_binary(answer, "key", item_get_key(item, settings->is_keyed_by_topic));
-	if (settings->driver->republishes) {
+	if (settings->driver->republishes || settings->is_draft) {
 		vmq_answer_number(answer, "qos", item->rewrite->output.has_qos1);
 		vmq_answer_switch(answer, "retain", item->rewrite->output.retain);
 	}
 	put_binary(answer, "payload", text_of(trial->body));
 	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);)
 		put_pair(answer, "header", one.name, one.value);
-	if (settings->driver != &postgresql_driver)
-		return;
-
-	g_auto(Payload) payload = payload_read(item->payload);
-	g_autoptr(GString) scratch = g_string_new(NULL);
-
-	for (guint i = 0; i < settings->picks->len; i++) {
-		const Pick *pick = &g_array_index(settings->picks, Pick, i);
-
-		put_pair(answer, "column", vmq_bytes(pick->name),
-		         item_pick(item, &payload, pick, scratch));
-	}
+	if (settings->driver == &postgresql_driver)
+		describe_columns(settings->picks, item, answer);
 }
 
 static bool
@@ -226,13 +273,38 @@ matches_any(char **filters, VmqBytes topic)
 	return *filters != NULL;
 }
 
-static void
-put_warning(VmqAnswer *answer, const char *text)
+static const char *
+name_json_type(const char *json)
 {
-	if (text == NULL)
-		return;
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning", text);
+	static const char *const names[256] = {
+		['"'] = "text",    ['{'] = "object",  ['['] = "array",
+		['t'] = "boolean", ['f'] = "boolean", ['n'] = "null"};
+
+	if (json == NULL)
+		return "missing";
+	return names[(uint8_t) *json] != NULL ? names[(uint8_t) *json] : "number";
+}
+
+static void
+describe_skip(const Trial *trial, VmqAnswer *answer)
+{
+	g_auto(Payload) payload = payload_read(trial->item->payload);
+
+	for (guint i = 0; i < trial->members.names->len; i++) {
+		const char *json = trial->members.values->pdata[i];
+
+		vmq_answer_line(answer, "member");
+		vmq_answer_text(answer, "member", trial->members.names->pdata[i]);
+		vmq_answer_text(answer, "kind", name_json_type(json));
+		vmq_answer_text(answer, "value", json);
+	}
+	if (payload.kind >= PAYLOAD_GUESSED && payload.kind != PAYLOAD_JSON)
+		put_remark(answer, "note",
+		           "the column data has a repaired copy of the payload, which "
+		           "is not valid JSON or has a value that SQL cannot hold");
+	else if (payload.kind != PAYLOAD_JSON &&
+	         g_strcmp0(trial->item->suspicion, QUERY_NO_JSON) != 0)
+		put_remark(answer, "note", QUERY_NO_JSON);
 }
 
 static void
@@ -242,15 +314,18 @@ describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
 	Item           *item = trial->item;
 
 	if (trial->mistake != NULL) {
-		vmq_answer_error(answer, "select: %s", trial->mistake);
+		g_autofree char *why = mistakes_append(trial->mistake, trial->warnings);
+
+		vmq_answer_error(answer, "select: %s", why);
+		vmq_answer_text(answer, "argument", "select");
 		return;
 	}
 	if (item->fate == FATE_OPEN && settings->driver->republishes)
 		outbox_check(item);
 	if (item->refusal != NULL) {
-		vmq_answer_error(answer, "the message would become a dead letter: %s%s%s",
-		                 item->refusal, trial->warning != NULL ? "; " : "",
-		                 trial->warning != NULL ? trial->warning : "");
+		g_autofree char *why = mistakes_append(item->refusal, trial->warnings);
+
+		vmq_answer_error(answer, "the message would become a dead letter: %s", why);
 		return;
 	}
 	vmq_answer_line(answer, "result");
@@ -258,10 +333,17 @@ describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
 	vmq_answer_text(answer, "result", item->fate == FATE_SKIPPED ? "skipped" : "sent");
 	if (item->fate == FATE_OPEN)
 		describe_output(trial, answer);
-	put_warning(answer, trial->warning);
-	if (!matches_any(settings->topics, topic) || matches_any(settings->excluded, topic))
-		put_warning(answer, "the export does not get messages with this topic; see its "
-		                    "options topics and exclude");
+	for (char **warning = trial->warnings; *warning != NULL; warning++)
+		put_remark(answer, "warning", *warning);
+	if (!settings->is_draft &&
+	    (!matches_any(settings->topics, topic) || matches_any(settings->excluded, topic)))
+		put_remark(answer, "warning",
+		           "the export does not get messages with this topic; see its "
+		           "options topics and exclude");
+	if (item->fate == FATE_SKIPPED)
+		describe_skip(trial, answer);
+	if (item->suspicion != NULL)
+		put_remark(answer, "note", item->suspicion);
 }
 
 static VmqAnswerState
@@ -285,7 +367,7 @@ run_try(void *state, const VmqRequest *request, VmqAnswer *answer, G_GNUC_UNUSED
 }
 
 static const VmqArgument arguments[] = {
-	{"export", "NAME", "the export", .is_first = true, .is_required = true},
+	{"export", "NAME", "the export; without one, select is tried alone", .is_first = true},
 	{"topic", "TOPIC", "the topic of the message", .is_required = true},
 	{"payload", "PAYLOAD", "its text; default: none"},
 	{"payload_base64", "BASE64", "instead, any bytes"},

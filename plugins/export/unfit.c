@@ -22,13 +22,19 @@ unfit_register_counters(void)
 void
 unfit_report(const Item *item, const char *export_name)
 {
-	if (item->unfit.n == 0 && !item->lacks_time && !item->is_time_refused)
+	if (item->unfit.n + item->n_unreadable == 0 && !item->lacks_time && !item->is_time_refused)
 		return;
 
 	g_autofree char *topic = g_strndup((const char *) item->topic.data, item->topic.size);
 
-	vmq_counter_add(values, item->unfit.n);
+	vmq_counter_add(values, item->unfit.n + item->n_unreadable);
 	vmq_counter_add(times, item->lacks_time || item->is_time_refused);
+	if (item->n_unreadable > 0)
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "export",
+			"%s: the query cannot read all of a payload (NaN, infinity or invalid "
+			"JSON); check what the device sends: id=%s topic=%s",
+			export_name, item->id, topic);
 	if (item->unfit.n > 0)
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "export",

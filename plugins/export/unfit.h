@@ -8,7 +8,7 @@ void unfit_register_counters(void);
 
 /*
  * Adds the item's unstored values and missing timestamp to the metrics, and logs a rate-limited
- * warning. Call it once, after the target has accepted the item, so that retries do not count. Any
+ * warning. Call it once, when the item is accepted or skipped, so that retries do not count. Any
  * thread may call it.
  */
 void unfit_report(const Item *item, const char *export_name);

@@ -75,6 +75,8 @@ static const Series all_series[] = {
          "export", "export", "dead_letters", NULL},
 	{"vibemq_rule_skipped_total", "Messages that the query did not select, or that had expired",
          "export", "export", "skipped", NULL},
+	{"vibemq_rule_suspicious_total", "Messages in which the query missed what it looks for",
+         "export", "export", "suspicious", NULL},
 	{"vibemq_rule_failed_total", "Messages that became dead letters because the rule failed",
          "export", "export", "query_failures", NULL},
 	{"vibemq_rule_query_seconds_total", "The time that the export has spent in its query",

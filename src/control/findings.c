@@ -27,6 +27,8 @@
 #define LOSS_REMEDY                                                                          \
 	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
+#define RESEND_REMEDY \
+	"`vibemqctl dead-letters` shows why; mend that, and run `vibemqctl dead-letters resend"
 #define FULL_REMEDY                                                                         \
 	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \
 	"`vibemqctl queues --by full`"
@@ -43,8 +45,7 @@ static const struct {
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY
                                  "; if its session has ended, let it connect without Clean Start, "
                                  "and with a longer Session Expiry Interval"},
-	[FINDING_DEAD_LETTERS] = {"dead_letters", "`vibemqctl dead-letters` shows why; mend that, "
-                                                  "and run `vibemqctl dead-letters resend`"},
+	[FINDING_DEAD_LETTERS] = {"dead_letters", RESEND_REMEDY "`"},
 	[FINDING_HELD_JOB] =
 		{"messages_late",
                  "if it hangs or is gone, `vibemqctl kick ID --end-session` returns its "
@@ -89,6 +90,8 @@ typedef struct {
 	uint64_t sweep;
 	uint64_t n; /* occurrences since `at_ms` */
 	bool     is_confirmed;
+
+	const char *remedy; /* An interned string that replaces the remedy of the kind, or NULL. */
 } Finding;
 
 static Finding  findings[N_FINDING_KINDS][FINDINGS_KEPT];
@@ -114,7 +117,7 @@ find_place(FindingKind kind, const char *reason)
 }
 
 /* Each `n_needed` occurrences confirm a finding. */
-static void
+static Finding *
 count(FindingKind kind, char *reason, uint64_t n, uint64_t n_needed)
 {
 	Finding *finding = find_place(kind, reason);
@@ -125,6 +128,7 @@ count(FindingKind kind, char *reason, uint64_t n, uint64_t n_needed)
 	if (finding != NULL && (finding->n += n) >= n_needed)
 		*finding = (Finding){finding->reason, vmq_now_ms(), n_sweeps, .is_confirmed = true};
 	g_free(reason);
+	return finding;
 }
 
 void
@@ -140,6 +144,23 @@ findings_end_sweep(void)
 }
 
 static void
+add_dead_letters(const Loss *loss, const char *who)
+{
+	VmqConsumer consumer = loss_get_consumer(loss);
+	Finding    *finding =
+		count(FINDING_DEAD_LETTERS,
+	              g_strdup_printf("many messages of %s have lately become dead letters", who),
+	              loss->n, core_limits()->health_dead_letters);
+
+	if (finding == NULL || !g_str_equal(consumer.kind, "export"))
+		return;
+
+	g_autofree char *remedy = g_strdup_printf(RESEND_REMEDY " '$export/%s'`", consumer.name);
+
+	finding->remedy = g_intern_string(remedy);
+}
+
+static void
 add_loss(VmqLossKind kind, const Loss *loss)
 {
 	g_autofree char *who = consumer_describe(loss_get_consumer(loss));
@@ -152,9 +173,7 @@ add_loss(VmqLossKind kind, const Loss *loss)
 		findings_add(finding, g_strdup_printf("messages for %s were lately dropped: %s",
 		                                      who, loss->why));
 	else if (kind == VMQ_LOSS_DEAD_LETTER && core_limits()->health_dead_letters != 0)
-		count(FINDING_DEAD_LETTERS,
-		      g_strdup_printf("many messages of %s have lately become dead letters", who),
-		      loss->n, core_limits()->health_dead_letters);
+		add_dead_letters(loss, who);
 }
 
 /* The counter also has the losses of queues that are too many to be named. */
@@ -232,7 +251,8 @@ findings_foreach(FindingFunc func, void *data)
 			continue;
 		for (const Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++)
 			if (at->is_confirmed && n++ < FINDINGS_SHOWN)
-				func(data, kinds[kind].cause, at->reason, kinds[kind].remedy);
+				func(data, kinds[kind].cause, at->reason,
+				     at->remedy != NULL ? at->remedy : kinds[kind].remedy);
 	}
 }
 

@@ -137,17 +137,20 @@ def wide_tables_fit(nodes):
     clients = [connect(node, name) for name in names]
     clients[0].published("out/a", b'{"deg":1}', 1)
     wait_until(lambda: any("last_error" in line for line in ask(node, "exports")))
-    for command in "exports", "find", "clients", "status":
+    for command in "exports", "find", "clients", "queues", "peers", "status":
         for width in 80, 200:
             text = shown(node, command, width=width)
             lines = [line for line in text.splitlines() if not line.startswith("vibemqctl: warning")]
             assert max(map(measure, lines)) <= min(width, 120), text
-        assert "--wide" in text or command == "status"
+        assert "--wide" in text or command in ("queues", "peers", "status")
     text = shown(node, "clients")
     assert re.search("x…x+-end", text) and re.search("[温度]…[温度]", text), text
     assert len({measure(line.partition("  yes")[0]) for line in text.splitlines() if "  yes" in line}) == 1, text
     assert all(name in shown(node, "find", "--wide") for name in names)
     assert "error ago  last error" in shown(node, "exports") and "query ms" in shown(node, "--wide", "exports")
+    text = shown(node, "rules")
+    assert len(re.findall(r"\bout +retrying|standby", text)) == 1 and re.search("exported.*skipped", text), text
+    assert re.search(r"(?m)^query ms +\d", shown(node, "exports", "out"))
     assert "listener" in shown(node, "--sort", "listener", "clients")
     assert re.search(r"SELECT topic,\n +data->'deg' AS deg\n +FROM message\n", shown(node, "export", "queries"))
     assert '"deg":1' in shown(node, "export", "try", "out", "--topic", "out/a", "--payload", '{"deg":1}')

@@ -10,7 +10,7 @@ import shlex
 import textwrap
 
 from lib import packet as p
-from lib.control import vibemqctl
+from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook, Kafka, Postgres, write_file
 from lib.guide import TOP
 from lib.tap import run, test, within
@@ -36,6 +36,9 @@ class Recipe:
         write_file(broker.dir, "conf.d/rule.yaml", self.listing.replace(self.address, address or self.address))
         with broker:
             broker.await_line(self.name, queueing=True)
+            topic, payload = self.inputs[-1].replace("(unit4", "$SYS/brokers/n/clients/c/connected").split(" ", 1)
+            tried = ask(broker, "export-try", export=self.name, topic=topic, payload=payload)
+            assert tried[0]["type"] == "result" and not any("warning" in line for line in tried), tried
             yield broker
 
     def send(self, broker, inputs=None):
@@ -159,6 +162,14 @@ def the_expressions_that_replace_those_of_emqx_have_their_values():
                              properties={"user_property": [("unit", "K")]})
             wait_until(lambda: broker.line()["exported"] == n, 25, broker.line)
             assert hook.requests[-1].body.decode() == value, (expression, hook.requests[-1].body)
+
+
+@test
+def the_query_for_all_of_a_client_event_names_its_client():
+    with Exporter(republish="b", topics=["a"]) as broker:
+        (line,) = ask(broker, "export-try", select=re.search(r"from client events \| `(.*)`", PAGE)[1],
+                      topic="$SYS/brokers/n/clients/c/connected", payload='{"clientid":"c"}')
+        assert without_times([line["payload"]]) == ['{"clientid":"c","event":"client.connected","timestamp":0}']
 
 
 run()

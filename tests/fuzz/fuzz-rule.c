@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fuzz-rule.c - gives rules any bytes as a payload, and as the properties of a message
+ * fuzz-rule.c - gives rules any bytes as a payload, as the properties of a message, and as a query
  *
  * Whatever they are, a new payload is JSON without a member twice, a member that the rule sets has
  * the rule's value, and a republished message stays within its filter.
  */
+#include "mistakes.h"
 #include "mqtt/topic.h"
 #include "rule.h"
+#include "sql_text.h"
+
+#define MAX_QUERY_BYTES 1000
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -23,6 +27,14 @@ static const char *const queries[] = {
 	"FROM message",
 	"SELECT clientid AS \"from\", data->>'a' AS out_topic, data->>'b' AS \"header:b\", "
 	"data->'q' AS out_qos FROM message",
+	"SELECT clientid AS \"from\", hex(unhex(payload)) AS a, hex(unbase64(payload)) AS b, "
+	"number(payload) AS c, unpack(payload, unpack(payload, 0, 'int8'), 'float32le') AS d "
+	"FROM message",
+	"SELECT clientid AS \"from\" FROM message "
+	"WHERE unpack(unhex(data->>'a'), data->>'q', coalesce(data->>'b', 'int64be')) > 0",
+	/* This has no row, unless decoding fails to undo encoding. */
+	"SELECT 'wrong' AS \"from\" FROM message WHERE hex(unhex(hex(payload))) != hex(payload) "
+	"OR hex(unbase64(base64(payload))) != hex(payload)",
 };
 
 static void
@@ -54,6 +66,29 @@ check(Rule *rule, VmqBytes payload, VmqBytes properties)
 	item_free(item);
 }
 
+/* A text that does not compile is analysed, too, with a rule that has no query. */
+static void
+analyse(VmqBytes bytes)
+{
+	static const char *const options[] = {"columns", NULL};
+	static const Driver      driver = {.options = options};
+	static char             *none[] = {NULL}, name[] = "a.b";
+	Pick                     pick = {name, .path = name};
+	GArray                   picks = {(char *) &pick, 1};
+	Settings                 settings = {&driver, .topics = none, .picks = &picks};
+	g_autofree char         *select =
+		g_strndup((const char *) bytes.data, MIN(bytes.size, MAX_QUERY_BYTES));
+	g_autofree char *why = NULL;
+	g_autoptr(Rule) rule = rule_new(&settings, select, &why);
+	g_autoptr(Rule) empty = rule_new(&settings, NULL, &why);
+	g_auto(GStrv) warnings = mistakes_find(&settings, select, rule != NULL ? rule : empty);
+	g_auto(SqlText) text = sql_text_read(select);
+
+	g_assert(strlen(text.mask) == strlen(select));
+	for (char **warning = warnings; *warning != NULL; warning++)
+		g_assert(text_is_valid(vmq_bytes(*warning)) || !text_is_valid(vmq_bytes(select)));
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -79,5 +114,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		if (are_properties)
 			check(rules[i], vmq_bytes("{\"a\":\"t/1/x\",\"b\":\"$.a\"}"), bytes);
 	}
+	analyse(bytes);
 	return 0;
 }

@@ -670,7 +670,7 @@ def queues_are_listed_looked_into_and_purged(broker):
 @within(240)
 @config(limits={"max_inflight": 1})
 def exports_show_their_states_and_errors_as_the_metrics_do(broker):
-    browser = open_page(broker, "Exports")
+    browser = open_page(broker, "Rules and exports")
     browser.sees("main", "There are no exports")
     browser.leave()
     with Hook() as good, Hook() as bad:
@@ -683,7 +683,7 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         for line in ('up{export="good"} 1', 'sent_total{export="good"} 1', 'failing{export="bad"} 1',
                      'backlog_messages{export="bad"} 1', 'lag_seconds{export="bad"} '):
             wait_until(lambda: "vibemq_export_" + line in broker.ask("/metrics", token=broker.token)[1], 60, line)
-        open_page(broker, "Exports")
+        open_page(broker, "Rules and exports")
         browser.sees("article:has(.pill.good)", "good")
         assert "Oldest" in browser.sees("article:has(.note.bad)", "503")
         look(browser, "exports")
@@ -691,7 +691,7 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         browser.lists(".queues [data-title=Messages]", ["1"])
         look(browser, "overview-in-flight")
         browser.evaluate("Element.prototype.animate = function () { window.pointed_at = this.innerText; }")
-        browser.click(".verdict a", "Exports")
+        browser.click(".verdict a", "Rules and exports")
         browser.until(lambda: browser.evaluate("window.pointed_at?.startsWith('bad')"), "the card of the export")
         for _ in range(3):      # three batches are in flight
             broker.client().published("t", b"2", 1)
@@ -719,7 +719,7 @@ def dead_letters_are_shown_sent_again_and_discarded(broker):
             broker.client().published(topic, HTML.encode(), 1)
         wait_until(lambda: [line["letters"] for line in ask(broker, "dead-letters")] == [2, 2], 60)
         broker.stop()
-        browser = open_page(broker.start(), "Exports")
+        browser = open_page(broker.start(), "Rules and exports")
         assert re.search(r"Dead letters\s*2", browser.sees("article:has(a.button)", "billing"))
         look(browser, "exports-with-dead-letters")
         browser.click("nav a", "Overview")

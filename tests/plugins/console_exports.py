@@ -9,7 +9,7 @@ import re
 from lib import cluster
 from lib.browser import PHONE
 from lib.console import get_browser, given, look, open_page, paste, press_copy
-from lib.control import ask
+from lib.control import ask, vibemqctl
 from lib.exports import Hook, flood, write_file
 from lib.pair import Secured
 from lib.tap import run, test, within
@@ -38,7 +38,7 @@ def exporting(broker, **options):
 
 
 def open_export(broker, token=None):
-    browser = open_page(broker, "Exports", token)
+    browser = open_page(broker, "Rules and exports", token)
     browser.click("article a", "Try a query")
     return browser
 
@@ -54,7 +54,7 @@ def await_outputs(browser, wanted):
 def the_pages_topics_why_and_clients_know_exports(broker):
     with exporting(broker, select=HOT) as hook:
         broker.client("d7")
-        browser = open_page(broker, "Exports")
+        browser = open_page(broker, "Rules and exports")
         card = browser.sees("article", hook.url.removesuffix("/in"))
         assert browser.texts("article code") == ["cold/#", "a,b", "cold/test/#"] and "secret" not in card, card
         look(browser, "exports-settings")
@@ -123,7 +123,7 @@ def a_query_is_tried_on_pasted_text_and_on_live_traffic_and_nothing_is_sent(brok
         browser.submit("form", payload='{"deg":25}')
         browser.lists(".output .pill", ["skipped"])
         browser.submit("form", select="SELECT tpic FROM message")
-        browser.sees(".output .note.bad", "no such column")
+        browser.sees(".results > .note.bad", "no such column")
 
         browser.submit("form", source="live cold/#",
                        select="SELECT json(payload) AS copy FROM message WHERE payload != '2'")
@@ -222,6 +222,66 @@ def without_both_rights_a_note_replaces_the_query(broker):
             look(browser, "export-without-rights")
             browser.leave()
         assert broker.ask("/api/export-queries", token=tokens[1])[0] == 403
+
+
+@test
+@within(240)
+def a_rule_that_never_fires_is_marked_and_a_new_one_is_tried_on_any_filter(broker):
+    with exporting(broker, select=HOT):
+        publisher = broker.client("d7")
+        flood(publisher, "cold/\u202eab", [b'{"dge":31}'] * 1000)
+        browser = open_page(broker, "Rules and exports")
+        browser.lists("article .pill", ["skips all"])
+        browser.sees("article .note", r"data->'deg' is missing, on cold/\u202eab")
+        look(browser, "exports-skips-all")
+        browser.click("a.button", "Try a new rule")
+        browser.click("summary")
+        browser.sees(".reference", "unpack(")
+        browser.submit("form", filter="other/+", select="SELEC")
+        browser.sees(".results .note.bad", "syntax error")
+        browser.sees(".results .note", "Waiting for messages")
+        for payload in b'{"deg":4}', b"warm":
+            publisher.published("other/a", payload)
+        browser.sees(".results .note", "2 of up to")
+        assert len(browser.texts(".results .note.bad")) == 1
+        look(browser, "rule-new")
+        browser.submit("form", select=HOT)
+        browser.lists(".output dd", ["4 (number)", "missing"])
+        browser.sees(".output .note", "not valid JSON")
+        browser.evaluate("document.querySelector('.results').scrollIntoView()")
+        look(browser, "rule-skips")
+
+
+@test
+@within(240)
+def the_overview_has_the_last_backup_and_one_banner_for_a_failing_database(_):
+    site = Secured(secured=True)
+    database = {"url": "host=" + site.nodes[0].dir, "login_query": "SELECT $username AS password_hash"}
+    for node in site.nodes:
+        node.settings["plugins"] += [{"name": "http", "address": "127.0.0.1:0"},
+                                     {"name": "auth", "allow_anonymous": True, "sources": [{"postgresql": database}]}]
+    with site:
+        cluster.await_whole(site.nodes)
+        first, *others = site.nodes
+        browser = open_page(first, "Overview")
+        assert "none is known" in browser.sees(".services", "no outage seen")
+        vibemqctl(first, "backup", first.dir + "/backup")
+
+        def both_fail():
+            for node in others:
+                with contextlib.suppress(AssertionError):
+                    node.client(username="ann", password=b"secret")
+            return sum(line["failing"] for line in ask(first, "auth-status")) == 2
+        wait_until(both_fail, 60)
+        names = ", ".join(node.name for node in others)
+        assert "none is known" not in browser.sees(".services", "failing on " + names)
+        browser.sees(".verdict", names + " report: the database")
+        assert not browser.texts(".problems .note", "keeps failing")
+        look(browser, "overview-database")
+        browser.click("nav a", "Users")
+        browser.sees(".users .service", "failing")
+        look(browser, "users-database")
+        browser.leave()
 
 
 run(given)

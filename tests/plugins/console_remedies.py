@@ -44,10 +44,12 @@ def a_remedy_links_to_its_subject_whose_name_forges_nothing(broker):
 
 # A reason, its remedy, and what the console makes of that; [links] and <code> are marked.
 REMEDIES = [
-    ("many messages of the export a have become dead letters", "mend that, and run `vibemqctl dead-letters resend`",
+    ("many messages of the export a have become dead letters",
+     "mend that, and run `vibemqctl dead-letters resend '$export/a'`",
      "Mend that, and use “Send again” on the page [Dead letters #/letters?of=$export/a]."),
     ("the export a fails", '"vibemqctl exports" shows why; raise max_refusals',
-     "The page [Exports #/exports?at=a] shows why; raise <max_refusals>. Options are set in the configuration file."),
+     "The page [Rules and exports #/exports?at=a] shows why; raise <max_refusals>. "
+     "Options are set in the configuration file."),
     ("the client a\\x20b in m/ holds a job of the group $share/g/t that", "`vibemqctl kick ID --end-session` helps",
      "“End session” on the page [Client #/client?id=a b] helps."),
     ("the client a has been away", "`vibemqctl client ID` tells why; or run `vibemqctl kick ID --end-session`",

@@ -210,6 +210,15 @@ def allow_duplicates_accepts_tables_without_a_key_and_needs_no_right_to_read(db)
 
 @test
 @within(120)
+def with_allow_duplicates_conflicts_do_not_count_for_max_refusals(db):
+    db.sql("CREATE TABLE out (payload jsonb UNIQUE)")
+    with Exporter(postgresql=db.url, allow_duplicates=True, max_refusals=2) as broker:
+        broker.send(*NUMBERS[:10] * 2)
+        broker.await_line(exported=10, dead_letters=10, backlog=0, failures=0)
+
+
+@test
+@within(120)
 def without_a_key_a_conflict_or_a_missing_partition_makes_a_dead_letter(db):
     db.sql("CREATE TABLE out (topic text, payload jsonb, UNIQUE (topic, payload)) PARTITION BY LIST (topic);"
            "CREATE TABLE a PARTITION OF out FOR VALUES IN ('a'); INSERT INTO out VALUES ('a', '7')")

@@ -25,6 +25,7 @@ static Settings  settings = {
 	 .driver = &webhook, .target = no_target, .extras = no_extras, .hidden = &no_secrets};
 static const char *topic = "a/b/c";
 static Buf         properties;
+static char        suspicion[100]; /* That of the last message. */
 
 static void
 describe_properties(GString *out, VmqBytes rest)
@@ -60,6 +61,7 @@ apply(const char *select, VmqBytes payload)
 	               .client_id = vmq_bytes(*topic == '$' ? "" : "d7"),
 	               .address = vmq_bytes("[::1]:5")};
 	ck_assert(rule_apply(rule, item, &never));
+	g_strlcpy(suspicion, item->is_suspicious ? item->suspicion : "", sizeof(suspicion));
 	if (item->fate == FATE_OPEN) {
 		if (!text_equals(item->topic, topic))
 			g_string_printf(out, "%.*s ", (int) item->topic.size, item->topic.data);
@@ -239,6 +241,121 @@ START_TEST(wrong_queries_are_refused)
 }
 END_TEST
 
+/* The query need not compile. `expected` is a pattern for all warnings. */
+static void
+check_warnings(const char *select, const char *expected)
+{
+	g_autofree char *why = NULL;
+	g_autoptr(Rule) rule = rule_new(&settings, NULL, &why);
+
+	settings.topics = no_extras;
+
+	g_auto(GStrv) warnings = mistakes_find(&settings, select, rule);
+	g_autofree char *all = g_strjoinv("\n", warnings);
+
+	ck_assert_msg(g_pattern_match_simple(expected, all), "%s\ngives %s", select, all);
+}
+
+START_TEST(warnings_have_the_corrected_text)
+{
+	static const char *const cases[][2] = {
+		{"WHERE payload > 80", "*write number(payload) > 80"},
+		{"WHERE \"payload\">=.5", "*write number(payload) >=.5"},
+		{"WHERE qos AND -1.5 <> m.data", "*write -1.5 <> number(m.data)"},
+		{"WHERE data NOT BETWEEN 1 AND 2", "*number(data) NOT BETWEEN 1 AND 2"},
+		{"WHERE payload IN (0, 1)", "*number(payload) IN (0, 1)"},
+		{"SELECT payload AS v FROM message WHERE v = 1", "*number(v) = 1"},
+		{"WHERE length(payload) > 8 OR 2 * payload > 8 OR 8 < data->>0", ""},
+		{"WHERE payload = '1' OR topic = 'it''s (payload > 1' -- or data > 1", ""},
+		{"SELECT data->>'e' AS Event FROM message WHERE event = 'a'", "*message.Event"},
+		{"SELECT data->>'i' id, 'a/' || id AS out_topic FROM message", "*message.id"},
+		{"SELECT upper(topic) AS topic FROM message WHERE message.topic = 'topic'", ""},
+		{"SELECT data->'d' AS data, data->'i' AS id, id AS own FROM message", ""},
+		{"SELECT id FROM (SELECT data->>'i' AS id FROM message) WHERE id = 1", ""},
+		{"SELECT data->'a.b' AS a", "*'$.\"a.b\"'*'$.a.b'*"},
+		{"SELECT data->'a'->>'12' AS a", "*'$.\"12\"'*'$[12]'*"},
+		{"SELECT data->'$.a.b' AS a, data->1 AS b, data->'pm10' AS c;", ""},
+		{"SELECT 1 AS\u00a0a", "*U+00A0*"},
+		{"SELECT 1 AS \u201ca\u201d", "*typographic*"},
+		{"SELECT '\u00a0\u2019' AS \"\u00a0\", 1 AS größe /* \u2019 */", ""},
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(cases); i++)
+		check_warnings(cases[i][0], cases[i][1]);
+	check("SELECT * FROM \"a/#\"", "", "refused: *From EMQX's SQL*");
+	check("SELECT payload.x AS x FROM message", "", "refused: *From EMQX's SQL*");
+}
+END_TEST
+
+START_TEST(a_skip_is_suspicious_if_the_query_misses_something)
+{
+	static const char *const cases[][3] = {
+		{"number(data->>'a') > 3", "{\"a\":1}", ""},
+		{"number(data->>'a') > 3", "{\"b\":{\"a\":1}}", "data->'a' is missing"},
+		{"number(data->>'a') > 3", "{\"a\":null}", "number() got NULL"},
+		{"number(data->>'a') > 3", "{\"a\":4", QUERY_NO_JSON},
+		{"number(payload) > 3", "4 V", "number() got a value that is not a number"},
+		{"data->'a'->>1", "{\"a\":[1]}", "data->'a'->1 is missing"},
+		{"json_extract(payload, '$.a')", "{}", "payload->'$.a' is missing"},
+		{"payload = 'data->>0' -- data->>'a'", "ON", ""},
+		{"qos = 0 AND data->>'a'", "ON", ""},
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(cases); i++) {
+		g_autofree char *select =
+			g_strconcat("SELECT id FROM message WHERE ", cases[i][0], NULL);
+
+		check(select, cases[i][1], "skipped");
+		ck_assert_str_eq(suspicion, cases[i][2]);
+	}
+}
+END_TEST
+
+START_TEST(payloads_of_python_and_c_are_read)
+{
+	check_value("data", "{'a':[True,False,None,'True'],None:1}",
+	            "{\"a\":[true,false,null,\"True\"],\"None\":1}");
+	check_value("data->>'a' = 'True'", "{'a': True}", "1");
+	check_value("lower(data->>'a') = 'none'", "{'a': None}", "1");
+	check_value("data", "[\"\\u00fc\\u0000x\\\\u0000\\u0000\\u0000\"]",
+	            "[\"\\u00fc\\ufffdx\\\\u0000\"]");
+	check_value("number(x'2b39350000') + number(x'302e350a00')", "", "95.5");
+	check_value("coalesce(number(x'00'), number(x'31003100'), number(x'316500'))", "", "null");
+}
+END_TEST
+
+START_TEST(binary_payloads_are_decoded)
+{
+	static const char *const cases[][2] = {
+		{"hex(unhex('00 fF')) || typeof(unhex(''))", "\"00FFblob\""},
+		{"hex(unbase64('fgD/EA==')) || hex(unbase64('-_8'))", "\"7E00FF10FBFF\""},
+		{"unpack(x'00ff38', 1, 'int16be')", "-200"},
+		{"unpack(x'00ff38', 1, 'uint16le')", "14591"},
+		{"unpack(x'feffff', 0, 'int24le')", "-2"},
+		{"unpack('äA', 2, 'uint8')", "65"},
+		{"unpack(x'8000000000000000', 0, 'int64be')", "-9223372036854775808"},
+		{"unpack(x'8000000000000000', 0, 'uint64be') > 9e18", "1"},
+		{"unpack(x'0000ac41', 0, 'float32le')", "21.5"},
+		{"unpack(x'c004000000000000', 0, 'float64be')", "-2.5"},
+		{"unpack(x'0000', 0, 'int16')", "failed: *needs a type*"},
+		{"unhex('abc')", "null"},
+		{"unhex('0g')", "null"},
+		{"unbase64('a')", "null"},
+		{"unbase64('aa=a')", "null"},
+		{"unbase64('aaaa=')", "null"},
+		{"unpack(x'0000', 1, 'int16be')", "null"},
+		{"unpack(x'00', -1, 'int8')", "null"},
+		{"unpack(x'00', 9223372036854775807, 'int8')", "null"},
+		{"unpack(x'7fc00000', 0, 'float32be')", "null"},
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(cases); i++) {
+		check_value(cases[i][0], "", cases[i][1]);
+		ck_assert((*suspicion != '\0') == g_str_equal(cases[i][1], "null"));
+	}
+}
+END_TEST
+
 START_TEST(usual_mistakes_are_recognised)
 {
 	static const char *const wrong[] = {
@@ -261,9 +378,9 @@ START_TEST(usual_mistakes_are_recognised)
 	};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(wrong); i++)
-		ck_assert_msg(mistakes_find(wrong[i]) != NULL, "%s", wrong[i]);
+		check_warnings(wrong[i], "?*");
 	for (unsigned i = 0; i < G_N_ELEMENTS(right); i++)
-		ck_assert_msg(mistakes_find(right[i]) == NULL, "%s", right[i]);
+		check_warnings(right[i], "");
 }
 END_TEST
 
@@ -403,6 +520,8 @@ can_come_back(const Settings *export)
 			name[i] = (char) ('a' + rest % 3);
 			name[i + 1] = '/';
 		}
+		if (export->publishes_below && one.size + 2 == strlen(export->target))
+			continue; /* The rule makes a dead letter of it. */
 		if (mqtt_filter_matches(vmq_bytes(export->target), one) &&
 		    mqtt_filter_matches(vmq_bytes(*export->topics), one) &&
 		    !mqtt_filter_matches(vmq_bytes(*export->excluded), one))
@@ -424,6 +543,7 @@ START_TEST(a_loop_is_found_exactly_if_a_topic_can_come_back)
 
 		settings = (Settings){&republish, name, target, .topics = (char *[]){wanted, NULL},
 		                      .excluded = (char *[]){excluded, NULL}};
+		settings.publishes_below = fence_reads_parent(&settings);
 
 		g_autofree char *loop = fence_find_loop(all, 0);
 
@@ -434,7 +554,9 @@ START_TEST(a_loop_is_found_exactly_if_a_topic_can_come_back)
 END_TEST
 
 UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind, our_functions_work,
-          wrong_queries_are_refused, usual_mistakes_are_recognised, a_payload_cannot_forge_a_member,
+          warnings_have_the_corrected_text, a_skip_is_suspicious_if_the_query_misses_something,
+          payloads_of_python_and_c_are_read, binary_payloads_are_decoded, wrong_queries_are_refused,
+          usual_mistakes_are_recognised, a_payload_cannot_forge_a_member,
           a_payload_cannot_exceed_the_limits, a_cancelled_query_leaves_its_message_open,
           a_republished_message_stays_within_the_filter,
           a_publisher_cannot_forge_the_properties_of_a_rule,

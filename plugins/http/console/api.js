@@ -125,7 +125,7 @@ export async function change(command, values) {
 	const answer = await read(await send('api/' + command,
 		{method: 'POST', body: query(values), headers: {'Content-Type': 'application/x-www-form-urlencoded'}}), values);
 	if (answer.errors.length)
-		throw Object.assign(new Error(describe_in_form(answer.errors[0], answer.lines)), {names: answer.errors[0].names});
+		throw Object.assign(new Error(describe_in_form(answer.errors[0], answer.lines)), {names: answer.errors[0].names, argument: answer.errors[0].argument});
 	return answer;
 }
 

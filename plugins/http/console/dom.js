@@ -5,6 +5,10 @@ const SVG = new Set(['svg', 'path', 'circle', 'text', 'title']);
 
 const present = (children) => children.flat(Infinity).filter((child) => child != null && child !== false);
 
+/* These characters change the direction of the text behind them, so that one name could pass for another. */
+const DIRECTIONAL = /\p{Bidi_Control}/gu;
+const reveal = (text) => typeof text === 'string' ? text.replace(DIRECTIONAL, (c) => '\\u' + c.charCodeAt(0).toString(16).padStart(4, '0')) : text;
+
 /* h('a.button.small', {href, onclick}, 'text', …). The attributes may be left out; `key` is for patch(). */
 export function h(selector, ...children) {
 	const [tag, ...classes] = selector.split('.');
@@ -14,11 +18,12 @@ export function h(selector, ...children) {
 		if (name === 'key' || name.startsWith('on'))
 			element[name] = value;
 		else if (value != null && value !== false)
-			element.setAttribute(name, value === true ? '' : value);
+			element.setAttribute(name, value === true ? '' : name === 'title' ? reveal(value) : value);
 	}
 	for (const name of classes.filter(Boolean))
 		element.classList.add(name);
-	element.append(...present(children));
+	/* The text of a textarea is its value, which is sent back. */
+	element.append(...tag === 'textarea' ? present(children) : present(children).map(reveal));
 	return element;
 }
 
@@ -45,7 +50,7 @@ function renew(old, next) {
  * an update. An element with another `key` is replaced; one that is kept is passed to its `onrenew`. Not for inputs.
  */
 export function patch(parent, ...children) {
-	const wanted = present(children).map((child) => child instanceof Node ? child : new Text(child));
+	const wanted = present(children).map((child) => child instanceof Node ? child : new Text(reveal(child)));
 	const had = [...parent.childNodes];
 	wanted.forEach((next, i) => {
 		if (!had[i])

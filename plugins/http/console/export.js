@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* export.js - the page of one export, on which a query is tried on sample messages. It changes and stores nothing. */
+/* export.js - the page of one export or of a new rule, on which a query is tried on sample messages. It changes and stores nothing. */
 import {ask, has, link, may} from './api.js';
 import {copy} from './dialogs.js';
 import {h, patch} from './dom.js';
@@ -13,7 +13,19 @@ import {MAX_SAMPLES, Trial} from './trial.js';
 
 /** @typedef {import('./export_settings.js').Line} Line */
 
-const EXAMPLE = "SELECT clientid, data->'deg' AS deg\nFROM message WHERE data->>'deg' > 30";
+const EXAMPLE = "SELECT clientid, data->'deg' AS deg\nFROM message WHERE number(data->>'deg') > 30";
+
+const REFERENCE = [
+	['Columns of message', 'id, topic, qos, retain, peerhost, node, timestamp, event, clientid, username, payload, data, properties'],
+	['JSON members', "data->'a' to copy, data->>'a' to compare, data->>'$.a.b' if nested"],
+	['Special results', 'out_payload, out_topic, out_key, out_qos, out_retain, "header:NAME"'],
+	['Broker functions', "level(topic, n), number(x), base64(x), unbase64(x), unhex(x), unpack(bytes, offset, 'int16be')"],
+	['Values', 'coalesce, ifnull, iif, nullif, typeof'],
+	['Numbers', 'abs, round, sign, ceil, floor, pow, sqrt and other mathematical functions; avg, count, max, min, sum, total'],
+	['Text', 'char, glob, group_concat, hex, instr, length, like, lower, ltrim, quote, replace, rtrim, substr, trim, unicode, upper'],
+	['Time', 'date, time, datetime, julianday, strftime, unixepoch'],
+	['JSON', 'json, json_array, json_array_length, json_each, json_extract, json_group_array, json_group_object, json_insert, json_object, ' +
+		'json_quote, json_remove, json_replace, json_set, json_type, json_valid']];
 
 /** @type {(pairs: any[][]) => HTMLElement} */
 const draw_pairs = (pairs) => h('dl.pairs', pairs.filter(([, value]) => value !== undefined)
@@ -31,7 +43,7 @@ const draw_output = (answer, result) => [
 
 /** @type {(sample: import('./trial.js').Sample) => HTMLElement} */
 function draw_sample({message, answer, error}) {
-	const [result] = answer?.of('result') ?? [], is_sent = result?.result === 'sent';
+	const [result] = answer?.of('result') ?? [], is_sent = result?.result === 'sent', members = answer?.of('member') ?? [];
 	const properties = message.user_properties?.split(',').map((pair) => pair.split('=').map(decodeURIComponent)) ?? [];
 	return h('article.card.sample',
 		h('div.stack.input', h('h3.name.code', message.topic),
@@ -39,11 +51,14 @@ function draw_sample({message, answer, error}) {
 			draw_payload(message)),
 		h('div.stack.output',
 			h('p', error ? pill('bad', 'failed') : is_sent ? pill('good', 'would be sent') : result ? pill('warn', 'skipped') : pill('idle', 'waiting')),
-			error && note('bad', error), is_sent && draw_output(answer, result)));
+			error && note('bad', error), is_sent && draw_output(answer, result),
+			members.length > 0 && draw_pairs(members.map(({member, kind, value}) => [member, value === undefined ? kind : `${value} (${kind})`])),
+			answer?.of('note').map((line) => note('idle', line.note))));
 }
 
 /** @type {(trial: Trial) => any[]} */
-const draw_trial = ({samples, problems, is_watching, is_live}) => [
+const draw_trial = ({samples, problems, mistake, is_watching, is_live}) => [
+	mistake ? note('bad', mistake) : null,
 	problems.map((text) => note('bad', text)),
 	[...new Set(samples.flatMap(({answer}) => answer?.of('warning') ?? []).map((line) => line.warning))].map((text) => note('warn', text)),
 	is_watching ? note('idle', is_live ? `Waiting for messages: ${samples.length} of up to ${MAX_SAMPLES} have come.` : 'Connecting …') :
@@ -53,7 +68,8 @@ const draw_trial = ({samples, problems, is_watching, is_live}) => [
 /** @type {(view: {settings: import('./export_settings.js').Settings, node?: string}, query: string, signal: AbortSignal) => any[]} */
 function draw_editor(view, query, signal) {
 	const {settings} = view, results = h('div.stack.results', {'aria-live': 'polite'});
-	const sources = {...Object.fromEntries(settings.topics.map((filter) => ['live ' + filter, 'Live traffic: ' + filter])),
+	const is_new = !settings.export;
+	const sources = is_new ? {filter: 'Live traffic', text: 'Pasted text'} : {...Object.fromEntries(settings.topics.map((filter) => ['live ' + filter, 'Live traffic: ' + filter])),
 		queue: 'The queue', letters: 'The dead letters', text: 'Pasted text'};
 	const pasted = h('fieldset.stack', {hidden: true, disabled: true},
 		field('Topic', 'topic', {required: true, class: 'code'}), field('Payload', 'payload', {rows: 4, class: 'code'}),
@@ -68,16 +84,19 @@ function draw_editor(view, query, signal) {
 		patch(results);
 	}
 	/* The samples stay, so that each version of the query runs on the same messages. */
-	async function submit({select, source, payload, ...message}) {
+	async function submit({select, source, filter, payload, ...message}) {
 		if (source === 'text' || !(trial?.samples.length || trial?.is_watching)) {
 			forget_samples();
 			const own = trial = new Trial(view, () => own === trial && patch(results, draw_trial(own)));
-			await own.collect(source, {...message, value: payload ?? ''});
+			await own.collect(source === 'filter' ? 'live ' + filter : source, {...message, value: payload ?? ''});
 		}
 		trial?.run(select ?? '');
 	}
 	const editor = form('card.stack', submit,
 		field('Query', 'select', {rows: 6, class: 'code', value: query, placeholder: EXAMPLE}),
+		h('details.reference', h('summary.soft', 'Columns and functions'), draw_pairs(REFERENCE)),
+		is_new && field('Topic filter', 'filter', {required: true, class: 'code', value: settings.topics[0],
+			oninput: ({target}) => (settings.topics = [target.value], forget_samples())}),
 		field('Samples', 'source', {choices: sources, onchange: forget_samples}), pasted,
 		h('div.tools', h('button.primary', 'Try'), button('New samples', () => (forget_samples(), editor.requestSubmit())),
 			button('Copy as YAML', () => copy(as_yaml(view.settings, editor.querySelector('textarea').value)))));
@@ -90,8 +109,14 @@ function draw_editor(view, query, signal) {
 export function show({name = ''}, signal) {
 	const top = h('div.stack.loads'), rule = h('div.stack'), rates = new Map(), view = {settings: null, node: undefined};
 	const obstacle = !may('change') || !may('payloads') ? 'Seeing and trying the query needs the rights “change” and “payloads”.' :
-		!has('export-try') && 'This node cannot try queries.';
+		!has('export-try') && 'Trying a query needs the export plugin, which is not loaded.';
 	const trying = section('Try a query', 'Nothing is sent or saved. To apply a query, put it into the configuration, and reload.', rule);
+	const back = h('a.back', {href: link('exports')}, '← Rules and exports');
+	if (!name) {
+		view.settings = {topics: ['#'], exclude: []};
+		rule.append(...obstacle ? [note('idle', obstacle)] : draw_editor(view, 'SELECT topic, data FROM message', signal));
+		return [back, heading('New rule'), trying];
+	}
 	trying.hidden = true;
 	poll(signal, 3000, async () => {
 		const {answer, exports} = await examine(rates), one = exports.find((one) => one.line.export === name);
@@ -108,5 +133,5 @@ export function show({name = ''}, signal) {
 			rule.replaceChildren(...query.errors.length ? errors(query) : draw_editor(view, select, signal));
 		}
 	});
-	return [h('a.back', {href: link('exports')}, '← Exports'), heading(h('span.name', name)), top, trying];
+	return [back, heading(h('span.name', name)), top, trying];
 }

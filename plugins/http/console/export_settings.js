@@ -49,9 +49,10 @@ const quote = (text) => JSON.stringify(escape_variables(text)).replace(UNPRINTAB
 export function as_yaml({export: name, kind, target, topics, exclude}, query) {
 	const text = query.trim(), list = (filters) => `[${filters.map(quote).join(', ')}]`;
 	return [
-		`- name: ${quote(name)}`,
+		`- name: ${quote(name ?? 'new-rule')}`,
 		kind === 'republish' && `republish: ${quote(target)}`,
-		`# Keep ${kind === 'republish' ? 'the' : `the option ${kind} and the`} other options of this export as they are.`,
+		!kind ? '# Add a target: republish, webhook, postgresql, influx or kafka.' :
+			`# Keep ${kind === 'republish' ? 'the' : `the option ${kind} and the`} other options of this export as they are.`,
 		`topics: ${list(topics)}`,
 		exclude.length > 0 && `exclude: ${list(exclude)}`,
 		text && 'select: ' + (text.match(UNPRINTABLE) ? quote(text) : ['|', ...escape_variables(text).split('\n')].join('\n    ')),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* exports.js - the page of the exports to databases and other services */
-import {ask, link} from './api.js';
+import {ask, has, link} from './api.js';
 import {h, patch} from './dom.js';
 import {read_settings} from './export_settings.js';
 import {ago, by, duration, number, rate, sum} from './format.js';
@@ -33,15 +33,18 @@ export function card({line, lines, counting, settings, letters, per_s}, is_on_ow
 	const level = LEVELS[line.state] || 'idle', total = (key) => lines.some((line) => key in line) && number(sum(lines, key));
 	const filters = (list) => list?.length > 0 && list.map((filter) => [h('code', filter), ' ']);
 	return h('article.card.stack',
-		h('header.spread', h('h2.name', is_on_own_page ? 'Status' : line.export), pill(level, line.state)),
+		h('header.spread', h('h2.name', is_on_own_page ? 'Status' : line.export), line.skips_all && level === 'good' ? pill('warn', 'skips all') : pill(level, line.state)),
 		facts({Topics: filters(settings?.topics), Except: filters(settings?.exclude),
 			Target: line.kind && [line.kind, settings?.target && h('div.soft.name', settings.target)], Node: level !== 'idle' && line.node,
 			Rate: line.kind && (per_s == null ? '…' : rate(Math.round(per_s * 60)) || '0/s'), Backlog: total('backlog'),
 			Oldest: line.backlog > 0 && duration(line.oldest_s ?? line.lag_s ?? 0),
-			Exported: total('exported'), Skipped: total('skipped'), 'Failed queries': total('query_failures'),
+			Exported: total('exported'), Skipped: total('skipped'), Suspicious: total('suspicious'), 'Failed queries': total('query_failures'),
 			'Dead letters': number(letters), Failures: total('failures'), Dropped: total('dropped')}),
 		counting.length > 0 && h('small.soft.since', `Totals are counted ${counting.map(since).join(', and ')}. A node’s counts end when it stops.`),
 		line.state === 'removed' && note('warn', 'It is no longer configured, but its queue still has messages.'),
+		line.skips_all && note('warn', 'The query has skipped all of its first thousand messages, and has had no result since. Try it to see why.'),
+		line.suspicious_cause && note('idle', h('b', `Last suspicious message, ${ago(line.suspicious_ago_s)}: `), line.suspicious_cause,
+			', on ', h('span.name.code', line.suspicious_topic)),
 		last_failure(line, level),
 		line.last_dead_letter && note(letters ? 'warn' : 'idle', h('b', `Last dead letter, ${ago(line.dead_letter_ago_s)}: `), line.last_dead_letter),
 		h('p.links', settings && !is_on_own_page && [h('a.button.small', {href: link('export', {name: line.export})}, 'Try a query'), ' '],
@@ -84,5 +87,6 @@ export function show(_, signal) {
 		patch(root, errors(answer), exports.map((one) => card(one, false)),
 			!exports.length && note('idle', 'There are no exports. They are set up in the configuration; see vibemq-export(7).'));
 	});
-	return [heading('Exports', 'Messages on their way to databases and other services.'), root];
+	return [heading('Rules and exports', 'Messages on their way to databases, other services and other topics.',
+		has('export-try') && h('a.button', {href: link('export')}, 'Try a new rule')), root];
 }

@@ -8,6 +8,7 @@ export const number = (n) => (n < 1e6 ? whole : short).format(n);
 export const count = (n, thing) => number(n) + ' ' + thing + (n === 1 ? '' : 's');
 export const sum = (lines, key) => lines.reduce((total, line) => total + (line[key] || 0), 0);
 export const by = (key) => (a, b) => (a[key] || '').localeCompare(b[key] || '', 'en', {numeric: true});
+export const group_by = (lines, get_key) => [...new Set(lines.map(get_key))].map((key) => lines.filter((line) => get_key(line) === key));
 export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.');
 
 /* The process that fails a node over is named after that node and its journal, as in "node3~1a2b3c4d". */

@@ -3,13 +3,14 @@
 import {ask, link} from './api.js';
 import {merge_flapping} from './bans.js';
 import {h} from './dom.js';
-import {by, bytes, count, duration, node_name, sentence, sum} from './format.js';
+import {by, bytes, count, duration, group_by, node_name, sentence, sum} from './format.js';
 import {sign} from './icons.js';
+import {pill} from './parts.js';
 import {explain, explain_remedy, explain_report, page_link, title_of} from './remedy.js';
 
 const CERTIFICATE_WARNING_S = 14 * 86400;
 const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'queues', messages_lost: 'queues', dead_letters: 'letters',
-	export: 'exports'};
+	export: 'exports', auth_service: 'users'};
 
 export const is_held = (node) => Boolean(node.hold) && node.hold !== 'none';
 
@@ -39,10 +40,28 @@ function check_nodes(add, nodes, warnings) {
 			add('warn', '', `The nodes have different ${files}, so a client’s rights depend on its node.`, 'cluster');
 }
 
+const REPORTER = /^(\S+) reports: /;
+
+/* One line for each problem, the worst first. In an outage of the user database or service, each node names another client that waits. */
+function merge_reports(health) {
+	const get_key = ({cause, reason = '', remedy}) => `${cause} ${remedy} ${cause === 'auth_service' ? '' : reason.replace(REPORTER, '')}`;
+	return group_by([...health.of('health'), ...health.of('problem')], get_key).map((lines) => {
+		const nodes = [...new Set(lines.map(({reason}) => reason?.match(REPORTER)?.[1]).filter(Boolean))].sort();
+		return nodes.length > 1 ? {...lines[0], reason: lines[0].reason.replace(REPORTER, () => nodes.join(', ') + ' report: ')} : lines[0];
+	});
+}
+
+/* The state of each user database or service, from the answer of "auth-status". */
+export const service_states = (answer) => group_by(answer.of('auth_service'), (line) => line.service + line.host).map((lines) => {
+	const failing = lines.filter((line) => line.failing), nodes = [...new Set(failing.map(({node}) => node_name(node)))].sort().join(', ');
+	return h('span.service', `Users come from ${lines[0].service} at `, h('span.name', lines[0].host), ' ',
+		failing.length ? pill('bad', 'failing' + (nodes && ' on ' + nodes)) : pill('good', 'no outage seen'));
+});
+
 function find_problems({status, nodes, listeners, bridges, flapping, dropped}, health) {
 	const problems = [];
 	const add = (level, node, text, page) => problems.push({level, node: node_name(node), text, page});
-	for (const line of health.of('problem'))
+	for (const line of merge_reports(health).slice(1))
 		add(level_of_health(line), '', explain_problem(line));
 	for (const line of health.of('warning'))
 		if (line.code && !health.lines.some(({reason}) => reason && line.warning.startsWith(reason)))
@@ -73,5 +92,5 @@ export async function examine() {
 	const state = {status, nodes: status.of('status').sort(by('node')), history: history.of('history'), peers: peers.of('peer').sort(by('peer')),
 		listeners: listeners.of('listener').sort(by('node')), bridges: bridges.of('bridge'), flapping: merge_flapping(flapping),
 		dropped: sum(history.of('history'), 'dropped')};
-	return {...state, health: health.of('health')[0], problems: find_problems(state, health)};
+	return {...state, health: merge_reports(health)[0], problems: find_problems(state, health)};
 }

@@ -9,7 +9,7 @@ import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
 import * as export_page from './export.js';
 import * as exports from './exports.js';
-import {by, node_name, sentence} from './format.js';
+import {by, group_by, node_name, sentence} from './format.js';
 import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
 import * as history_page from './history.js';
@@ -53,7 +53,9 @@ function show_alarms() {
 	const [failure] = failures.values();
 	patch($('#alarms'),
 		failure && alarm('The broker does not answer', `The data below may be out of date. (${failure.message})`),
-		nodes.filter(is_held).map((node) => alarm(`${node_name(node.node) || 'The broker'} is on hold`, explain(sentence(node.hold_text || node.hold)))));
+		group_by(nodes.filter(is_held), (node) => node.hold).map((held) => alarm(
+			`${held.map(({node}) => node_name(node) || 'The broker').join(', ')} ${held.length > 1 ? 'are' : 'is'} on hold`,
+			[...new Set(held.map((node) => node.hold_text || node.hold))].map((text) => [explain(sentence(text)), ' ']))));
 	const levels = nodes.map(level_of_health);
 	const colour = failure || levels.includes('bad') ? 'c8313b' : levels.includes('warn') ? 'd08a1d' : '16855a';
 	$('link[rel=icon]').href =

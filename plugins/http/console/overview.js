@@ -4,7 +4,7 @@ import {ask, link} from './api.js';
 import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {ago, count, duration, node_name, number, sum} from './format.js';
-import {bad_verdict, examine, headline} from './health.js';
+import {bad_verdict, examine, headline, service_states} from './health.js';
 import {first_expiry} from './letters.js';
 import {NODE, client_link, section, table} from './parts.js';
 import {poll} from './poll.js';
@@ -103,8 +103,15 @@ async function drops() {
 	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No messages were dropped because of a limit. The History page lists those that were lost when a session ended.');
 }
 
+async function backup_and_services() {
+	const [counters, services] = await Promise.all([ask('counters', {counter: 'vibemq_last_backup_timestamp_seconds'}), ask('auth-status')]);
+	const at_s = Math.max(0, ...counters.of('counter').map((line) => line.value));
+	const time = new Date(at_s * 1000).toLocaleString('en-GB', {dateStyle: 'medium', timeStyle: 'short'});
+	return [h('span.backup', 'Last backup: ', at_s ? `${time} (${ago(Date.now() / 1000 - at_s)})` : 'none is known'), service_states(services)];
+}
+
 export function show(_, signal) {
-	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops');
+	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops'), services = h('div.services.soft');
 	poll(signal, 5000, async () => {
 		const [state, letters, denials] = await Promise.all([examine(), ask('dead-letters'), ask('denials')]);
 		const notes = [...waiting_letters(letters.of('dead_letters')), ...refused_logins(denials), ...recent_denials(denials)];
@@ -112,5 +119,6 @@ export function show(_, signal) {
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));
-	return [top, h('div.halves', section('Longest queues', null, waiting), section('Dropped messages', 'since the broker started', lost))];
+	poll(signal, 5000, async () => patch(services, await backup_and_services()));
+	return [top, services, h('div.halves', section('Longest queues', null, waiting), section('Dropped messages', 'since the broker started', lost))];
 }

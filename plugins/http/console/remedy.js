@@ -14,7 +14,7 @@
 import {has, link} from './api.js';
 import {h} from './dom.js';
 
-const TITLES = {letters: 'Dead letters', groups: 'Shared subscriptions', why: 'Delivery check'};
+const TITLES = {letters: 'Dead letters', groups: 'Shared subscriptions', why: 'Delivery check', exports: 'Rules and exports'};
 
 export const title_of = (page) => TITLES[page] ?? page[0].toUpperCase() + page.slice(1);
 export const page_link = (page, values, text = title_of(page)) => h('a.link', {href: link(page, values)}, text);
@@ -85,7 +85,8 @@ const COMMANDS = new Map(Object.entries({
 const PAGE_OPTIONS = ['by', 'kind', 'end-session'];
 
 function show_command(verb, command, subject) {
-	const [words, ...rest] = command.split(' --'), options = Object.fromEntries(rest.map((option) => option.split(' ')));
+	const [words, ...rest] = command.replace(/ '\$export\/[\w-]+'$/, '').split(' --');
+	const options = Object.fromEntries(rest.map((option) => option.split(' ')));
 	if (COMMANDS.has(words) && Object.keys(options).every((option) => PAGE_OPTIONS.includes(option)))
 		return [verb && (verb === 'Run ' ? 'Use ' : 'use '), COMMANDS.get(words)(subject, options)];
 	return [verb, h('code', 'vibemqctl ' + command), ' (in a shell)'];

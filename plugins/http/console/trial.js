@@ -22,6 +22,8 @@ export class Trial {
 		/** @type {string[]} Why samples may be missing. */
 		this.problems = [];
 		this.select = '';
+		/** Why the query does not compile. */
+		this.mistake = '';
 		this.stream = new AbortController();
 		this.is_watching = this.is_live = this.is_busy = false;
 	}
@@ -69,26 +71,44 @@ export class Trial {
 	}
 
 	/** @param {string} select Forgets the results of the last query. An empty text stands for no query. */
-	run(select) {
+	async run(select) {
 		this.select = select;
+		this.mistake = '';
 		this.samples = this.samples.map(({message}) => ({message}));
 		this.work();
+		/* A syntax error is shown without waiting for a message. */
+		if (!this.samples.length) {
+			await this.try_on({topic: 'sample'}).catch(() => null);
+			this.on_change();
+		}
+	}
+
+	/** @param {Line} message */
+	async try_on({topic, value, value_base64, client, user, qos, retain, user_properties}) {
+		const {select, view} = this;
+		try {
+			return await change('export-try', {export: view.settings.export, node: view.node, select,
+				topic, payload: value, payload_base64: value_base64, client, user, qos, retain, user_properties});
+		} catch (error) {
+			if (error.argument !== 'select')
+				throw error;
+			if (select === this.select)
+				this.mistake = error.message;
+			return undefined;
+		}
 	}
 
 	/* Tries one sample at a time. A late result goes to a sample that run() has replaced, and so is never shown. */
 	async work() {
 		this.on_change();
 		const sample = this.samples.find((one) => !one.is_tried);
-		if (this.is_busy || !sample)
+		if (this.is_busy || this.mistake || !sample)
 			return;
-		const {topic, value, value_base64, client, user, qos, retain, user_properties} = sample.message;
 		this.is_busy = sample.is_tried = true;
 		if (is_cut(sample.message))
 			sample.error = 'This message is too large for the console, which has only a part of it.';
 		else
-			sample.answer = await change('export-try', {export: this.view.settings.export, node: this.view.node, select: this.select,
-				topic, payload: value, payload_base64: value_base64, client, user, qos, retain, user_properties})
-				.catch((error) => void (sample.error = error.message));
+			sample.answer = await this.try_on(sample.message).catch((error) => void (sample.error = error.message));
 		this.is_busy = false;
 		this.work();
 	}

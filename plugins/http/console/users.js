@@ -4,6 +4,7 @@ import {ask, change, has, may, me} from './api.js';
 import {ask_first, show_secret} from './dialogs.js';
 import {h, patch} from './dom.js';
 import {ago} from './format.js';
+import {service_states} from './health.js';
 import {Paging} from './paging.js';
 import {button, errors, field, heading, note, pill, search, table} from './parts.js';
 import {poll} from './poll.js';
@@ -99,7 +100,8 @@ const actions = ({user, roles: had, console: rights, every_topic}, then) => [
 export function show(_, signal) {
 	if (!has('user-list'))
 		return [heading('Users'), note('idle', 'Users and roles need the auth plugin, which is not loaded. See vibemq-auth(7).')];
-	const paging = new Paging(25), list = h('div.card.list.people'), trouble = h('div');
+	const paging = new Paging(25), list = h('div.card.list.people'), trouble = h('div'), services = h('div.services.soft');
+	poll(signal, 5000, async () => patch(services, service_states(await ask('auth-status'))));
 	let text;
 	const update = poll(signal, 10000, async () => {
 		const answer = await ask('user-list', {user: text && `*${text}*`, after: paging.after, limit: paging.count + 1});
@@ -120,5 +122,5 @@ export function show(_, signal) {
 		update();
 	}
 	return [heading('Users', 'Users apply to all nodes. Users from password files are not listed here.', search('Find a user', null, on_search),
-		may('change') && button('Add a user', () => ask_to_add(update), 'primary')), trouble, list];
+		may('change') && button('Add a user', () => ask_to_add(update), 'primary')), services, trouble, list];
 }

@@ -29,7 +29,7 @@ static const struct {
 	{"Troubleshooting", "why may-publish may-subscribe refused denials flapping log"},
 	{"Users and roles (with the plugin auth), and bans",
 	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
-	 "role-set role-remove bans ban unban"},
+	 "role-set role-remove auth-status bans ban unban"},
 	{"Bridges, exports and dead letters",
 	 "bridges exports export-show export-queries export-try dead-letters dead-letters-show "
 	 "dead-letters-resend dead-letters-discard"},
@@ -41,7 +41,7 @@ static const struct {
 static const struct {
 	const char *plugin, *sign, *names;
 } plugins[] = {
-	{"auth", "user-list", "^(user|role)s?(-|$)"},
+	{"auth", "user-list", "^(user|role|auth)s?(-|$)"},
 	{"bridge", "bridges", "^bridges?$"},
 	{"cluster", "peers", "^(cluster(-|$)|peers$)"},
 	{"export", "exports", "^exports?(-|$)"},

@@ -29,8 +29,12 @@ static const char *const optional[][2] = {
 	{"status", "commit memory_limit_bytes retained subscriptions sessions version uptime_s"},
 	{"bridges", "retained_synced oldest_s refused_filters received sent"},
 	{"exports", "query_ms recovered_ago_s dead_letter_ago_s lag_s queueing query_failures "
-                    "dead_letters_waiting oldest_s failures kind skipped exported last_dead_letter "
-                    "error_ago_s"},
+                    "expired skips_all suspicious_ago_s dead_letters_waiting oldest_s failures "
+                    "kind suspicious_topic suspicious_cause last_dead_letter suspicious "
+                    "error_ago_s node"},
+	{"queues", "on_disk_bytes empty_in_s full_in_s in_per_s out_per_s percent_full size_bytes"},
+	{"groups", "postponed unacknowledged strategy sent dead_letters_waiting"},
+	{"peers", "filters acknowledged copy_is_here encrypted unsent_bytes connected_for_s"},
 };
 
 static bool
@@ -50,6 +54,8 @@ lists_fit(Table *table, JsonObject *request)
 {
 	const char *by = line_text(request, "by");
 
+	if (is_command(request, "queues"))
+		by = g_str_equal(by, "full") ? "percent_full" : "size_bytes";
 	for (size_t i = 0; i < G_N_ELEMENTS(optional); i++)
 		if (is_command(request, optional[i][0]))
 			table_fit(table,

@@ -3,6 +3,7 @@ bin_PROGRAMS += vibemqctl
 vibemqctl_SOURCES = src/tools/ctl/connection.c src/tools/ctl/connection.h src/tools/ctl/main.c src/tools/ctl/table.c src/tools/ctl/table.h \
 	src/tools/ctl/password.c src/tools/ctl/password.h src/tools/ctl/warnings.c src/tools/ctl/warnings.h \
 	src/tools/passwd/prompt.c \
+	src/tools/ctl/exports.c src/tools/ctl/exports.h \
 	src/tools/ctl/groups.c src/tools/ctl/groups.h src/tools/ctl/top.c src/tools/ctl/top.h
 vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/ctl/arguments.c src/tools/ctl/arguments.h \
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \

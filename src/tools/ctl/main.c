@@ -10,6 +10,7 @@
 #include "tools/ctl/backup.h"
 #include "tools/ctl/changes.h"
 #include "tools/ctl/connection.h"
+#include "tools/ctl/exports.h"
 #include "tools/ctl/groups.h"
 #include "tools/ctl/help.h"
 #include "tools/ctl/history.h"
@@ -132,7 +133,7 @@ note_own(Command *command)
 
 /* Asks the broker for all commands. */
 static bool
-learn_command(Connection *connection, Command *command, GError **error)
+read_commands(Connection *connection, Command *command, GError **error)
 {
 	g_autoptr(JsonObject) request = json_object_new();
 	GError     *problem = NULL;
@@ -163,6 +164,18 @@ learn_command(Connection *connection, Command *command, GError **error)
 	else
 		note_own(command);
 	return problem == NULL;
+}
+
+/* "rules" stands for "exports", unless a plugin has commands of that name. */
+static bool
+learn_command(Connection *connection, Command *command, GError **error)
+{
+	if (!read_commands(connection, command, error))
+		return false;
+	if (command->is_found || command->verbs->len > 0 || g_strcmp0(command->name, "rules") != 0)
+		return true;
+	command->name = "exports";
+	return read_commands(connection, command, error);
 }
 
 static bool
@@ -311,8 +324,8 @@ is_gathered(const Command *command, JsonObject *line)
 {
 	return g_str_equal(command->name, "status") || g_str_equal(command->name, "groups") ||
 	       line_is(line, "denied") || line_is(line, "refused_login") ||
-	       (is_for_people() &&
-	        (lists_is_paged(command->name) || line_is(line, "export_filter")));
+	       (is_for_people() && (lists_is_paged(command->name) ||
+	                            line_is(line, "export_filter") || line_is(line, "export")));
 }
 
 static void
@@ -325,6 +338,8 @@ add_gathered(Table *table, const Command *command, JsonObject *request, GPtrArra
 		status_add_tables(table, lines);
 	else if (g_str_equal(command->name, "groups"))
 		groups_add_tables(table, lines);
+	else if (g_str_equal(command->name, "exports"))
+		exports_add_tables(table, lines, json_object_has_member(request, "export"), notes);
 	else
 		add_by_type(table, lines);
 }

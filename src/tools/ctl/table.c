@@ -218,6 +218,10 @@ has_key(const GPtrArray *keys, const char *key)
 	return g_ptr_array_find_with_equal_func((GPtrArray *) keys, key, g_str_equal, NULL);
 }
 
+/* Scripts count the columns of "exports", so these follow all others, whichever rows have them. */
+static const char *const last_keys[] = {"suspicious",       "skips_all",        "suspicious_ago_s",
+                                        "suspicious_topic", "suspicious_cause", NULL};
+
 /* The columns are the keys of all rows, in the order in which they come first. */
 static void
 find_columns(Table *table)
@@ -227,11 +231,17 @@ find_columns(Table *table)
 		unsigned at = 0;
 
 		for (const GList *link = members; link != NULL; link = link->next, at++)
-			if (!g_str_equal(link->data, "type") && !has_key(table->keys, link->data))
+			if (!g_str_equal(link->data, "type") && !has_key(table->keys, link->data) &&
+			    !g_strv_contains(last_keys, link->data))
 				g_ptr_array_insert(table->keys,
 				                   MIN((int) at, (int) table->keys->len),
 				                   g_strdup(link->data));
 	}
+	for (const char *const *key = last_keys; *key != NULL; key++)
+		for (unsigned i = 0; i < table->rows->len; i++)
+			if (json_object_has_member(table->rows->pdata[i], *key) &&
+			    !has_key(table->keys, *key))
+				g_ptr_array_add(table->keys, g_strdup(*key));
 	for (unsigned k = 0; k < table->keys->len; k++) {
 		const char      *key = table->keys->pdata[k];
 		g_autofree char *head = format_key(key);
