@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* prefixes.c - topics that mean something special in EMQX */
+/* prefixes.c - topics that mean something special in EMQX or mosquitto */
 #include "net/prefixes.h"
 
 #include "session/events.h"
@@ -37,7 +37,7 @@ prefixes_warn(const VmqClient *client, VmqBytes topic)
 		{"$exclusive/", "the subscription is not exclusive, and does not match the topic "
 	                        "behind it; subscribe without it"},
 	};
-	static atomic_bool is_told[G_N_ELEMENTS(known)], is_told_of_events;
+	static atomic_bool is_told[G_N_ELEMENTS(known)], is_told_of_events, is_told_of_control;
 
 	if (!events_are_on() && uses(client, topic, VMQ_CLIENT_EVENTS) &&
 	    !atomic_exchange(&is_told_of_events, true))
@@ -45,6 +45,12 @@ prefixes_warn(const VmqClient *client, VmqBytes topic)
 		         "client=%s at %s uses %s, where this node publishes nothing: for events "
 		         "about its clients, set client_events",
 		         client->id, client->address, VMQ_CLIENT_EVENTS);
+	if (uses(client, topic, "$CONTROL/") && !atomic_exchange(&is_told_of_control, true))
+		vmq_warn("conn",
+		         "client=%s at %s uses $CONTROL/, which is an ordinary topic level here, "
+		         "unlike in mosquitto: commands for dynamic security have no effect; use "
+		         "`vibemqctl user` and `vibemqctl role`",
+		         client->id, client->address);
 	for (unsigned i = 0; i < G_N_ELEMENTS(known); i++)
 		if (uses(client, topic, known[i].prefix) && !atomic_exchange(&is_told[i], true))
 			vmq_warn("conn",

@@ -89,11 +89,12 @@ def each_prefix_without_effect_is_an_ordinary_topic_with_one_warning(broker):
     client.published("$delayed/5/a", b"x", 1)
     client.subscribed("$queue/a", "$stream/a", "$exclusive/a")
     assert broker.log().count("EMQX") == 4
-    for prefix in ("$queue/", "$delayed/", "$stream/", "$exclusive/"):
+    for prefix in ("$queue/", "$delayed/", "$stream/", "$exclusive/", "$CONTROL/"):
         client.subscribed(prefix + "b")
         broker.client().published(prefix + "b", b"x", 1)
         client.taken(prefix + "b", b"x")
         assert broker.log().count("uses " + prefix) == 1
+    assert "vibemqctl user" in broker.log()
     broker.reload(limits=SHARED)
     client.unsubscribed("$queue/b")
     broker.client().published("$queue/b", b"x", 1)
