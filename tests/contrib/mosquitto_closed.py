@@ -48,6 +48,8 @@ def a_listener_that_would_be_less_secure_is_left_out(folder):
                        ("plugin_load a /lib/go-auth.so\nplugin_use a", "may restrict clients"),
                        ("plugin_load a /lib/go-auth.so\nauth_opt_backends files, http\nplugin_use a",
                         "go-auth-json of vibemq-auth-http(7)"),
+                       ("plugin_load a /lib/go-auth.so\nauth_opt_backends http,postgres\nplugin_use a",
+                        "vibemq-auth-http(7); the PostgreSQL tables of mosquitto-go-auth can stay"),
                        ("listener 2", "the same address")):
         result = translated(folder, OPEN + "listener 2\n" + lines)
         assert result.addresses() == ["[::1]:1"] and result.status == 1, (lines, result.yaml)

@@ -21,6 +21,13 @@ OPEN_PLUGINS = {"add_properties", "client_lifetime_stats", "client_properties", 
                 "message_timestamp", "payload_size_stats", "plugin_event_stats", "print_ip_on_publish",
                 "tick_interval"}
 
+GO_AUTH_NOTES = {
+    "http": "the HTTP service of mosquitto-go-auth can stay, but go-auth checks each delivery and vibemqd does not: "
+            "configure it by hand, with the form go-auth-status, go-auth-text or go-auth-json of vibemq-auth-http(7)",
+    "postgres": "the PostgreSQL tables of mosquitto-go-auth can stay: configure the source postgresql of "
+                "vibemq-auth-postgresql(7) by hand, with the queries in docs/sql-recipes.md",
+}
+
 
 @dataclass
 class Plugin:
@@ -50,10 +57,10 @@ class Plugin:
             return {key: values.path(self.options[option])}
         if kind in OWN_PLUGINS or kind in OPEN_PLUGINS:
             return {}
-        if "backends" in self.options and "http" in re.split(r"[\s,#]+", self.options["backends"].value):
-            raise Untranslatable("the HTTP service of mosquitto-go-auth can stay, but go-auth checks each delivery and "
-                                 "vibemqd does not: configure it by hand, with the form go-auth-status, go-auth-text "
-                                 "or go-auth-json of vibemq-auth-http(7)")
+        backends = re.split(r"[\s,#]+", self.options["backends"].value) if "backends" in self.options else []
+        notes = [note for backend, note in GO_AUTH_NOTES.items() if backend in backends]
+        if notes:
+            raise Untranslatable("; ".join(notes))
         raise Untranslatable("%s may restrict clients, and plugins of mosquitto do not work with vibemqd; see "
                              "vibemq-auth(7)" % os.path.basename(file_name(self.file)))
 
