@@ -23,6 +23,23 @@ VMQ_EXPORT char *vmq_client_format_subject(const VmqClient *client);
 /* The same for the Common Name, in UTF-8. It is also empty if the subject has no unambiguous one. */
 VMQ_EXPORT char *vmq_client_format_common_name(const VmqClient *client);
 
+/*
+ * Keeps a token that is sent as the user name secret. read() gets the user name of each CONNECT
+ * first, on the client's worker, when the client has no names yet. For a token it returns the name
+ * that the token claims, or an empty string, which the broker frees. Otherwise it returns NULL.
+ * The broker goes on as if CONNECT had that name, so on_connect must still verify the token.
+ */
+typedef struct {
+	void *state;
+	char *(*read)(void *state, const VmqClient *client, VmqBytes username);
+} VmqNameReader;
+
+/* In init(), and with NULL in exit(). The reader must stay valid in between. */
+VMQ_EXPORT void vmq_name_reader_set(const VmqNameReader *reader);
+
+/* The token that the reader has found, or NULL. Only for the client of a connection, on its worker. */
+VMQ_EXPORT const char *vmq_client_get_name_token(const VmqClient *client);
+
 /* In on_connect, with VMQ_ALLOW: appends a valid mount point to that of the client's listener. */
 VMQ_EXPORT void vmq_client_add_mount(VmqConnect *connect, const char *mount);
 

@@ -3,6 +3,7 @@
 
 #include "answers.h"
 #include "service.h"
+#include "wipe.h"
 
 #include <internal/bucket.h>
 #include <vibemq/hash.h>
@@ -103,6 +104,7 @@ clear_query(void *data)
 
 	g_free((char *) query->text.client_id);
 	g_free((char *) query->text.username);
+	wipe_free((char *) query->text.name_token);
 	g_free((char *) query->text.address);
 	g_free((char *) query->text.topic);
 	g_free((char *) query->text.attributes);
@@ -405,6 +407,8 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 		query->text.subject = vmq_client_format_subject(access->client);
 		query->text.common_name = vmq_client_format_common_name(access->client);
 	}
+	if (vmq_client_get_checked_by(access->client) == CHECKED_BY_TOKEN)
+		query->text.name_token = g_strdup(vmq_client_get_name_token(access->client));
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	query->texts = asker->texts;

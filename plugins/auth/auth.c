@@ -31,6 +31,7 @@ typedef struct {
 	_Atomic(Settings *) settings;
 	VmqCounter          failed_reloads;
 	VmqRightsService    service;
+	VmqNameReader       name_reader;
 } Auth;
 
 static const Settings *
@@ -54,11 +55,14 @@ static VmqVerdict
 ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 {
 	Source *refusing = NULL;
+	bool    has_name_token = vmq_client_get_name_token(connect->client) != NULL;
 
 	connect->why = NULL;
 	for (unsigned i = 0; i < policy->sources->len; i++) {
 		Source *source = policy->sources->pdata[i];
 
+		if (source->takes_name_tokens != has_name_token)
+			continue;
 		if (source == policy->service && !policy->asks_anonymous &&
 		    vmq_client_get_username(connect->client) == NULL)
 			continue;
@@ -78,6 +82,9 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 	}
 	if (connect->why != NULL) /* a token that no source takes is not an anonymous login */
 		return VMQ_DENY;
+	if (has_name_token)
+		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
+		                   "the user name is not a well-formed JSON Web Token");
 	connect->checked_by = CHECKED_BY_NOBODY;
 	if (vmq_client_get_username(connect->client) == NULL)
 		return policy->allow_anonymous
@@ -110,6 +117,16 @@ decide(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 }
 
 /* ---- hooks ---- */
+
+static char *
+read_name(void *state, const VmqClient *client, VmqBytes username)
+{
+	const Policy *policy = settings_get_policy(get_settings(state), client);
+
+	if (policy == NULL || !policy->takes_name_tokens)
+		return NULL;
+	return tokens_read_name(policy->sources, username);
+}
 
 /* Both on_connect and on_auth. */
 static VmqVerdict
@@ -651,6 +668,8 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                   .get_terms = get_terms,
 	                                   .note_denial = denials_log_access};
 	offer_service(auth);
+	auth->name_reader = (VmqNameReader){.state = auth, .read = read_name};
+	vmq_name_reader_set(&auth->name_reader);
 	vmq_health_add_check(host, check_health, auth);
 	vmq_commands_add(host, commands, auth);
 	key_url_start_all();
@@ -666,6 +685,7 @@ auth_exit(void *state)
 	Auth *auth = state;
 
 	vmq_rights_service_set(NULL);
+	vmq_name_reader_set(NULL);
 	postgresql_stop();
 	operators_stop();
 	accounts_stop();

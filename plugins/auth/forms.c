@@ -132,25 +132,26 @@ list_facts(const Question *question, bool has_port)
 	g_autofree char    *tenant = g_strndup(mount, strlen(mount) - g_str_has_suffix(mount, "/"));
 	bool                is_publish = question->kind == ASK_PUBLISH;
 	const char          qos[] = {(char) ('0' + about->qos), '\0'};
-	const char *const   texts[][2] = {
-		  {"client_id", question->client_id},
-		  {"username", question->username},
-		  {"user_text", question->username != NULL ? question->username : ""},
-		  {"password", question->password},
-		  {"password_text", question->password != NULL ? question->password : ""},
-		  {"address", address},
-		  {"topic", about->topic},
-		  {"action", is_publish ? "publish" : "subscribe"},
-		  {"access", is_publish ? "2" : "1"},
-		  {"qos_text", qos},
-		  {"retain_text", about->retain ? "true" : "false"},
-		  {"mount", mount},
-		  {"any_mount", mount}, /* left out if it is empty */
-		  {"tenant", tenant},
-		  {"cert_subject", question->subject},
-		  {COMMON_NAME, question->common_name},
-		  {"listener", question->listener},
-		  {"empty", ""}};
+	const char *user = question->name_token != NULL ? question->name_token : question->username;
+	const char *const texts[][2] = {
+		{"client_id", question->client_id},
+		{"username", user},
+		{"user_text", user != NULL ? user : ""},
+		{"password", question->password},
+		{"password_text", question->password != NULL ? question->password : ""},
+		{"address", address},
+		{"topic", about->topic},
+		{"action", is_publish ? "publish" : "subscribe"},
+		{"access", is_publish ? "2" : "1"},
+		{"qos_text", qos},
+		{"retain_text", about->retain ? "true" : "false"},
+		{"mount", mount},
+		{"any_mount", mount}, /* left out if it is empty */
+		{"tenant", tenant},
+		{"cert_subject", question->subject},
+		{COMMON_NAME, question->common_name},
+		{"listener", question->listener},
+		{"empty", ""}};
 	JsonObject *facts = json_object_new(), *filter = json_object_new();
 	JsonArray  *topics = json_array_new();
 

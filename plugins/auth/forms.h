@@ -35,6 +35,8 @@ typedef struct {
 	char       *attributes;            /* of the login, in JSON; NULL: none */
 	char       *subject, *common_name; /* NULL without send_certificate */
 	const char *listener;              /* interned */
+
+	char *name_token; /* a secret that the service gets in place of `username`; NULL: none */
 } Question;
 
 /* What the broker of a form does, so that its services rely on it. */

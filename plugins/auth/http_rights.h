@@ -37,6 +37,7 @@ typedef struct {
 	const char   *mount;    /* as vmq_client_get_mount() has it */
 	const char   *topic;    /* with group and mount point */
 	const char   *attributes, *subject, *common_name, *listener; /* as in Question */
+	const char   *name_token;                                    /* as in Question */
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;

@@ -16,7 +16,7 @@ const VmqOption policy_source_options[] = {
 	{.key = "jwt",
          .type = VMQ_OPTION_SECTION,
          .section = tokens_options,
-         .help = "signed tokens, which clients send as passwords"},
+         .help = "signed tokens, which clients send as passwords or user names"},
 	{.key = "http",
          .type = VMQ_OPTION_SECTION,
          .section = http_options,
@@ -34,6 +34,7 @@ static void
 append(Policy *policy, Source *source, CheckedBy kind)
 {
 	source->kind = kind;
+	policy->takes_name_tokens |= source->takes_name_tokens;
 	g_ptr_array_add(policy->sources, source);
 }
 

@@ -166,6 +166,7 @@ question_clear(Question *question)
 	g_free(question->common_name);
 	g_free((char *) question->about.topic);
 	wipe_free(question->password);
+	wipe_free(question->name_token);
 }
 
 static void
@@ -191,6 +192,7 @@ question_copy(Question *to, const Question *from)
 		.kind = from->kind,
 		.client_id = g_strdup(from->client_id),
 		.username = g_strdup(from->username),
+		.name_token = g_strdup(from->name_token),
 		.address = g_strdup(from->address),
 		.about = {g_strdup(from->about.topic), from->about.qos, from->about.retain},
 		.mount = g_strdup(from->mount),
@@ -358,6 +360,7 @@ add_own_control(const HttpAsk *ask)
 
 	size += question->attributes != NULL ? strlen(question->attributes) : 0;
 	size += question->subject != NULL ? strlen(question->subject) : 0;
+	size += question->name_token != NULL ? strlen(question->name_token) : 0;
 	if (size > MAX_CONTROL_BYTES)
 		return;
 	if (g_hash_table_size(table) >= MAX_OWN_CONTROLS)
@@ -464,6 +467,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.attributes = g_strdup(question->attributes);
 	ask->question.subject = g_strdup(question->subject);
 	ask->question.common_name = g_strdup(question->common_name);
+	ask->question.name_token = g_strdup(question->name_token);
 	ask->question.listener = question->listener;
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};

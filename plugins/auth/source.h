@@ -48,6 +48,9 @@ struct Source {
 	/* Returns the user's hash, or NULL. A source that stores no hashes lacks this function. */
 	const char *(*find_hash)(const Source *source, const char *username);
 
+	/* It verifies tokens that are sent as the user name. No other source sees their clients. */
+	bool takes_name_tokens;
+
 	void (*free)(Source *source);
 
 	CheckedBy kind; /* policy.c sets it */

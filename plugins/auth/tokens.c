@@ -19,7 +19,14 @@ typedef struct {
 	bool shares_issuer; /* with a later source, which has other keys or another audience */
 } Tokens;
 
+static const char *const fields[] = {"password", "username", NULL};
+
 const VmqOption tokens_options[] = {
+	{.key = "from",
+         .type = VMQ_OPTION_ENUM,
+         .fallback = "password",
+         .choices = fields,
+         .help = "the field of CONNECT that has the token"},
 	{.key = "keys",
          .type = VMQ_OPTION_STRING,
          .help = "file with public keys: PEM, or a JSON Web Key Set; or the URL of such a set"},
@@ -79,12 +86,11 @@ lack_key(KeyUrl *url, const Keys *tried, VmqConnect *connect, VmqTicket ticket, 
 
 /* Whether the token says that it is for a later source. It then causes no fetch of this one's keys. */
 static bool
-is_for_another(const Tokens *tokens, VmqConnect *connect)
+is_for_another(const Tokens *tokens, VmqConnect *connect, VmqBytes token)
 {
 	const char *issuer = tokens->rules.issuer;
 	const char *audience = tokens->shares_issuer ? tokens->rules.audience : NULL;
-	g_autoptr(JsonObject) object =
-		issuer != NULL || audience != NULL ? jwt_peek(connect->password) : NULL;
+	g_autoptr(JsonObject) object = issuer != NULL || audience != NULL ? jwt_peek(token) : NULL;
 	const char *why = object != NULL ? claims_find_mismatch(object, issuer, audience) : NULL;
 
 	if (why != NULL && connect->why == NULL)
@@ -96,20 +102,23 @@ static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Tokens *tokens = (const Tokens *) source;
-	const char   *username = vmq_client_get_username(connect->client);
+	bool          is_name = source->takes_name_tokens;
+	const char   *username = is_name ? NULL : vmq_client_get_username(connect->client);
+	VmqBytes      token =
+                is_name ? vmq_bytes(vmq_client_get_name_token(connect->client)) : connect->password;
 	int64_t       now_s = g_get_real_time() / G_USEC_PER_SEC;
 	JwtResult     result;
 
-	if (!jwt_is_token(connect->password) || is_for_another(tokens, connect))
+	if (!jwt_is_token(token) || is_for_another(tokens, connect, token))
 		return VMQ_NEXT;
 	if (!wall_clock_is_set(now_s))
 		return source_deny(connect, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
 
-	g_autoptr(JsonObject) object = jwt_verify(tokens->keys, connect->password, now_s, &result);
+	g_autoptr(JsonObject) object = jwt_verify(tokens->keys, token, now_s, &result);
 	const Keys *fetched = tokens->url != NULL ? key_url_get_keys(tokens->url) : NULL;
 
 	if (result.needs_public_key && fetched != NULL)
-		object = jwt_verify(fetched, connect->password, now_s, &result);
+		object = jwt_verify(fetched, token, now_s, &result);
 	if (!result.is_signed) {
 		VmqVerdict verdict =
 			result.needs_public_key && fetched != NULL
@@ -205,6 +214,8 @@ tokens_new(const VmqConf *conf, GError **error)
 	Tokens *tokens = g_new0(Tokens, 1);
 
 	tokens->source = (Source){.connect = on_connect, .free = on_free};
+	tokens->source.takes_name_tokens =
+		g_str_equal(vmq_conf_get_string(conf, "from"), "username");
 	tokens->keys = g_steal_pointer(&keys);
 	tokens->url = url;
 	tokens->rules = (ClaimRules){
@@ -227,8 +238,43 @@ tokens_note_later(Source *source, const Source *later)
 	Tokens     *tokens = (Tokens *) source;
 	const char *issuer = tokens->rules.issuer;
 
+	if (source->takes_name_tokens != later->takes_name_tokens)
+		return;
 	tokens->shares_issuer |=
 		issuer == NULL || g_strcmp0(issuer, ((const Tokens *) later)->rules.issuer) == 0;
+}
+
+/* Encoded claims begin with "eyJ". So a token stays secret behind "Bearer ", or with a bad header. */
+static bool
+resembles_token(VmqBytes text)
+{
+	const char *claims = text.size > 0 ? memmem(text.data, text.size, ".eyJ", 4) : NULL;
+
+	return claims != NULL || jwt_is_token(text);
+}
+
+char *
+tokens_read_name(const GPtrArray *sources, VmqBytes username)
+{
+	if (!resembles_token(username))
+		return NULL;
+
+	g_autoptr(JsonObject) object = jwt_peek(username);
+
+	for (unsigned i = 0; object != NULL && i < sources->len; i++) {
+		const Source *source = sources->pdata[i];
+
+		if (!source->takes_name_tokens)
+			continue;
+
+		const ClaimRules *rules = &((const Tokens *) source)->rules;
+		const char       *name = json_get_string(object, rules->user_claim);
+
+		if (name != NULL &&
+		    claims_find_mismatch(object, rules->issuer, rules->audience) == NULL)
+			return g_strdup(name);
+	}
+	return g_strdup("");
 }
 
 bool

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tokens.h - signed tokens as a source: the password of a client is a JSON Web Token
+ * tokens.h - signed tokens as a source: the password or user name of a client is a JSON Web Token
  *
- * The source knows every client whose password is a token, whether or not the token is valid. A signature is
+ * The source knows every client that sends a token there, whether or not the token is valid. A signature is
  * verified in less time than a TLS handshake takes, so this happens on the client's worker.
  */
 #pragma once
@@ -25,3 +25,6 @@ bool tokens_warn(const VmqConf *conf);
 
 /* Both are of tokens_new(), and `later` is asked after `source`. */
 void tokens_note_later(Source *source, const Source *later);
+
+/* VmqNameReader.read() for a policy with these sources. It verifies nothing. */
+char *tokens_read_name(const GPtrArray *sources, VmqBytes username);

@@ -134,6 +134,61 @@ handle_answer(Conn *conn, Answer *answer)
 	}
 }
 
+/* ---- a token as the user name ---- */
+
+static _Atomic(const VmqNameReader *) name_reader;
+
+void
+vmq_name_reader_set(const VmqNameReader *reader)
+{
+	name_reader = reader;
+}
+
+const char *
+vmq_client_get_name_token(const VmqClient *client)
+{
+	return container_of((VmqClient *) client, Conn, client)->rare->name_token;
+}
+
+/* If the user name is a token, keeps that, and returns the name that it claims. Else NULL. */
+static char *
+take_name_token(Conn *conn, const MqttConnect *connect)
+{
+	const VmqNameReader *reader = name_reader;
+
+	if (reader == NULL || !connect->has_username || client_is_inside(&conn->client))
+		return NULL;
+
+	char *name = reader->read(reader->state, &conn->client, connect->username);
+
+	if (name != NULL)
+		conn_change_rare(conn)->name_token =
+			g_strndup((const char *) connect->username.data, connect->username.size);
+	return name;
+}
+
+/* Another source than the expected one may have verified the token, and read another claim. */
+static VmqVerdict
+take_verified_name(Conn *conn, VmqConnect *connect)
+{
+	uint32_t most = core_limits()->max_name_size;
+
+	if (connect->username == NULL || g_str_equal(connect->username, conn->client.username))
+		return VMQ_ALLOW;
+	connect->reason = VMQ_REASON_BAD_USER_NAME_OR_PASSWORD;
+	if (listener_options(conn->listener)->username_as_client_id) {
+		connect->why = "username_as_client_id needs the same user_claim in all jwt sources";
+		return VMQ_DENY;
+	}
+	if (most != 0 && strlen(connect->username) > most) {
+		connect->why = "its name is longer than limits.max_name_size";
+		return VMQ_DENY;
+	}
+	g_free((char *) conn->client.username);
+	conn->client.username = g_strdup(connect->username);
+	return VMQ_ALLOW;
+}
+
 /* ---- asking plugins ---- */
 
 static VmqConnect
@@ -224,6 +279,9 @@ ask_next_plugins(Conn *conn)
 	conn->asked = (int16_t) asked;
 	if (connect.username != NULL && conn->client.username == NULL)
 		conn->client.username = g_strdup(connect.username);
+	else if (verdict == VMQ_ALLOW && conn->rare->name_token != NULL &&
+	         !conn->client.is_certified)
+		verdict = take_verified_name(conn, &connect);
 	take_answer(conn, &connect, verdict);
 }
 
@@ -332,10 +390,9 @@ deny_bad_will(Conn *conn, const MqttWill *will)
 	return true;
 }
 
-VmqReason
-conn_on_connect(Conn *conn, const MqttPacket *packet)
+static VmqReason
+handle_connect(Conn *conn, const MqttConnect *connect)
 {
-	const MqttConnect     *connect = &packet->connect;
 	const ListenerOptions *options = listener_options(conn->listener);
 	VmqReason              reason;
 
@@ -390,6 +447,21 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 	begin_exchange(conn);
 	ask_next_plugins(conn);
 	return VMQ_REASON_SUCCESS;
+}
+
+VmqReason
+conn_on_connect(Conn *conn, const MqttPacket *packet)
+{
+	g_autofree char *name = take_name_token(conn, &packet->connect);
+
+	if (name == NULL)
+		return handle_connect(conn, &packet->connect);
+
+	MqttConnect renamed = packet->connect;
+
+	renamed.username =
+		vmq_bytes(*name != '\0' && g_utf8_validate(name, -1, NULL) ? name : "(token)");
+	return handle_connect(conn, &renamed);
 }
 
 VmqReason

@@ -524,6 +524,9 @@ rare_free(ConnRare *rare)
 	}
 	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
 	g_free(rare->auth_method);
+	if (rare->name_token != NULL)
+		explicit_bzero(rare->name_token, strlen(rare->name_token));
+	g_free(rare->name_token);
 	g_free(rare->for_event);
 	pause_watch_free(rare->watch);
 	g_free(rare->rate);

@@ -132,6 +132,7 @@ typedef struct {
 	Conn        *conn;
 	GBytes      *auth_reply;  /* Authentication Data for CONNACK; NULL: none */
 	char        *auth_method; /* of CONNECT; NULL: none */
+	char         *name_token;  /* see vmq_client_get_name_token() */
 	char        *for_event;   /* conn_events_describe() of its DISCONNECT; NULL: none came */
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */

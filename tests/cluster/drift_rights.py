@@ -21,9 +21,11 @@ def logins_and_rights_are_compared_by_their_meaning_and_without_secrets(nodes):
     check(restart_with(node, auth), auth, [
         {"sources": sources("b", "bob ann", user_claim="sub")}, {"acl": write(node, "same", SAME_ACL)},
         {"allow_anonymous": "off", "max_pending": 5}, {"listeners": [own]},
+        {"sources": sources("h", **{"from": "password"})},
     ], [
         ({"sources": sources("c", "ann")}, "password_files"), ({"sources": sources("d", issuer="us")}, "auth"),
         ({"sources": sources("f", clientid_claim="id")}, "auth"),
+        ({"sources": sources("i", **{"from": "username"})}, "auth"),
         ({"sources": sources("g", allow_emqx_acl=True)}, "auth"),
         ({"sources": sources("e")[:1]}, "auth"), ({"allow_anonymous": True}, "auth"),
         ({"cluster_users": False}, "auth"), ({"listeners": [dict(own, allow_unknown_users=True)]}, "auth"),

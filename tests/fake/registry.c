@@ -198,6 +198,17 @@ vmq_client_get_password(const VmqConnect *connect)
 	return connect->password;
 }
 
+void
+vmq_name_reader_set(G_GNUC_UNUSED const VmqNameReader *reader)
+{
+}
+
+const char *
+vmq_client_get_name_token(G_GNUC_UNUSED const VmqClient *client)
+{
+	return NULL;
+}
+
 char *
 vmq_client_format_subject(G_GNUC_UNUSED const VmqClient *client)
 {

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""token_names.py - clients that send a signed token as their user name (auth plugin)"""
+import base64
+import contextlib
+import hmac
+import json
+import pathlib
+import time
+
+from lib import packet as p
+from lib.control import vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.foreign_services import ForeignService
+from lib.habits import publish
+from lib.tap import run, test
+
+KEYS = "a" * 32, "b" * 32
+
+
+def encode(data):
+    return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+
+def make_token(key=KEYS[0], **claims):
+    claims = {"sub": "ann", "exp": time.time() + 600, **claims}
+    text = encode(b'{"alg":"HS256"}') + b"." + encode(json.dumps(claims).encode())
+    return (text + b"." + encode(hmac.digest(key.encode(), text, "sha256"))).decode()
+
+
+@contextlib.contextmanager
+def started(**listener):
+    """Two sources of tokens, and a service that allows everything. No token may reach the log or a file."""
+    with ForeignService(lambda *_: (200, {"result": "allow"})) as service:
+        broker = with_control(Daemon({"listeners": [{"address": "127.0.0.1:0", **listener}]}))
+        folder, sources = pathlib.Path(broker.dir), []
+        for key, claim in zip(KEYS, ("sub", "name")):
+            (folder / claim).write_text(key)
+            sources.append({"jwt": {"secret": str(folder / claim), "from": "username", "user_claim": claim}})
+        sources.append({"http": {"url": service.url + "/login", "rights_url": service.url + "/rights",
+                                 "timeout": "30s"}})
+        broker.settings.update(log={"level": "debug"}, plugins=[
+            {"name": "auth", "sources": sources}, {"name": "persist", "path": str(folder / "journal")}])
+        broker.questions = service.questions
+        with broker:
+            yield broker
+            assert ".eyJ" not in broker.log()
+            assert not any(b".eyJ" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
+
+
+def expect_refused(broker, username, reason=0x86):
+    conversation = broker.open(5)
+    conversation.connect("c", username=username, password="x")
+    conversation.expect_refused(reason, 4)
+
+
+@test
+def the_claim_is_the_user_name_and_only_the_service_gets_the_token():
+    with started(mount_point="%u/") as broker:
+        for name, token in (("ann", make_token()), ("ann", make_token(padding="x" * 5000)),
+                            ("bob", make_token(KEYS[1], name="bob"))):
+            assert publish(broker.client(name, username=token), "t") < 0x80
+            path, members = broker.questions[-1]
+            assert (path, members["username"], members["topic"]) == ("/rights", token, name + "/t")
+
+
+@test
+def a_session_outlasts_its_token():
+    with started(username_as_client_id=True) as broker:
+        first = broker.client("c", 4, username=make_token(jti="1"), clean=False)
+        first.subscribed("t")
+        second = broker.client("d", 4, username=make_token(jti="2"), clean=False, session_present=1)
+        second.publish("t", b"x", 0)
+        second.expect(p.PUBLISH, topic="t")
+        expect_refused(broker, make_token(KEYS[1], name="bob"))
+
+
+@test
+def a_bad_token_reaches_no_other_source():
+    with started() as broker:
+        for token in (make_token("wrong"), make_token(exp=1), make_token(sub=None), make_token(sub=""),
+                      "Bearer " + make_token(), make_token()[1:], make_token(padding="x" * 20000)):
+            expect_refused(broker, token)
+        assert not broker.questions
+        broker.client("c", username="first.last", password="x").pinged()
+
+
+@test
+def the_user_of_a_token_can_be_banned():
+    with started() as broker:
+        vibemqctl(broker, "ban", "--user", "ann")
+        expect_refused(broker, make_token(), 0x8A)
+        expect_refused(broker, make_token(KEYS[1], sub="bob", name="ann"), 0x8A)
+
+
+run()
