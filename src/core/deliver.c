@@ -96,7 +96,7 @@ deliver_here(VmqMsg *msg, const Match *matches, unsigned n, const uint32_t *ids)
 			give(slots, msg, &matches[i], ids);
 }
 
-static bool
+static inline bool
 is_outdated(const VmqMsg *msg)
 {
 	return G_UNLIKELY(msg->has_connection) && presence_forbids_delivery(msg);

@@ -112,7 +112,7 @@ get_field(const Record *record, unsigned i)
 }
 
 /* The numbers come first. */
-static inline void
+static inline __attribute__((always_inline)) void
 append_fields(Buf *out, const Record *record)
 {
 	uint32_t left = fields_of[record->type];

@@ -659,7 +659,8 @@ decode(VmqBytes bytes, const Dialect *dialect, MqttPacket *out, size_t *used, Vm
 	return MQTT_DECODED;
 }
 
-MqttDecodeStatus
+/* Every packet of a client comes here. Inlined, the dialect and the reader can stay in registers. */
+__attribute__((flatten)) MqttDecodeStatus
 mqtt_decode(VmqBytes in, uint8_t protocol, uint32_t max_packet_size, MqttPacket *out, size_t *used,
             VmqReason *reason)
 {

@@ -221,7 +221,7 @@ explain_failure(const Conn *conn, MqttType type, VmqReason reason)
 	}
 }
 
-static void
+static inline __attribute__((always_inline)) void
 dispatch(Conn *conn, const MqttPacket *packet)
 {
 	Handler handler = handlers[conn->state][packet->type];

@@ -66,18 +66,3 @@ mount_filter(const char *mount, VmqBytes filter)
 	                       (const char *) filter.data, mount, (int) plain.size,
 	                       (const char *) plain.data);
 }
-
-bool
-mount_strip(const char *mount, VmqBytes *topic)
-{
-	if (mount == NULL)
-		return topic->size > 0;
-
-	size_t size = strlen(mount);
-
-	if (topic->size <= size || memcmp(topic->data, mount, size) != 0)
-		return false;
-	topic->data += size;
-	topic->size -= size;
-	return true;
-}

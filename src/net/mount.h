@@ -30,4 +30,17 @@ bool mount_topic(const char *mount, VmqBytes *topic, Buf *scratch);
 char *mount_filter(const char *mount, VmqBytes filter);
 
 /* Removes the prefix. False if *topic does not begin with it; the client must not see it then. */
-bool mount_strip(const char *mount, VmqBytes *topic);
+static inline bool
+mount_strip(const char *mount, VmqBytes *topic)
+{
+	if (mount == NULL)
+		return topic->size > 0;
+
+	size_t size = strlen(mount);
+
+	if (topic->size <= size || memcmp(topic->data, mount, size) != 0)
+		return false;
+	topic->data += size;
+	topic->size -= size;
+	return true;
+}

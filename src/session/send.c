@@ -256,7 +256,7 @@ enqueue(Session *session, Delivery delivery)
  * A member offers no room while it is sent retained messages, so a job that needed room was on its way
  * before them. It passes them: with QoS 0, more jobs can be on their way than the queue holds.
  */
-static bool
+static inline __attribute__((always_inline)) bool
 has_to_wait(const Session *session, uint8_t qos, bool had_room)
 {
 	if (session->hold != HOLD_NONE || session->rights.state == RIGHTS_REVOKED ||

@@ -360,7 +360,7 @@ bool session_is_at_slow_start(const Session *session); /* see reserve.h */
 #define EXPORT_LEAST_BYTES    (1024 * 1024)
 
 /* The default bounds only what a Receive Maximum adds to max_inflight. 0: no limit. */
-static inline uint64_t
+static inline __attribute__((always_inline)) uint64_t
 session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 {
 	bool is_exempt = limits->is_inflight_bytes_default &&
