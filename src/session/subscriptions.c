@@ -381,7 +381,8 @@ is_raised_next(const SubscribeRequest *request, VmqAccess access)
 	return request->qos == 0 && request->next_qos > 0 && hooks_authorize(&access) != VMQ_DENY;
 }
 
-bool
+/* session_subscribe() inlines its two halves, so that the split costs nothing without a plugin. */
+inline __attribute__((always_inline)) bool
 session_authorize_filter(Session *session, const SubscribeRequest *request, FilterRight *right)
 {
 	size_t group_size;
@@ -394,18 +395,7 @@ session_authorize_filter(Session *session, const SubscribeRequest *request, Filt
 	return (!right->is_denied || right->access.is_tolerated) && !session_is_revoked(session);
 }
 
-/* Both halves are inlined, so that the split costs nothing without a plugin. */
-__attribute__((flatten)) VmqReason
-session_subscribe(Session *session, const SubscribeRequest *request)
-{
-	FilterRight right;
-
-	return session_authorize_filter(session, request, &right)
-	               ? session_subscribe_authorized(session, request, &right)
-	               : VMQ_REASON_NOT_AUTHORIZED;
-}
-
-VmqReason
+inline __attribute__((always_inline)) VmqReason
 session_subscribe_authorized(Session *session, const SubscribeRequest *request,
                              const FilterRight *right)
 {
@@ -460,6 +450,16 @@ session_subscribe_authorized(Session *session, const SubscribeRequest *request,
 	if (is_change)
 		session->promised = session->unit;
 	return (VmqReason) request->qos;
+}
+
+VmqReason
+session_subscribe(Session *session, const SubscribeRequest *request)
+{
+	FilterRight right;
+
+	return session_authorize_filter(session, request, &right)
+	               ? session_subscribe_authorized(session, request, &right)
+	               : VMQ_REASON_NOT_AUTHORIZED;
 }
 
 /* ---- UNSUBSCRIBE ---- */
