@@ -7,11 +7,15 @@
 #include "source.h"
 #include "wipe.h"
 
+#include <internal/logins.h>
+#include <internal/threads.h>
 #include <vibemq/plugin.h>
 
 #include <arpa/inet.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <unistd.h>
 
 #define TOO_MANY "too many passwords wait for their check (max_pending)"
 #define TOO_LARGE "the logins that wait for their check take too much memory (max_pending_bytes)"
@@ -22,6 +26,9 @@
 
 /* Waiting logins take at most this part of limits.memory_limit. */
 #define MEMORY_DIVISOR 8
+
+/* With up to so many cores, each of them may check a password. */
+#define FEW_CORES 4u
 
 /* A login at the console is refused as busy if its check would end later. */
 #define LOGIN_LIMIT_MS 20000
@@ -95,6 +102,29 @@ checks_new(unsigned max_running, const CheckLimits *limits)
 	checks->guests = fair_queue_new();
 	checks->background = fair_queue_new();
 	return checks;
+}
+
+/* GLib 2.74 also counts the cores from which a cpuset or taskset(1) excludes the process. */
+static unsigned
+limit_to_affinity(unsigned n_cores)
+{
+	cpu_set_t allowed;
+
+	if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0 ||
+	    CPU_COUNT(&allowed) >= sysconf(_SC_NPROCESSORS_ONLN))
+		return n_cores;
+	return MIN(n_cores, (unsigned) CPU_COUNT(&allowed));
+}
+
+/* A larger machine keeps a quarter of its cores for connected clients and for the cluster. */
+Checks *
+checks_new_for_passwords(const CheckLimits *limits)
+{
+	unsigned n_cores = vmq_count_usable_cores();
+	unsigned max_running = MAX(MIN(n_cores, FEW_CORES), limit_to_affinity(n_cores) * 3 / 4);
+
+	vmq_offload_reserve(max_running);
+	return checks_new(max_running, limits);
 }
 
 static void

@@ -31,6 +31,9 @@ typedef struct {
 Checks *checks_new(unsigned max_running, const CheckLimits *limits);
 void    checks_free(void *checks); /* a GDestroyNotify; lets checks end that were added before */
 
+/* For hashes that run in vmq_offload(): the usable cores determine `max_running`. */
+Checks *checks_new_for_passwords(const CheckLimits *limits);
+
 const CheckLimits *checks_limits(const Checks *checks);
 void               checks_set_limits(Checks *checks, const CheckLimits *limits);
 Checks            *checks_ref(Checks *checks); /* any thread */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "pg_pool.h"
 
+#include <internal/threads.h>
+
 #ifndef WITHOUT_PQ
 #	include <internal/libpq.h>
 #endif
@@ -390,7 +392,7 @@ start_job(PgJob *job, Link *link)
 		link = g_queue_pop_head(&job->pool->spare);
 	if (link == NULL) {
 		link = g_new0(Link, 1);
-		link->thread = vmq_serial_new();
+		link->thread = vmq_serial_new_named("auth-postgresql");
 	}
 	link->pool = job->pool;
 	link->job = job;

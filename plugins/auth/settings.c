@@ -5,9 +5,6 @@
 
 #include <vibemq/plugin.h>
 
-/* Half of the threads in the broker's pool: the cluster's coordinator must not wait behind passwords. */
-#define MAX_RUNNING_PASSWORDS 4u
-
 /* If only max_pending is set, an address gets half of it, but at least so many. */
 #define MIN_PER_ADDRESS 100u
 
@@ -133,7 +130,6 @@ read_limits(CheckLimits *limits, const VmqConf *conf)
 Settings *
 settings_load(const VmqConf *conf, const Settings *old, GError **error)
 {
-	unsigned n_cores = vmq_count_usable_cores();
 	g_autoptr(Settings) settings = g_new0(Settings, 1);
 
 	settings->listeners = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
@@ -143,9 +139,8 @@ settings_load(const VmqConf *conf, const Settings *old, GError **error)
 	settings->replaces_idle = vmq_conf_get_bool(conf, "replace_idle_sessions");
 	settings->disconnects_on_change = vmq_conf_get_bool(conf, "disconnect_on_password_change");
 	read_limits(&settings->limits, conf);
-	settings->passwords =
-		old != NULL ? checks_ref(old->passwords)
-			    : checks_new(MIN(n_cores, MAX_RUNNING_PASSWORDS), &settings->limits);
+	settings->passwords = old != NULL ? checks_ref(old->passwords)
+	                                  : checks_new_for_passwords(&settings->limits);
 	settings->policy = policy_load(conf, conf, settings->passwords, &settings->limits, error);
 	if (settings->policy == NULL)
 		return NULL;

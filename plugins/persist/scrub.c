@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <internal/scrub_pause.h>
+#include <internal/threads.h>
 #include <vibemq/loop.h>
 
 /* That is 4 MiB a second. */
@@ -230,7 +231,8 @@ scrubber_new(ScrubFunc func, void *data)
 {
 	Scrubber *scrubber = g_rc_box_new(Scrubber);
 
-	*scrubber = (Scrubber){vmq_serial_new(), vmq_timer_new(on_timer, scrubber), func, data};
+	*scrubber = (Scrubber){vmq_serial_new_named("scrub"), vmq_timer_new(on_timer, scrubber),
+	                       func, data};
 	return scrubber;
 }
 

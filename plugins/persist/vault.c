@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include <internal/threads.h>
 #include <vibemq/log.h>
 #include <vibemq/segment.h>
 
@@ -666,7 +667,7 @@ vault_open(const VaultSetup *setup, VmqReplicasFound *found, GError **error)
 	vault->scrubber = setup->scrubber;
 	vault->most = setup->most;
 	vault->leave_bytes = g_atomic_rc_box_acquire((void *) setup->leave_bytes);
-	vault->serial = vmq_serial_new();
+	vault->serial = vmq_serial_new_named("catalog");
 	catalog_init(&vault->catalog);
 	if (load(vault, found, error))
 		return vault;

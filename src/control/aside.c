@@ -6,6 +6,7 @@
 #include "control/damage.h"
 
 #include <internal/survey.h>
+#include <internal/threads.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <vibemq/loop.h>
@@ -86,7 +87,8 @@ run_here(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 	if ((*n_calls)++ == 0 && aside.parent != NULL && vmq_now_ms() >= aside.next_scan_ms) {
 		aside.scan_ms = vmq_now_ms();
 		aside.next_scan_ms = INT64_MAX;
-		aside.thread = aside.thread != NULL ? aside.thread : vmq_serial_new();
+		aside.thread =
+			aside.thread != NULL ? aside.thread : vmq_serial_new_named("aside-folders");
 		vmq_serial_add(aside.thread, scan_folders, on_scanned, json_object_new());
 	}
 	answer->awaits_disk = true;

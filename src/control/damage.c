@@ -4,6 +4,7 @@
 
 #include "journal/steady.h"
 
+#include <internal/threads.h>
 #include <internal/timeline.h>
 #include <stdatomic.h>
 #include <vibemq/control.h>
@@ -87,7 +88,7 @@ damage_save(void)
 	if (damage.path == NULL || !atomic_exchange(&damage.is_unsaved, false))
 		return;
 	if (damage.thread == NULL)
-		damage.thread = vmq_serial_new();
+		damage.thread = vmq_serial_new_named("damage");
 	damage.n_writing++;
 	vmq_serial_add(damage.thread, write_file, NULL,
 	               g_key_file_to_data(damage.reports, NULL, NULL));

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <glib/gstdio.h>
 #include <internal/bucket.h>
+#include <internal/threads.h>
 #include <stdatomic.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -42,7 +43,7 @@ past_file_open(const char *folder, int64_t now_ms)
 	g_assert(file.thread == NULL);
 	file.path = g_build_filename(folder, "history", NULL);
 	file.written_ms = now_ms;
-	file.thread = vmq_serial_new();
+	file.thread = vmq_serial_new_named("history");
 	file.writes = vmq_counter_register("vibemq_history_writes_total",
 	                                   "Times that the timeline and the charts were saved");
 

@@ -594,6 +594,7 @@ run_thread(void *unused)
 	int64_t  next_ms = 0, work_ms = INT64_MAX;
 
 	(void) unused;
+	pthread_setname_np(pthread_self(), "journal");
 	while (take(&taken, skips_disk ? 0 : next_ms,
 	            unwritten->len > 0 ? MIN(work_ms, next_ms) : work_ms)) {
 		if (taken.units->len > 0) {

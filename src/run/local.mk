@@ -7,6 +7,7 @@ librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/barrier.c src/run/
 	src/run/loop.c src/run/mailbox.c src/run/mailbox.h src/run/offload.c src/run/offload.h \
 	src/run/slots.c src/run/slots.h src/run/tally.c src/run/tally.h \
 	src/run/timer.c src/run/timer.h src/run/worker.c src/run/worker.h
+EXTRA_DIST += include/internal/threads.h
 librun_la_LIBADD = libbase.la $(GLIB_LIBS)
 
 if HAVE_CHECK

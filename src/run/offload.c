@@ -2,7 +2,12 @@
 /* offload.c - the threads behind vmq_offload() and VmqSerial, which run jobs that may block */
 #include "run/offload.h"
 
+#include <internal/threads.h>
+
 #include <pthread.h>
+
+#define DEFAULT_MAX_THREADS 8u
+#define SPARE_THREADS       4u /* see vmq_offload_reserve() */
 
 typedef struct {
 	VmqInvokeFunc work, done;
@@ -13,14 +18,15 @@ typedef struct {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects all that follows */
 static pthread_cond_t  changed = PTHREAD_COND_INITIALIZER;
 static GQueue          jobs = G_QUEUE_INIT;
-static pthread_t       threads[OFFLOAD_MAX_THREADS];
-static unsigned        n_threads, n_idle;
+static pthread_t      *threads;
+static unsigned        n_threads, n_idle, max_threads = DEFAULT_MAX_THREADS;
 static bool            stopping;
 
 static void *
 run_thread(void *unused)
 {
 	(void) unused;
+	pthread_setname_np(pthread_self(), "offload");
 	pthread_mutex_lock(&lock);
 	for (;;) {
 		Job *job = g_queue_pop_head(&jobs);
@@ -51,10 +57,20 @@ vmq_offload(VmqInvokeFunc work, VmqInvokeFunc done, void *data)
 	*job = (Job){.work = work, .done = done, .data = data, .worker = vmq_worker_here()};
 	pthread_mutex_lock(&lock);
 	g_queue_push_tail(&jobs, job);
-	if (n_idle < jobs.length && n_threads < OFFLOAD_MAX_THREADS &&
-	    pthread_create(&threads[n_threads], NULL, run_thread, NULL) == 0)
-		n_threads++;
+	if (n_idle < jobs.length && n_threads < max_threads) {
+		threads = g_renew(pthread_t, threads, n_threads + 1);
+		if (pthread_create(&threads[n_threads], NULL, run_thread, NULL) == 0)
+			n_threads++;
+	}
 	pthread_cond_signal(&changed);
+	pthread_mutex_unlock(&lock);
+}
+
+void
+vmq_offload_reserve(unsigned n_hashes)
+{
+	pthread_mutex_lock(&lock);
+	max_threads = MAX(max_threads, n_hashes + SPARE_THREADS);
 	pthread_mutex_unlock(&lock);
 }
 
@@ -64,17 +80,24 @@ offload_stop(void)
 	pthread_mutex_lock(&lock);
 	stopping = true;
 	pthread_cond_broadcast(&changed);
-	pthread_mutex_unlock(&lock);
-	for (unsigned i = 0; i < n_threads; i++)
-		pthread_join(threads[i], NULL);
+	for (unsigned i = 0; i < n_threads; i++) {
+		pthread_t thread = threads[i]; /* another worker may still enlarge the array */
+
+		pthread_mutex_unlock(&lock);
+		pthread_join(thread, NULL);
+		pthread_mutex_lock(&lock);
+	}
+	g_clear_pointer(&threads, g_free);
 	n_threads = 0;
 	stopping = false;
+	pthread_mutex_unlock(&lock);
 }
 
 /* ---- a thread for jobs that keep their order ---- */
 
 struct VmqSerial {
 	pthread_t       thread;
+	char            name[16]; /* the limit of Linux */
 	pthread_mutex_t lock; /* protects all that follows */
 	pthread_cond_t  has_job, has_done;
 	GQueue          jobs;
@@ -101,6 +124,7 @@ run_serial(void *data)
 {
 	VmqSerial *serial = data;
 
+	pthread_setname_np(pthread_self(), serial->name);
 	for (Job *job; (job = take_job(serial)) != NULL; g_free(job)) {
 		job->work(job->data);
 		if (job->done != NULL)
@@ -116,8 +140,15 @@ run_serial(void *data)
 VmqSerial *
 vmq_serial_new(void)
 {
+	return vmq_serial_new_named("plugin");
+}
+
+VmqSerial *
+vmq_serial_new_named(const char *name)
+{
 	VmqSerial *serial = g_new0(VmqSerial, 1);
 
+	g_strlcpy(serial->name, name, sizeof(serial->name));
 	pthread_mutex_init(&serial->lock, NULL);
 	pthread_cond_init(&serial->has_job, NULL);
 	pthread_cond_init(&serial->has_done, NULL);

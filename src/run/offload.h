@@ -8,8 +8,6 @@
 
 #include <vibemq/loop.h>
 
-#define OFFLOAD_MAX_THREADS 8
-
 /*
  * Waits for all jobs and ends the threads. The done() function of each job is called later, on its
  * worker, or in workers_stop() if the worker's loop has ended. vmq_offload() can start threads

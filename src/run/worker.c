@@ -408,7 +408,10 @@ static void *
 run_thread(void *data)
 {
 	Worker *worker = data;
+	char    name[16];
 
+	g_snprintf(name, sizeof(name), "worker-%u", worker->index);
+	pthread_setname_np(pthread_self(), name);
 	become(worker);
 	g_main_context_push_thread_default(worker->context);
 	g_main_loop_run(worker->loop);

@@ -9,6 +9,7 @@
 
 #include <internal/scrub_pause.h>
 #include <internal/segment.h>
+#include <internal/threads.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -551,7 +552,7 @@ add_job(const Job *model)
 		return;
 	}
 	if (*thread == NULL)
-		*thread = vmq_serial_new();
+		*thread = vmq_serial_new_named(is_read(job) ? "segment-read" : "segment-write");
 	shelf.n_unbegun += !is_read(job);
 	if (is_read(job))
 		shelf.last_read = vmq_serial_add(*thread, work_on_read, on_done, job);

@@ -3,6 +3,7 @@
 
 #include <internal/logins.h>
 #include <internal/operators.h>
+#include <internal/threads.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -312,6 +313,11 @@ uint64_t
 vmq_memory_get_limit(void)
 {
 	return fake_host.memory_limit;
+}
+
+void
+vmq_offload_reserve(G_GNUC_UNUSED unsigned n_hashes)
+{
 }
 
 unsigned

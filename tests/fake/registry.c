@@ -7,6 +7,7 @@
 #include <internal/folding.h>
 #include <internal/rights_service.h>
 #include <internal/service_name.h>
+#include <internal/threads.h>
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
 #include <vibemq/registry.h>
@@ -46,7 +47,7 @@ vmq_rights_service_set_name(G_GNUC_UNUSED const char *name)
 
 /* No unit test sends a query to a database. */
 VmqSerial *
-vmq_serial_new(void)
+vmq_serial_new_named(G_GNUC_UNUSED const char *name)
 {
 	g_assert_not_reached();
 }

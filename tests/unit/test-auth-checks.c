@@ -4,6 +4,9 @@
 #include "fake/plugin-host.h"
 #include "unit.h"
 
+#include <sched.h>
+#include <unistd.h>
+
 enum { THREADS = 4, CHECK_MS = 200, STEP_MS = 5, STEPS = 12000, TIMEOUT_MS = 10000 };
 
 typedef struct {
@@ -157,8 +160,71 @@ START_TEST(one_address_leaves_half_of_the_bytes_to_others)
 }
 END_TEST
 
+static size_t n_allowed_cores;
+
+/* It replaces that of libc, so that the affinity of the test does not matter. */
+int
+sched_getaffinity(G_GNUC_UNUSED pid_t pid, size_t cpusetsize, cpu_set_t *cpuset)
+{
+	CPU_ZERO_S(cpusetsize, cpuset);
+	for (size_t i = 0; i < n_allowed_cores; i++)
+		CPU_SET_S(i, cpusetsize, cpuset);
+	return 0;
+}
+
+static GQueue begun; /* of Check */
+
+static void
+note_begun(Check *check)
+{
+	g_queue_push_tail(&begun, check);
+}
+
+static unsigned
+count_parallel_hashes(unsigned n_cores, size_t n_allowed, uint64_t n_in_memory)
+{
+	static const VmqClient client = {"c", "alice", "192.0.2.1:1"};
+	CheckLimits            limits = {CHECKS_NO_LIMIT, CHECKS_NO_LIMIT, CHECKS_NO_LIMIT};
+	Check      hash = {.start = note_begun, .work_bytes = 1 << 24, .free_data = g_free};
+	VmqConnect connects[20];
+
+	fake_host_forget();
+	fake_host.n_cores = n_cores;
+	fake_host.free_memory = n_in_memory * hash.work_bytes;
+	n_allowed_cores = n_allowed;
+
+	Checks *checks = checks_new_for_passwords(&limits);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(connects); i++) {
+		connects[i] = (VmqConnect){.client = &client, .due_ms = vmq_now_ms() + 10000};
+		checks_add(checks, &hash, &connects[i], (VmqTicket){0});
+	}
+
+	unsigned n_parallel = begun.length;
+
+	while (begun.length > 0)
+		check_finish(g_queue_pop_head(&begun), VMQ_REASON_SUCCESS, NULL);
+	for (size_t i = 0; i < G_N_ELEMENTS(connects); i++)
+		connects[i].free_plugin_data(connects[i].plugin_data);
+	checks_free(checks);
+	return n_parallel;
+}
+
+START_TEST(passwords_use_three_quarters_of_a_large_machine)
+{
+	static const unsigned cores[] = {1, 4, 5, 7, 16}, hashes[] = {1, 4, 4, 5, 12};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(cores); i++)
+		ck_assert_uint_eq(count_parallel_hashes(cores[i], CPU_SETSIZE, 100), hashes[i]);
+	ck_assert_uint_eq(count_parallel_hashes(16, CPU_SETSIZE, 6), 6);
+	if (sysconf(_SC_NPROCESSORS_ONLN) > 1)
+		ck_assert_uint_eq(count_parallel_hashes(16, 1, 100), 4);
+}
+END_TEST
+
 UNIT_MAIN("auth-checks", one_address_leaves_half_of_the_bytes_to_others,
           clients_that_give_up_get_no_patient_client_refused,
           no_check_begins_that_would_end_after_the_timeout,
           few_checks_are_wasted_on_clients_that_give_up_earlier,
-          nobody_is_refused_while_the_queue_ends_in_time)
+          nobody_is_refused_while_the_queue_ends_in_time,
+          passwords_use_three_quarters_of_a_large_machine)

@@ -3,6 +3,8 @@
 #include "turn.h"
 #include "unit.h"
 
+#include <internal/threads.h>
+
 #include <pthread.h>
 
 typedef struct {
@@ -98,6 +100,40 @@ START_TEST(a_job_does_not_wait_for_one_that_blocks)
 }
 END_TEST
 
+START_TEST(four_threads_are_left_beside_the_reserved_ones)
+{
+	Job blocked[48 + 3] = {0}, last = {0};
+
+	workers_start(1);
+	vmq_offload_reserve(48);
+	for (unsigned i = 0; i < G_N_ELEMENTS(blocked); i++)
+		vmq_offload(block, on_done, &blocked[i]);
+	vmq_offload(on_work, on_done, &last);
+	TURN_UNTIL(n_done == 1);
+	ck_assert(last.done);
+	may_go_on = true;
+	offload_stop();
+	workers_stop();
+}
+END_TEST
+
+static void
+read_name(void *name)
+{
+	pthread_getname_np(pthread_self(), name, 16);
+}
+
+START_TEST(a_long_name_of_a_thread_is_truncated)
+{
+	VmqSerial *serial = vmq_serial_new_named("0123456789abcdefgh");
+	char       name[16] = "";
+
+	vmq_serial_add(serial, read_name, NULL, name);
+	vmq_serial_free(serial);
+	ck_assert_str_eq(name, "0123456789abcde");
+}
+END_TEST
+
 START_TEST(stopping_waits_for_queued_jobs)
 {
 	g_autofree Job *jobs = g_new0(Job, 500);
@@ -120,4 +156,5 @@ END_TEST
 
 UNIT_MAIN("offload", work_runs_on_another_thread_and_done_on_the_calling_worker,
           done_runs_on_the_worker_that_gave_the_job, stopping_waits_for_queued_jobs,
-          a_job_does_not_wait_for_one_that_blocks)
+          a_job_does_not_wait_for_one_that_blocks, four_threads_are_left_beside_the_reserved_ones,
+          a_long_name_of_a_thread_is_truncated)

@@ -2,6 +2,7 @@
 """passwords.py - many clients with wrong passwords at the same time (auth plugin)"""
 import contextlib
 import os
+import pathlib
 import re
 import socket
 import subprocess
@@ -151,5 +152,22 @@ def the_one_hash_that_can_always_run_costs_no_client_its_connection(broker):
     assert not broker.logged("memory_limit of .* is reached"), broker.log()
 
 
+@test
+@config(workers=3)
+def only_the_main_thread_has_the_name_of_the_program(broker):
+    broker.client("one", username="alice", password="secret")
+    pid = broker.process.pid
+
+    def names():
+        return {int(task.name): (task / "comm").read_text().strip()
+                for task in pathlib.Path("/proc/%d/task" % pid).iterdir()}
+
+    wait_until(lambda: {"worker-1", "worker-2", "offload"} <= set(names().values()), 10, names)
+    assert names()[pid] == "vibemqd"
+    if daemon.shadow() == 1:    # the thread sanitizer has a thread of its own
+        wait_until(lambda: list(names().values()).count("vibemqd") == 1, 10, names)
+
+
+os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:4])    # the tests expect at most four checks at a time
 allow_descriptors()
 run(given=Guarded)

@@ -9,6 +9,7 @@
 
 #include <internal/full_disk.h>
 #include <internal/segment.h>
+#include <internal/threads.h>
 #include <vibemq/journal.h>
 
 /* With `sync: 1s` the journal syncs late on purpose, so its writes may take this much longer. */
@@ -113,7 +114,7 @@ run_on_thread(DiskWatch *watch, VmqInvokeFunc func)
 	if (watch->thread == NULL) {
 		watch->folder = g_strdup(vmq_shelf_get_parent());
 		watch->path = g_build_filename(watch->folder, PROBE_FILE, NULL);
-		watch->thread = vmq_serial_new();
+		watch->thread = vmq_serial_new_named("disk-watch");
 	}
 	vmq_serial_add(watch->thread, func, NULL, watch);
 }

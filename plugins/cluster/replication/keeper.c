@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include <internal/replicas.h>
+#include <internal/threads.h>
 #include <vibemq/log.h>
 #include <vibemq/metrics.h>
 
@@ -306,7 +307,7 @@ hold(Keeper *keeper, uint64_t journal)
 		if (keeper->lanes[i].n_journals < lane->n_journals)
 			lane = &keeper->lanes[i];
 	if (lane->serial == NULL)
-		lane->serial = vmq_serial_new();
+		lane->serial = vmq_serial_new_named("replica");
 	lane->n_journals++;
 	held = g_new(Held, 1);
 	*held = (Held){.journal = journal, .lane = lane, .pending = g_byte_array_new()};

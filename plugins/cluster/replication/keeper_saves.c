@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/threads.h>
 #include <vibemq/log.h>
 
 #define RETRY_MS 1000
@@ -141,7 +142,7 @@ saves_new(const VmqReplicasOps *ops, void *store, VmqCounter failures)
 	saves->ops = ops;
 	saves->store = store;
 	saves->failures = failures;
-	saves->serial = vmq_serial_new();
+	saves->serial = vmq_serial_new_named("cluster-state");
 	saves->retry = vmq_timer_new(on_retry, saves);
 	return saves;
 }
