@@ -8,7 +8,7 @@
  * An *attempt* is one try to send a batch of items.
  *
  * Threads: Driver.check() runs on the control thread. The other functions of a driver run on the
- * export's own thread, and may block.
+ * export's own threads, and may block. Each thread has its own state.
  */
 #pragma once
 
@@ -18,7 +18,10 @@
 
 #include <vibemq/conf.h>
 
-typedef struct Driver Driver;
+#define MAX_EXPORT_THREADS 16
+
+typedef struct Driver   Driver;
+typedef struct PqShared PqShared;
 
 /* How many signatures a webhook's request has if the secret lacks the prefix whsec_. */
 typedef enum { SIGNING_UNKNOWN, SIGNING_ONCE, SIGNING_TWICE } Signing;
@@ -50,7 +53,7 @@ typedef struct {
 	unsigned   max_refusals, retry_for_ms, dead_letter_expiry_s;
 	bool       sends_arrays, signs_twice;
 	GPtrArray *hidden; /* The secrets that are replaced by "***" in error messages. */
-	unsigned   batch_size, timeout_ms, n_connections;
+	unsigned   batch_size, timeout_ms, n_connections, n_threads;
 	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
 	bool       has_time_in_key, allows_duplicates;
 	bool       has_format, has_partition_by; /* True if these options are written. */
@@ -63,6 +66,8 @@ typedef struct {
 
 	/* The form of signature that the webhook accepted last, or NULL if the form is fixed. */
 	_Atomic Signing *taken_signing;
+
+	PqShared *pq_shared; /* What the connections to PostgreSQL share (pq.h), or NULL. */
 } Settings;
 
 typedef struct {

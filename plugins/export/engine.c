@@ -6,7 +6,7 @@
 #include "letter.h"
 #include "outbox.h"
 #include "rule.h"
-#include "sender.h"
+#include "senders.h"
 #include "settings.h"
 #include "tally.h"
 #include "unfit.h"
@@ -16,6 +16,7 @@
 #include <vibemq/tap.h>
 
 #define BATCHES_AHEAD    3
+#define MAX_USUAL_WINDOW 60000
 #define LOOK_AHEAD_BYTES (UINT64_C(64) * 1024 * 1024)
 #define NO_ROOM_MS       1000
 #define LOG_INTERVAL_MS  60000
@@ -24,9 +25,9 @@ struct Engine {
 	const Shared *shared;
 	Settings     *settings;
 	Feed         *feed;
-	Sender       *sender; /* NULL: the feed has brought nothing since it has connected */
-	Outbox       *outbox; /* NULL: nothing has been republished since the feed has connected */
-	bool          restarts; /* the feed is to connect again when the outbox has its PUBACKs */
+	Senders      *senders; /* NULL: the feed has brought nothing since it has connected */
+	Outbox       *outbox;  /* NULL: nothing has been republished since the feed has connected */
+	bool          restarts; /* the feed is to connect again when nothing is in flight */
 	GPtrArray    *read;     /* items for the sender */
 	GQueue        refused;  /* items that wait for room among the dead letters */
 	VmqTimer     *timer;    /* for these */
@@ -188,8 +189,8 @@ set_target(Engine *engine, TargetState target)
 static void
 drop_items(Engine *engine)
 {
-	if (engine->sender != NULL)
-		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
+	if (engine->senders != NULL)
+		senders_end(g_steal_pointer(&engine->senders), engine->shared->ending);
 	g_clear_pointer(&engine->outbox, outbox_free);
 	engine->restarts = false;
 	g_ptr_array_set_size(engine->read, 0);
@@ -201,7 +202,19 @@ drop_items(Engine *engine)
 static uint16_t
 get_usual_window(const Engine *engine)
 {
-	return (uint16_t) (BATCHES_AHEAD * engine->settings->batch_size);
+	const Settings *settings = engine->settings;
+
+	return (uint16_t) MIN(BATCHES_AHEAD * settings->batch_size * settings->n_threads,
+	                      MAX_USUAL_WINDOW);
+}
+
+/* The queue then delivers the unacknowledged messages again, in their order. */
+static void
+restart(Engine *engine)
+{
+	drop_items(engine);
+	engine->window = get_usual_window(engine);
+	feed_resize(engine->feed, engine->window);
 }
 
 /*
@@ -260,6 +273,10 @@ on_report(void *data, const Report *report)
 	gsize             n;
 	g_autofree Item **items = (Item **) g_ptr_array_steal(report->settled, &n);
 
+	if (report->has_stopped)
+		restart(engine);
+	if (report->settings == NULL)
+		return;
 	for (gsize i = 0; i < n; i++)
 		(items[i]->fate == FATE_OPEN ? republish : settle)(engine, items[i]);
 	if (engine->outbox != NULL)
@@ -297,15 +314,12 @@ on_puback(void *data, const MqttAck *ack)
 	outbox_take_puback(((Engine *) data)->outbox, ack);
 }
 
-/* The queue then delivers the unacknowledged messages again, in their order. */
 static void
 restart_when_idle(Engine *engine)
 {
-	if (engine->outbox != NULL && outbox_awaits_pubacks(engine->outbox))
-		return;
-	drop_items(engine);
-	engine->window = get_usual_window(engine);
-	feed_resize(engine->feed, engine->window);
+	if (engine->senders == NULL &&
+	    (engine->outbox == NULL || !outbox_awaits_pubacks(engine->outbox)))
+		restart(engine);
 }
 
 static void
@@ -323,9 +337,10 @@ on_read(void *data)
 		return;
 	if (engine->first_run_ms == 0)
 		engine->first_run_ms = vmq_now_ms();
-	if (engine->sender == NULL)
-		engine->sender = sender_new(engine->settings, engine->is_halted, on_report, engine);
-	sender_add(engine->sender, engine->read);
+	if (engine->senders == NULL)
+		engine->senders =
+			senders_new(engine->settings, engine->is_halted, on_report, engine);
+	senders_add(engine->senders, engine->read);
 }
 
 static void
@@ -372,11 +387,29 @@ engine_new(const Shared *shared, Settings *settings)
 static void
 restart_republishing(Engine *engine)
 {
-	if (engine->sender != NULL)
-		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
+	if (engine->senders != NULL)
+		senders_end(g_steal_pointer(&engine->senders), engine->shared->ending);
 	if (engine->outbox != NULL)
 		outbox_close(engine->outbox);
 	engine->restarts = true;
+	restart_when_idle(engine);
+}
+
+static Interruption
+choose_interruption(const Engine *engine, bool is_elsewhere)
+{
+	if (is_elsewhere || (engine->is_halted && engine->target != TARGET_WORKS))
+		return INTERRUPT_ALL;
+	return engine->target == TARGET_WORKS ? INTERRUPT_NONE : INTERRUPT_UNLESS_WORKING;
+}
+
+/* A key may get another thread only when its old one has nothing in flight. */
+static void
+restart_senders(Engine *engine, Interruption interruption)
+{
+	engine->restarts = true;
+	if (engine->senders != NULL)
+		senders_stop(engine->senders, interruption);
 	restart_when_idle(engine);
 }
 
@@ -388,6 +421,9 @@ engine_reload(Engine *engine, Settings *settings)
 	bool is_elsewhere = !g_str_equal(settings->target, engine->settings->target);
 	bool has_other_query = g_strcmp0(settings->select, engine->settings->select) != 0;
 	bool has_republished = engine->settings->driver->republishes;
+	bool moves_keys = !senders_divide_alike(settings, engine->settings);
+
+	Interruption interruption = choose_interruption(engine, is_elsewhere);
 
 	settings_unref(engine->settings);
 	engine->settings = g_atomic_rc_box_acquire(settings);
@@ -397,13 +433,14 @@ engine_reload(Engine *engine, Settings *settings)
 		tally_forget_query(&engine->tally);
 	if (has_republished && (has_other_window || is_elsewhere || has_other_query)) {
 		restart_republishing(engine);
+	} else if (moves_keys || engine->restarts) {
+		restart_senders(engine, interruption);
 	} else if (has_other_window) {
 		feed_free(engine->feed);
 		on_lost(engine, NULL);
 		open_feed(engine);
-	} else if (engine->sender != NULL) {
-		sender_reload(engine->sender, settings,
-		              is_elsewhere || engine->target != TARGET_WORKS);
+	} else if (engine->senders != NULL) {
+		senders_reload(engine->senders, settings, interruption);
 	}
 }
 

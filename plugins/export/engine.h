@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * engine.h - runs one export: passes messages from its queue (feed.h) to its thread (sender.h)
+ * engine.h - runs one export: passes messages from its queue (feed.h) to its threads (senders.h)
  *
  * The queue is an MQTT session in the broker, and the engine holds only the messages that are in
  * flight. It acknowledges a message when the target has accepted it, or when the message has been

@@ -9,6 +9,7 @@ libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
 
 libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
 	plugins/export/complaint.c plugins/export/complaint.h \
+	plugins/export/evidence.c plugins/export/evidence.h \
 	plugins/export/plan.c plugins/export/plan.h
 
 noinst_LTLIBRARIES += librules.la
@@ -38,6 +39,7 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/letter.c plugins/export/letter.h \
 	plugins/export/outbox.c plugins/export/outbox.h \
 	plugins/export/sender.c plugins/export/sender.h \
+	plugins/export/senders.c plugins/export/senders.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/show.c plugins/export/show.h \
 	plugins/export/status.c plugins/export/status.h \

@@ -26,7 +26,7 @@ typedef struct {
 	GList    in_plan, in_lane;
 	Item    *item;
 	int64_t  added_ms, old_ms; /* at `old_ms`, its `retry_for` is over */
-	uint64_t added_at;         /* `n_begun` at that time */
+	uint64_t added_at;         /* the latest batch at that time */
 	uint64_t failed_at; /* get_suspected_at() when it first failed alone; 0: it has not */
 	bool     is_aside;  /* later ones may pass it; such entries are the first of a lane */
 } Entry;
@@ -49,7 +49,7 @@ typedef struct {
 	size_t    bytes;
 	unsigned  key, batch_size, pause_ms;
 	unsigned  n_failures; /* since its last success */
-	uint64_t  failed_at;  /* `n_begun` at the first of these */
+	uint64_t  failed_at;  /* the latest batch at the first of these */
 	int64_t   due_ms;
 	int64_t   passing_ms; /* when its first entry has failed, so that another is next; else 0 */
 } Lane;
@@ -65,30 +65,23 @@ typedef struct {
 	Item    *items[];
 } Running;
 
-/* The definite refusals since the last success. Clients are hashes. */
-typedef struct {
-	unsigned n, taken_client, first_client;
-	bool     are_of_one; /* all are of one client, and that success was another's */
-} Refusals;
-
 struct Plan {
 	const Settings *settings;
 	unsigned        max_running, max_batch_size;
 	GQueue          entries, ready, waiting, deferred;
 	GHashTable     *lanes;
 	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
-	Refusals        refusals;
-	unsigned        n_failures;                   /* since the last success */
-	uint64_t        n_begun, taken_at, paused_at; /* numbers of batches */
-	uint64_t proved_at; /* the first taken after max_refusals; what waited then is believed */
-	TargetState target;
-	unsigned    pause_ms;
+	Evidence       *evidence;
+	unsigned        n_failures;          /* since the last success */
+	uint64_t        taken_at, paused_at; /* numbers of batches */
+	TargetState     target;
+	unsigned        pause_ms;
 	/* the ends of pauses: of all lanes, of failing ones */
-	int64_t     resume_ms, repeat_ms;
+	int64_t         resume_ms, repeat_ms;
 	/* Retries do not pause until then, as an unclear error was just traced to a message. */
-	int64_t     hurry_ms;
-	size_t      bytes, max_bytes; /* of all entries; of a batch */
-	int64_t     too_long_ms;      /* how long the last batch took that was too much */
+	int64_t         hurry_ms;
+	size_t          bytes, max_bytes; /* of all entries; of a batch */
+	int64_t         too_long_ms;      /* how long the last batch took that was too much */
 };
 
 static bool
@@ -98,17 +91,18 @@ keeps_keys_apart(const Settings *settings)
 }
 
 Plan *
-plan_new(const Settings *settings, bool is_halted)
+plan_new(const Settings *settings, Evidence *evidence, unsigned thread)
 {
-	Plan *plan = g_new0(Plan, 1);
-	bool  has_lanes = keeps_keys_apart(settings);
+	Plan    *plan = g_new0(Plan, 1);
+	bool     has_lanes = keeps_keys_apart(settings);
+	unsigned n_connections = (settings->n_connections + thread) / settings->n_threads;
 
 	plan->settings = settings;
-	plan->max_running = has_lanes ? settings->n_connections : 1;
+	plan->max_running = has_lanes ? n_connections : 1;
 	plan->max_batch_size = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
 	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	plan->max_bytes = MAX_BATCH_BYTES;
-	plan->refusals.n = is_halted ? settings->max_refusals + 1 : 0;
+	plan->evidence = g_atomic_rc_box_acquire(evidence);
 	return plan;
 }
 
@@ -121,6 +115,7 @@ plan_free(Plan *plan, GPtrArray *rest)
 		g_free(link->data);
 	}
 	g_hash_table_unref(plan->lanes);
+	evidence_unref(plan->evidence);
 	g_free(plan);
 }
 
@@ -160,7 +155,7 @@ set_failures(Plan *plan, Lane *lane, unsigned n)
 	plan->n_stuck -= lane->n_failures >= LEAST_FAILURES;
 	lane->n_failures = n;
 	if (n == 1)
-		lane->failed_at = plan->n_begun;
+		lane->failed_at = evidence_get_begun(plan->evidence);
 	plan->n_stuck += lane->n_failures >= LEAST_FAILURES;
 }
 
@@ -214,7 +209,7 @@ need_lane(Plan *plan, const Item *item)
 {
 	unsigned key = 0;
 
-	if (plan->max_running > 1)
+	if (keeps_keys_apart(plan->settings) && plan->settings->n_connections > 1)
 		key = item_hash_key(item, plan->settings->is_keyed_by_topic);
 	if (plan->max_batch_size > 1)
 		key %= plan->max_running;
@@ -240,7 +235,7 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	                 .in_lane.data = entry,
 	                 .item = item,
 	                 .added_ms = now_ms,
-	                 .added_at = plan->n_begun,
+	                 .added_at = evidence_get_begun(plan->evidence),
 	                 .old_ms = now_ms - MAX(age_ms, 0) + plan->settings->retry_for_ms};
 	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
 	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
@@ -364,9 +359,27 @@ take_lane(Plan *plan, int64_t now_ms)
 	return NULL;
 }
 
+/* Another thread's success ends no pause after an outage, which may be that of one connection. */
+static void
+follow_other_threads(Plan *plan)
+{
+	uint64_t taken_at = evidence_get_taken(plan->evidence);
+	int64_t  resume_ms = evidence_get_resume_ms(plan->evidence);
+
+	plan->resume_ms = MAX(plan->resume_ms, resume_ms);
+	if (taken_at == plan->taken_at)
+		return;
+	plan->taken_at = taken_at;
+	plan->n_failures = 0;
+	plan->repeat_ms = 0;
+	if (plan->target == TARGET_REFUSES)
+		plan->target = TARGET_WORKS;
+}
+
 Batch *
 plan_begin(Plan *plan, int64_t now_ms)
 {
+	follow_other_threads(plan);
 	if (now_ms < plan_get_due_ms(plan))
 		return NULL;
 	for (Lane *lane;
@@ -382,7 +395,7 @@ plan_begin(Plan *plan, int64_t now_ms)
 
 	running->batch.attempt.settings = plan->settings;
 	running->batch.items = running->items;
-	running->number = ++plan->n_begun;
+	running->number = evidence_begin_batch(plan->evidence);
 	running->begun_ms = now_ms;
 	plan->n_running++;
 	return &running->batch;
@@ -411,7 +424,7 @@ pause_until(Plan *plan, int64_t *end_ms, const Running *running, int64_t now_ms)
 	unsigned pause_ms = 0;
 
 	if (running->number > plan->paused_at) {
-		plan->paused_at = plan->n_begun;
+		plan->paused_at = evidence_get_begun(plan->evidence);
 		pause_ms = lengthen(&plan->pause_ms);
 	}
 	pause_ms = MAX(pause_ms, running->batch.attempt.retry_after_ms);
@@ -473,10 +486,7 @@ remove_settled(Plan *plan, const Running *running)
 	}
 	if (taken != NULL) {
 		plan->taken_at = MAX(plan->taken_at, running->number);
-		if (plan->refusals.n > plan->settings->max_refusals)
-			plan->proved_at = running->number;
-		plan->refusals =
-			(Refusals){.taken_client = item_hash_client(taken), .are_of_one = true};
+		evidence_add_success(plan->evidence, running->number, taken);
 		plan->n_failures = plan->pause_ms = 0;
 		plan->repeat_ms = 0;
 		plan->target = TARGET_WORKS;
@@ -497,20 +507,6 @@ lets_next_pass(const Plan *plan, Lane *lane, const Entry *entry, bool is_definit
 	return lane->entries.length > 1;
 }
 
-/* Returns whether it is believed. One device that sends a long run of bad messages stops no other. */
-static bool
-count_refusal(Plan *plan, const Item *item)
-{
-	Refusals *refusals = &plan->refusals;
-	unsigned  client = item_hash_client(item), most = plan->settings->max_refusals;
-
-	if (refusals->n++ == 0)
-		refusals->first_client = client;
-	refusals->are_of_one &=
-		client == refusals->first_client && client != refusals->taken_client;
-	return most == 0 || refusals->n <= most || refusals->are_of_one;
-}
-
 /* A message has failed alone. Dead letters that are sent again come in a row, and say nothing of the target. */
 static Outcome
 judge(Plan *plan, const Running *running, int64_t now_ms)
@@ -518,11 +514,10 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	Lane  *lane = running->lane;
 	Entry *entry = running->first->data;
 	bool   is_definite = running->batch.result == SEND_REFUSED;
-	bool   is_believed =
-		entry->item->is_resent ||
-		(is_definite &&
-	         (running->is_to_blame || running->batch.attempt.is_conflict ||
-	          entry->added_at < plan->proved_at || count_refusal(plan, entry->item)));
+	bool   is_believed = entry->item->is_resent ||
+	                   (is_definite &&
+	                    (running->is_to_blame || running->batch.attempt.is_conflict ||
+	                     evidence_add_refusal(plan->evidence, entry->added_at, entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);
@@ -567,6 +562,8 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 	if (batch->result == SEND_FAILED || (lane == NULL && is_bad)) {
 		plan->target = TARGET_FAILS;
 		pause_until(plan, &plan->resume_ms, running, now_ms);
+		if (batch->attempt.retry_after_ms > 0)
+			evidence_add_pause(plan->evidence, now_ms + batch->attempt.retry_after_ms);
 		outcome = OUTCOME_PAUSES;
 	} else if (lane == NULL && batch->result == SEND_TAKEN && plan->entries.length == 0) {
 		plan->target = TARGET_WORKS;

@@ -20,6 +20,7 @@
 #pragma once
 
 #include "driver.h"
+#include "evidence.h"
 
 typedef struct Plan Plan;
 
@@ -29,8 +30,11 @@ typedef enum {
 	OUTCOME_PAUSES,
 } Outcome;
 
-/* Creates an empty plan. With `is_halted`, it starts as if `max_refusals` had been exceeded. */
-Plan *plan_new(const Settings *settings, bool is_halted);
+/*
+ * Creates an empty plan for the export's thread with this index, which decides its share of
+ * `connections`. The plan acquires its own reference to the evidence.
+ */
+Plan *plan_new(const Settings *settings, Evidence *evidence, unsigned thread);
 
 /*
  * Frees the plan, and appends its remaining items to `rest` in the order in which they were added.

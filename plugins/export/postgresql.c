@@ -89,6 +89,8 @@ typedef struct {
 	bool     expects_rejects;     /* the last batch had values that the server cannot read */
 	uint64_t opened_ns;
 	GArray  *columns; /* of Column */
+
+	atomic_int *protection; /* see pq_protect() */
 } Database;
 
 /* ---- the table ---- */
@@ -301,7 +303,15 @@ open_database(Database *db, Attempt *attempt)
 	pq_append_literal(db->as_t, db->table->str);
 	g_string_append(db->as_t, ") t");
 	db->conn = pq_connect(attempt);
-	return db->conn != NULL && make_missing(db, attempt) && choose_columns(db, attempt);
+	if (db->conn == NULL)
+		return false;
+	db->protection = pq_protect(db->conn, attempt->settings);
+	pq_lock_schema(attempt->settings);
+
+	bool is_complete = make_missing(db, attempt);
+
+	pq_unlock_schema(attempt->settings);
+	return is_complete && choose_columns(db, attempt);
 }
 
 static void
@@ -309,6 +319,8 @@ postgresql_close(void *state)
 {
 	Database *db = state;
 
+	if (db->protection != NULL)
+		*db->protection = 0;
 	PQfinish(db->conn);
 	g_string_free(db->table, true);
 	g_string_free(db->copy, true);
@@ -501,6 +513,7 @@ static bool
 postgresql_check(Settings *settings, const VmqConf *conf, GError **error)
 {
 	settings->allows_duplicates = vmq_conf_get_bool(conf, "allow_duplicates");
+	settings->pq_shared = pq_shared_new();
 	if (!check_url(settings)) {
 		vmq_conf_set_error(
 			conf, error, "postgresql",

@@ -3,6 +3,7 @@
 #include "pq.h"
 
 #include <poll.h>
+#include <pthread.h>
 
 /* Rows are written in parts, so that the server works meanwhile. It shows its progress by the message. */
 #define PART_ROWS     256u
@@ -16,6 +17,46 @@
 	"NULL "                                                                                \
 	"AND wait_event = 'ClientRead' AND application_name = current_setting('application_name')"
 #define PROGRESS "(SELECT bytes_processed FROM pg_stat_progress_copy WHERE pid = a.pid)"
+
+struct PqShared {
+	pthread_mutex_t schema_lock;
+	atomic_int pids[MAX_EXPORT_THREADS]; /* of the server's processes; 0: the slot is free */
+};
+
+PqShared *
+pq_shared_new(void)
+{
+	PqShared *shared = g_new0(PqShared, 1);
+
+	pthread_mutex_init(&shared->schema_lock, NULL);
+	return shared;
+}
+
+void
+pq_lock_schema(const Settings *settings)
+{
+	pthread_mutex_lock(&settings->pq_shared->schema_lock);
+}
+
+void
+pq_unlock_schema(const Settings *settings)
+{
+	pthread_mutex_unlock(&settings->pq_shared->schema_lock);
+}
+
+atomic_int *
+pq_protect(const PGconn *conn, const Settings *settings)
+{
+	atomic_int *pids = settings->pq_shared->pids;
+
+	for (unsigned i = 0; i < MAX_EXPORT_THREADS; i++) {
+		int none = 0;
+
+		if (atomic_compare_exchange_strong(&pids[i], &none, PQbackendPID(conn)))
+			return &pids[i];
+	}
+	return NULL;
+}
 
 static bool
 await(PGconn *conn, Attempt *attempt, short events)
@@ -168,6 +209,12 @@ pq_end_frozen(PGconn *conn, const Attempt *failed)
 	g_autoptr(GString) sql = g_string_new(NULL);
 
 	g_string_printf(sql, "SELECT array_agg(mark) " WAITING, progress);
+	for (unsigned i = 0; i < MAX_EXPORT_THREADS; i++) {
+		int pid = failed->settings->pq_shared->pids[i];
+
+		if (pid != 0)
+			g_string_append_printf(sql, " AND pid <> %d", pid);
+	}
 
 	g_autoptr(PGresult) before = pq_run(conn, &own, sql->str, NULL);
 

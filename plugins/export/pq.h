@@ -10,8 +10,21 @@
 /* Like vmq_digest_url(), but for a URL or a connection string of libpq. */
 char *pq_describe_target(const Settings *settings, GPtrArray *hosts);
 
+/* Returns a new value for Settings.pq_shared, which g_free() frees. */
+PqShared *pq_shared_new(void);
+
+/* A thread holds this lock while it looks for the table and its columns, and creates them. */
+void pq_lock_schema(const Settings *settings);
+void pq_unlock_schema(const Settings *settings);
+
 /* Connects to the export's database. On failure, sets the attempt's error and returns NULL. */
 PGconn *pq_connect(Attempt *attempt);
+
+/*
+ * Protects the connection from pq_end_frozen() in the export's other threads, until the caller sets
+ * the result to 0. Returns NULL if threads that are ending still use all slots.
+ */
+atomic_int *pq_protect(const PGconn *conn, const Settings *settings);
 
 /*
  * Runs the statements of `sql` as one transaction. If one is a COPY, `rows` is its data. Returns

@@ -6,7 +6,7 @@
 #include "sql_members.h"
 #include "sql_table.h"
 
-#include <poll.h>
+#include <pthread.h>
 #include <time.h>
 
 #define MAX_CPU_MS        1000
@@ -48,8 +48,17 @@ struct Query {
 
 /* ---- the heap, which all queries share ---- */
 
-static atomic_uint n_queries, n_running;
-static atomic_bool is_reserved;
+static atomic_uint n_queries;
+
+/*
+ * Running queries share this lock. Another query may have used up the heap, so after "out of memory"
+ * a query runs alone, as the writer. It must not starve. The limit of time bounds each wait.
+ */
+#ifdef __GLIBC__
+static pthread_rwlock_t heap_lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
+#else
+static pthread_rwlock_t heap_lock = PTHREAD_RWLOCK_INITIALIZER;
+#endif
 
 static void
 limit_heap(unsigned n)
@@ -57,29 +66,9 @@ limit_heap(unsigned n)
 	sqlite3_hard_heap_limit64(((int64_t) MAX_HEAP_MIB << 20) + (int64_t) n * IDLE_HEAP_BYTES);
 }
 
-/* Waits while a query has the heap to itself. That query's limit of time bounds the wait. */
-static void
-enter_heap(void)
-{
-	for (n_running++; is_reserved; n_running++) {
-		n_running--;
-		poll(NULL, 0, 1);
-	}
-}
-
-/* Another export's query may have used up the heap. So after "out of memory", a query runs alone. */
-static void
-reserve_heap(void)
-{
-	while (atomic_exchange(&is_reserved, true))
-		poll(NULL, 0, 1);
-	while (n_running > 0)
-		poll(NULL, 0, 1);
-}
-
 /*
  * Returns whether an allocation may have failed since the last reset. In SQLite 3.40, json_valid()
- * then returns 0 without an error. Only a query that has reserved the heap may reset.
+ * then returns 0 without an error. Only a query that runs alone may reset.
  */
 static bool
 was_heap_tight(bool resets)
@@ -442,9 +431,9 @@ examine_skip(Query *query, Item *item)
 	if (query->sampled_us >= query->search_due_us) {
 		int64_t before_us = read_cpu_us();
 
-		enter_heap();
+		pthread_rwlock_rdlock(&heap_lock);
 		item->suspicion = find_missing_member(query);
-		n_running--;
+		pthread_rwlock_unlock(&heap_lock);
 		query->was_suspicious = item->suspicion != NULL;
 		query->search_due_us =
 			MAX(query->search_due_us, query->sampled_us - SEARCH_WINDOW_US) +
@@ -457,7 +446,7 @@ void
 query_read_members(Query *query, const Item *item, const Members *members)
 {
 	sql_table_set(query->table, item);
-	enter_heap();
+	pthread_rwlock_rdlock(&heap_lock);
 	for (guint i = 0; i < query->members->len && !on_progress(query); i++) {
 		const SqlMember *member = &g_array_index(query->members, SqlMember, i);
 		g_autofree char *json = NULL;
@@ -467,7 +456,7 @@ query_read_members(Query *query, const Item *item, const Members *members)
 		g_ptr_array_add(members->names, g_strdup(member->name));
 		g_ptr_array_add(members->values, g_steal_pointer(&json));
 	}
-	n_running--;
+	pthread_rwlock_unlock(&heap_lock);
 	sql_table_set(query->table, NULL);
 }
 
@@ -480,18 +469,18 @@ query_run(Query *query, Item *item, Attempt *attempt, const Value **row)
 	query->is_cancelled = attempt->is_cancelled;
 	query->notes = (QueryNotes){0};
 	sql_table_set(query->table, item);
-	enter_heap();
+	pthread_rwlock_rdlock(&heap_lock);
 
 	QueryResult result = run_once(query, item, attempt, &code);
 	bool        repeats = code == SQLITE_NOMEM || (query->calls_json_valid &&
                                                 code != SQLITE_INTERRUPT && was_heap_tight(false));
 
-	n_running--;
+	pthread_rwlock_unlock(&heap_lock);
 	if (repeats) {
-		reserve_heap();
+		pthread_rwlock_wrlock(&heap_lock);
 		result = run_once(query, item, attempt, &code);
 		was_heap_tight(true);
-		is_reserved = false;
+		pthread_rwlock_unlock(&heap_lock);
 	}
 	g_clear_pointer(&item->suspicion, g_free);
 	item->n_unreadable = query->notes.n_unfit;

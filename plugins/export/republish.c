@@ -37,6 +37,12 @@ republish_check(Settings *settings, const VmqConf *conf, GError **error)
 			return false;
 		}
 	}
+	if (settings->n_threads > 1) {
+		vmq_conf_set_error(conf, error, "threads",
+		                   "republish publishes all results in order through one "
+		                   "connection, so more threads would not help; remove it");
+		return false;
+	}
 
 	unsigned level = fence_find_fixed_level(settings);
 

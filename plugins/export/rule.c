@@ -106,6 +106,9 @@ check_column(const Rule *rule, Role role, const char *name)
 		return "is only for a webhook and Kafka";
 	if (role == ROLE_KEY && settings->has_partition_by)
 		return "replaces the option partition_by; remove one of them";
+	if (role == ROLE_KEY && settings->n_threads > 1)
+		return "cannot keep its order with several threads, because a message gets its "
+		       "thread before the query runs; remove threads, or use partition_by";
 	if ((role == ROLE_QOS || role == ROLE_RETAIN) && !settings->driver->republishes &&
 	    !settings->is_draft)
 		return "is only for republish";

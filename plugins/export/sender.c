@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sender.c - the thread of an export, which gives the batches of its plan to its driver
+ * sender.c - a thread of an export, which gives the batches of its plan to its driver
  *
  * Control sends orders to the thread, and gets reports. The job of an order goes on sending until the
  * next order comes. If the export has a rule, new items wait for it, and it runs between batches.
@@ -15,6 +15,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <internal/threads.h>
 #include <vibemq/loop.h>
 
 #define LONGEST_SLEEP_MS 60000
@@ -33,7 +34,7 @@ struct Sender {
 	/* Only the thread uses these. */
 	Settings *settings;
 	void     *state;
-	bool      is_halted;   /* for the first plan */
+	unsigned  index;       /* among the threads of the export */
 	Plan     *plan;        /* NULL: it has no settings */
 	Rule     *rule;        /* NULL: none has been needed with these settings */
 	GQueue    unruled;     /* items that wait for the rule */
@@ -46,6 +47,7 @@ typedef struct {
 	Item    **items;
 	gsize     n;
 	Settings *settings;
+	Evidence *evidence; /* comes with the settings */
 } Order;
 
 typedef struct {
@@ -66,7 +68,7 @@ mail_free(void *data)
 
 	g_ptr_array_unref(mail->report.settled);
 	g_free(mail->report.error);
-	settings_unref(mail->report.settings);
+	g_clear_pointer(&mail->report.settings, settings_unref);
 	g_atomic_rc_box_release(mail->sender);
 	g_free(mail);
 }
@@ -285,7 +287,7 @@ run_rule(Sender *sender)
 }
 
 static void
-change_settings(Sender *sender, Settings *settings)
+change_settings(Sender *sender, Settings *settings, Evidence *evidence)
 {
 	g_autoptr(GPtrArray) rest =
 		g_ptr_array_new_with_free_func(settings == NULL ? item_free : NULL);
@@ -306,8 +308,7 @@ change_settings(Sender *sender, Settings *settings)
 	sender->settings = settings;
 	if (settings == NULL)
 		return;
-	sender->plan = plan_new(settings, sender->is_halted);
-	sender->is_halted = false;
+	sender->plan = plan_new(settings, evidence, sender->index);
 	add_items(sender, (Item **) rest->pdata, rest->len);
 }
 
@@ -320,7 +321,8 @@ carry_out(void *data)
 	if (order->n > 0)
 		add_items(sender, order->items, order->n);
 	else
-		change_settings(sender, order->settings);
+		change_settings(sender, order->settings, order->evidence);
+	g_clear_pointer(&order->evidence, evidence_unref);
 	g_free(order->items);
 	g_free(order);
 	sender->n_orders--;
@@ -339,7 +341,19 @@ carry_out(void *data)
 static void
 finish(void *sender)
 {
-	change_settings(sender, NULL);
+	change_settings(sender, NULL, NULL);
+}
+
+static void
+stop(void *sender)
+{
+	Mail *mail = g_new(Mail, 1);
+
+	finish(sender);
+	mail->sender = g_atomic_rc_box_acquire(sender);
+	mail->report =
+		(Report){.settled = g_ptr_array_new(), .oldest_ms = INT64_MAX, .has_stopped = true};
+	vmq_invoke(0, mail_open, mail, mail_free);
 }
 
 /* ---- control ---- */
@@ -367,25 +381,32 @@ sender_add(Sender *sender, GPtrArray *items)
 }
 
 void
-sender_reload(Sender *sender, Settings *settings, bool interrupts)
+sender_reload(Sender *sender, Settings *settings, Evidence *evidence, bool interrupts)
 {
-	Order order = {sender, .settings = g_atomic_rc_box_acquire(settings)};
+	Order order = {sender, .settings = g_atomic_rc_box_acquire(settings),
+	               .evidence = g_atomic_rc_box_acquire(evidence)};
 
 	announce_order(sender, interrupts);
 	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));
 }
 
+void
+sender_stop(Sender *sender, bool interrupts)
+{
+	announce_order(sender, interrupts);
+	vmq_serial_add(sender->serial, stop, NULL, sender);
+}
+
 Sender *
-sender_new(Settings *settings, bool is_halted, SenderReport on_report, void *data)
+sender_new(unsigned index, SenderReport on_report, void *data)
 {
 	Sender *sender = g_atomic_rc_box_new0(Sender);
 
 	sender->on_report = on_report;
 	sender->data = data;
-	sender->is_halted = is_halted;
+	sender->index = index;
 	sender->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	sender->serial = vmq_serial_new();
-	sender_reload(sender, settings, false);
+	sender->serial = vmq_serial_new_named("export");
 	return sender;
 }
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sender.h - the thread of an export, which takes batches from plan.h and sends them with a driver
+ * sender.h - a thread of an export, which takes batches from plan.h and sends them with a driver
  *
  * Threads: these functions and the report callback run on the control thread.
  */
 #pragma once
 
 #include "driver.h"
+#include "evidence.h"
 
 typedef struct Sender Sender;
 
@@ -40,16 +41,15 @@ typedef struct {
 
 	/* The arrival time of the oldest item still to be sent, or INT64_MAX if there is none. */
 	int64_t oldest_ms;
+
+	/* True in the answer to sender_stop(), which has no settings. */
+	bool has_stopped;
 } Report;
 
 typedef void (*SenderReport)(void *data, const Report *report);
 
-/*
- * Starts the thread. `is_halted` says that the export's previous sender has exceeded
- * `max_refusals`. Refused messages then become dead letters only after the target has accepted a
- * message again.
- */
-Sender *sender_new(Settings *settings, bool is_halted, SenderReport on_report, void *data);
+/* Starts the export's thread with this index. It needs sender_reload() before any items. */
+Sender *sender_new(unsigned index, SenderReport on_report, void *data);
 
 /* Passes the items to the thread, which takes ownership of them. The array is empty afterwards. */
 void sender_add(Sender *sender, GPtrArray *items);
@@ -58,7 +58,13 @@ void sender_add(Sender *sender, GPtrArray *items);
  * Gives the sender new settings. It waits for its running batches, and then reconnects and sends
  * the remaining items. With `interrupts`, the running batches are cancelled.
  */
-void sender_reload(Sender *sender, Settings *settings, bool interrupts);
+void sender_reload(Sender *sender, Settings *settings, Evidence *evidence, bool interrupts);
+
+/*
+ * Tells the thread to report its running batches, drop the other items, close the driver, and then
+ * report `has_stopped`. Afterwards, only this function and sender_end() may be called.
+ */
+void sender_stop(Sender *sender, bool interrupts);
 
 /*
  * sender_end() tells the thread to drop its items without a report, close the driver and exit. It

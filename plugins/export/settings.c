@@ -64,6 +64,8 @@ const VmqOption export_options[] = {
 	OPTION("retry_for", DURATION, "how long a message in doubt keeps its place",
 	       .max = (int64_t) 7 * DAY_MS),
 	OPTION("batch_size", INT, "the most messages of one attempt", .min = 1, .max = 20000),
+	OPTION("threads", INT, "the threads that send, each with its own connection", .fallback = "1",
+	       .min = 1, .max = MAX_EXPORT_THREADS),
 	OPTION("timeout", DURATION, "the longest wait for an answer", .fallback = "30s",
 	       .min = 100, .max = 3600000),
 	OPTION("time_member", STRING, "the member of the payload that has the time"),
@@ -327,6 +329,7 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	                        vmq_conf_get_bool(conf, "second_signature");
 	settings->timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
 	settings->n_connections = (unsigned) vmq_conf_get_int(conf, "connections");
+	settings->n_threads = (unsigned) vmq_conf_get_int(conf, "threads");
 	settings->has_tls = vmq_conf_get_bool(conf, "tls") || settings->ca_file != NULL ||
 	                    settings->cert != NULL;
 	settings->has_time_in_key = vmq_conf_get_bool(conf, "time_in_key");
@@ -424,6 +427,7 @@ settings_clear(void *data)
 	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
 		g_free(texts[i]);
 	g_free((void *) self->taken_signing);
+	g_free(self->pq_shared);
 	g_strfreev(self->topics);
 	g_strfreev(self->excluded);
 	g_strfreev(self->extras);

@@ -12,6 +12,7 @@
 
 #include <internal/compose.h>
 #include <internal/control.h>
+#include <internal/threads.h>
 
 /* The command and its job each have a reference. */
 typedef struct {
@@ -357,7 +358,7 @@ run_try(void *state, const VmqRequest *request, VmqAnswer *answer, G_GNUC_UNUSED
 		if ((*slot = trial = trial_new(trials, request, answer)) == NULL)
 			return VMQ_ANSWER_DONE;
 		if (trials->serial == NULL)
-			trials->serial = vmq_serial_new();
+			trials->serial = vmq_serial_new_named("export-try");
 		vmq_serial_add(trials->serial, trial_run, trial_finish, g_rc_box_acquire(trial));
 	}
 	if (!trial->is_done)

@@ -295,6 +295,13 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 	const char *secret = settings->secret;
 
 	settings->method = g_intern_string(vmq_conf_get_string(conf, "method"));
+	if (settings->n_threads > settings->n_connections) {
+		vmq_conf_set_error(conf, error, "threads",
+		                   "each thread needs one of the %u connections; raise "
+		                   "connections, or lower threads",
+		                   settings->n_connections);
+		return false;
+	}
 	if (secret != NULL && g_str_has_prefix(secret, SECRET_PREFIX) &&
 	    (!g_regex_match_simple("^" SECRET_PREFIX "[A-Za-z0-9+/]{2,}={0,2}$", secret, 0, 0) ||
 	     strcspn(secret + strlen(SECRET_PREFIX), "=") % 4 == 1)) {

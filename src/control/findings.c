@@ -32,6 +32,9 @@
 #define FULL_REMEDY                                                                         \
 	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \
 	"`vibemqctl queues --by full`"
+#define EXPORT_REMEDY                                                                           \
+	"check the target with `vibemqctl exports`; if it answers, raise the export's threads " \
+	"(not with republish), or for a webhook first its connections; "
 
 static const struct {
 	const char *cause, *remedy;
@@ -54,11 +57,15 @@ static const struct {
 	[FINDING_DENIED_FULL] = {"queue_filling", DENIED_REMEDY},
 	[FINDING_NO_MEMBER] = {"messages_late", "start its members, or end an abandoned group with "
                                                 "`vibemqctl kick GROUP --end-session`"},
+	[FINDING_EXPORT_LATE] = {"messages_late", EXPORT_REMEDY
+                                 "`vibemqctl queues --by oldest` tells whether it catches up"},
 	[FINDING_SERVICE_LATE] =
 		{"messages_late",
-                 "check the target of an export or bridge; give a group more members, or "
+                 "check the target of a bridge; give a group more members, or "
                  "max_deliveries if one job keeps failing; `vibemqctl queues --by oldest` tells "
                  "whether it catches up"},
+	[FINDING_EXPORT_FULL] = {"queue_filling", EXPORT_REMEDY
+                                 "for more room, raise max_queued_messages and max_queued_bytes"},
 	[FINDING_SERVICE_FULL] = {"queue_filling", FULL_REMEDY},
 	[FINDING_AWAY_LATE] = {"messages_late", AWAY_REMEDY},
 	[FINDING_AWAY_FULL] = {"queue_filling", AWAY_REMEDY},

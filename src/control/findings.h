@@ -34,7 +34,9 @@ typedef enum {
 	FINDING_DENIED_FULL,
 
 	FINDING_NO_MEMBER,
+	FINDING_EXPORT_LATE,
 	FINDING_SERVICE_LATE,
+	FINDING_EXPORT_FULL,
 	FINDING_SERVICE_FULL,
 
 	/* Messages have waited too long for an offline client that is configured as important. */

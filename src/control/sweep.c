@@ -64,7 +64,8 @@ explain(FindingKind kind, const Session *session, uint32_t group)
 		return explain_absence(kind, session, who);
 	if (kind == FINDING_DENIED_LATE || kind == FINDING_DENIED_FULL)
 		return explain_denial(kind, session, who);
-	if (kind == FINDING_SERVICE_FULL || kind == FINDING_CLIENT_FULL)
+	if (kind == FINDING_EXPORT_FULL || kind == FINDING_SERVICE_FULL ||
+	    kind == FINDING_CLIENT_FULL)
 		return g_strdup_printf("the queue of %s is nearly full", who);
 	if (kind == FINDING_NO_MEMBER)
 		return g_strdup_printf(
@@ -95,6 +96,8 @@ classify_late(Session *session, const ConsumerWait *wait)
 		return FINDING_AWAY_LATE;
 	if (!wait->is_service)
 		return wait->group != 0 ? FINDING_HELD_JOB : FINDING_CLIENT_LATE;
+	if (session_inspect(session).kind == SESSION_EXPORT)
+		return FINDING_EXPORT_LATE;
 
 	Waiting queue = waiting_inspect(session);
 
@@ -108,6 +111,8 @@ classify_full(Session *session, const ConsumerWait *wait)
 		return FINDING_DENIED_FULL;
 	if (wait->is_away)
 		return FINDING_AWAY_FULL;
+	if (wait->is_service && session_inspect(session).kind == SESSION_EXPORT)
+		return FINDING_EXPORT_FULL;
 	return wait->is_service ? FINDING_SERVICE_FULL : FINDING_CLIENT_FULL;
 }
 

@@ -26,7 +26,7 @@ from lib import packet as p
 from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon, die_with_parent, shadow
-from lib.tap import skip
+from lib.tap import skip, test
 from lib.wait import wait_until
 
 
@@ -49,13 +49,28 @@ def flood(client, topic, payloads, qos=1):
     client.pinged()
 
 
+def also_with_four_threads(function):
+    """Above @test: runs the test a second time, with `threads: 4` in each Exporter."""
+    @functools.wraps(function)
+    def variant(*arguments):
+        Exporter.defaults = {"threads": 4}
+        try:
+            function(*arguments)
+        finally:
+            Exporter.defaults = {}
+    variant.__name__ += "_with_four_threads"
+    test(variant)
+    return function
+
+
 class Exporter(Daemon):
     """Its export is named "out". An option that ends with _file is given as the secret itself, but for ca_file."""
+    defaults = {}
 
     def __init__(self, persists=False, **options):
         super().__init__()
         with_control(self)
-        self.export = {"name": "out"}
+        self.export = {"name": "out", **self.defaults}
         self.exports = [self.export]
         self.change(**options)
         self.settings["plugins"] = [{"name": "export", "to": self.exports}]

@@ -7,7 +7,7 @@ import threading
 
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl
-from lib.exports import Exporter, Hook, flood
+from lib.exports import Exporter, Hook, also_with_four_threads, flood
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -31,6 +31,7 @@ def a_target_that_refuses_everything_loses_nothing(hook):
             broker.await_line(exported=20, dead_letters=0)
 
 
+@also_with_four_threads
 @test
 @within(120)
 def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(hook):
@@ -60,6 +61,7 @@ def a_target_that_fails_at_random_gets_everything_in_order(hook):
         assert hook.payloads() == [one.decode() for one in NUMBERS]
 
 
+@also_with_four_threads
 @test
 def a_closed_port_is_reported_before_a_message_comes(hook):
     with Exporter(webhook="http://127.0.0.1:%d" % free_port(socket.SOCK_STREAM)) as broker:
@@ -94,6 +96,7 @@ def a_batch_that_takes_too_long_becomes_smaller(hook):
             over.set()
 
 
+@also_with_four_threads
 @test
 @within(60)
 def the_events_of_one_client_do_not_wait_for_those_of_another(hook):
@@ -111,6 +114,7 @@ def the_events_of_one_client_do_not_wait_for_those_of_another(hook):
                 ["connected", "disconnected"]
 
 
+@also_with_four_threads
 @test
 @within(90)
 def after_many_refusals_in_a_row_the_backlog_stays(hook):
@@ -131,6 +135,7 @@ def after_many_refusals_in_a_row_the_backlog_stays(hook):
         assert [line["cause"] for line in ask(broker, "health")] == ["dead_letters"]
 
 
+@also_with_four_threads
 @test
 @within(180)
 def a_good_message_passes_more_bad_ones_than_the_window_holds(hook):
@@ -155,6 +160,7 @@ def a_good_message_passes_more_bad_ones_than_the_window_holds(hook):
             assert ask(broker, "counters", counter="vibemq_export_halts_total")[0]["value"] == bool(n_believed)
 
 
+@also_with_four_threads
 @test
 @within(90)
 def dead_letters_that_are_sent_again_too_early_stop_nothing(hook):

@@ -21,10 +21,11 @@ LONGEST_S = 90 + MESSAGES // 2000
 
 
 class Site(Secured):
-    def __init__(self, db, topics=("n",), **how):
+    def __init__(self, db, topics=("n",), threads=1, **how):
         super().__init__(secured=True, **how)
         self.db, self.n_sent = db, 0
-        export = {"name": "out", "topics": list(topics), "postgresql": db.url, "batch_size": min(MESSAGES // 30, 2000)}
+        export = {"name": "out", "topics": list(topics), "postgresql": db.url, "batch_size": min(MESSAGES // 30, 2000),
+                  "threads": threads}
         for node in self.nodes:
             node.settings["plugins"] += [{"name": "persist", "path": os.path.join(node.dir, "journal")},
                                          {"name": "export", "to": [export]}]
@@ -95,6 +96,45 @@ def a_frozen_exporter_that_wakes_up_and_one_that_stops_add_no_row(db):
         site.publish(others, 600)
         leaver.stop()
         site.check(rest)
+
+
+@test
+@within(480)
+def four_threads_keep_rows_single_and_in_order_when_each_node_is_killed_and_one_is_frozen(db):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, topic text, client_id text, payload jsonb, place serial)")
+
+    def publish(clients):
+        for client in clients:
+            site.n_sent += 30
+            flood(client, "n", (b"%d" % i for i in range(site.n_sent - 30, site.n_sent)))
+
+    def fail_within_batches(victim, fail):
+        clients = {node: [node.client("%s-%d" % (node.name, i)) for i in range(4)] for node in site.nodes}
+        with contextlib.closing(db.driver.connect(db.url)) as holder:
+            holder.cursor().execute("LOCK out")
+            publish(sum(clients.values(), []))
+            wait_until(lambda: len(db.sql("SELECT 1 FROM pg_locks WHERE NOT granted")) >= 4, 30)
+            fail()
+        del clients[victim]
+        publish(sum(clients.values(), []))
+        site.check(list(clients))
+
+    with Site(db, threads=4, takeover_after="5s") as site:
+        cluster.await_whole(site.nodes)
+        for victim in site.nodes:
+            site.await_exporter(site.nodes, state="running")
+            fail_within_batches(victim, victim.kill)
+            victim.start()
+            cluster.await_whole(site.nodes)
+        victim, _ = site.await_exporter(site.nodes, state="running")
+        try:
+            fail_within_batches(victim, victim.freeze)
+        finally:
+            victim.thaw()
+        cluster.await_whole(site.nodes)
+        site.check(site.nodes)
+    for client, numbers in db.sql("SELECT client_id, array_agg(payload::int ORDER BY place) FROM out GROUP BY 1"):
+        assert numbers == sorted(numbers), (client, numbers)
 
 
 @test

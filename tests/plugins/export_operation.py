@@ -8,7 +8,7 @@ import subprocess
 from lib import packet as p, tiny
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl
-from lib.exports import Exporter, Hook, write_file
+from lib.exports import Exporter, Hook, also_with_four_threads, write_file
 from lib.tap import PATIENCE, run, test, within
 from lib.wait import wait_until
 
@@ -152,6 +152,7 @@ def an_operator_can_discard_the_queue_of_a_removed_export(hook):
         wait_until(lambda: not broker.line() and "cause" not in ask(broker, "health")[0], 20)
 
 
+@also_with_four_threads
 @test
 @within(90)
 def a_target_that_never_answers_delays_neither_a_reload_nor_the_stop(hook):
@@ -195,6 +196,8 @@ def a_mistake_is_named_with_its_place_and_without_the_password(hook):
             ({**web, "dead_letter_topic": "dead"}, "own dead_letter_topic"),
             ({**web, "headers": ["A: b\\r\\nC: d"]}, "one line"), ({**web, "secret_file": ""}, "empty"),
             ({**db, "columns": [{"name": "time"}]}, "another name"), ({**web, "name": "a/b"}, "only letters"),
+            ({**web, "threads": 9}, "one of the 8 connections"), ({"republish": "b", "threads": 2}, "one connection"),
+            ({**web, "threads": 2, "select": "SELECT topic AS out_key FROM message"}, "cannot keep its order"),
             ({"kafka": "127.0.0.1", "properties": ["acks=0"]}, "confirmed"),
             ({"kafka": "127.0.0.1", "properties": ["colour=red"]}, "colour")):
         broker = Exporter(**options)

@@ -7,7 +7,7 @@ import shutil
 import socket
 import time
 
-from lib.exports import Exporter, empty_postgres
+from lib.exports import Exporter, also_with_four_threads, empty_postgres, flood
 from lib.proxy import Proxy
 from lib.secure import Authority
 from lib.tap import run, test, within
@@ -16,6 +16,7 @@ from lib.wait import wait_until
 NUMBERS = [b"%d" % i for i in range(50)]
 
 
+@also_with_four_threads
 @test
 @within(90)
 def with_only_a_url_a_table_is_made(db):
@@ -25,7 +26,8 @@ def with_only_a_url_a_table_is_made(db):
         client, before = broker.client("device"), time.time()
         for qos in (0, 1, 2):
             client.published("a/b", b'{"t": 21.5}', qos, retain=qos == 2)
-        broker.await_line("postgresql", exported=3, backlog=0, state="running", lag_s=0)
+        broker.await_line("postgresql", exported=3, backlog=0, state="running", lag_s=0, failures=0)
+        assert db.sql("SELECT count(*) FROM pg_indexes WHERE tablename = 'postgresql'") == [(2,)]
         assert db.sql("SELECT topic, client_id, username, qos, retain, payload, raw FROM postgresql ORDER BY id") == \
             [("a/b", "device", None, qos, qos == 2, {"t": 21.5}, None) for qos in (0, 1, 2)]
         assert all(before <= at.timestamp() <= time.time() for at in db.column("time", "postgresql"))
@@ -53,6 +55,7 @@ def any_topic_and_payload_stays_data(db):
         assert (value, None if kept is None else bytes(kept)) == (meant, None if meant else sent), sent[:200]
 
 
+@also_with_four_threads
 @test
 @within(90)
 def levels_and_members_become_columns_and_a_forbidden_value_a_dead_letter(db):
@@ -135,6 +138,7 @@ def a_table_that_fits_no_message_keeps_them_all(db):
         assert db.column("payload", "t6") == ["ON", "OFF"]
 
 
+@also_with_four_threads
 @test
 @within(120)
 def an_outage_and_a_crash_change_neither_messages_nor_their_time(db):
@@ -164,7 +168,8 @@ def lose_an_answer(db, payloads, changes=None, **options):
             holder.cursor().execute("SELECT pg_advisory_lock(1)")
             broker.send(*payloads[:25])
             wait_until(lambda: db.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), 30)
-            connection = proxy.connections[-1]
+            (port,), = db.sql("SELECT client_port FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE NOT granted")
+            connection, = (one for one in proxy.connections if one.sockets[1].getsockname()[1] == port)
             connection.stop()
         wait_until(lambda: db.column("payload"), 30)
         broker.send(*payloads[25:])
@@ -180,6 +185,7 @@ def lose_an_answer(db, payloads, changes=None, **options):
         assert changes is not None or broker.line()["failures"] > 0
 
 
+@also_with_four_threads
 @test
 @within(120)
 def a_commit_without_an_answer_is_not_repeated(db):
@@ -347,6 +353,7 @@ def another_site_with_the_same_settings_keeps_its_transaction(db):
         site.commit()
 
 
+@also_with_four_threads
 @test
 @within(120)
 def a_connection_that_hangs_within_its_copy_does_not_block_the_next(db):
@@ -359,11 +366,38 @@ def a_connection_that_hangs_within_its_copy_does_not_block_the_next(db):
             broker.await_line(backlog=3000)
             proxy.stop_after, proxy.admitting = 600000, True
             wait_until(lambda: db.sql("SELECT 1 FROM pg_stat_progress_copy WHERE tuples_processed > 5") and
-                       proxy.connections[-1].stop_after is None, 30)
+                       any(one.stop_after is None for one in proxy.connections), 30)
             broker.change(postgresql=db.url)
             broker.await_line(exported=3000, dead_letters=0)
-            proxy.connections[-1].go_on()
+            for connection in proxy.connections:
+                connection.go_on()
             assert db.column("payload") == list(range(3000))
+
+
+@test
+@within(120)
+def a_thread_that_waits_for_a_lock_does_not_end_the_slow_copy_of_another(db):
+    def copying():
+        return db.sql("SELECT pid FROM pg_stat_progress_copy WHERE tuples_processed > 5")
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb UNIQUE)")
+    with Proxy(("127.0.0.1", 0), ("127.0.0.1", db.port)) as proxy, \
+            contextlib.closing(db.driver.connect(db.url)) as holder:
+        url = db.url.replace(str(db.port), str(proxy.listener.getsockname()[1]))
+        proxy.admitting = False
+        with Exporter(postgresql=url, timeout="1h", threads=4) as broker:
+            flood(broker.client("a"), "t", (b'"%0200d"' % i for i in range(3000)))
+            broker.await_line(backlog=3000)
+            proxy.stop_after, proxy.admitting = 600000, True
+            wait_until(lambda: copying() and any(one.stop_after is None for one in proxy.connections), 30)
+            slow = copying()
+            holder.cursor().execute("INSERT INTO out VALUES (gen_random_uuid(), '1')")
+            flood(broker.client("b"), "t", [b"1"])
+            broker.await_error("55P03")
+            assert copying() == slow and broker.line()["state"] == "retrying"
+            holder.rollback()
+            for connection in proxy.connections:
+                connection.go_on()
+            broker.await_line(exported=3001, dead_letters=0, state="running")
 
 
 @test

@@ -10,7 +10,7 @@ import threading
 import time
 
 from lib.cloud import Server
-from lib.exports import Exporter, Hook, Influx, Kafka, SteeredKafka, Victoria, flood
+from lib.exports import Exporter, Hook, Influx, Kafka, SteeredKafka, Victoria, also_with_four_threads, flood
 from lib.secure import Authority
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -223,6 +223,45 @@ def the_bad_lines_that_influxdb_3_names_need_no_halving():
 
 
 @test
+@within(120)
+def a_reload_that_moves_keys_to_other_threads_repeats_and_reorders_nothing():
+    gate, held, names = threading.Event(), [], "abcdefghijkl"
+
+    def answer(request):
+        held.append(request)
+        return 200 if gate.wait(60) else 503, b""
+    with Hook() as hook, Exporter(webhook=hook.url, connections=5, batch_size=50, timeout="1h",
+                                  select="SELECT topic, data AS n FROM message") as broker:
+        hook.answer, clients = answer, {name: broker.client(name) for name in names}
+        broker.await_line(state="running")
+        for i, changes in enumerate(({"threads": 4}, {"partition_by": "topic"}, {"threads": 3}, {"threads": 1})):
+            gate.clear()
+            held.clear()
+            for name, client in clients.items():
+                flood(client, name * 2, (b"%d" % n for n in range(5 * i, 5 * i + 5)))
+            wait_until(lambda: len(held) >= 5, 25, lambda: len(held))
+            broker.change(**changes)
+            broker.reload()
+            assert len(held) == 5
+            gate.set()
+            broker.await_line(exported=60 * (i + 1), backlog=0, failures=0)
+        for name in names:
+            assert [int(one["n"]) for one in hook.events() if one["topic"] == name * 2] == list(range(20))
+
+
+@test
+def retry_after_pauses_all_threads():
+    with Hook() as hook, Exporter(webhook=hook.url, threads=4) as broker:
+        hook.headers, began = b"Retry-After: 2\r\n", time.monotonic()
+        hook.answer = lambda _: (200 if time.monotonic() - began > 1 and hook.requests else 429, b"")
+        broker.send(b"1")
+        broker.await_error("429")
+        for name in "abcd":
+            flood(broker.client(name), "t", [b"2"])
+        broker.await_line(exported=5, failures=1)
+
+
+@test
 def retry_after_is_obeyed():
     with Hook() as hook, Exporter(webhook=hook.url) as broker:
         hook.headers, began = b"Retry-After: 2\r\n", time.monotonic()
@@ -232,6 +271,7 @@ def retry_after_is_obeyed():
         assert time.monotonic() - began > 1
 
 
+@also_with_four_threads
 @test
 @within(60)
 def a_webhook_gets_the_messages_of_each_client_in_order():
@@ -307,6 +347,7 @@ def a_batch_that_is_too_large_is_split_into_the_same_lines():
         assert whole.headers["Authorization"] == "Token t"
 
 
+@also_with_four_threads
 @test
 @within(120)
 def kafka_gets_each_key_in_order_across_an_outage():

@@ -183,9 +183,11 @@ no_parser_is_called_without_a_limit_of_depth()
 }
 
 # src/tools/bench is a program of its own.
+# Plugins cannot use the locks of src/run, and the threads of exports share three things.
 threads_and_locks_are_only_in_src_run()
 {
 	sources include src plugins contrib | grep -v '^src/run/\|^src/tools/bench/' |
+		grep -v '^plugins/export/\(evidence\|pq\|query\)[.]c$' |
 		search_code 'pthread|<threads[.]h>|<semaphore[.]h>|(thrd|mtx|cnd|sem)_[a-z]+ *[(]|G(Rec|Static)?Mutex|GRWLock|GCond|GThread|GAsyncQueue|g_(rec_)?mutex_|g_rw_lock_|g_cond_|g_thread_|g_once|g_bit_lock|g_async_queue_'
 }
 

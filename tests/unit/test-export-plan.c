@@ -35,6 +35,16 @@ never_called(G_GNUC_UNUSED void **state, G_GNUC_UNUSED Batch *batch)
 	g_assert_not_reached();
 }
 
+static Plan *
+make_plan(bool is_halted)
+{
+	Evidence *evidence = evidence_new(sim.settings.max_refusals, is_halted);
+	Plan     *plan = plan_new(&sim.settings, evidence, 0);
+
+	evidence_unref(evidence);
+	return plan;
+}
+
 static void
 setup(Kind kind, unsigned n, unsigned n_keys, unsigned seed)
 {
@@ -42,12 +52,13 @@ setup(Kind kind, unsigned n, unsigned n_keys, unsigned seed)
 	g_random_set_seed(seed);
 	sim.driver.start = kind != KIND_DATABASE ? never_called : NULL;
 	sim.settings = (Settings){.driver = &sim.driver,
+	                          .n_threads = 1,
 	                          .batch_size = WINDOW / 3,
 	                          .n_connections = G_N_ELEMENTS(sim.calls),
 	                          .max_refusals = 100,
 	                          .retry_for_ms = kind != KIND_DATABASE ? 30000 : 0,
 	                          .sends_arrays = kind == KIND_ARRAYS};
-	sim.plan = plan_new(&sim.settings, false);
+	sim.plan = make_plan(false);
 	sim.now_ms = 1;
 	sim.n = n;
 	sim.most_at_once = MOST;
@@ -241,7 +252,7 @@ START_TEST(a_success_after_a_halt_settles_all_that_have_waited)
 {
 	setup(KIND_WEBHOOK, WINDOW, 200, 1);
 	plan_free(sim.plan, NULL);
-	sim.plan = plan_new(&sim.settings, true);
+	sim.plan = make_plan(true);
 	for (unsigned k = 1; k < WINDOW; k++)
 		sim.answers[k] = SEND_REFUSED;
 	finish(MINUTE_MS, WINDOW - 1);

@@ -250,6 +250,8 @@ def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
     publish(broker, 1)
     for kind, name in ("export", "db"), ("bridge", "far"):
         await_problem(broker, "the %s %s is stuck" % (kind, name))
+        remedy, = (one["remedy"] for one in ask(broker, "health") if name + " is stuck" in one["reason"])
+        assert ("threads" in remedy and "connections" in remedy) == (kind == "export"), remedy
         line, = ask(broker, kind + "s")
         assert line["backlog"] == 1 and line["oldest_s"] >= 2, line
         await_metrics(broker, 'vibemq_%s_backlog_age_seconds{%s="%s"}' % (kind, kind, name))
