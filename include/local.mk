@@ -18,6 +18,7 @@ EXTRA_DIST += include/internal/json_tree.h include/internal/survey.h include/int
 EXTRA_DIST += include/internal/certificates.h include/internal/replicas.h
 EXTRA_DIST += include/internal/bounds.h include/internal/digest.h include/internal/own_plugin.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
+EXTRA_DIST += include/internal/emqx_users.h include/internal/section.h
 EXTRA_DIST += include/internal/mount_point.h include/internal/operators.h include/internal/options.h include/internal/rights_service.h
 EXTRA_DIST += include/internal/compose.h include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h
 EXTRA_DIST += include/internal/libcurl.h include/internal/workers.h

@@ -14,6 +14,7 @@ dist_man_MANS += \
 	man/vibemq-control.7 \
 	man/vibemq-counters.7 \
 	man/vibemq-export.7 \
+	man/vibemq-emqx-api.7 \
 	man/vibemq-http.7 \
 	man/vibemq-persist.7 \
 	man/vibemq-sparkplug.7 \

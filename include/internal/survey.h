@@ -23,6 +23,9 @@ typedef struct Survey Survey;
 Survey *survey_new(unsigned flags, const char *command, ...) G_GNUC_NULL_TERMINATED;
 void    survey_free(Survey *survey); /* Cancels the command if it still runs. Accepts NULL. */
 
+/* As survey_new(), but takes `who` and a request in JSON, as vmq_ask_new_by() does. */
+Survey *survey_new_by(const char *who, unsigned flags, const char *request);
+
 /* Returns the lines as an array of JsonObject, or NULL until every node has answered or failed. */
 GPtrArray *survey_get_lines(const Survey *survey);
 

@@ -9,6 +9,7 @@
 #include "asker.h"
 #include "denials.h"
 #include "digests.h"
+#include "emqx_users.h"
 #include "exchange.h"
 #include "http.h"
 #include "http_rights.h"
@@ -653,6 +654,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	digests_tell(settings, conf);
 	accounts_start();
 	manage_start(host, &auth->settings);
+	emqx_users_start(host, &auth->settings);
 	operators_start(&auth->settings);
 	denials_start();
 	checks_start();

@@ -32,7 +32,8 @@ libauth_la_SOURCES = \
 	plugins/auth/keys.c plugins/auth/keys.h \
 	plugins/auth/login_rights.c plugins/auth/login_rights.h \
 	plugins/auth/outage.c plugins/auth/outage.h \
-	plugins/auth/manage.c plugins/auth/manage.h \
+	plugins/auth/emqx_users.c plugins/auth/emqx_users.h \
+	plugins/auth/manage.c plugins/auth/manage.h plugins/auth/manage_priv.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/pace.c plugins/auth/pace.h \

@@ -4,10 +4,12 @@
 #include "accounts.h"
 #include "generate.h"
 #include "hash.h"
+#include "manage_priv.h"
 #include "roles.h"
 #include "wipe.h"
 
 #include <internal/control.h>
+#include <internal/emqx_users.h>
 #include <vibemq/plugin.h>
 
 #include <stdatomic.h>
@@ -15,12 +17,12 @@
 /* The most entries that are looked at for one part. */
 #define LOOK_AT_ONCE 2000
 
-static const char *const lists_of_roles[] = {"publish", "subscribe", "deny"};
+static const char *const lists_of_roles[MANAGE_ROLE_LISTS] = {"publish", "subscribe", "deny"};
 
-#define refuse(error_, ...) refuse_as(G_FILE_ERROR_INVAL, error_, __VA_ARGS__)
+#define refuse(error_, ...) manage_refuse(G_FILE_ERROR_INVAL, error_, __VA_ARGS__)
 
-/* Always returns false. */
-static bool G_GNUC_PRINTF(3, 4) refuse_as(int code, GError **error, const char *format, ...)
+bool
+manage_refuse(int code, GError **error, const char *format, ...)
 {
 	va_list arguments;
 
@@ -30,9 +32,8 @@ static bool G_GNUC_PRINTF(3, 4) refuse_as(int code, GError **error, const char *
 	return false;
 }
 
-/* NULL: there is none, or only its tombstone. */
-static const VmqEntry *
-find_live(const char *prefix, const char *name)
+const VmqEntry *
+manage_find(const char *prefix, const char *name)
 {
 	const VmqEntry *entry = vmq_registry_find(prefix, name);
 
@@ -40,35 +41,6 @@ find_live(const char *prefix, const char *name)
 }
 
 /* ---- the steps of a change ---- */
-
-typedef enum { STEP_CHECK, STEP_HASH, STEP_APPLY, STEP_CONFIRM } Step;
-
-/* Reference-counted: the command holds a reference, and so does the job that hashes. */
-typedef struct {
-	Guest           guest;  /* the first member, so that it can be converted back */
-	Checks         *checks; /* in which the hash takes its turn; NULL: none is computed there */
-	Step            step;
-	const Settings *settings; /* valid in this turn */
-	const char     *name;     /* of the user or role; belongs to the request */
-	char           *password, *hash;
-	char           *after;   /* the last user that role-remove has looked at */
-	const char     *result;  /* "added", "changed" or "removed" */
-	const char     *console; /* the user's new console rights; NULL: they stay */
-	VmqStamp        version; /* that a user has got by changing its own password; else 0 */
-	bool has_emptied[G_N_ELEMENTS(lists_of_roles)]; /* a list that role-set has not named */
-	VmqSaving saving;
-} Change;
-
-typedef struct {
-	const char *what; /* "user" or "role": also the argument with the name */
-	bool        needs_hash;
-
-	/* Called before a password is hashed, and again afterwards. NULL: nothing to check. */
-	bool (*check)(const Change *change, const VmqRequest *request, GError **error);
-
-	/* Sets `result`, or is called again. */
-	bool (*apply)(Change *change, const VmqRequest *request, GError **error);
-} Action;
 
 static void
 change_clear(void *data)
@@ -78,6 +50,7 @@ change_clear(void *data)
 	wipe_free(change->password);
 	g_free(change->hash);
 	g_free(change->after);
+	g_free(change->roles);
 	g_clear_pointer(&change->checks, checks_free);
 }
 
@@ -152,6 +125,8 @@ go_on(Change *change, const Action *action, const VmqRequest *request, GError **
 {
 	if (action->check != NULL && !action->check(change, request, error))
 		return false;
+	if (vmq_request_get(request, "check") != NULL)
+		return true;
 	if (change->step == STEP_CHECK) {
 		change->step = STEP_APPLY;
 		if (action->needs_hash && !begin_hash(change, request, error))
@@ -225,8 +200,16 @@ put_version(VmqAnswer *answer, VmqStamp version)
 	vmq_answer_text(answer, "version", text);
 }
 
-static VmqAnswerState
-run_action(const Action *action, void *state, const VmqRequest *request, VmqAnswer *answer)
+void
+manage_answer_roles(VmqAnswer *answer, const char *user, const char *roles)
+{
+	vmq_answer_line(answer, "user");
+	vmq_answer_text(answer, "user", user);
+	vmq_answer_text(answer, "roles", roles);
+}
+
+VmqAnswerState
+manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnswer *answer)
 {
 	void **slot = vmq_request_get_slot(request, end_change);
 	g_autoptr(GError) error = NULL;
@@ -246,8 +229,12 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
 		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_EXIST))
 			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT);
+		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_PERM))
+			vmq_answer_text(answer, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN);
 		return VMQ_ANSWER_DONE;
 	}
+	if (change->step == STEP_CHECK)
+		return VMQ_ANSWER_DONE;
 	if (change->step != STEP_CONFIRM)
 		return change->step == STEP_HASH ? VMQ_ANSWER_LATER : VMQ_ANSWER_MORE;
 	if (vmq_registry_confirm(&change->saving, answer, action->what, change->name,
@@ -258,6 +245,8 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		vmq_answer_line(answer, "password");
 		vmq_answer_text(answer, "password", change->password);
 	}
+	if (change->roles != NULL)
+		manage_answer_roles(answer, change->name, change->roles);
 	if (change->version != 0)
 		put_version(answer, change->version);
 	else if (g_str_equal(action->what, "user"))
@@ -301,23 +290,29 @@ is_role(const Settings *settings, const char *name)
 		if (g_hash_table_contains(((const Policy *) settings->all->pdata[i])->acl->roles,
 		                          name))
 			return true;
-	return find_live(ACCOUNTS_ROLE, name) != NULL;
+	return manage_find(ACCOUNTS_ROLE, name) != NULL;
 }
 
-static bool
-check_roles(const Change *change, const VmqRequest *request, GError **error)
+bool
+manage_check_roles(const Settings *settings, const char *list, GError **error)
 {
-	g_auto(GStrv) roles = accounts_split(vmq_request_get(request, "roles"));
+	g_auto(GStrv) roles = accounts_split(list);
 
 	for (char **role = roles; *role != NULL; role++)
-		if (!is_role(change->settings, *role))
+		if (!is_role(settings, *role))
 			return refuse(error, "there is no role \"%s\": \"role set\" makes it",
 			              *role);
 	return true;
 }
 
 static bool
-check_new_user(const Change *change, const VmqRequest *request, GError **error)
+check_roles(const Change *change, const VmqRequest *request, GError **error)
+{
+	return manage_check_roles(change->settings, vmq_request_get(request, "roles"), error);
+}
+
+bool
+manage_check_new_user(const Change *change, const VmqRequest *request, GError **error)
 {
 	bool is_used = false;
 
@@ -325,26 +320,26 @@ check_new_user(const Change *change, const VmqRequest *request, GError **error)
 		is_used |= ((const Policy *) change->settings->all->pdata[i])->accounts_at != 0;
 	if (!is_used)
 		return refuse(error, "no listener would accept this user: cluster_users is off");
-	if (find_live(ACCOUNTS_USER, change->name) != NULL)
-		return refuse_as(G_FILE_ERROR_EXIST, error,
-		                 "this user exists already: \"user passwd\" and \"user roles\" "
-		                 "change it");
+	if (manage_find(ACCOUNTS_USER, change->name) != NULL)
+		return manage_refuse(G_FILE_ERROR_EXIST, error,
+		                     "this user exists already: \"user passwd\" and \"user roles\" "
+		                     "change it");
 	if (is_in_a_file(change->settings, change->name))
-		return refuse_as(G_FILE_ERROR_EXIST, error,
-		                 "a password file has this user, and would decide about it: "
-		                 "remove it there first, and reload");
+		return manage_refuse(G_FILE_ERROR_EXIST, error,
+		                     "a password file has this user, and would decide about it: "
+		                     "remove it there first, and reload");
 	return check_roles(change, request, error);
 }
 
-static bool
-check_old_user(const Change *change, const VmqRequest *request, GError **error)
+bool
+manage_check_old_user(const Change *change, const VmqRequest *request, GError **error)
 {
-	if (find_live(ACCOUNTS_USER, change->name) != NULL)
+	if (manage_find(ACCOUNTS_USER, change->name) != NULL)
 		return check_roles(change, request, error);
-	return refuse_as(G_FILE_ERROR_NOENT, error,
-	                 is_in_a_file(change->settings, change->name)
-	                         ? "this user is in a password file: use vibemq-passwd"
-	                         : "there is no such user; \"user list\" lists them");
+	return manage_refuse(G_FILE_ERROR_NOENT, error,
+	                     is_in_a_file(change->settings, change->name)
+	                             ? "this user is in a password file: use vibemq-passwd"
+	                             : "there is no such user; \"user list\" lists them");
 }
 
 /* Whoever sets the rights or the password of a user can log in with these rights. */
@@ -362,7 +357,7 @@ check_passwd(const Change *change, const VmqRequest *request, GError **error)
 {
 	const Account *account = accounts_find(change->name);
 
-	return check_old_user(change, request, error) &&
+	return manage_check_old_user(change, request, error) &&
 	       check_payloads(account != NULL ? account->console : 0, request, error);
 }
 
@@ -377,16 +372,15 @@ check_console(const Change *change, const VmqRequest *request, GError **error)
 		return refuse(error,
 		              "users of password files cannot log in at the console: remove it "
 		              "there, reload, and make it with \"user add --hash\"");
-	return check_old_user(change, request, error) && check_payloads(rights, request, error);
+	return manage_check_old_user(change, request, error) &&
+	       check_payloads(rights, request, error);
 }
 
-/* Adds a user, or changes what the request has. */
-static bool
-put_user(Change *change, const VmqRequest *request, GError **error)
+bool
+manage_put_user(Change *change, const char *roles, GError **error)
 {
-	const VmqEntry  *old = find_live(ACCOUNTS_USER, change->name);
+	const VmqEntry  *old = manage_find(ACCOUNTS_USER, change->name);
 	const Account   *account = old != NULL ? old->object : NULL;
-	const char      *roles = vmq_request_get(request, "roles");
 	g_autofree char *key = g_strconcat(ACCOUNTS_USER, change->name, NULL);
 	g_autofree char *old_hash = old != NULL ? vmq_registry_get_field(old->value, "hash") : NULL;
 	g_autofree char *old_roles =
@@ -409,6 +403,12 @@ put_user(Change *change, const VmqRequest *request, GError **error)
 	                    : vmq_registry_add(key, value->str, 0, error));
 }
 
+static bool
+put_user(Change *change, const VmqRequest *request, GError **error)
+{
+	return manage_put_user(change, vmq_request_get(request, "roles"), error);
+}
+
 /* The old password was checked for one version of the user, and says nothing about a later one. */
 static bool
 check_version(const Change *change, const VmqRequest *request, GError **error)
@@ -417,15 +417,16 @@ check_version(const Change *change, const VmqRequest *request, GError **error)
 
 	if (version != 0 && vmq_operators_get()->find(change->name).version == version)
 		return true;
-	return refuse_as(G_FILE_ERROR_EXIST, error,
-	                 "this user was changed meanwhile, so the password was not: log in again");
+	return manage_refuse(
+		G_FILE_ERROR_EXIST, error,
+		"this user was changed meanwhile, so the password was not: log in again");
 }
 
 /* An operator may just be taking a right away at another node, and this must not bring it back. */
 static bool
 put_own_password(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
 {
-	const VmqEntry *old = find_live(ACCOUNTS_USER, change->name);
+	const VmqEntry *old = manage_find(ACCOUNTS_USER, change->name);
 	g_auto(GStrv) lines = g_strsplit(old->value, "\n", -1);
 	g_autoptr(GString) value = g_string_new(NULL);
 
@@ -438,15 +439,15 @@ put_own_password(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError
 	if (!vmq_registry_amend(old, value->str, error))
 		return false;
 	change->result = "changed";
-	change->version = find_live(ACCOUNTS_USER, change->name)->stamp;
+	change->version = manage_find(ACCOUNTS_USER, change->name)->stamp;
 	return true;
 }
 
-static bool
-remove_user(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
+bool
+manage_remove_user(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
 {
 	change->result = "removed";
-	return vmq_registry_change(find_live(ACCOUNTS_USER, change->name), NULL, error);
+	return vmq_registry_change(manage_find(ACCOUNTS_USER, change->name), NULL, error);
 }
 
 /* ---- many users, for "vibemqctl user import" ---- */
@@ -468,7 +469,7 @@ is_same_user(const Account *account, const char *hash, const char *roles)
 static Loaded
 load_user(Change *user, const VmqRequest *request, GError **error)
 {
-	const VmqEntry  *old = find_live(ACCOUNTS_USER, user->name);
+	const VmqEntry  *old = manage_find(ACCOUNTS_USER, user->name);
 	const char      *roles = vmq_request_get(request, "roles");
 	g_autofree char *key = g_strconcat(ACCOUNTS_USER, user->name, NULL);
 	g_autofree char *value = g_strconcat("hash=", user->hash, "\nroles=", roles, NULL);
@@ -479,7 +480,7 @@ load_user(Change *user, const VmqRequest *request, GError **error)
 		refuse(error, "this user exists already: --replace changes it");
 		return LOAD_REFUSED;
 	}
-	if (old == NULL && !check_new_user(user, request, error))
+	if (old == NULL && !manage_check_new_user(user, request, error))
 		return LOAD_REFUSED;
 	/* The file may mean another person with the same name. */
 	if (old != NULL && !is_same_user(old->object, user->hash, NULL))
@@ -554,25 +555,31 @@ run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 /* ---- roles ---- */
 
-/* A file gets a warning for these. Here somebody waits for the answer, and can correct it. */
-static bool
-check_filters(G_GNUC_UNUSED const Change *change, const VmqRequest *request, GError **error)
+/* A file gets only a warning for a doubtful filter. Here somebody waits, and can correct it. */
+bool
+manage_check_role(const Change *change, const VmqRequest *request, GError **error)
 {
+	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
+	g_autoptr(GString) value = g_string_new(NULL);
+
 	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
-		g_auto(GStrv) filters = accounts_split(vmq_request_get(request, lists_of_roles[i]));
+		const char *list = vmq_request_get(request, lists_of_roles[i]);
+		g_auto(GStrv) filters = accounts_split(list);
 
 		for (char **filter = filters; *filter != NULL; filter++)
 			if (roles_find_doubt(*filter) != NULL)
-				return refuse(error, "%s: %s", lists_of_roles[i],
-				              roles_find_doubt(*filter));
+				return refuse(error, "%s: %s (in \"%.500s\")", lists_of_roles[i],
+				              roles_find_doubt(*filter), *filter);
+		if (!append_list(value, lists_of_roles[i], list, error))
+			return false;
 	}
-	return true;
+	return vmq_registry_check(key, value->str, error);
 }
 
-static bool
-put_role(Change *change, const VmqRequest *request, GError **error)
+bool
+manage_put_role(Change *change, const VmqRequest *request, GError **error)
 {
-	const VmqEntry  *old = find_live(ACCOUNTS_ROLE, change->name);
+	const VmqEntry  *old = manage_find(ACCOUNTS_ROLE, change->name);
 	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
 	g_autoptr(GString) value = g_string_new(NULL);
 
@@ -590,28 +597,25 @@ put_role(Change *change, const VmqRequest *request, GError **error)
 	                   : vmq_registry_add(key, value->str, 0, error);
 }
 
-/* Not while a user has it: the role may deny what another one grants. */
-static bool
-remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
+bool
+manage_check_unused(Change *change, const VmqEntry *except, GError **error)
 {
-	const VmqEntry  *role = find_live(ACCOUNTS_ROLE, change->name);
+	const VmqEntry  *role = manage_find(ACCOUNTS_ROLE, change->name);
 	g_autofree char *last = g_steal_pointer(&change->after);
 	const char      *after = last;
 
 	if (role == NULL)
-		return refuse_as(G_FILE_ERROR_NOENT, error,
-		                 "there is no such role; \"role list\" lists them");
+		return manage_refuse(G_FILE_ERROR_NOENT, error,
+		                     "there is no such role; \"role list\" lists them");
 	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
 		const VmqEntry *user = vmq_registry_next(ACCOUNTS_USER, after);
 		const Account  *account = user != NULL ? user->object : NULL;
 
-		if (user == NULL) {
-			change->result = "removed";
-			return vmq_registry_change(role, NULL, error);
-		}
-		if (account != NULL &&
+		if (user == NULL)
+			return true;
+		if (account != NULL && user != except &&
 		    g_strv_contains((const char *const *) account->roles, change->name))
-			return refuse_as(
+			return manage_refuse(
 				G_FILE_ERROR_EXIST, error,
 				"the user \"%s\" has this role: \"user roles\" changes that",
 				user->key + strlen(ACCOUNTS_USER));
@@ -621,20 +625,32 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 	return true;
 }
 
+/* Not while a user has it: the role may deny what another one grants. */
+static bool
+remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
+{
+	if (!manage_check_unused(change, NULL, error))
+		return false;
+	if (change->after != NULL)
+		return true;
+	change->result = "removed";
+	return vmq_registry_change(manage_find(ACCOUNTS_ROLE, change->name), NULL, error);
+}
+
 #define DEFINE_RUN(name_, ...)                                                                 \
 	static VmqAnswerState name_(void *state, const VmqRequest *request, VmqAnswer *answer, \
 	                            G_GNUC_UNUSED uint64_t *position)                          \
 	{                                                                                      \
-		return run_action(&(Action){__VA_ARGS__}, state, request, answer);             \
+		return manage_run(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
-DEFINE_RUN(run_user_add, "user", true, check_new_user, put_user)
+DEFINE_RUN(run_user_add, "user", true, manage_check_new_user, put_user)
 DEFINE_RUN(run_user_passwd, "user", true, check_passwd, put_user)
 DEFINE_RUN(run_own_password, "user", true, check_version, put_own_password)
 DEFINE_RUN(run_user_console, "user", false, check_console, put_user)
-DEFINE_RUN(run_user_roles, "user", false, check_old_user, put_user)
-DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
-DEFINE_RUN(run_role_set, "role", false, check_filters, put_role)
+DEFINE_RUN(run_user_roles, "user", false, manage_check_old_user, put_user)
+DEFINE_RUN(run_user_remove, "user", false, manage_check_old_user, manage_remove_user)
+DEFINE_RUN(run_role_set, "role", false, manage_check_role, manage_put_role)
 DEFINE_RUN(run_role_remove, "role", false, NULL, remove_role)
 
 /* ---- lists ---- */
@@ -700,9 +716,9 @@ list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer
 	return VMQ_ANSWER_MORE;
 }
 
-static VmqAnswerState
-run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer,
-              G_GNUC_UNUSED uint64_t *position)
+VmqAnswerState
+manage_list_users(void *state, const VmqRequest *request, VmqAnswer *answer,
+                  G_GNUC_UNUSED uint64_t *position)
 {
 	return list("user", state, request, answer);
 }
@@ -782,7 +798,7 @@ static const VmqCommand commands[] = {
 	{"user-remove", "removes a user, and disconnects its clients", of_user_remove, CHANGES,
 	 .run = run_user_remove},
 	{"user-list", "lists the users, except those of password files", of_user_list,
-	 VMQ_COMMAND_ONE_NODE, .run = run_user_list},
+	 VMQ_COMMAND_ONE_NODE, .run = manage_list_users},
 	{"user-load", "makes many users", of_user_load, CHANGES | VMQ_COMMAND_INTERNAL,
 	 .run = run_user_load},
 	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,

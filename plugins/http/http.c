@@ -3,6 +3,7 @@
 #include "access.h"
 #include "api.h"
 #include "collect.h"
+#include "emqx.h"
 #include "login.h"
 #include "login_pace.h"
 #include "metrics.h"
@@ -36,6 +37,8 @@ typedef struct {
 	bool     has_tls;
 	size_t   max_body_size;
 	int64_t  login_lifetime_ms;
+
+	EmqxSettings *emqx; /* NULL: the option emqx_api is not set */
 } Http;
 
 /* For on_check() and token_has_rights(), which get no state. NULL: the plugin has not started. */
@@ -215,6 +218,12 @@ answer_v1(const Asked *asked)
 	v1_answer(asked->http->host, asked->exchange, asked->request, asked->rest, asked->holder);
 }
 
+static void
+answer_emqx(const Asked *asked)
+{
+	emqx_answer(asked->http->emqx, asked->http->access, asked->exchange, asked->request);
+}
+
 /* Holder.name needs no escapes. */
 static void
 answer_whoami(const Asked *asked)
@@ -304,6 +313,14 @@ static const Route routes[] = {
 	{.path = "/login", .is_public = true, .is_json = true, .answer = answer_login},
 	{.path = "/logout", .is_json = true, .answer = answer_logout},
 	{.path = "/password", .is_json = true, .answer = answer_password},
+	/* These two check their own credentials. */
+	{.path = "/status", .is_public = true, .is_json = true, .answer = answer_emqx},
+	{.path = EMQX_ROOT,
+         .is_folder = true,
+         .is_public = true,
+         .is_json = true,
+         .answer = answer_emqx},
+
 	{.path = "/api/v1/",
          .is_folder = true,
          .is_api = true,
@@ -469,6 +486,8 @@ get_json_limit(void *data, const VmqHttpRequest *request)
 
 	if (route == NULL || !route->is_json)
 		return 0;
+	if (route->answer == answer_emqx)
+		return emqx_get_body_limit(http->access, request, http->max_body_size);
 	if (route->answer == answer_login || route->answer == answer_password)
 		return LOGIN_BODY_BYTES;
 	if (find_holder(http, request, &login) == NULL)
@@ -534,7 +553,12 @@ static const VmqOption options[] = {
          .fallback = "2MiB",
          .min = 1024,
          .max = 512 << 20,
-         .help = "the largest body of a request to /api/v1",
+         .help = "the largest body of a request to /api/v1 or /api/v5",
+         .reload = true},
+	{.key = "emqx_api",
+         .type = VMQ_OPTION_SECTION,
+         .section = emqx_options,
+         .help = "with this, the common routes of EMQX's REST API are answered",
          .reload = true},
 	{.key = "show_payloads",
          .type = VMQ_OPTION_BOOL,
@@ -573,7 +597,7 @@ on_check(const VmqConf *conf, GError **error)
 		access_read(conf, running != NULL ? running->access : NULL, error);
 	VmqTls *tls = NULL;
 
-	if (access == NULL || !read_tls(conf, &tls, error))
+	if (access == NULL || !emqx_settings_check(conf, error) || !read_tls(conf, &tls, error))
 		return false;
 	vmq_tls_free(tls);
 	if ((access->holders->len > 0 || access->requires_login) &&
@@ -602,6 +626,8 @@ read_switches(Http *http, const VmqConf *conf)
 		ACCESS_READ | (vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0);
 	http->max_body_size = (size_t) vmq_conf_get_int(conf, "max_body_size");
 	http->login_lifetime_ms = vmq_conf_get_int(conf, "login_lifetime");
+	emqx_settings_unref(http->emqx);
+	http->emqx = emqx_settings_new(conf);
 	login_pace_set_delay((unsigned) vmq_conf_get_int(conf, "failed_login_delay"));
 }
 
@@ -663,6 +689,7 @@ http_exit(void *state)
 	server_free(http->server);
 	login_pace_stop();
 	access_free(http->access);
+	emqx_settings_unref(http->emqx);
 	running = NULL;
 	g_free(http);
 }

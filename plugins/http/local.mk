@@ -18,6 +18,13 @@ http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
 	plugins/http/schema.c plugins/http/schema.h \
 	plugins/http/strict.c plugins/http/strict.h \
 	plugins/http/v1.c plugins/http/v1.h
+http_la_SOURCES += plugins/http/emqx.h plugins/http/emqx/routes.c plugins/http/emqx/settings.c \
+	plugins/http/emqx/call.c plugins/http/emqx/call.h \
+	plugins/http/emqx/clients.c plugins/http/emqx/clients.h \
+	plugins/http/emqx/input.c plugins/http/emqx/input.h \
+	plugins/http/emqx/publish.c plugins/http/emqx/publish.h \
+	plugins/http/emqx/rules.c plugins/http/emqx/rules.h \
+	plugins/http/emqx/users.c plugins/http/emqx/users.h
 http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = libjson.la libsurvey.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
@@ -26,6 +33,8 @@ dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.
 dist_check_SCRIPTS += tests/plugins/http_access.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
+dist_check_SCRIPTS += tests/cluster/emqx_api.py tests/plugins/emqx_api.py
+EXTRA_DIST += tests/lib/emqx.py
 EXTRA_DIST += tests/docs/picture.py tests/lib/browser.py tests/lib/console.py tests/lib/viewer.py tests/lib/web.py
 dist_check_SCRIPTS += tests/plugins/console_remedies.py tests/plugins/console_stream.py tests/plugins/console_denials.py
 dist_check_SCRIPTS += tests/plugins/console_exports.py tests/plugins/console_offline.py tests/plugins/console_usability.py
@@ -42,6 +51,13 @@ tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz-body.c plugins/http/arguments.c p
 tests_fuzz_fuzz_body_LDADD = $(FUZZ_MAIN) libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
+
+check_PROGRAMS += tests/fuzz/fuzz-emqx
+tests_fuzz_fuzz_emqx_SOURCES = tests/fuzz/fuzz-emqx.c plugins/http/emqx/input.c plugins/http/emqx/rules.c \
+	plugins/http/strict.c plugins/auth/filter.c
+tests_fuzz_fuzz_emqx_LDADD = $(FUZZ_MAIN) libmqtt.la libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_emqx_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_emqx_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http -I$(top_srcdir)/plugins/auth
 
 check_PROGRAMS += tests/fuzz/fuzz-login
 tests_fuzz_fuzz_login_SOURCES = tests/fuzz/fuzz-login.c plugins/http/login_token.c

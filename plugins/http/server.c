@@ -86,6 +86,7 @@ struct Exchange {
 	bool keeps_open;
 
 	const char *added_fields;
+	const char *error_code; /* see exchange_set_error_code(); may be NULL */
 
 	void *work;
 	void (*go_on)(void *work);
@@ -245,6 +246,19 @@ exchange_answer(Exchange *exchange, const char *status, const char *fields, VmqB
 }
 
 void
+exchange_answer_empty(Exchange *exchange)
+{
+	write_head(exchange, "204 No Content", "", "");
+	end_answer(exchange);
+}
+
+void
+exchange_set_error_code(Exchange *exchange, const char *code)
+{
+	exchange->error_code = code;
+}
+
+void
 exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why)
 {
 	bool             is_json = exchange->json_limit > 0;
@@ -253,6 +267,9 @@ exchange_refuse(Exchange *exchange, const char *status, const char *fields, cons
 	g_autoptr(GString) body = g_string_new(is_json ? "{\"error\":" : why);
 
 	if (is_json) {
+		if (exchange->error_code != NULL)
+			g_string_printf(body,
+			                "{\"code\":\"%s\",\"message\":", exchange->error_code);
 		strict_quote(body, why);
 		g_string_append_c(body, '}');
 	}
@@ -438,6 +455,7 @@ begin_answer(Exchange *exchange, const VmqHttpRequest *request)
 	exchange->is_partial = exchange->was_invited = false;
 	exchange->n_checked = 0;
 	exchange->added_fields = "";
+	exchange->error_code = NULL;
 	exchange->is_head = vmq_http_equals(request->method, "HEAD");
 	exchange->is_chunked = !request->is_version_1_0;
 	exchange->keeps_open =

@@ -55,6 +55,12 @@ void exchange_answer(Exchange *exchange, const char *status, const char *fields,
 /* The same, as a short text or as {"error":why}. */
 void exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why);
 
+/* Makes a refusal of this request {"code":code,"message":why}. `code` is a static string. */
+void exchange_set_error_code(Exchange *exchange, const char *code);
+
+/* Answers with 204 No Content. */
+void exchange_answer_empty(Exchange *exchange);
+
 /* Before a command is run. True: the server has no room for one, and has answered with 503. */
 bool exchange_refuse_if_busy(Exchange *exchange);
 

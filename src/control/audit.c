@@ -2,6 +2,7 @@
 /* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
 #include "control/audit.h"
 
+#include <internal/control.h>
 #include <internal/json_tree.h>
 #include <internal/timeline.h>
 #include <vibemq/log.h>
@@ -58,7 +59,8 @@ Audit *
 audit_new(const char *who, const VmqRequest *request, bool has_right)
 {
 	const VmqCommand *command = request->command->command;
-	bool              is_step = command->flags & VMQ_COMMAND_INTERNAL;
+	bool              is_step =
+		command->flags & VMQ_COMMAND_INTERNAL && !(command->flags & VMQ_COMMAND_AUDITED);
 
 	if (is_step && vmq_request_get(request, "check") != NULL)
 		return NULL;

@@ -43,7 +43,6 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 Survey *
 survey_new(unsigned flags, const char *command, ...)
 {
-	Survey *survey = g_new0(Survey, 1);
 	g_autoptr(JsonObject) request = json_object_new();
 	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
 	va_list pairs;
@@ -57,8 +56,16 @@ survey_new(unsigned flags, const char *command, ...)
 
 	g_autofree char *text = quote_mend_json(json_to_string(node, FALSE));
 
+	return survey_new_by(NULL, flags, text);
+}
+
+Survey *
+survey_new_by(const char *who, unsigned flags, const char *request)
+{
+	Survey *survey = g_new0(Survey, 1);
+
 	survey->lines = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
-	survey->ask = vmq_ask_new(NULL, vmq_bytes(text), flags, on_lines, survey);
+	survey->ask = vmq_ask_new_by(NULL, who, vmq_bytes(request), flags, on_lines, survey);
 	return survey;
 }
 

@@ -178,11 +178,12 @@ def the_console_needs_its_token_and_opens_nothing_else(box):
     port = free_port(socket.SOCK_STREAM)
     assert "at least 32 characters" in with_alice(box).refusal(VIBEMQ_CONSOLE_TOKEN="short")
     box.start(VIBEMQ_CONSOLE_TOKEN_FILE=box.write("token", SECRET + "\n"),
-              VIBEMQ__PLUGINS__HTTP__ADDRESS="127.0.0.1:%d" % port)
+              VIBEMQ__PLUGINS__HTTP__ADDRESS="127.0.0.1:%d" % port, VIBEMQ__PLUGINS__HTTP__EMQX_API__DEFAULT_ROLES="[]")
     for headers, status in (({"Authorization": "Bearer " + SECRET}, 200), ({}, 401)):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
-            connection.request("GET", "/api/status", headers=headers)
-            assert connection.getresponse().status == status
+        for path in "/api/status", "/api/v5/clients":
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+                connection.request("GET", path, headers=headers)
+                assert connection.getresponse().status == status
     assert_only_alice(box)
     assert SECRET not in box.log()
 

@@ -20,6 +20,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/block.tar.xz \
 	tests/fuzz/corpus/envelope.tar.xz \
 	tests/fuzz/corpus/body.tar.xz \
+	tests/fuzz/corpus/emqx.tar.xz \
 	tests/fuzz/corpus/form.tar.xz \
 	tests/fuzz/corpus/frame.tar.xz \
 	tests/fuzz/corpus/gossip.tar.xz \

@@ -36,7 +36,8 @@ EVERYTHING = {
              "acl": {"roles": [{"name": "all", "publish": ["#"], "subscribe": ["#"]}], "authenticated": ["all"]}},
     "tls": {"secretName": "tls"}, "websocket": {"enabled": True}, "autoscaling": {"enabled": True},
     "service": {"type": "LoadBalancer", "spec": {"externalTrafficPolicy": "Local"}},
-    "console": {"ingress": {"enabled": True, "host": "mq.example.org", "tlsSecretName": "web", "className": "nginx"}},
+    "console": {"ingress": {"enabled": True, "host": "mq.example.org", "tlsSecretName": "web", "className": "nginx"},
+                "emqxApi": {"enabled": True, "superuserRoles": ["all"]}},
     "config": {"watch_interval": "100ms", "limits": {"max_queued_messages": 10000000}},
     "rebalance": {"enabled": True}, "podDisruptionBudget": {"unhealthyPodEvictionPolicy": "AlwaysAllow"},
     "podLabels": {"team": "blue"}, "tolerations": [{"operator": "Exists"}], "image": {"pullSecrets": ["registry"]}}
@@ -99,6 +100,7 @@ def wrong_values_are_refused_by_name(server):
                           ({"podDisruptionBudget": {"unhealthyPodEvictionPolicy": "Always"}}, "AlwaysAllow"),
                           ({"mqtt": {"enabled": False}}, "no client could connect"),
                           ({"console": {"ingress": {"enabled": True}}}, "needs console.ingress.host"),
+                          ({"console": {"access": "loopback", "emqxApi": {"enabled": True}}}, "emqxApi needs"),
                           ({**MONITORED, "console": {"access": "loopback"}}, "need console.access: token")):
         try:
             server.helm("template", CHART, values=values)

@@ -79,6 +79,11 @@ console:
   # A Secret with two different tokens of at least 32 characters: the key token has all rights, and the key
   # metrics only reads. Default: one is generated, and kept over upgrades.
   existingSecret: ""
+  # The routes of EMQX's REST API; see vibemq-emqx-api(7). Applications log in as admin, with the token.
+  emqxApi:
+    enabled: false
+    defaultRoles: []
+    superuserRoles: []
   ingress:
     enabled: false
     className: ""

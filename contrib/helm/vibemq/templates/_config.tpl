@@ -64,7 +64,12 @@
 {{- if eq $v.console.access "token" -}}
   {{- $admin := dict "name" "admin" "file" "/run/secrets/console/token" "rights" (list "read" "change" "payloads") -}}
   {{- $metrics := dict "name" "metrics" "file" "/run/secrets/console/metrics" "rights" (list "read") -}}
-  {{- $plugins = append $plugins (dict "name" "http" "address" "[::]:9883" "tokens" (list $admin $metrics)) -}}
+  {{- $http := dict "name" "http" "address" "[::]:9883" "tokens" (list $admin $metrics) -}}
+  {{- $emqx := $v.console.emqxApi | default dict -}}
+  {{- if $emqx.enabled -}}
+    {{- $_ := set $http "emqx_api" (dict "default_roles" ($emqx.defaultRoles | default list) "superuser_roles" ($emqx.superuserRoles | default list)) -}}
+  {{- end -}}
+  {{- $plugins = append $plugins $http -}}
   {{- $watched = concat $watched (list $admin.file $metrics.file) -}}
 {{- else -}}
   {{- $plugins = append $plugins (dict "name" "http" "address" "127.0.0.1:9883") -}}

@@ -147,6 +147,9 @@ before the pod starts.
 {{- if and (ne $v.console.access "token") (or $v.console.ingress.enabled $v.metrics.serviceMonitor.enabled) }}
 {{- fail "an Ingress and a ServiceMonitor need console.access: token" }}
 {{- end }}
+{{- if and (ne $v.console.access "token") ($v.console.emqxApi).enabled }}
+{{- fail "console.emqxApi needs console.access: token" }}
+{{- end }}
 {{- if and $v.console.ingress.enabled (not $v.console.ingress.host) }}
 {{- fail "console.ingress.enabled needs console.ingress.host" }}
 {{- end }}

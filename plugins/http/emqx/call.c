@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* call.c - one request for EMQX's API: runs commands for it, and answers in EMQX's format */
+#include "call.h"
+
+#include "strict.h"
+
+#include <internal/control.h>
+#include <internal/emqx_users.h>
+#include <vibemq/log.h>
+
+/* The largest request that other nodes take, less room for the name of the node. */
+#define PASSED_ON_BYTES (63 * 1024)
+
+#define ASK_FOR_BEARER "WWW-Authenticate: Bearer\r\n"
+#define ASK_FOR_BASIC  "WWW-Authenticate: Basic realm=\"vibemq\"\r\n"
+
+static const struct {
+	const char *status, *code, *fields;
+} failures[] = {
+	[FAIL_BAD_REQUEST] = {"400 Bad Request", "BAD_REQUEST", ""},
+	[FAIL_BAD_LOGIN] = {"401 Unauthorized", "BAD_USERNAME_OR_PWD", ASK_FOR_BEARER},
+	[FAIL_BAD_KEY] = {"401 Unauthorized", "BAD_API_KEY_OR_SECRET", ASK_FOR_BASIC},
+	[FAIL_BAD_TOKEN] = {"401 Unauthorized", "BAD_TOKEN", ASK_FOR_BEARER},
+	[FAIL_FORBIDDEN] = {"403 Forbidden", "UNAUTHORIZED_ROLE", ""},
+	[FAIL_NOT_FOUND] = {"404 Not Found", "NOT_FOUND", ""},
+	[FAIL_NO_CLIENT] = {"404 Not Found", "CLIENTID_NOT_FOUND", ""},
+	[FAIL_EXISTS] = {"409 Conflict", "ALREADY_EXISTS", ""},
+	[FAIL_TOO_LARGE] = {"413 Content Too Large", "BAD_REQUEST", ""},
+	[FAIL_NOT_JSON] = {"415 Unsupported Media Type", "UNSUPPORTED_MEDIA_TYPE", ""},
+	[FAIL_UNAVAILABLE] = {"503 Service Unavailable", "SERVICE_UNAVAILABLE", ""},
+};
+
+static void
+end_command(Call *call)
+{
+	g_clear_pointer(&call->survey, survey_free);
+	g_clear_pointer(&call->first_line, json_object_unref);
+	g_clear_pointer(&call->error, json_object_unref);
+}
+
+static void
+free_call(void *data)
+{
+	Call *call = data;
+
+	end_command(call);
+	if (call->state != NULL)
+		call->free_state(call->state);
+	emqx_settings_unref(call->settings);
+	input_clear_query(&call->query);
+	g_clear_pointer(&call->body, json_node_unref);
+	g_list_free_full(call->nodes, g_free);
+	g_string_free(call->request, TRUE);
+	g_free(call->name);
+	g_free(call->who);
+	g_strfreev(call->topics);
+	g_free(call);
+}
+
+Call *
+call_new(Exchange *exchange, EmqxSettings *settings)
+{
+	Call *call = g_new0(Call, 1);
+
+	call->exchange = exchange;
+	call->settings = settings != NULL ? g_rc_box_acquire(settings) : NULL;
+	call->request = g_string_new(NULL);
+	exchange_set_work(exchange, call, NULL, free_call);
+	/* This is for exchange_refuse_if_busy(). */
+	exchange_set_error_code(exchange, failures[FAIL_UNAVAILABLE].code);
+	return call;
+}
+
+/* ---- answers ---- */
+
+void
+call_answer(Call *call, const char *status, const char *json)
+{
+	exchange_answer(call->exchange, status, SERVER_JSON, vmq_bytes(json));
+}
+
+void
+call_answer_empty(Call *call)
+{
+	exchange_answer_empty(call->exchange);
+}
+
+bool
+call_is_on_page(const Call *call, guint64 index)
+{
+	return index / call->query.limit + 1 == call->query.page;
+}
+
+void
+call_answer_page(Call *call, const char *items, guint64 count)
+{
+	const Query     *query = &call->query;
+	g_autofree char *json = g_strdup_printf(
+		"{\"data\":[%s],\"meta\":{\"page\":%u,\"limit\":%u,\"count\":%" G_GUINT64_FORMAT
+		",\"hasnext\":%s}}",
+		items, (unsigned) query->page, (unsigned) query->limit, count,
+		count > query->page * query->limit ? "true" : "false");
+
+	call_answer(call, "200 OK", json);
+}
+
+static void
+refuse(Call *call, CallFailure failure, const char *why)
+{
+	exchange_set_error_code(call->exchange, failures[failure].code);
+	exchange_refuse(call->exchange, failures[failure].status, failures[failure].fields, why);
+}
+
+void
+call_fail(Call *call, CallFailure failure, const char *why)
+{
+	g_autofree char *escaped = g_strescape(why, "\"");
+
+	if (call->change != NULL)
+		vmq_info_limited(1000, "audit", "%s: %s: refused: %s", call->who, call->change,
+		                 escaped);
+	refuse(call, failure, why);
+}
+
+JsonObject *
+call_check_body(Call *call, const Member *members)
+{
+	g_autofree char *why = NULL;
+
+	if (input_check_object(call->body, members, &why))
+		return json_node_get_object(call->body);
+	call_fail(call, FAIL_BAD_REQUEST, why);
+	return NULL;
+}
+
+/* ---- commands ---- */
+
+const char *
+call_get_node(JsonObject *line)
+{
+	return json_object_get_string_member_with_default(line, "node", g_get_host_name());
+}
+
+void
+call_add(Call *call, const char *argument, const char *value)
+{
+	if (value == NULL)
+		return;
+	strict_put_name(call->request, argument);
+	strict_quote(call->request, value);
+}
+
+void
+call_begin(Call *call, const char *command)
+{
+	g_string_assign(call->request, "{");
+	call_add(call, "command", command);
+}
+
+static bool
+has(JsonObject *line, const char *member, const char *value)
+{
+	return g_str_equal(survey_get_text(line, member), value);
+}
+
+static void
+on_command_line(JsonObject *line, void *data)
+{
+	Call        *call = data;
+	JsonObject **kept = has(line, "type", "error") ? &call->error : &call->first_line;
+
+	if (*kept == NULL)
+		*kept = json_object_ref(line);
+	if (call->error == NULL && call->on_line != NULL)
+		call->on_line(call, line);
+}
+
+/* The command has written its own result into the audit log. */
+static void
+on_command_end(void *data)
+{
+	Call       *call = data;
+	JsonObject *error = call->error;
+
+	if (error == NULL) {
+		call->on_done(call);
+		return;
+	}
+
+	const char      *why = survey_get_text(error, "error");
+	g_autofree char *at_node = g_strdup_printf("%s: %s", call_get_node(error), why);
+
+	if (json_object_has_member(error, "outcome") ||
+	    has(error, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE))
+		refuse(call, FAIL_UNAVAILABLE, at_node);
+	else if (has(error, VMQ_ERROR_CODE, "unknown_command"))
+		refuse(call, FAIL_BAD_REQUEST, "users and rules need the auth plugin");
+	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND))
+		refuse(call, FAIL_NOT_FOUND, why);
+	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT))
+		refuse(call, FAIL_EXISTS, why);
+	else if (has(error, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN))
+		refuse(call, FAIL_FORBIDDEN, why);
+	else
+		refuse(call, FAIL_BAD_REQUEST, why);
+}
+
+static void
+start_command(Call *call, const char *node, void (*on_end)(void *call))
+{
+	size_t size = call->request->len;
+
+	call_add(call, "node", node);
+	g_string_append_c(call->request, '}');
+
+	g_autofree char *request = vmq_request_limit_topics(call->request->str, call->topics);
+
+	g_string_truncate(call->request, size);
+	end_command(call);
+	call->survey = survey_new_by(call->who, call->flags, request);
+	survey_set_callbacks(call->survey, on_command_line, on_end, call);
+}
+
+void
+call_run(Call *call, CallLineFunc on_line, CallFunc on_done)
+{
+	call->on_line = on_line;
+	call->on_done = on_done;
+	start_command(call, NULL, on_command_end);
+}
+
+/* ---- the primary ---- */
+
+/*
+ * Whether the node has certainly not run the command: it does not serve, is too old, or is unknown to
+ * this node. A silent node is not skipped, because it may still serve the other nodes.
+ */
+static bool
+is_skipped(const char *node, JsonObject *error)
+{
+	return has(error, "outcome", "unchanged") ||
+	       has(error, VMQ_ERROR_CODE, "unknown_command") || !has(error, "node", node);
+}
+
+static void
+on_primary_end(void *data)
+{
+	Call *call = data;
+
+	if (call->error == NULL || call->nodes == NULL || call->nodes->next == NULL ||
+	    !is_skipped(call->nodes->data, call->error)) {
+		on_command_end(call);
+		return;
+	}
+	g_free(call->nodes->data);
+	call->nodes = g_list_delete_link(call->nodes, call->nodes);
+	start_command(call, call->nodes->data, on_primary_end);
+}
+
+/* This node is the last candidate: if it cannot serve, its view of the others is not reliable. */
+static void
+on_peer(JsonObject *line, void *data)
+{
+	Call       *call = data;
+	const char *own = survey_get_text(line, "node"), *peer = survey_get_text(line, "peer");
+
+	if ((!has(line, "code", "connected") && !has(line, "code", "not_connected")) ||
+	    strcmp(peer, own) >= 0)
+		return;
+	if (call->nodes == NULL)
+		call->nodes = g_list_prepend(NULL, g_strdup(own));
+	call->nodes = g_list_insert_sorted(call->nodes, g_strdup(peer), (GCompareFunc) strcmp);
+}
+
+static void
+on_peers_end(void *data)
+{
+	Call *call = data;
+
+	start_command(call, call->nodes != NULL ? call->nodes->data : NULL, on_primary_end);
+}
+
+void
+call_run_at_primary(Call *call, CallLineFunc on_line, CallFunc on_done)
+{
+	if (call->request->len > PASSED_ON_BYTES) {
+		call_fail(call, FAIL_BAD_REQUEST,
+		          "the name, the password or the rules are too long");
+		return;
+	}
+	end_command(call);
+	g_clear_list(&call->nodes, g_free);
+	call->on_line = on_line;
+	call->on_done = on_done;
+	call->flags |= VMQ_ASK_INTERNAL;
+	call->survey = survey_new(VMQ_ASK_ONLY_HERE, "peers", NULL);
+	survey_set_callbacks(call->survey, on_peer, on_peers_end, call);
+}

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * call.h - one request for EMQX's API: runs commands for it, and answers in EMQX's format
+ *
+ * Owner:   the Exchange, which frees the call when it is answered or its client has gone.
+ * Threads: control.
+ */
+#pragma once
+
+#include "emqx.h"
+#include "input.h"
+
+#include <internal/survey.h>
+
+typedef enum {
+	FAIL_BAD_REQUEST,
+	FAIL_BAD_LOGIN,
+	FAIL_BAD_KEY,
+	FAIL_BAD_TOKEN,
+	FAIL_FORBIDDEN,
+	FAIL_NOT_FOUND,
+	FAIL_NO_CLIENT,
+	FAIL_EXISTS,
+	FAIL_TOO_LARGE,
+	FAIL_NOT_JSON,
+	FAIL_UNAVAILABLE,
+} CallFailure;
+
+typedef struct Call Call;
+typedef void (*CallLineFunc)(Call *call, JsonObject *line);
+typedef void (*CallFunc)(Call *call);
+
+struct Call {
+	Exchange     *exchange;
+	EmqxSettings *settings;
+	char         *who;    /* the token's name and the address, for the audit log */
+	const char   *change; /* the name of the change in that log; NULL: the route only reads */
+	char         *name;   /* of the user or client in the path */
+	Query         query;
+	JsonNode     *body;
+
+	/* These two are valid only until the route's function returns. */
+	const Access *access;
+	const Holder *holder;
+
+	/* What the route keeps between its commands. */
+	void          *state;
+	GDestroyNotify free_state;
+
+	/* The command that is being built or run. */
+	GString     *request;
+	unsigned     flags;  /* VmqAskFlags */
+	GStrv        topics; /* to which it may publish; NULL: all */
+	Survey      *survey;
+	JsonObject  *first_line, *error;
+	CallLineFunc on_line;
+	CallFunc     on_done;
+	GList       *nodes; /* the names of the nodes that may be the primary, in ascending order */
+};
+
+Call *call_new(Exchange *exchange, EmqxSettings *settings);
+
+/* Begins the next command, and adds an argument to it. A `value` of NULL is left out. */
+void call_begin(Call *call, const char *command);
+void call_add(Call *call, const char *argument, const char *value);
+
+/*
+ * Runs the command, and passes each line to on_line(), which may be NULL and must not answer. If any
+ * node fails, the call is answered with that error. Otherwise on_done() is called.
+ */
+void call_run(Call *call, CallLineFunc on_line, CallFunc on_done);
+
+/*
+ * The same, but runs a command of <internal/emqx_users.h> at the *primary*: the node with the lowest
+ * name among those that are alive and can run it. A safe change may not have reached every node yet,
+ * so only that node is sure to know the results of earlier requests.
+ */
+void call_run_at_primary(Call *call, CallLineFunc on_line, CallFunc on_done);
+
+/* Each of these functions answers, and so frees the call. `items` are JSON, with commas between. */
+void call_answer(Call *call, const char *status, const char *json);
+void call_answer_empty(Call *call);
+void call_answer_page(Call *call, const char *items, guint64 count);
+void call_fail(Call *call, CallFailure failure, const char *why);
+
+/* Returns the body if it is an object with these members. Otherwise answers, and returns NULL. */
+JsonObject *call_check_body(Call *call, const Member *members);
+
+/* Whether the item with this index, counted from 0, is on the requested page. */
+bool call_is_on_page(const Call *call, guint64 index);
+
+/* The node that has sent a line. A standalone broker has no name, so its host's name is used. */
+const char *call_get_node(JsonObject *line);

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rules.c - translates the ACL rules that EMQX keeps for a user into a role */
+#include "rules.h"
+
+#include <internal/emqx_users.h>
+#include <vibemq/broker.h>
+
+static const Member list_members[] = {
+	{"username", IS_STRING, true}, {"rules", IS_ARRAY, true}, {0}};
+static const Member rule_members[] = {
+	{"topic", IS_STRING, true}, {"permission", IS_STRING, true}, {"action", IS_STRING, true},
+	{"qos", IS_ARRAY, false},   {"retain", IS_ANY, false},       {0},
+};
+
+char *
+rules_name_role(const char *user)
+{
+	GString *name = g_string_new(RULES_ROLE_PREFIX);
+
+	for (; *user != '\0'; user++) {
+		if (*user == '%' || *user == ',')
+			g_string_append_printf(name, "%%%02X", (unsigned) *user);
+		else
+			g_string_append_c(name, *user);
+	}
+	return g_string_free(name, FALSE);
+}
+
+/* Appends the filter for the topic of a rule. Returns why there is none, or NULL. */
+static const char *
+translate_topic(const char *topic, GString *filter)
+{
+	if (g_str_has_prefix(topic, "eq "))
+		return "\"eq\" is not supported";
+	if (!vmq_filter_is_valid(topic) || g_str_has_prefix(topic, "$share/"))
+		return "the topic must be a topic filter, without $share";
+	if (strpbrk(topic, ",\r\n") != NULL || g_ascii_isspace(*topic) ||
+	    g_ascii_isspace(topic[strlen(topic) - 1]))
+		return "a topic cannot have a comma, a line break, or a space at either end";
+	if (g_str_equal(topic, EMQX_CLOSED_MARK))
+		return "this topic is reserved";
+	for (const char *at = topic; *at != '\0'; at++) {
+		if (at[0] != '$' || at[1] != '{') {
+			if (*at == '%')
+				g_string_append_c(filter, '%');
+			g_string_append_c(filter, *at);
+		} else if (g_str_has_prefix(at, "${username}") ||
+		           g_str_has_prefix(at, "${clientid}")) {
+			g_string_append(filter, at[2] == 'u' ? "%u" : "%c");
+			at += strcspn(at, "}");
+		} else {
+			return "the only placeholders are ${username} and ${clientid}";
+		}
+	}
+	return NULL;
+}
+
+/* Whether `qos` and `retain` are absent, or have EMQX's defaults. */
+static bool
+is_unconditional(JsonObject *rule)
+{
+	JsonNode *retain = json_object_get_member(rule, "retain");
+	bool      has_level[3] = {false};
+
+	if (retain != NULL && g_strcmp0(json_node_get_string(retain), "all") != 0)
+		return false;
+	if (!json_object_has_member(rule, "qos"))
+		return true;
+
+	JsonArray *levels = json_object_get_array_member(rule, "qos");
+
+	for (unsigned i = 0; i < json_array_get_length(levels); i++) {
+		JsonNode *level = json_array_get_element(levels, i);
+
+		if (json_node_get_value_type(level) != G_TYPE_INT64 ||
+		    (guint64) json_node_get_int(level) > 2)
+			return false;
+		has_level[json_node_get_int(level)] = true;
+	}
+	return has_level[0] && has_level[1] && has_level[2];
+}
+
+static void
+append(GString *list, const char *filter)
+{
+	g_string_append_printf(list, "%s%s", list->len > 0 ? "," : "", filter);
+}
+
+/* A final denial of # only closes the list. As a filter, it would also deny what the list allows. */
+static const char *
+add_denial(Rules *rules, const char *filter, bool is_last)
+{
+	bool closes = g_str_equal(filter, "#");
+
+	if (rules->publish->len + rules->subscribe->len == 0)
+		append(rules->deny, filter);
+	else if (!closes || !is_last)
+		return "a deny rule must come before every allow rule, unless it is the last rule "
+		       "and has the topic #";
+	rules->denies_any_root |= closes || *filter == '+';
+	if (closes)
+		append(rules->deny, EMQX_CLOSED_MARK);
+	return NULL;
+}
+
+/* Returns why a role cannot express the rule, or NULL. */
+static const char *
+add_rule(Rules *rules, JsonObject *rule, bool is_last)
+{
+	g_autoptr(GString) filter = g_string_new(NULL);
+	const char *fault = translate_topic(json_object_get_string_member(rule, "topic"), filter);
+	const char *permission = json_object_get_string_member(rule, "permission");
+	const char *action = json_object_get_string_member(rule, "action");
+	bool        is_all = g_str_equal(action, "all");
+	bool        publishes = is_all || g_str_equal(action, "publish");
+	bool        subscribes = is_all || g_str_equal(action, "subscribe");
+
+	if (fault != NULL)
+		return fault;
+	if (!publishes && !subscribes)
+		return "the action must be publish, subscribe or all";
+	if (!is_unconditional(rule))
+		return "a rule cannot depend on qos or retain";
+	if (g_str_equal(permission, "deny"))
+		return is_all ? add_denial(rules, filter->str, is_last)
+		              : "a deny rule must have the action all";
+	if (!g_str_equal(permission, "allow"))
+		return "the permission must be allow or deny";
+	/* In EMQX's rules a wildcard also matches a first level with $, but in a role it does not. */
+	if (*filter->str == '$' && rules->denies_any_root)
+		return "a topic that begins with $ cannot follow a deny rule that begins with a "
+		       "wildcard";
+	if (publishes)
+		append(rules->publish, filter->str);
+	if (subscribes)
+		append(rules->subscribe, filter->str);
+	return NULL;
+}
+
+/* Also for a rule that is malformed. */
+static const char *
+get_topic(JsonNode *rule)
+{
+	JsonNode *topic = JSON_NODE_HOLDS_OBJECT(rule)
+	                          ? json_object_get_member(json_node_get_object(rule), "topic")
+	                          : NULL;
+
+	return topic != NULL && json_node_get_string(topic) != NULL ? json_node_get_string(topic)
+	                                                            : "";
+}
+
+Rules *
+rules_read(JsonNode *node, char **why)
+{
+	if (!input_check_object(node, list_members, why))
+		return NULL;
+
+	JsonArray *list = json_object_get_array_member(json_node_get_object(node), "rules");
+	g_autoptr(Rules) rules = g_new(Rules, 1);
+
+	*rules = (Rules){
+		g_strdup(json_object_get_string_member(json_node_get_object(node), "username")),
+		g_string_new(NULL), g_string_new(NULL), g_string_new(NULL), false};
+	for (unsigned i = 0, n = json_array_get_length(list); i < n; i++) {
+		JsonNode        *rule = json_array_get_element(list, i);
+		g_autofree char *malformed = NULL;
+		const char      *fault =
+                        input_check_object(rule, rule_members, &malformed)
+				     ? add_rule(rules, json_node_get_object(rule), i + 1 == n)
+				     : malformed;
+
+		if (fault != NULL) {
+			input_fail(why, "rules[%u] of \"%.200s\", for the topic \"%.500s\": %s", i,
+			           rules->user, get_topic(rule), fault);
+			return NULL;
+		}
+	}
+	return g_steal_pointer(&rules);
+}
+
+void
+rules_free(void *data)
+{
+	Rules *rules = data;
+
+	g_free(rules->user);
+	g_string_free(rules->publish, TRUE);
+	g_string_free(rules->subscribe, TRUE);
+	g_string_free(rules->deny, TRUE);
+	g_free(rules);
+}

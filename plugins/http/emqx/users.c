@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* users.c - the routes for the users of EMQX's built-in database, and for their rules */
+#include "users.h"
+
+#include "rules.h"
+#include "strict.h"
+
+#include <internal/emqx_users.h>
+#include <vibemq/hash.h>
+
+/* PUT has the name in its path, and takes all members but the first. */
+static const Member user_members[] = {{"user_id", IS_STRING, true},
+                                      {"password", IS_STRING, true},
+                                      {"is_superuser", IS_BOOLEAN, false},
+                                      {0}};
+
+/* The users that a command has listed. */
+typedef struct {
+	GString *json; /* of those on the page */
+	guint64  count;
+} UserPage;
+
+static void
+free_page(void *page)
+{
+	g_string_free(((UserPage *) page)->json, TRUE);
+	g_free(page);
+}
+
+static bool
+is_superuser(const Call *call, JsonObject *user)
+{
+	g_auto(GStrv) needed = g_strsplit(call->settings->superuser_roles, ",", -1);
+	g_auto(GStrv) roles = g_strsplit(survey_get_text(user, "roles"), ",", -1);
+
+	for (char **role = needed; *role != NULL; role++)
+		if (!g_strv_contains((const char *const *) roles, *role))
+			return false;
+	return needed[0] != NULL;
+}
+
+static void
+on_user(Call *call, JsonObject *line)
+{
+	UserPage *page = call->state;
+
+	if (!g_str_equal(survey_get_text(line, "type"), "user") ||
+	    !call_is_on_page(call, page->count++))
+		return;
+	g_string_append_printf(page->json, "%s{\"user_id\":", page->json->len > 0 ? "," : "");
+	strict_quote(page->json, survey_get_text(line, "user"));
+	g_string_append_printf(page->json, ",\"is_superuser\":%s}",
+	                       is_superuser(call, line) ? "true" : "false");
+}
+
+static void
+collect_users(Call *call, CallFunc on_done)
+{
+	call->state = g_memdup2(&(UserPage){.json = g_string_new(NULL)}, sizeof(UserPage));
+	call->free_state = free_page;
+	call_run_at_primary(call, on_user, on_done);
+}
+
+static void
+answer_page(Call *call)
+{
+	const UserPage *page = call->state;
+
+	call_answer_page(call, page->json->str, page->count);
+}
+
+static void
+answer_user(Call *call)
+{
+	const UserPage *page = call->state;
+
+	if (page->count == 0)
+		call_fail(call, FAIL_NOT_FOUND, "there is no such user");
+	else
+		call_answer(call, call->name != NULL ? "200 OK" : "201 Created", page->json->str);
+}
+
+static void
+begin_for_user(Call *call, const char *command, const char *user)
+{
+	call_begin(call, command);
+	call_add(call, "user", user);
+}
+
+static void
+begin_with_roles(Call *call, const char *command, const char *user)
+{
+	g_autofree char *role = rules_name_role(user);
+
+	begin_for_user(call, command, user);
+	call_add(call, "role", role);
+	call_add(call, "default_roles", call->settings->default_roles);
+}
+
+void
+users_list(Call *call)
+{
+	call_begin(call, EMQX_USER_LIST);
+	collect_users(call, answer_page);
+}
+
+void
+users_get(Call *call)
+{
+	begin_for_user(call, EMQX_USER_LIST, call->name);
+	collect_users(call, answer_user);
+}
+
+static void
+store_user(Call *call, JsonObject *body)
+{
+	const char *roles = call->settings->superuser_roles;
+	bool promotes = json_object_get_boolean_member_with_default(body, "is_superuser", false);
+
+	if (promotes && *roles == '\0') {
+		call_fail(call, FAIL_BAD_REQUEST,
+		          "is_superuser: this needs the option emqx_api.superuser_roles");
+		return;
+	}
+	if (json_object_has_member(body, "is_superuser"))
+		call_add(call, promotes ? "grant" : "revoke", roles);
+	call_add(call, "password", json_object_get_string_member(body, "password"));
+	collect_users(call, answer_user);
+}
+
+void
+users_post(Call *call)
+{
+	JsonObject *body = call_check_body(call, user_members);
+
+	if (body == NULL)
+		return;
+	begin_with_roles(call, EMQX_USER_ADD, json_object_get_string_member(body, "user_id"));
+	store_user(call, body);
+}
+
+void
+users_put(Call *call)
+{
+	JsonObject *body = call_check_body(call, user_members + 1);
+
+	if (body == NULL)
+		return;
+	begin_for_user(call, EMQX_USER_PASSWD, call->name);
+	store_user(call, body);
+}
+
+void
+users_delete(Call *call)
+{
+	begin_for_user(call, EMQX_USER_REMOVE, call->name);
+	call_run_at_primary(call, NULL, call_answer_empty);
+}
+
+/* ---- rules ---- */
+
+static void
+begin_rules(Call *call, const Rules *rules)
+{
+	begin_with_roles(call, EMQX_ROLE_SET, rules->user);
+	call_add(call, "publish", rules->publish->str);
+	call_add(call, "subscribe", rules->subscribe->str);
+	call_add(call, "deny", rules->deny->str);
+	call_add(call, "tls_names", call->settings->has_tls_names ? "true" : NULL);
+}
+
+/* The lists of a POST. All of them are checked before the first one is stored. */
+typedef struct {
+	GPtrArray *lists; /* of Rules */
+	unsigned   n_checked, n_stored;
+} Batch;
+
+static void
+free_batch(void *batch)
+{
+	g_ptr_array_unref(((Batch *) batch)->lists);
+	g_free(batch);
+}
+
+static void
+continue_batch(Call *call)
+{
+	Batch *batch = call->state;
+	bool   checks = batch->lists->len > 1 && batch->n_checked < batch->lists->len;
+
+	if (batch->n_stored == batch->lists->len) {
+		call_answer_empty(call);
+		return;
+	}
+	begin_rules(call, batch->lists->pdata[checks ? batch->n_checked++ : batch->n_stored++]);
+	call_add(call, "create", "true");
+	call_add(call, "check", checks ? "true" : NULL);
+	call_run_at_primary(call, NULL, continue_batch);
+}
+
+static bool
+read_batch(JsonNode *body, GPtrArray *lists, char **why)
+{
+	g_autoptr(GHashTable) users = g_hash_table_new(vmq_str_hash, g_str_equal);
+
+	if (!JSON_NODE_HOLDS_ARRAY(body))
+		return input_fail(why, "the body must be an array, with an object for each user");
+	for (unsigned i = 0; i < json_array_get_length(json_node_get_array(body)); i++) {
+		Rules *rules =
+			rules_read(json_array_get_element(json_node_get_array(body), i), why);
+
+		if (rules == NULL)
+			return false;
+		g_ptr_array_add(lists, rules);
+		if (!g_hash_table_add(users, rules->user))
+			return input_fail(why, "the user \"%.200s\" comes twice", rules->user);
+	}
+	return true;
+}
+
+void
+users_post_rules(Call *call)
+{
+	g_autofree char *why = NULL;
+	Batch           *batch = g_new0(Batch, 1);
+
+	batch->lists = g_ptr_array_new_with_free_func(rules_free);
+	call->state = batch;
+	call->free_state = free_batch;
+	if (read_batch(call->body, batch->lists, &why))
+		continue_batch(call);
+	else
+		call_fail(call, FAIL_BAD_REQUEST, why);
+}
+
+void
+users_put_rules(Call *call)
+{
+	g_autofree char *why = NULL;
+	g_autoptr(Rules) rules = rules_read(call->body, &why);
+
+	if (rules == NULL) {
+		call_fail(call, FAIL_BAD_REQUEST, why);
+	} else if (!g_str_equal(rules->user, call->name)) {
+		call_fail(call, FAIL_BAD_REQUEST, "username: this must be the name in the path");
+	} else {
+		begin_rules(call, rules);
+		call_run_at_primary(call, NULL, call_answer_empty);
+	}
+}
+
+void
+users_delete_rules(Call *call)
+{
+	begin_with_roles(call, EMQX_ROLE_REMOVE, call->name);
+	call_run_at_primary(call, NULL, call_answer_empty);
+}

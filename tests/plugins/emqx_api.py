@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""emqx_api.py - the routes of EMQX's REST API at a single broker"""
+from concurrent.futures import ThreadPoolExecutor
+
+from lib.accounts import LET_IN, add, add_operator, change, try_login
+from lib.control import ask, with_control
+from lib.daemon import Daemon
+from lib.emqx import RULES, USERS, add_api, add_user, basic, gives, granted, request, rules, token
+from lib.tap import run, test
+from lib.users import login, resume, write_users
+from lib.wait import wait_until
+
+
+def for_test(_):
+    export = {"name": "export", "to": [{"name": "out", "topics": ["in/#"], "republish": "out"}]}
+    broker = with_control(Daemon({"plugins": [export]}))
+    return add_api(broker, users=write_users(broker, "filed"))
+
+
+def make_roles(broker):
+    for role, topics in ("open", "#"), ("super", "$SYS/#"), ("given", "extra"):
+        change(broker, "role-set", role=role, subscribe=topics)
+
+
+def roles_of(broker, user):
+    return set(ask(broker, "user-list", user=user)[0]["roles"].split(","))
+
+
+@test
+def only_the_name_and_value_of_a_token_are_credentials(broker):
+    make_roles(broker)
+    add_user(broker, "admin", password="otter-otter")
+    assert gives(200, broker, "GET", "status", credentials="").endswith(b"emqx is running")
+    answer = gives(200, broker, "POST", "login", {"username": "reader", "password": token("reader")}, "")
+    gives(200, broker, "GET", "clients", credentials="Bearer " + answer["token"])
+    for name, secret in ("admin", "otter-otter"), ("admin", token("reader")), (token("admin"), "admin"):
+        gives(401, broker, "POST", "login", {"username": name, "password": secret}, "")
+        gives(401, broker, "GET", "clients", credentials=basic(name, secret))
+    assert broker.logged(r'admin at \S+ emqx-user-add --user "admin".*: done')
+    assert "otter" not in broker.log() and "long-enough" not in broker.log()
+    broker.settings["plugins"][-1]["emqx_api"] = {"default_roles": []}
+    broker.reload()
+    add_user(broker, "ann")
+    assert not granted(broker, "ann", "a")
+    del broker.settings["plugins"][-1]["emqx_api"]
+    broker.reload()
+    assert "emqx_api" in gives(404, broker, "GET", "clients")["message"]
+
+
+@test
+def the_rights_and_topics_of_a_token_apply(broker):
+    order = {"topic": "orders/1", "payload": "AP8=", "payload_encoding": "base64"}
+    gives(202, broker, "POST", "publish", order, basic("shop"))
+    client = login(broker, "filed")
+    client.subscribed("#")
+    gives(403, broker, "POST", "publish", {**order, "topic": "doors/1"}, basic("shop"))
+    gives(403, broker, "GET", "clients", credentials=basic("shop"))
+    for method, path in (("POST", "publish"), ("POST", USERS), ("PUT", USERS + "/a"), ("DELETE", USERS + "/a"),
+                         ("POST", RULES), ("PUT", RULES + "/a"), ("DELETE", RULES + "/a"), ("DELETE", "clients/filed")):
+        gives(403, broker, method, path, {}, basic("reader"))
+    gives(200, broker, "POST", "publish", order, basic("shop"))
+    client.expect_publish("orders/1", b"\0\xff")
+
+
+@test
+def a_user_with_console_rights_cannot_be_changed(broker):
+    make_roles(broker)
+    add_operator(broker, "boss")
+    add_user(broker, "boss", 409)
+    for method, path, body in (("PUT", USERS + "/boss", {"password": "x"}), ("DELETE", USERS + "/boss", None),
+                               ("PUT", RULES + "/boss", rules("boss")), ("DELETE", RULES + "/boss", None),
+                               ("POST", RULES, [rules("ann"), rules("boss")])):
+        gives(403, broker, method, path, body)
+    assert try_login(broker, "boss") == LET_IN and not ask(broker, "role-list", role="rules:*")
+
+
+@test
+def rules_change_only_their_own_role_and_the_default_roles(broker):
+    assert "open" in add_user(broker, "ann", 400)["message"]
+    make_roles(broker)
+    add(broker, "ann", roles="given,open")
+    closed = rules("ann", "deny all a/key", "allow all a/#", "allow subscribe %u/${username}", "deny all #")
+    gives(204, broker, "POST", RULES, [closed, rules("p,q"), rules("p%2Cq")])
+    gives(409, broker, "POST", RULES, [closed])
+    assert granted(broker, "ann", "a/1", "a/key", "%u/ann", "ann/ann", "extra") == ["a/1", "%u/ann", "extra"]
+    assert gives(200, broker, "PUT", USERS + "/ann", {"password": "x", "is_superuser": True})["is_superuser"]
+    gives(204, broker, "DELETE", RULES + "/ann")
+    assert roles_of(broker, "ann") == {"given", "open", "super"}
+    assert not gives(200, broker, "PUT", USERS + "/ann", {"password": "x", "is_superuser": False})["is_superuser"]
+    gives(404, broker, "GET", USERS + "/a*")
+    assert [line["role"] for line in ask(broker, "role-list", role="rules:*")] == ["rules:p%252Cq", "rules:p%2Cq"]
+
+
+@test
+def a_user_and_its_rules_may_come_at_the_same_time(broker):
+    make_roles(broker)
+    with ThreadPoolExecutor(4) as pool:
+        jobs = [pool.submit(request, broker, "POST", *what) for what in
+                [(USERS, {"user_id": "ann", "password": "x"}), (RULES, [rules("ann", "deny all #")])] * 2]
+    assert sorted(job.result()[0] for job in jobs) == [201, 204, 409, 409]
+    assert roles_of(broker, "ann") == {"rules:ann"}
+
+
+@test
+def a_list_that_a_role_cannot_enforce_is_refused_whole(broker):
+    odd = [rules("ann", "allow all a/#", text) for text in (
+        "deny all a/key", "deny publish #", "allow all b,#", "allow all b ", "allow all eq b/#", "allow all b/*",
+        "allow all ${peerhost}", "allow all b/#/c", "allow read b", "permit all b")]
+    odd += [rules("ann", "allow all b/c", **more) for more in ({"qos": [0, 1, 1]}, {"retain": False}, {"zone": "z"})]
+    odd.append(rules("ann", "deny all +/key", "allow all $app/#"))
+    for one in odd:
+        assert one["rules"][-1]["topic"] in gives(400, broker, "POST", RULES, [rules("bob"), one])["message"]
+    for one in rules("filed"), rules(""), rules("bob"), rules("ann", "allow all " + "x" * 20000):
+        gives(400, broker, "POST", RULES, [rules("bob"), one])
+    assert not ask(broker, "role-list")
+
+
+@test
+def clients_are_matched_exactly_and_exports_are_none_of_them(broker):
+    wait_until(lambda: ask(broker, "clients", client="$export/out"), 10)
+    star, other = login(broker, "filed", "c*"), login(broker, "filed", "c/+1")
+    resume(broker, "filed", False, "away").drop()
+    for query, right in (("", "away c* c/+1"), ("limit=1&page=2", "c*"), ("clientid=c*", "c*"), ("username=f*", ""),
+                         ("conn_state=disconnected", "away"), ("ip_address=127.0.0.1", "c* c/+1"), ("page=9", "")):
+        assert [one["clientid"] for one in gives(200, broker, "GET", "clients?" + query)["data"]] == right.split()
+    for method in "GET", "DELETE":
+        assert gives(404, broker, method, "clients/$export%2Fout")["code"] == "CLIENTID_NOT_FOUND"
+    gives(204, broker, "DELETE", "clients/c*")
+    star.expect_closed(0x98)
+    assert gives(200, broker, "GET", "clients/c%2F+1")["port"] == other.socket.getsockname()[1]
+    gives(400, broker, "GET", "clients?like_clientid=c")
+
+
+run(given=for_test)
