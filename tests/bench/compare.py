@@ -31,6 +31,7 @@ OTHER = """
   ./dev bench --everyday [ROW ...]          compares brokers with passwords and persistence under everyday loads;
                                             --before COMMIT adds the build of that commit
   ./dev bench --sizing [TABLE ...]          measures what docs/sizing.md is derived from: links, load and memory
+  ./dev bench --ceilings [TABLE ...]        derives the rates of exports and logins on larger machines
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
   ./dev bench --scale COMMIT [ROW ...]      measures what more nodes and workers cost, beside that commit
   ./dev bench --failover                    measures how long clients wait when a node fails

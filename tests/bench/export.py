@@ -126,13 +126,13 @@ def measure_webhook(n=10000, connections=64):
         print("webhook, %d connections: %.0f/s, %.2f of the limit" % (connections, rate, rate * ANSWER_S / connections))
 
 
-def measure_kafka(n=50000):
+def measure_kafka(threads, n=50000):
     with SteeredKafka() as kafka:
         kafka.steer("topic_create", b"out", 24, 1)
         kafka.steer("broker_set_rtt", 1, round(ANSWER_S * 1000))
         kafka.steer("broker_set_down", 1)
-        print("Kafka's mock, 24 partitions: %.0f/s" %
-              measure_distant(n, lambda: kafka.steer("broker_set_up", 1), kafka=kafka.brokers))
+        print("Kafka's mock, 24 partitions, threads: %d: %.0f/s" % (
+            threads, measure_distant(n, lambda: kafka.steer("broker_set_up", 1), kafka=kafka.brokers, threads=threads)))
 
 
 def main():
@@ -140,7 +140,8 @@ def main():
     parser.add_argument("messages", nargs="?", type=int, default=1000000)
     n = parser.parse_args().messages
     measure_webhook()
-    measure_kafka()
+    measure_kafka(1)
+    measure_kafka(4)
     with Postgres(settings=()) as db:
         rate, in_s, out_s, memory = measure_export(db, n)
         print("export: %.0f rows/s; CPU time of the broker for a row: %.1f µs in, %.1f µs out" % (
@@ -154,4 +155,5 @@ def main():
             script_s * 1e6, (in_s + out_s) / script_s))
 
 
-main()
+if __name__ == "__main__":
+    main()

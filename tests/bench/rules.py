@@ -165,4 +165,5 @@ def main():
             start, statistics.median(delays), statistics.quantiles(delays, n=100)[98]))
 
 
-main()
+if __name__ == "__main__":
+    main()

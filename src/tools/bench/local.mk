@@ -32,7 +32,7 @@ tests_bench_sequence_SOURCES = tests/bench/sequence.c
 tests_bench_sequence_LDADD = libmqtt.la libbase.la $(GLIB_LIBS)
 dist_check_SCRIPTS += tests/bench/sequences.py
 EXTRA_DIST += tests/bench/backlog.py tests/bench/noise.py tests/bench/pressure.py tests/bench/rabbitmq.py tests/bench/rights.py
-EXTRA_DIST += tests/bench/viewers.py
+EXTRA_DIST += tests/bench/ceilings.py tests/bench/viewers.py
 EXTRA_DIST += tests/bench/scale.py tests/bench/everyday.py tests/bench/sizing.py
 EXTRA_DIST += tests/bench/broker.py tests/bench/brokers.py tests/bench/compare.py tests/bench/confine.py \
 	tests/bench/backends.py tests/bench/failover.py tests/bench/flame.py tests/bench/fleet.py tests/bench/logins.py tests/bench/moves.py \
