@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry.c - an empty registry and no commands, for the plugin auth without a broker */
+#include "emqx_users.h"
 #include "manage.h"
 #include "operators.h"
 
@@ -175,6 +176,34 @@ vmq_client_get_checked_by(G_GNUC_UNUSED const VmqClient *client)
 
 void
 manage_start(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED _Atomic(Settings *) *settings)
+{
+}
+
+void
+emqx_users_start(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED _Atomic(Settings *) *settings)
+{
+}
+
+void
+vmq_commands_add(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED const VmqCommand *commands,
+                 G_GNUC_UNUSED void *state)
+{
+}
+
+void
+vmq_answer_line(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *type)
+{
+}
+
+void
+vmq_answer_text(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *key,
+                G_GNUC_UNUSED const char *value)
+{
+}
+
+void
+vmq_answer_switch(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *key,
+                  G_GNUC_UNUSED bool value)
 {
 }
 
