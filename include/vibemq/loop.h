@@ -64,7 +64,7 @@ VMQ_EXPORT void vmq_retire(void *data, GDestroyNotify destroy);
  * vmq_offload(). A job that begins while the broker ends may still run during the plugin's exit(),
  * and done() after it.
  *
- * The broker checks passwords and resolves names on the same eight threads. So ask other servers on
+ * The broker checks passwords and resolves names on the same threads. So ask other servers on
  * threads of your own, with vmq_serial_new() or a GThreadPool: else a slow one delays all logins.
  */
 VMQ_EXPORT void vmq_offload(VmqInvokeFunc work, VmqInvokeFunc done, void *data);
