@@ -236,8 +236,8 @@ item_read_payload(Item *item)
 	Payload payload = payload_read(item->payload);
 
 	item->unfit = (Unfit){payload.n_unfit, "NaN, infinity or invalid JSON"};
-	if (payload.n_unfit >
-	    0) /* A rule has passed the payload on, so these are the same values. */
+	/* A rule has passed the payload on, so these are the same values. */
+	if (payload.n_unfit > 0)
 		item->n_unreadable = 0;
 	return payload;
 }

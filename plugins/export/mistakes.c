@@ -144,6 +144,59 @@ check_paths(GPtrArray *warnings, const SqlText *text)
 	}
 }
 
+#define DECODED "\\b(?:unbase64|unhex)\\s*([(](?:[^()]++|(?-1))*[)])"
+#define WITH_TEXT \
+	"(?:" OPERATOR "|\\s*(?:NOT\\s+)?(?:LIKE|GLOB|BETWEEN|IN\\s*[(])\\s*)(?:'|" NUMBER ")"
+
+/* SQLite never converts between text and a BLOB for a comparison. */
+static void
+check_bytes(GPtrArray *warnings, const SqlText *text)
+{
+	g_autoptr(GMatchInfo) match = sql_text_search(
+		text, "\\bunpack\\s*[(](?:[^()]|([(](?:[^()]++|(?1))*[)]))*?,\\s*'(_*)'\\s*[)]");
+
+	if (sql_mask_has(text->mask,
+	                 DECODED WITH_TEXT "|\\bnumber\\s*[(]\\s*" DECODED "|" DECODED
+	                                   "\\s*(?:AS\\s+)?(\\w++).*\\b(?:\\g{-1}" WITH_TEXT
+	                                   "|number\\s*[(]\\s*\\g{-1}\\b)"))
+		warn(warnings, "unbase64() and unhex() return bytes, which equal no text or "
+		               "number; write CAST(unbase64(x) AS TEXT)");
+	if (sql_mask_has(text->mask, "\\bx'|\\b(?:unpack|hex)\\s*[(]") &&
+	    sql_mask_has(text->mask,
+	                 "\\b(?:substr|substring|length|instr)\\s*[(]\\s*(?:\\w+[.])?payload\\s*[,)"
+	                 "]|\\bpayload(?:" OPERATOR "|\\s+IN\\s*[(]\\s*)x'"))
+		warn(warnings, "payload is text whenever its bytes are valid UTF-8; to count, cut "
+		               "or compare bytes, write CAST(payload AS BLOB)");
+	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_autofree char *type = sql_text_fetch(text, match, 2);
+
+		if (!sql_mask_has(
+			    type,
+			    "(?-i)^(u?int8|(u?int(8|16|24|32|40|48|56|64)|float(32|64))[bl]e)$"))
+			warn(warnings,
+			     "unpack() has no type '%s', so the query will fail; write one such as "
+			     "'uint8', 'int16be' or 'float32le'",
+			     type);
+	}
+}
+
+static void
+check_wildcards(GPtrArray *warnings, const SqlText *text)
+{
+	g_autoptr(GMatchInfo) match =
+		sql_text_search(text, "\\btopic(?:" OPERATOR "|\\s+LIKE\\s*|\\s*=~\\s*)'(_+)'");
+
+	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_autofree char *filter = sql_text_fetch(text, match, 1);
+
+		if (strpbrk(filter, "+#") != NULL)
+			warn(warnings,
+			     "no topic equals '%s', because SQL does not know MQTT's wildcards; "
+			     "put it into topics or exclude, or compare level(topic, n)",
+			     filter);
+	}
+}
+
 /* Returns whether the column of `message` is a result as it is, under this name. */
 static bool
 is_copied(const SqlText *text, const char *column, const char *name)
@@ -292,6 +345,8 @@ mistakes_find(const Settings *settings, const char *select, const Rule *rule)
 		for (unsigned i = 0; i < G_N_ELEMENTS(comparisons); i++)
 			check_comparisons(warnings, &text, comparisons[i]);
 		check_paths(warnings, &text);
+		check_bytes(warnings, &text);
+		check_wildcards(warnings, &text);
 		check_aliases(warnings, &text);
 		for (guint i = 0; i < results->len; i++)
 			check_result(warnings, settings, &text, results->pdata[i]);

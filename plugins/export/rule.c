@@ -206,7 +206,8 @@ take_value(Rule *rule, const RuleColumn *column, const Value *value, Output *out
 	Role role = column->role;
 
 	if (value->kind == VALUE_BLOB && role != ROLE_PAYLOAD && role != ROLE_KEY)
-		return fail(attempt, column, "is binary; encode it with base64() or hex()");
+		return fail(attempt, column,
+		            "is binary; encode it with base64() or hex(), or CAST it AS TEXT");
 	if (value->kind == VALUE_NULL && role != ROLE_MEMBER)
 		return (role != ROLE_PAYLOAD && role != ROLE_TOPIC) ||
 		       fail(attempt, column, "is NULL");
