@@ -59,16 +59,19 @@ bool
 accounts_get_rights(const Account *account, const Acl *acl, AccountRights *rights)
 {
 	rights->all = (GPtrArray){.pdata = rights->rights};
+	rights->has_emqx_rules = false;
 	for (char **name = account->roles; *name != NULL; name++) {
 		const VmqEntry *entry = vmq_registry_find(ACCOUNTS_ROLE, *name);
 		Rights         *of_file = g_hash_table_lookup(acl->roles, *name);
+		Rights         *stored = entry != NULL ? entry->object : NULL;
 
 		if (of_file != NULL)
 			rights->rights[rights->all.len++] = of_file;
-		if (entry != NULL && entry->object != NULL)
-			rights->rights[rights->all.len++] = entry->object;
+		if (stored != NULL)
+			rights->rights[rights->all.len++] = stored;
 		else if (of_file == NULL || (entry != NULL && entry->value != NULL))
 			return false;
+		rights->has_emqx_rules |= stored != NULL && stored->is_from_emqx_api;
 	}
 	return true;
 }
@@ -185,6 +188,7 @@ static void *
 parse_role(const char *name, const char *value, GError **error)
 {
 	g_autoptr(Rights) role = rights_new();
+	g_autofree char *emqx = vmq_registry_get_field(value, "emqx");
 	g_autofree char *fault = passwd_find_name_fault(name);
 
 	if (fault != NULL || strchr(name, ',') != NULL)
@@ -194,6 +198,7 @@ parse_role(const char *name, const char *value, GError **error)
 	    !read_filters(value, "subscribe", role->subscribe, error) ||
 	    !read_filters(value, "deny", role->deny, error))
 		return NULL;
+	role->is_from_emqx_api = emqx != NULL;
 	return g_steal_pointer(&role);
 }
 

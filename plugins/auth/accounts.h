@@ -7,7 +7,7 @@
  *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles;
  *			console=LIST, which 0.2.0 ignores, and drops when it changes the user;
  *			changed_s=TIME if the user has set its own password, which hardly moves the stamp
- *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST
+ *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST, and emqx=true if emqx_api has written it
  *
  * Threads: any worker reads them; accounts_start() and accounts_stop() are for worker 0.
  * Memory:  what is returned is valid until the end of the turn.
@@ -62,6 +62,7 @@ bool accounts_read_console(const char *list, unsigned *rights);
 typedef struct {
 	GPtrArray all; /* for Acl.given; no function of GLib may be called with it */
 	gpointer  rights[2 * ACCOUNTS_MAX_ROLES];
+	bool      has_emqx_rules; /* one of them has Rights.is_from_emqx_api */
 } AccountRights;
 
 /* False: one of the roles is missing here or not understood, so nobody knows what it denies. */

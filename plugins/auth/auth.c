@@ -175,12 +175,14 @@ ask_grants(G_GNUC_UNUSED const Policy *policy, const Acl *acl, VmqAccess *access
 static VmqVerdict
 ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 {
-	const FilterNames names = get_names(access->client);
+	FilterNames       names = get_names(access->client);
 	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
 	bool              had_token =
 		access->has_lost_data ||
 		(access->is_absent && policy_may_have_token_rights(policy, names.username));
 
+	if (own != NULL)
+		names.mount = vmq_client_get_mount(access->client);
 	if (had_token && !acl_denies(acl, access->topic, &names))
 		return VMQ_ALLOW; /* its token may have granted it */
 	if (policy->is_either)
@@ -252,6 +254,12 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access, AclFunc ask)
 		return ask(policy, policy->acl, access);
 	if (!accounts_get_rights(account, policy->acl, &rights)) {
 		access->why = "one of its roles is not known at this node";
+		return VMQ_DENY;
+	}
+	/* Matching them without it would fail for wills and offline sessions, where it is not known. */
+	if (rights.has_emqx_rules && *vmq_client_get_mount(access->client) != '\0') {
+		access->why = "rules from emqx_api do not work with a mount point: see "
+		              "vibemq-emqx-api(7)";
 		return VMQ_DENY;
 	}
 

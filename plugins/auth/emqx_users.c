@@ -7,6 +7,7 @@
 
 #include <internal/control.h>
 #include <internal/emqx_users.h>
+#include <vibemq/log.h>
 
 /* ---- lists with commas; each may be NULL ---- */
 
@@ -144,9 +145,24 @@ check_future_user(const Settings *settings, const VmqRequest *request, GError **
 	return !is_foreign ||
 	       manage_refuse(G_FILE_ERROR_INVAL, error,
 	                     "\"%s\" is not a user of the cluster, so the rules would not limit a "
-	                     "client that gets this name from TLS or another source: create the "
-	                     "user first",
+	                     "client that gets this name from TLS or another source: if it logs in "
+	                     "with a password, create the user first; otherwise use acl_claim or "
+	                     "the ACL file",
 	                     user);
+}
+
+static bool
+remove_user(Change *change, const VmqRequest *request, GError **error)
+{
+	if (!manage_remove_user(change, request, error))
+		return false;
+	if (find_role(request) != NULL && !check_future_user(change->settings, request, NULL))
+		vmq_warn_limited(
+			10000, "auth",
+			"user=%s is removed, and its rules do not limit a client that gets "
+			"this name from TLS or another source: ban the name to keep it out",
+			change->name);
+	return true;
 }
 
 static bool
@@ -235,7 +251,7 @@ refuse_if_starting(VmqAnswer *answer)
 
 DEFINE_RUN(run_user_add, "user", true, manage_check_new_user, add_user)
 DEFINE_RUN(run_user_passwd, "user", true, check_old_user, update_user)
-DEFINE_RUN(run_user_remove, "user", false, check_old_user, manage_remove_user)
+DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
 DEFINE_RUN(run_role_set, "role", false, check_rules, set_rules)
 DEFINE_RUN(run_role_remove, "role", false, NULL, remove_rules)
 
@@ -260,6 +276,7 @@ run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 #define REQUIRED(name_, value_, help_) \
 	{.name = (name_), .value = (value_), .help = (help_), .is_required = true}
 #define USER REQUIRED("user", "NAME", "the name of the user")
+#define TLS_NAMES {.name = "tls_names", .help = "some listener takes user names from TLS"}
 #define ROLES \
 	REQUIRED("role", "NAME", "the role with the user's rules"), \
 	REQUIRED("default_roles", "ROLE,...", "which the user gets unless that role is closed")
@@ -278,14 +295,14 @@ static const VmqArgument of_user_list[] = {
 };
 static const VmqArgument of_user_add[] = {USER, ROLES, ACCOUNT, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {USER, ACCOUNT, {.name = NULL}};
-static const VmqArgument of_user_remove[] = {USER, {.name = NULL}};
+static const VmqArgument of_user_remove[] = {USER, ROLES, TLS_NAMES, {.name = NULL}};
 static const VmqArgument of_role_remove[] = {USER, ROLES, {.name = NULL}};
 static const VmqArgument of_role_set[] = {
 	USER, ROLES,
 	REQUIRED("publish", "FILTER,...", "as for role-set"),
 	REQUIRED("subscribe", "FILTER,...", "as for role-set"),
 	REQUIRED("deny", "FILTER,...", "as for role-set"),
-	{.name = "tls_names", .help = "some listener takes user names from TLS"},
+	TLS_NAMES,
 	{.name = "create", .help = "fail if the user has rules"},
 	{.name = "check", .help = "change nothing"},
 	{.name = NULL},

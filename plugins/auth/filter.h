@@ -20,6 +20,8 @@ typedef struct {
 
 	/* For login_rights.h: the topic with the mount point, which denials name, too. NULL: they do not. */
 	const char *mounted;
+
+	const char *mount; /* for Rights.deny_only: the client's mount point; NULL or "": none */
 } FilterNames;
 
 /*

@@ -555,12 +555,19 @@ run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 /* ---- roles ---- */
 
+/* Of the commands that set a role, only EMQX_ROLE_SET has the argument default_roles. */
+static GString *
+begin_role(const VmqRequest *request)
+{
+	return g_string_new(vmq_request_get(request, "default_roles") != NULL ? "emqx=true\n" : "");
+}
+
 /* A file gets only a warning for a doubtful filter. Here somebody waits, and can correct it. */
 bool
 manage_check_role(const Change *change, const VmqRequest *request, GError **error)
 {
 	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
-	g_autoptr(GString) value = g_string_new(NULL);
+	g_autoptr(GString) value = begin_role(request);
 
 	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
 		const char *list = vmq_request_get(request, lists_of_roles[i]);
@@ -581,7 +588,7 @@ manage_put_role(Change *change, const VmqRequest *request, GError **error)
 {
 	const VmqEntry  *old = manage_find(ACCOUNTS_ROLE, change->name);
 	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
-	g_autoptr(GString) value = g_string_new(NULL);
+	g_autoptr(GString) value = begin_role(request);
 
 	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
 		const char      *list = vmq_request_get(request, lists_of_roles[i]);

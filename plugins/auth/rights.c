@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "rights.h"
 
+#include <string.h>
+
 Rights *
 rights_new(void)
 {
@@ -41,9 +43,14 @@ bool
 rights_deny_kind(const Rights *rights, VmqAccessKind kind, const char *topic,
                  const FilterNames *names)
 {
-	return rights_deny(rights, topic, names) ||
-	       (rights->deny_only[kind] != NULL &&
-	        rights_deny(&(Rights){.deny = rights->deny_only[kind]}, topic, names));
+	const Rights only = {.deny = rights->deny_only[kind]};
+
+	if (only.deny == NULL)
+		return rights_deny(rights, topic, names);
+	return rights_deny(rights, topic, names) || rights_deny(&only, topic, names) ||
+	       (names->mount != NULL && *names->mount != '\0' &&
+	        g_str_has_prefix(topic, names->mount) &&
+	        rights_deny(&only, topic + strlen(names->mount), names));
 }
 
 bool

@@ -17,8 +17,10 @@
 typedef struct {
 	GPtrArray *publish, *subscribe, *deny; /* of compiled filters, which they own */
 
-	/* Only in a token: what is denied for one VmqAccessKind. NULL: nothing. */
+	/* EMQX's denials in a token, by VmqAccessKind, with or without the mount point. NULL: none. */
 	GPtrArray *deny_only[2];
+
+	bool is_from_emqx_api; /* a role whose filters were written without a mount point */
 } Rights;
 
 Rights *rights_new(void);          /* three empty lists */

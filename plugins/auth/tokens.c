@@ -11,6 +11,9 @@
 
 #include <string.h>
 
+/* The size of ".eyJ", a dot and the shortest signature. */
+#define SIGNED_MIN_BYTES 48
+
 typedef struct {
 	Source     source;
 	Keys      *keys;  /* of files */
@@ -140,6 +143,11 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 		                             vmq_client_get_id(connect->client));
 	if (why != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
+	if (tokens->rules.acl_claim == NULL && json_object_has_member(object, "acl"))
+		vmq_warn_limited(
+			600000, "auth",
+			"the claim \"acl\" of a token is ignored, unlike in EMQX: to apply "
+			"it, set acl_claim: acl, and allow_emqx_acl for EMQX's format");
 	connect->username = claims->username;
 	connect->client_data = g_steal_pointer(&claims->rights);
 	connect->free_client_data = rights_free;
@@ -249,8 +257,10 @@ static bool
 resembles_token(VmqBytes text)
 {
 	const char *claims = text.size > 0 ? memmem(text.data, text.size, ".eyJ", 4) : NULL;
+	g_autoptr(JsonObject) object = claims != NULL ? jwt_peek(text) : NULL;
 
-	return claims != NULL || jwt_is_token(text);
+	return object != NULL || (claims != NULL && text.size >= SIGNED_MIN_BYTES) ||
+	       jwt_is_token(text);
 }
 
 char *

@@ -16,7 +16,8 @@
 /* The option emqx_api. The names of roles are separated by commas. */
 typedef struct {
 	char *default_roles, *superuser_roles;
-	bool  has_tls_names; /* a listener takes user names from certificates or keys */
+	bool  has_tls_names;  /* a listener takes user names from certificates or keys */
+	bool  is_all_mounted; /* every listener has a mount point */
 } EmqxSettings;
 
 extern const VmqOption emqx_options[];
@@ -25,8 +26,8 @@ extern const VmqOption emqx_options[];
 bool emqx_settings_check(const VmqConf *conf, GError **error);
 
 /* Returns NULL if the option is not set. The result is a GRcBox, which requests share. */
-EmqxSettings *emqx_settings_new(const VmqConf *conf);
-void          emqx_settings_unref(EmqxSettings *settings); /* accepts NULL */
+EmqxSettings *emqx_settings_new(const VmqConf *conf, const EmqxSettings *old); /* or NULL */
+void          emqx_settings_unref(EmqxSettings *settings);                     /* accepts NULL */
 
 /* Returns the ServerJsonLimit of a request, which is small unless it has valid credentials. */
 size_t emqx_get_body_limit(const Access *access, const VmqHttpRequest *request, size_t max_size);

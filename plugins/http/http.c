@@ -621,13 +621,15 @@ on_check(const VmqConf *conf, GError **error)
 static void
 read_switches(Http *http, const VmqConf *conf)
 {
+	EmqxSettings *old = http->emqx;
+
 	http->trusts_proxies = vmq_conf_get_bool(conf, "trust_proxies");
 	http->everybody.rights =
 		ACCESS_READ | (vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0);
 	http->max_body_size = (size_t) vmq_conf_get_int(conf, "max_body_size");
 	http->login_lifetime_ms = vmq_conf_get_int(conf, "login_lifetime");
-	emqx_settings_unref(http->emqx);
-	http->emqx = emqx_settings_new(conf);
+	http->emqx = emqx_settings_new(conf, old);
+	emqx_settings_unref(old);
 	login_pace_set_delay((unsigned) vmq_conf_get_int(conf, "failed_login_delay"));
 }
 

@@ -11,9 +11,10 @@
 #define VALUE_BYTES 120
 
 struct Audit {
-	GString *line;    /* who, and the command */
-	char    *subject; /* for the timeline */
-	bool     is_step; /* of an import or a restore, which have too many for the log */
+	GString *line;     /* who, and the command */
+	char    *subject;  /* for the timeline */
+	bool     is_step;  /* of an import or a restore, which have too many for the log */
+	bool     is_check; /* it changes nothing, so only its failure is logged */
 	bool     has_right;
 	bool     has_effect; /* some node may have changed something */
 	GString *error;      /* the first one, with its node; NULL: none */
@@ -61,8 +62,10 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	const VmqCommand *command = request->command->command;
 	bool              is_step =
 		command->flags & VMQ_COMMAND_INTERNAL && !(command->flags & VMQ_COMMAND_AUDITED);
+	bool is_check =
+		command->flags & VMQ_COMMAND_INTERNAL && vmq_request_get(request, "check") != NULL;
 
-	if (is_step && vmq_request_get(request, "check") != NULL)
+	if (is_step && is_check)
 		return NULL;
 
 	GString *line = g_string_new(NULL);
@@ -85,6 +88,7 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	return g_memdup2(&(Audit){.line = line,
 	                          .subject = name_series(who, command->name),
 	                          .is_step = is_step,
+	                          .is_check = is_check,
 	                          .has_right = has_right},
 	                 sizeof(Audit));
 }
@@ -92,7 +96,7 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 void
 audit_begin(const Audit *audit)
 {
-	if (audit != NULL && !audit->is_step)
+	if (audit != NULL && !audit->is_step && !audit->is_check)
 		vmq_info("audit", "%s: asked", audit->line->str);
 }
 
@@ -146,11 +150,11 @@ audit_end(Audit *audit, bool is_complete)
 		g_string_append_printf(audit->line, ": %s%s",
 		                       audit->has_effect ? "failed in part" : "refused",
 		                       audit->error->str);
-	if (audit->has_right && (audit->has_effect || !is_complete))
+	if (audit->has_right && !audit->is_check && (audit->has_effect || !is_complete))
 		vmq_timeline_add(VMQ_EVENT_CHANGE,
 		                 is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
 		                 audit->subject, 1, "%s", audit->line->str);
-	if (audit->is_step)
+	if (audit->is_step || (audit->is_check && audit->error == NULL))
 		vmq_debug("audit", "%s", audit->line->str);
 	else if (audit->has_right)
 		vmq_info("audit", "%s", audit->line->str);

@@ -13,6 +13,7 @@
 #include <gmodule.h>
 #include <internal/control.h>
 #include <internal/logins.h>
+#include <internal/section.h>
 
 #define MAX_PLUGINS HOOKS_MAX_PLUGINS
 
@@ -333,6 +334,21 @@ vmq_next_identifying_listener(unsigned *position)
 			return conf_text(item, "address");
 	}
 	return NULL;
+}
+
+bool
+vmq_all_listeners_mount(void)
+{
+	const VmqConf *list = whole_conf != NULL ? vmq_conf_get(whole_conf, "listeners") : NULL;
+	unsigned       n = list != NULL ? vmq_conf_length(list) : 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		const char *mount = conf_text(vmq_conf_at(list, i), "mount_point");
+
+		if (mount == NULL || *mount == '\0')
+			return false;
+	}
+	return n > 0;
 }
 
 bool

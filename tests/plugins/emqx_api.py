@@ -7,7 +7,7 @@ from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.emqx import RULES, USERS, add_api, add_user, basic, gives, granted, request, rules, token
 from lib.tap import run, test
-from lib.users import login, resume, write_users
+from lib.users import login, resume, write, write_users
 from lib.wait import wait_until
 
 
@@ -40,6 +40,7 @@ def only_the_name_and_value_of_a_token_are_credentials(broker):
     assert "otter" not in broker.log() and "long-enough" not in broker.log()
     broker.settings["plugins"][-1]["emqx_api"] = {"default_roles": []}
     broker.reload()
+    assert broker.logged(r"users keep the former default_roles \[open\]")
     add_user(broker, "ann")
     assert not granted(broker, "ann", "a")
     del broker.settings["plugins"][-1]["emqx_api"]
@@ -129,6 +130,54 @@ def clients_are_matched_exactly_and_exports_are_none_of_them(broker):
     star.expect_closed(0x98)
     assert gives(200, broker, "GET", "clients/c%2F+1")["port"] == other.socket.getsockname()[1]
     gives(400, broker, "GET", "clients?like_clientid=c")
+
+
+@test
+def rules_are_refused_and_grant_nothing_at_a_mount_point(broker):
+    make_roles(broker)
+    add_user(broker, "ann")
+    gives(204, broker, "POST", RULES, [rules("ann", "deny all secret/#", "allow all ${username}/#")])
+    broker.settings["listeners"][0]["mount_point"] = "%u/"
+    broker.reload()
+    assert not granted(broker, "ann", "secret/x", "a")
+    assert broker.logged("do not work with a mount point")
+    assert "mount point" in gives(400, broker, "PUT", RULES + "/ann", rules("ann"))["message"]
+    gives(400, broker, "POST", RULES, [rules("bob")])
+    change(broker, "role-set", role="rules:ann", deny="ann/secret/#")
+    assert granted(broker, "ann", "secret/x", "a") == ["a"]
+
+
+@test
+def rules_that_no_longer_limit_a_name_cause_a_warning(broker):
+    make_roles(broker)
+    for name in "ann", "bob":
+        add_user(broker, name)
+        gives(204, broker, "POST", RULES, [rules(name, "deny all #")])
+    gives(204, broker, "DELETE", USERS + "/ann")
+    broker.settings["plugins"][-2]["sources"] = [{"jwt": {"secret": write(broker, "key", "k" * 32)}}]
+    del broker.settings["plugins"][-2]["users"]
+    broker.reload()
+    gives(204, broker, "DELETE", USERS + "/bob")
+    assert broker.logged(r"user=(\w+) is removed, and its rules do not limit").group(1) == "bob"
+    assert "acl_claim" in gives(400, broker, "PUT", RULES + "/bob", rules("bob"))["message"]
+
+
+@test
+def a_batch_reports_only_the_check_that_fails(broker):
+    assert '"ann"' in gives(400, broker, "POST", RULES, [rules("bob"), rules("ann", "allow all b/*")])["message"]
+    assert broker.logged(r'--user "ann".*--check: refused')
+    assert '--user "bob"' not in broker.log()
+
+
+@test
+def publish_says_what_it_cannot_do(broker):
+    body = {"topic": "$delayed/5/a", "payload": "!"}
+    gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}}})
+    assert broker.logged(r"uses \$delayed/")
+    for odd in {"user_properties": {"a": "b"}}, {"user_properties": 1}, {"user_properties": {}, "content_type": "a"}:
+        gives(400, broker, "POST", "publish", {**body, "properties": odd})
+    answer = gives(400, broker, "POST", "publish", {**body, "payload_encoding": "base64"})
+    assert answer["message"].startswith("payload: "), answer
 
 
 run(given=for_test)

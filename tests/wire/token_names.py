@@ -43,8 +43,8 @@ def started(**listener):
         broker.questions = service.questions
         with broker:
             yield broker
-            assert ".eyJ" not in broker.log()
-            assert not any(b".eyJ" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
+            assert ".eyJz" not in broker.log()
+            assert not any(b".eyJz" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
 
 
 def expect_refused(broker, username, reason=0x86):
@@ -78,10 +78,25 @@ def a_session_outlasts_its_token():
 def a_bad_token_reaches_no_other_source():
     with started() as broker:
         for token in (make_token("wrong"), make_token(exp=1), make_token(sub=None), make_token(sub=""),
-                      "Bearer " + make_token(), make_token()[1:], make_token(padding="x" * 20000)):
+                      "Bearer " + make_token(), make_token()[1:], make_token()[1:60], "x.eyJzIjoxfQ.x",
+                      make_token(padding="x" * 20000)):
             expect_refused(broker, token)
         assert not broker.questions
-        broker.client("c", username="first.last", password="x").pinged()
+        for name in "first.last", "b.eyJones", "b.eyJones@mail.example.com":
+            broker.client(name, username=name, password="x").pinged()
+
+
+@test
+def the_acl_claim_causes_a_warning_or_denies_also_without_the_mount_point():
+    acl = [{"permission": permission, "action": "all", "topic": topic}
+           for permission, topic in (("deny", "secret/#"), ("deny", "t/key"), ("allow", "t/#"))]
+    with started(mount_point="t/") as broker:
+        broker.client("c", username=make_token(acl=acl))
+        assert broker.logged("is ignored.*acl_claim: acl")
+        broker.settings["plugins"][0]["sources"][0]["jwt"].update(acl_claim="acl", allow_emqx_acl=True)
+        broker.reload()
+        client = broker.client("d", username=make_token(acl=acl))
+        assert [topic for topic in ("secret/x", "key", "a") if publish(client, topic) < 0x80] == ["a"]
 
 
 @test

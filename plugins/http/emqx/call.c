@@ -52,6 +52,7 @@ free_call(void *data)
 	g_list_free_full(call->nodes, g_free);
 	g_string_free(call->request, TRUE);
 	g_free(call->name);
+	g_free(call->error_prefix);
 	g_free(call->who);
 	g_strfreev(call->topics);
 	g_free(call);
@@ -107,8 +108,14 @@ call_answer_page(Call *call, const char *items, guint64 count)
 static void
 refuse(Call *call, CallFailure failure, const char *why)
 {
+	g_autoptr(GString) text = g_string_new(call->error_prefix);
+
+	g_string_append(text, why);
+	if (g_str_has_prefix(why, "payload_base64:")) /* the command's name for the member */
+		g_string_replace(text, "payload_base64", "payload", 1);
 	exchange_set_error_code(call->exchange, failures[failure].code);
-	exchange_refuse(call->exchange, failures[failure].status, failures[failure].fields, why);
+	exchange_refuse(call->exchange, failures[failure].status, failures[failure].fields,
+	                text->str);
 }
 
 void

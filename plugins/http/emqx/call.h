@@ -49,8 +49,9 @@ struct Call {
 
 	/* The command that is being built or run. */
 	GString     *request;
-	unsigned     flags;  /* VmqAskFlags */
-	GStrv        topics; /* to which it may publish; NULL: all */
+	char        *error_prefix; /* says what a failure is about; may be NULL */
+	unsigned     flags;        /* VmqAskFlags */
+	GStrv        topics;       /* to which it may publish; NULL: all */
 	Survey      *survey;
 	JsonObject  *first_line, *error;
 	CallLineFunc on_line;

@@ -2,6 +2,8 @@
 /* publish.c - the route of EMQX's API that publishes a message */
 #include "publish.h"
 
+#include <vibemq/log.h>
+
 static const Member members[] = {
 	{"topic", IS_STRING, true},
 	{"payload", IS_STRING, true},
@@ -28,6 +30,20 @@ on_published(Call *call)
 		            "{\"reason_code\":16,\"message\":\"no_matching_subscribers\"}");
 }
 
+/* Accepts NULL. An empty user_properties does not count. */
+static bool
+has_properties(JsonNode *node)
+{
+	if (node == NULL)
+		return false;
+
+	JsonNode *pairs = json_object_get_member(json_node_get_object(node), "user_properties");
+	bool      has_empty_pairs = pairs != NULL && JSON_NODE_HOLDS_OBJECT(pairs) &&
+	                       json_object_get_size(json_node_get_object(pairs)) == 0;
+
+	return json_object_get_size(json_node_get_object(node)) > (has_empty_pairs ? 1u : 0u);
+}
+
 void
 publish_post(Call *call)
 {
@@ -39,19 +55,23 @@ publish_post(Call *call)
 	const char *topic = json_object_get_string_member(body, "topic");
 	const char *encoding =
 		json_object_get_string_member_with_default(body, "payload_encoding", "plain");
-	bool      is_plain = g_str_equal(encoding, "plain");
-	bool      retains = json_object_get_boolean_member_with_default(body, "retain", false);
-	JsonNode *properties = json_object_get_member(body, "properties");
+	bool is_plain = g_str_equal(encoding, "plain");
+	bool retains = json_object_get_boolean_member_with_default(body, "retain", false);
 	g_autofree char *qos = g_strdup_printf("%" G_GINT64_FORMAT, survey_get_number(body, "qos"));
 
 	if (!is_plain && !g_str_equal(encoding, "base64")) {
 		call_fail(call, FAIL_BAD_REQUEST, "payload_encoding: this must be plain or base64");
-	} else if (properties != NULL &&
-	           json_object_get_size(json_node_get_object(properties)) > 0) {
+	} else if (has_properties(json_object_get_member(body, "properties"))) {
 		call_fail(call, FAIL_BAD_REQUEST, "properties: only /api/v1/publish supports them");
 	} else if (!access_may_publish(call->holder, topic)) {
 		call_fail(call, FAIL_FORBIDDEN, ACCESS_WRONG_TOPIC);
 	} else {
+		if (g_str_has_prefix(topic, "$delayed/"))
+			vmq_warn_limited(600000, "http",
+			                 "%s uses $delayed/, which is an ordinary topic level "
+			                 "here, unlike in EMQX: messages are neither delayed nor "
+			                 "passed on to the topic behind it",
+			                 call->who);
 		call->topics = g_strdupv(call->holder->topics);
 		call_begin(call, "publish");
 		call_add(call, "topic", topic);

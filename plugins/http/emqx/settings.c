@@ -5,6 +5,7 @@
 
 #include <internal/logins.h>
 #include <internal/section.h>
+#include <vibemq/log.h>
 
 const VmqOption emqx_options[] = {
 	{.key = "default_roles",
@@ -19,10 +20,10 @@ const VmqOption emqx_options[] = {
 };
 
 /*
- * Listeners can be inspected in on_check(), but not in init(). The flag stays set after a reload,
+ * Listeners can be inspected in on_check(), but not in init(). The first flag stays set after a reload,
  * because the clients of such a listener stay connected.
  */
-static bool has_tls_names;
+static bool has_tls_names, is_all_mounted;
 
 static GStrv
 read_roles(const VmqConf *section, const char *key)
@@ -66,6 +67,7 @@ emqx_settings_check(const VmqConf *conf, GError **error)
 	const VmqConf *section = vmq_conf_get_written(conf, "emqx_api");
 	const VmqConf *tokens = vmq_conf_get(conf, "tokens");
 
+	is_all_mounted = vmq_all_listeners_mount();
 	has_tls_names |= vmq_next_identifying_listener(&(unsigned){0}) != NULL;
 	if (section == NULL)
 		return true;
@@ -81,7 +83,7 @@ emqx_settings_check(const VmqConf *conf, GError **error)
 }
 
 EmqxSettings *
-emqx_settings_new(const VmqConf *conf)
+emqx_settings_new(const VmqConf *conf, const EmqxSettings *old)
 {
 	const VmqConf *section = vmq_conf_get_written(conf, "emqx_api");
 
@@ -90,8 +92,16 @@ emqx_settings_new(const VmqConf *conf)
 
 	g_auto(GStrv) defaults = read_roles(section, "default_roles");
 	g_auto(GStrv) supers = read_roles(section, "superuser_roles");
-	EmqxSettings settings = {g_strjoinv(",", defaults), g_strjoinv(",", supers), has_tls_names};
+	EmqxSettings settings = {g_strjoinv(",", defaults), g_strjoinv(",", supers), has_tls_names,
+	                         is_all_mounted};
 
+	if (old != NULL && (!g_str_equal(old->default_roles, settings.default_roles) ||
+	                    !g_str_equal(old->superuser_roles, settings.superuser_roles)))
+		vmq_warn("http",
+		         "emqx_api: users keep the former default_roles [%s] and superuser_roles "
+		         "[%s], and the API takes away only roles that are still listed: change "
+		         "the others with `vibemqctl role set`",
+		         old->default_roles, old->superuser_roles);
 	return g_rc_box_dup(sizeof(settings), &settings);
 }
 

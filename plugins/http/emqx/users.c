@@ -153,20 +153,32 @@ users_put(Call *call)
 void
 users_delete(Call *call)
 {
-	begin_for_user(call, EMQX_USER_REMOVE, call->name);
+	begin_with_roles(call, EMQX_USER_REMOVE, call->name);
+	call_add(call, "tls_names", call->settings->has_tls_names ? "true" : NULL);
 	call_run_at_primary(call, NULL, call_answer_empty);
 }
 
 /* ---- rules ---- */
 
 static void
-begin_rules(Call *call, const Rules *rules)
+run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 {
+	g_free(call->error_prefix);
+	call->error_prefix = g_strdup_printf("rules of \"%.200s\": ", rules->user);
+	if (call->settings->is_all_mounted) {
+		call_fail(call, FAIL_BAD_REQUEST,
+		          "rules do not work with a mount point, and every listener has one: "
+		          "use `vibemqctl role set`; see vibemq-emqx-api(7)");
+		return;
+	}
 	begin_with_roles(call, EMQX_ROLE_SET, rules->user);
 	call_add(call, "publish", rules->publish->str);
 	call_add(call, "subscribe", rules->subscribe->str);
 	call_add(call, "deny", rules->deny->str);
 	call_add(call, "tls_names", call->settings->has_tls_names ? "true" : NULL);
+	call_add(call, "create", call->name == NULL ? "true" : NULL); /* a POST */
+	call_add(call, "check", only_checks ? "true" : NULL);
+	call_run_at_primary(call, NULL, on_done);
 }
 
 /* The lists of a POST. All of them are checked before the first one is stored. */
@@ -192,10 +204,8 @@ continue_batch(Call *call)
 		call_answer_empty(call);
 		return;
 	}
-	begin_rules(call, batch->lists->pdata[checks ? batch->n_checked++ : batch->n_stored++]);
-	call_add(call, "create", "true");
-	call_add(call, "check", checks ? "true" : NULL);
-	call_run_at_primary(call, NULL, continue_batch);
+	run_rules(call, batch->lists->pdata[checks ? batch->n_checked++ : batch->n_stored++],
+	          checks, continue_batch);
 }
 
 static bool
@@ -244,8 +254,7 @@ users_put_rules(Call *call)
 	} else if (!g_str_equal(rules->user, call->name)) {
 		call_fail(call, FAIL_BAD_REQUEST, "username: this must be the name in the path");
 	} else {
-		begin_rules(call, rules);
-		call_run_at_primary(call, NULL, call_answer_empty);
+		run_rules(call, rules, false, call_answer_empty);
 	}
 }
 
