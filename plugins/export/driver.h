@@ -89,6 +89,8 @@ typedef struct {
 
 	/* True if the refusal may be that of a repetition, which does not count for `max_refusals`. */
 	bool is_conflict;
+
+	bool lacks_connection; /* True if other threads may hold all that the target allows. */
 } Attempt;
 
 /* The result of an attempt. It applies to the items of the batch that are still open. */

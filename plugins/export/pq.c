@@ -102,10 +102,15 @@ pq_connect(Attempt *attempt)
 	PGconn           *conn = libpq_connect(&target, &error);
 
 	attempt->was_too_much = conn == NULL && error == NULL && !*attempt->is_cancelled;
-	if (conn == NULL)
-		attempt_fail(attempt, "%s",
-		             error != NULL ? error
-		                           : "no server has accepted the connection (timeout)");
+	attempt->lacks_connection = conn == NULL && settings->n_threads > 1;
+
+	const char *why = error != NULL ? error : "no server has accepted the connection (timeout)";
+
+	if (attempt->lacks_connection)
+		attempt_fail(attempt, "cannot open one of the connections for \"threads: %u\": %s",
+		             settings->n_threads, why);
+	else if (conn == NULL)
+		attempt_fail(attempt, "%s", why);
 	attempt_extend(attempt);
 	return conn;
 }

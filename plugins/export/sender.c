@@ -28,7 +28,7 @@ struct Sender {
 	void        *data;
 	GPtrArray   *ending;
 	atomic_uint  n_orders; /* that have not been carried out */
-	atomic_bool  is_cancelled;
+	atomic_bool  is_cancelled, closes_idle;
 	int bell; /* rings for each order; -1: no descriptor was left, so the thread polls */
 
 	/* Only the thread uses these. */
@@ -39,6 +39,7 @@ struct Sender {
 	Rule     *rule;        /* NULL: none has been needed with these settings */
 	GQueue    unruled;     /* items that wait for the rule */
 	int64_t   rule_due_ms; /* until then, sending has priority over the rule */
+	bool      lacks_connection;
 };
 
 /* It brings either items or settings. */
@@ -108,6 +109,7 @@ post_report(Sender *sender, GPtrArray *settled, RuleWork work, char *error)
 	                 .error = error,
 	                 .target = plan_get_target(sender->plan),
 	                 .is_blocked = error != NULL && plan_is_blocked(sender->plan, now_ms()),
+	                 .lacks_connection = sender->lacks_connection,
 	                 .oldest_ms = oldest != NULL ? oldest->arrived_ms : INT64_MAX};
 	vmq_invoke(0, mail_open, mail, mail_free);
 }
@@ -142,6 +144,7 @@ end_batch(Sender *sender, Batch *batch)
 
 	Outcome outcome = plan_end(sender->plan, batch, now_ms());
 
+	sender->lacks_connection = batch->attempt.lacks_connection;
 	if (outcome == OUTCOME_GIVES_UP) {
 		attempt_refuse(&batch->attempt, batch->items[0]);
 	} else if (outcome == OUTCOME_PAUSES) {
@@ -171,8 +174,11 @@ static bool
 begin_batch(Sender *sender)
 {
 	const Driver *driver = sender->settings->driver;
+	TargetState   reported = plan_get_target(sender->plan);
 	Batch        *batch = plan_begin(sender->plan, now_ms());
 
+	if (plan_get_target(sender->plan) != reported) /* by a success in another thread */
+		report(sender, NULL, 0, NULL);
 	if (batch == NULL)
 		return false;
 	follow_clock(batch);
@@ -332,6 +338,8 @@ carry_out(void *data)
 			continue;
 		if (plan_count_running(sender->plan) == 0)
 			sender->rule_due_ms = 0;
+		if (sender->closes_idle && plan_count_running(sender->plan) == 0)
+			close_driver(sender);
 		await(sender,
 		      MIN(plan_get_due_ms(sender->plan),
 		          has_work_for_rule(sender, now_ms()) ? sender->rule_due_ms : INT64_MAX));
@@ -378,6 +386,13 @@ sender_add(Sender *sender, GPtrArray *items)
 	order.items = (Item **) g_ptr_array_steal(items, &order.n);
 	announce_order(sender, false);
 	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));
+}
+
+void
+sender_set_closes_idle(Sender *sender, bool closes_idle)
+{
+	if (atomic_exchange(&sender->closes_idle, closes_idle) != closes_idle)
+		eventfd_write(sender->bell, 1);
 }
 
 void

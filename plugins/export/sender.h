@@ -39,6 +39,8 @@ typedef struct {
 	/* True if the target responds, but keeps failing on the messages that the sender has. */
 	bool is_blocked;
 
+	bool lacks_connection; /* As in its last Attempt. */
+
 	/* The arrival time of the oldest item still to be sent, or INT64_MAX if there is none. */
 	int64_t oldest_ms;
 
@@ -53,6 +55,9 @@ Sender *sender_new(unsigned index, SenderReport on_report, void *data);
 
 /* Passes the items to the thread, which takes ownership of them. The array is empty afterwards. */
 void sender_add(Sender *sender, GPtrArray *items);
+
+/* Sets whether the thread closes its connection whenever it has nothing to send. */
+void sender_set_closes_idle(Sender *sender, bool closes_idle);
 
 /*
  * Gives the sender new settings. It waits for its running batches, and then reconnects and sends

@@ -11,7 +11,7 @@ typedef struct {
 	/* What it has reported last. */
 	TargetState target;
 	int64_t     oldest_ms;
-	bool        is_blocked, has_stopped;
+	bool        is_blocked, has_stopped, lacks_connection;
 } Member;
 
 struct Senders {
@@ -44,15 +44,19 @@ on_member_report(void *data, const Report *report)
 	member->oldest_ms = report->oldest_ms;
 	member->is_blocked = is_current && report->is_blocked;
 	member->has_stopped = report->has_stopped;
+	member->lacks_connection = report->lacks_connection;
 	if (is_current && report->target != TARGET_UNTRIED)
 		member->target = report->target;
 	for (const Member *at = senders->members; at < senders->members + senders->n; at++) {
 		sum.oldest_ms = MIN(sum.oldest_ms, at->oldest_ms);
 		sum.is_blocked &= at->is_blocked || at->n_items == 0;
 		sum.has_stopped &= at->has_stopped;
+		sum.lacks_connection |= at->lacks_connection;
 		if (report->target != TARGET_UNTRIED)
 			sum.target = choose_worse(sum.target, at->target);
 	}
+	for (unsigned i = 0; i < senders->n; i++)
+		sender_set_closes_idle(senders->members[i].sender, sum.lacks_connection);
 	senders->on_report(senders->data, &sum);
 }
 

@@ -7,6 +7,7 @@ import shutil
 import socket
 import time
 
+from lib.control import ask
 from lib.exports import Exporter, also_with_four_threads, empty_postgres, flood
 from lib.proxy import Proxy
 from lib.secure import Authority
@@ -398,6 +399,60 @@ def a_thread_that_waits_for_a_lock_does_not_end_the_slow_copy_of_another(db):
             for connection in proxy.connections:
                 connection.go_on()
             broker.await_line(exported=3001, dead_letters=0, state="running")
+
+
+@test
+@within(120)
+def threads_take_turns_if_the_server_allows_too_few_connections(db):
+    db.sql("CREATE ROLE writer LOGIN PASSWORD 'pw123456' CONNECTION LIMIT 2; GRANT ALL ON SCHEMA public TO writer")
+    with Exporter(postgresql=db.url.replace("admin", "writer"), password_file="pw123456", threads=4,
+                  batch_size=10) as broker:
+        broker.await_error("too many connections")
+        for i in range(12):
+            flood(broker.client("d%d" % i), "t", NUMBERS[:20])
+        broker.await_line(exported=240, backlog=0, state="running")
+        assert "threads: 4" in broker.line()["last_error"]
+
+
+@contextlib.contextmanager
+def refusing_zeros_slowly(db):
+    """Yields a broker with four threads, and a cursor. A refusal waits while that holds the advisory lock 1."""
+    db.sql("CREATE FUNCTION refuse() RETURNS bool LANGUAGE sql SET lock_timeout = 0 "
+           "AS 'SELECT pg_advisory_xact_lock_shared(1); SELECT false';"
+           "CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb CHECK (payload <> '0' OR refuse()))")
+    with contextlib.closing(db.driver.connect(db.url)) as holder, \
+            Exporter(postgresql=db.url, threads=4, max_refusals=2) as broker:
+        yield broker, holder.cursor()
+
+
+@test
+@within(120)
+def a_table_that_breaks_while_one_thread_is_ahead_makes_only_max_refusals_dead_letters(db):
+    with refusing_zeros_slowly(db) as (broker, holder):
+        holder.execute("SELECT pg_advisory_lock(1)")
+        clients = [broker.client(name) for name in "abc"]
+        for client, payload in list(zip(clients, (b"0", b"1", b"0"))) * 2:
+            flood(client, "t", [payload])
+        broker.await_line(exported=2)
+        holder.execute("SELECT pg_advisory_unlock(1)")
+        broker.await_line(state="retrying", dead_letters=2, backlog=2)
+        flood(clients[1], "t", [b"1"])
+        broker.await_line(state="running", dead_letters=4, backlog=0)
+
+
+@test
+@within(120)
+def a_success_in_another_thread_during_the_last_refusal_restores_the_health(db):
+    with refusing_zeros_slowly(db) as (broker, holder):
+        flood(broker.client("a"), "t", [b"0"] * 3)
+        broker.await_line(state="retrying", dead_letters=2)
+        holder.execute("SELECT pg_advisory_lock(1)")
+        wait_until(lambda: db.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), 30)
+        flood(broker.client("b"), "t", [b"1"])
+        broker.await_line(exported=1)
+        holder.execute("SELECT pg_advisory_unlock(1)")
+        broker.await_line(state="running", dead_letters=3, backlog=0)
+        assert "export" not in [line.get("cause") for line in ask(broker, "health")]
 
 
 @test
