@@ -76,10 +76,11 @@ def status_warns_of_a_skipped_release_and_the_verdict_stays(nodes):
     own = nodes[2].status()["version"]
     old = re.sub(r"\d", "0", own)
     nodes[2].stop()
-    copy = Path(nodes[2].dir, "vibemqd")
-    copy.write_bytes(Path(nodes[2].binary).read_bytes().replace(own.encode() + b"\0", old.encode() + b"\0"))
-    copy.chmod(0o755)
-    nodes[2].binary = str(copy)
+    for original in [Path(nodes[2].binary), *Path(nodes[2].plugin_dir).glob("*.so")]:
+        copy = Path(nodes[2].dir, original.name)
+        copy.write_bytes(original.read_bytes().replace(own.encode() + b"\0", old.encode() + b"\0"))
+        copy.chmod(0o755)
+    nodes[2].binary, nodes[2].plugin_dir = str(Path(nodes[2].dir, "vibemqd")), nodes[2].dir
     nodes[2].start()
     await_mesh(nodes.nodes)
     await_output(nodes[1], "status", "warning: node2 has version %s, and node. has %s: .* release apart" % (old, own))
