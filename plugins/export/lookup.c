@@ -21,6 +21,14 @@
 	"PERFORM FROM %s WHERE id = ANY ('{%s}') GROUP BY id HAVING count(*) > 1; " \
 	"IF FOUND THEN RAISE unique_violation; END IF; END"
 
+/* The key columns of an index that the server fills. A trigger may write to another table. */
+#define FIND_UNFILLED                                                                            \
+	"SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid "                            \
+	"JOIN pg_namespace n ON n.oid = relnamespace "                                           \
+	"JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1]) " \
+	"WHERE (nspname, relname) = (%s) AND attgenerated = '' AND (attname NOT IN (%s) "        \
+	"OR pg_get_serial_sequence(indrelid::regclass::text, attname) IS NOT NULL)"
+
 typedef struct {
 	uint64_t first_ns, last_ns; /* 0: it is empty */
 } TimeRange;
@@ -223,6 +231,29 @@ lookup_make_null_check(const char *table, const Rows *rows)
 
 	pq_append_literal(g_string_truncate(scratch, 0), program);
 	return g_strconcat("DO ", scratch->str, "; ", NULL);
+}
+
+bool
+lookup_is_key_of_message(PGconn *conn, Attempt *attempt, const Rows *rows,
+                         const PGresult *violation)
+{
+	const char *schema = PQresultErrorField(violation, PG_DIAG_SCHEMA_NAME);
+	const char *name = PQresultErrorField(violation, PG_DIAG_CONSTRAINT_NAME);
+	g_autoptr(GString) index = g_string_new(NULL);
+	g_autoptr(GString) filled = g_string_new(NULL);
+
+	if (schema == NULL || name == NULL)
+		return false;
+	pq_append_literal(index, schema);
+	pq_append_literal(g_string_append_c(index, ','), name);
+	for (guint i = 0; i < rows->columns->len; i++)
+		pq_append_literal(g_string_append_c(filled, ','),
+		                  g_array_index(rows->columns, Column, i).name);
+
+	g_autofree char *sql = g_strdup_printf(FIND_UNFILLED, index->str, filled->str + 1);
+	g_autoptr(PGresult) result = pq_run(conn, attempt, sql, NULL);
+
+	return pq_is_ok(result) && PQntuples(result) == 0;
 }
 
 /* `line` is a row of the COPY. RAISE undoes an INSERT that succeeds. */

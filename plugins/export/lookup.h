@@ -39,5 +39,12 @@ int lookup_rejected(PGconn *conn, Attempt *attempt, const Rows *rows);
  */
 char *lookup_make_null_check(const char *table, const Rows *rows);
 
+/*
+ * Returns whether the index that `violation` names has only values of the message. Otherwise the
+ * table is at fault, as with a sequence that lags behind imported rows.
+ */
+bool lookup_is_key_of_message(PGconn *conn, Attempt *attempt, const Rows *rows,
+                              const PGresult *violation);
+
 /* Refuses the items that conflict with stored rows. Returns their number, or -1. Stores nothing. */
 int lookup_conflicts(PGconn *conn, Attempt *attempt, const char *table, const Rows *rows);

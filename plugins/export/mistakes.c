@@ -128,7 +128,11 @@ static void
 check_paths(GPtrArray *warnings, const SqlText *text)
 {
 	g_autoptr(GMatchInfo) match = sql_text_search(text, "->>?\\s*'(_+)'");
+	g_autoptr(GMatchInfo) negative = sql_text_search(text, "->>?\\s*-\\d");
 
+	if (g_match_info_matches(negative))
+		warn(warnings, "the meaning of a negative index in the query depends on SQLite's "
+		               "version; write '$[#-1]' for the last element of an array");
 	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
 		g_autofree char *path = sql_text_fetch(text, match, 1);
 		bool             is_index = path[strspn(path, "0123456789")] == '\0';

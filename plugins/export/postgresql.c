@@ -311,6 +311,8 @@ open_database(Database *db, Attempt *attempt)
 	bool is_complete = make_missing(db, attempt);
 
 	pq_unlock_schema(attempt->settings);
+	/* A full pooler accepts the connection, but leaves its first query unanswered. */
+	attempt->lacks_connection = !is_complete && attempt->settings->n_threads > 1;
 	return is_complete && choose_columns(db, attempt);
 }
 
@@ -363,7 +365,10 @@ skip_stored(Database *db, Attempt *attempt, const Rows *rows)
 static SendResult
 refuse_conflicts(Database *db, Attempt *attempt, const Rows *rows)
 {
-	int n = rows->n > 1 ? lookup_conflicts(db->conn, attempt, db->table->str, rows) : 0;
+	if (rows->n == 1 || !attempt->is_conflict)
+		return SEND_REFUSED;
+
+	int n = lookup_conflicts(db->conn, attempt, db->table->str, rows);
 
 	return n < 0 ? SEND_FAILED : n > 0 ? SEND_AGAIN : SEND_REFUSED;
 }
@@ -375,7 +380,8 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 
 	/* Without a key, a row that conflicts may be another message's, so it must not be skipped. */
 	if (g_str_equal(code, "23505")) {
-		attempt->is_conflict = attempt->settings->allows_duplicates;
+		attempt->is_conflict = attempt->settings->allows_duplicates &&
+		                       lookup_is_key_of_message(db->conn, attempt, rows, result);
 		return db->is_keyed ? skip_stored(db, attempt, rows)
 		                    : refuse_conflicts(db, attempt, rows);
 	}

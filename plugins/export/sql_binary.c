@@ -31,7 +31,7 @@ read_base64_digit(char digit)
 
 /* Each digit has `width` bits: 4 or 6. Returns false if the text is invalid. */
 static bool
-decode(sqlite3_context *context, sqlite3_value *value, unsigned width)
+decode(sqlite3_context *context, sqlite3_value *value, unsigned width, const char *separators)
 {
 	const char *text = (const char *) sqlite3_value_text(value);
 	int         size = sqlite3_value_bytes(value), n = 0, digit = 0;
@@ -52,7 +52,8 @@ decode(sqlite3_context *context, sqlite3_value *value, unsigned width)
 	}
 	for (int i = 0; i < size && digit >= 0; i++) {
 		if (text[i] == '\r' || text[i] == '\n' ||
-		    (text[i] == ' ' && width == 4 && n_bits == 0))
+		    (n_bits == 0 && text[i] != '\0' && !g_ascii_isxdigit(text[i]) &&
+		     strchr(separators, text[i]) != NULL))
 			continue;
 		digit = width == 4 ? g_ascii_xdigit_value(text[i]) : read_base64_digit(text[i]);
 		bits = (bits & 0xff) << width | (unsigned) digit;
@@ -71,16 +72,18 @@ decode(sqlite3_context *context, sqlite3_value *value, unsigned width)
 }
 
 void
-sql_unhex(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
+sql_unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	if (!decode(context, argv[0], 4))
+	const char *separators = argc > 1 ? (const char *) sqlite3_value_text(argv[1]) : " ";
+
+	if (separators != NULL && !decode(context, argv[0], 4, separators))
 		note_fault(context, "unhex() got text that is not pairs of hexadecimal digits");
 }
 
 void
 sql_unbase64(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
 {
-	if (!decode(context, argv[0], 6))
+	if (!decode(context, argv[0], 6, ""))
 		note_fault(context, "unbase64() got text that is not Base64");
 }
 

@@ -318,7 +318,7 @@ sql_functions_add(sqlite3 *db, QueryNotes *notes)
 		{"replace", 3, sql_replace}, {"trim", 2, sql_trim},
 		{"ltrim", 2, sql_trim},      {"rtrim", 2, sql_trim},
 		{"unhex", 1, sql_unhex},     {"unbase64", 1, sql_unbase64},
-		{"unpack", 3, sql_unpack},
+		{"unhex", 2, sql_unhex},     {"unpack", 3, sql_unpack},
 	};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(functions); i++)

@@ -226,6 +226,17 @@ def with_allow_duplicates_conflicts_do_not_count_for_max_refusals(db):
 
 @test
 @within(120)
+def a_sequence_that_lags_behind_its_table_counts_for_max_refusals(db):
+    db.sql("CREATE TABLE out (n serial PRIMARY KEY, payload jsonb); INSERT INTO out SELECT generate_series(1, 50000)")
+    with Exporter(postgresql=db.url, allow_duplicates=True, max_refusals=2) as broker:
+        broker.send(*NUMBERS)
+        broker.await_line(state="retrying", dead_letters=2, backlog=48)
+        db.sql("SELECT setval('out_n_seq', 50000)")
+        broker.await_line(exported=48, dead_letters=2, backlog=0)
+
+
+@test
+@within(120)
 def without_a_key_a_conflict_or_a_missing_partition_makes_a_dead_letter(db):
     db.sql("CREATE TABLE out (topic text, payload jsonb, UNIQUE (topic, payload)) PARTITION BY LIST (topic);"
            "CREATE TABLE a PARTITION OF out FOR VALUES IN ('a'); INSERT INTO out VALUES ('a', '7')")
