@@ -75,12 +75,12 @@ run(void)
 	Settings settings;
 	VmqConf *conf;
 
-	/* A plugin may start threads while it is loaded, as those in Go do. They inherit the mask. */
-	signals_block();
 	log_set_name(g_getenv(BROKER_STAND_IN));
 	if (g_getenv(BROKER_STAND_IN) != NULL)
 		log_set_quiet(VMQ_LOG_WARN); /* its node has warned about this configuration */
 	conf = load(&settings, &error);
+	/* A plugin may start threads while it is loaded, as those in Go do. They inherit the mask. */
+	signals_block();
 	if (conf == NULL || !plugins_load(conf, &error))
 		return fail(conf, error);
 	log_set_level(settings.log_level);
