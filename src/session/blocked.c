@@ -6,6 +6,9 @@
 
 #include <vibemq/hash.h>
 
+/* So long before it expires, a message stops waiting, which would lose it. That is two ticks of a burst. */
+#define EXPIRY_MARGIN_MS 500
+
 typedef struct {
 	GList   turn;
 	GBytes *name;     /* empty for jobs */
@@ -148,6 +151,8 @@ blocked_find_blocker(const Blocked *self, const Deferred *deferred)
 
 	const Message *first = g_sequence_get(get_first_in_turn(self));
 
+	if (msg_is_expired(first->msg, vmq_now_ms() + EXPIRY_MARGIN_MS))
+		return NULL;
 	return deferred_find_blocker(deferred, first->msg, first->position);
 }
 

@@ -672,16 +672,22 @@ burst_unblock_queue(Session *session)
 		displace(burst, blocker);
 }
 
-bool
-burst_has_jobs(const Session *session)
+/* A closed burst starts no new list, so jobs that kept the output full would shut out QoS 0. */
+uint64_t
+burst_get_room_for_jobs(const Session *session)
 {
-	return session->rare->burst->deferred.job_bytes > 0;
+	const Burst *burst = session->rare->burst;
+	uint64_t     slack = core_limits()->max_unsent_bytes / 4;
+
+	if (deferred_stops_jobs(&burst->deferred, slack))
+		return 0;
+	return burst->state == BURST_OPEN ? UINT64_MAX : slack - MIN(slack, session->window.bytes);
 }
 
 void
 burst_note_passed(Session *session, const Delivery *delivery)
 {
-	deferred_note_passed(&session->rare->burst->deferred, delivery_bytes(delivery));
+	deferred_note_passed(&session->rare->burst->deferred, delivery);
 }
 
 QueueSize
@@ -772,7 +778,8 @@ burst_note_unsubscribed(Session *session)
 	burst->has_unsubscribed = true;
 	burst->drop_unwanted.run = on_drop_unwanted;
 	deferred_begin_visit(&burst->deferred);
-	on_drop_unwanted(&burst->drop_unwanted);
+	/* A SUBSCRIBE that has come with it may still want them. */
+	worker_at_turn_end(worker_here(), TURN_WORK, &burst->drop_unwanted);
 }
 
 bool

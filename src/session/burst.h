@@ -49,7 +49,8 @@ bool     burst_blocks_whole_queue(const Session *session);
 /* Drops deferred messages until a blocked one can leave the queue. */
 void burst_unblock_queue(Session *session);
 
-bool burst_has_jobs(const Session *session);
+/* The most bytes that a member with a burst may offer. */
+uint64_t burst_get_room_for_jobs(const Session *session);
 void burst_note_passed(Session *session, const Delivery *delivery); /* it was sent before them */
 
 /* ---- subscriptions ---- */

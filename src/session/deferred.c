@@ -7,6 +7,10 @@
 /* A message is due when so many times its size has passed it. Otherwise a steady flow could stop the list for ever. */
 #define PASSING_FACTOR 8
 
+/* Beside jobs, the list may be sent so many times as fast as it is filled, so that it catches up. */
+#define STREAM_FACTOR 2
+#define JOB_DIVISOR   4 /* Even so, jobs get one byte for so many that the list sends. */
+
 static VmqBytes
 get_topic(const DeferredEntry *entry)
 {
@@ -53,6 +57,8 @@ deferred_add(Deferred *list, Delivery delivery, int64_t position, bool is_urgent
 	}
 	g_queue_push_tail_link(entry->is_urgent ? &list->urgent : &list->others, &entry->link);
 	list->bytes += delivery_bytes(&delivery);
+	if (list->job_debt > 0)
+		list->stream_debt += (uint64_t) delivery_bytes(&delivery) * STREAM_FACTOR;
 	if (delivery.is_shared)
 		list->job_bytes += delivery_bytes(&delivery);
 }
@@ -76,6 +82,8 @@ deferred_remove(Deferred *list, DeferredEntry *entry)
 	g_queue_unlink(entry->is_urgent ? &list->urgent : &list->others, &entry->link);
 	g_free(entry);
 	list->bytes -= bytes;
+	list->stream_debt -= MIN(list->stream_debt, bytes);
+	list->job_debt -= MIN(list->job_debt, bytes / JOB_DIVISOR);
 	if (delivery.is_shared)
 		list->job_bytes -= bytes;
 	if (deferred_count(list) == 0) {
@@ -106,9 +114,19 @@ deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position)
 }
 
 void
-deferred_note_passed(Deferred *list, size_t bytes)
+deferred_note_passed(Deferred *list, const Delivery *delivery)
 {
+	uint64_t bytes = delivery_bytes(delivery);
+
 	list->passed_bytes += bytes;
+	if (delivery->is_shared)
+		list->job_debt = (list->stream_debt > 0 ? list->job_debt : 0) + bytes;
+}
+
+bool
+deferred_stops_jobs(const Deferred *list, uint64_t slack)
+{
+	return list->job_bytes > 0 || (list->job_debt > slack && list->stream_debt > 0);
 }
 
 bool

@@ -32,6 +32,9 @@ typedef struct {
 	bool        was_urgent;       /* the last result of deferred_choose() */
 	uint64_t    passed_bytes;     /* that have passed the oldest message */
 	GList      *unvisited;        /* the next result of deferred_visit() */
+
+	uint64_t job_debt;    /* bytes of jobs that have passed beyond their share */
+	uint64_t stream_debt; /* bytes to send for the messages that came meanwhile */
 } Deferred;
 
 static inline uint64_t
@@ -51,8 +54,14 @@ DeferredEntry *deferred_get_newest(const Deferred *list);
 /* Returns the oldest message that must precede `msg`, which has this position, or NULL. */
 DeferredEntry *deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position);
 
-/* A message of this size was sent before those of the list. */
-void deferred_note_passed(Deferred *list, size_t bytes);
+/* The delivery was sent before those of the list. */
+void deferred_note_passed(Deferred *list, const Delivery *delivery);
+
+/*
+ * Whether new jobs should stay with their group: the list has one, or they are `slack` bytes beyond their share while
+ * a stream needs the connection. Jobs can wait without loss, and a stream cannot.
+ */
+bool deferred_stops_jobs(const Deferred *list, uint64_t slack);
 
 /* Whether so much has passed the oldest message that one is *due* before the queued message with this position. */
 bool deferred_is_due(const Deferred *list, int64_t position);

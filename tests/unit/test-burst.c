@@ -622,7 +622,62 @@ START_TEST(a_burst_does_not_slow_a_small_queue_until_it_overflows)
 }
 END_TEST
 
-UNIT_MAIN("burst",
+START_TEST(a_backlog_of_jobs_leaves_room_for_a_stream_with_qos_0)
+{
+	setup();
+	limits.max_queued_bytes = BURST_BYTES;
+	for (int has_stream = 0; has_stream < 2; has_stream++) {
+		begin(BURST_BYTES);
+		subscribe(&viewer, "$share/g/jobs", 1);
+		publish(CAMERA, 0, 250);
+		for (int i = 0; i < 200; i++)
+			submit(JOBS, 1, (size_t) 8 * PICTURE, false);
+		for (int i = 0; i < 800; i++, pass(1)) {
+			publish(CAMERA, 0, has_stream);
+			if (i == 150)
+				ck_assert_int_lt(count_missing(JOBS, 1), has_stream ? 200 : 180);
+		}
+		read_the_rest();
+		ck_assert_int_eq(count_dropped(), 0);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(a_client_that_replaces_its_filter_at_once_keeps_its_burst)
+{
+	setup();
+	publish(CAMERA, 0, 1000);
+	session_unsubscribe(viewer.session, "a/#");
+	subscribe(&viewer, "#", 1);
+	read_the_rest();
+	ck_assert_int_eq(count_dropped(), 0);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_message_passes_its_own_topic_instead_of_expiring)
+{
+	setup();
+	publish(CAMERA, 0, 1000);
+
+	int      number = n_messages++;
+	VmqDraft draft = draft_of(topics[CAMERA], "", 1);
+
+	messages[number] = (Message){DOOR, 1, now}; /* exempt from the order of its real topic */
+	draft.payload = (VmqBytes){(const uint8_t *) &number, sizeof(number)};
+	draft.expiry_s = 30;
+	publish_submit(&draft);
+	read_the_rest();
+	ck_assert_int_eq(count_dropped(), 0);
+	ck_assert_int_gt(messages[number].read, 29000 / STEP_MS);
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("burst", a_backlog_of_jobs_leaves_room_for_a_stream_with_qos_0,
+          a_client_that_replaces_its_filter_at_once_keeps_its_burst,
+          a_message_passes_its_own_topic_instead_of_expiring,
           a_stream_that_is_too_fast_loses_a_share_of_qos_0_and_no_more_than_without_the_buffer,
           a_burst_with_mixed_qos_arrives_whole_only_with_the_buffer,
           a_second_burst_does_not_damage_the_first,
