@@ -27,7 +27,9 @@
 	"JOIN pg_namespace n ON n.oid = relnamespace "                                           \
 	"JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1]) " \
 	"WHERE (nspname, relname) = (%s) AND attgenerated = '' AND (attname NOT IN (%s) "        \
-	"OR pg_get_serial_sequence(indrelid::regclass::text, attname) IS NOT NULL)"
+	"OR EXISTS (SELECT FROM pg_depend JOIN pg_sequence ON seqrelid = objid "                 \
+	"WHERE refclassid = 'pg_class'::regclass AND refobjid = attrelid "                       \
+	"AND refobjsubid = attnum))"
 
 typedef struct {
 	uint64_t first_ns, last_ns; /* 0: it is empty */

@@ -226,6 +226,20 @@ def with_allow_duplicates_conflicts_do_not_count_for_max_refusals(db):
 
 @test
 @within(120)
+def a_conflict_in_a_schema_that_the_user_cannot_see_keeps_its_reason(db):
+    db.sql("CREATE TABLE out (payload jsonb); CREATE SCHEMA hidden; CREATE TABLE hidden.x (payload jsonb UNIQUE);"
+           "CREATE FUNCTION hidden.f() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS "
+           "'BEGIN INSERT INTO hidden.x VALUES (NEW.payload); RETURN NEW; END';"
+           "CREATE TRIGGER f AFTER INSERT ON out FOR EACH ROW EXECUTE FUNCTION hidden.f();"
+           "CREATE ROLE blind LOGIN PASSWORD 'x'; GRANT USAGE ON SCHEMA public TO blind; GRANT ALL ON out TO blind")
+    with Exporter(postgresql=db.url.replace("admin", "blind:x"), allow_duplicates=True) as broker:
+        dead_letter = broker.watch_dead_letters()
+        broker.send(b"1", b"1")
+        assert "23505" in dead_letter()["reason"]
+
+
+@test
+@within(120)
 def a_sequence_that_lags_behind_its_table_counts_for_max_refusals(db):
     db.sql("CREATE TABLE out (n serial PRIMARY KEY, payload jsonb); INSERT INTO out SELECT generate_series(1, 50000)")
     with Exporter(postgresql=db.url, allow_duplicates=True, max_refusals=2) as broker:
