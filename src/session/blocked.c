@@ -13,6 +13,7 @@ typedef struct {
 	GList   turn;
 	GBytes *name;     /* empty for jobs */
 	GQueue  messages; /* of GSequenceIter; never empty */
+	GQueue  expiring; /* those of its Messages that expire sooner than all later ones */
 } Topic;
 
 typedef struct {
@@ -28,6 +29,7 @@ free_topic(void *data)
 
 	g_bytes_unref(topic->name);
 	g_queue_clear(&topic->messages);
+	g_queue_clear(&topic->expiring);
 	g_free(topic);
 }
 
@@ -82,6 +84,15 @@ blocked_is_whole_queue(const Blocked *self, const Queue *queue)
 	return !g_hash_table_contains(self->topics, jobs);
 }
 
+static void
+add_expiring(Topic *topic, Message *message)
+{
+	for (const Message *last; (last = g_queue_peek_tail(&topic->expiring)) != NULL &&
+	                          last->msg->expires_ms >= message->msg->expires_ms;)
+		g_queue_pop_tail(&topic->expiring);
+	g_queue_push_tail(&topic->expiring, message);
+}
+
 /* Returns false if the delivery, which follows the blocked ones, is free. */
 static bool
 add_if_blocked(Blocked *self, const Delivery *delivery, int64_t position, const Deferred *deferred)
@@ -105,10 +116,12 @@ add_if_blocked(Blocked *self, const Delivery *delivery, int64_t position, const 
 		g_queue_push_tail_link(&self->turns, &topic->turn);
 	}
 
-	Message message = {vmq_msg_ref(delivery->msg), position, topic};
+	Message *message = g_new(Message, 1);
 
-	g_queue_push_tail(&topic->messages,
-	                  g_sequence_append(self->messages, g_memdup2(&message, sizeof(message))));
+	*message = (Message){vmq_msg_ref(delivery->msg), position, topic};
+	g_queue_push_tail(&topic->messages, g_sequence_append(self->messages, message));
+	if (message->msg->expires_ms != 0)
+		add_expiring(topic, message);
 	return true;
 }
 
@@ -121,6 +134,8 @@ blocked_note_taken(Blocked *self, uint64_t place)
 	Topic *topic = get_at(self, place)->topic;
 
 	g_assert(g_sequence_get(topic->messages.head->data) == get_at(self, place));
+	if (g_queue_peek_head(&topic->expiring) == get_at(self, place))
+		g_queue_pop_head(&topic->expiring);
 	g_sequence_remove(g_queue_pop_head(&topic->messages));
 	g_queue_unlink(&self->turns, &topic->turn);
 	if (topic->messages.length > 0)
@@ -150,8 +165,9 @@ blocked_find_blocker(const Blocked *self, const Deferred *deferred)
 		return NULL;
 
 	const Message *first = g_sequence_get(get_first_in_turn(self));
+	const Message *soonest = g_queue_peek_head(&first->topic->expiring);
 
-	if (msg_is_expired(first->msg, vmq_now_ms() + EXPIRY_MARGIN_MS))
+	if (soonest != NULL && msg_is_expired(soonest->msg, vmq_now_ms() + EXPIRY_MARGIN_MS))
 		return NULL;
 	return deferred_find_blocker(deferred, first->msg, first->position);
 }

@@ -391,10 +391,14 @@ on_tick(Timer *timer)
 	if (burst->session->has_deferred) /* nothing else reports that the kernel has fewer bytes */
 		worker_at_turn_end(worker_here(), TURN_WORK,
 		                   &session_change_rare(burst->session)->continue_scans);
-	if (has_caught_up(burst))
-		burst_end(burst->session);
-	else
+	if (has_caught_up(burst)) {
+		Session *session = burst->session;
+
+		burst_end(session);
+		member_update(session);
+	} else {
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + TICK_MS);
+	}
 }
 
 static Burst *

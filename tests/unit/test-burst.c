@@ -660,6 +660,7 @@ START_TEST(a_message_passes_its_own_topic_instead_of_expiring)
 {
 	setup();
 	publish(CAMERA, 0, 1000);
+	publish(CAMERA, 1, 1)->topic = DOOR; /* it does not expire, but has to go first */
 
 	int      number = n_messages++;
 	VmqDraft draft = draft_of(topics[CAMERA], "", 1);
@@ -675,7 +676,29 @@ START_TEST(a_message_passes_its_own_topic_instead_of_expiring)
 }
 END_TEST
 
-UNIT_MAIN("burst", a_backlog_of_jobs_leaves_room_for_a_stream_with_qos_0,
+START_TEST(a_member_that_acknowledges_late_gets_jobs_after_a_long_burst)
+{
+	setup();
+	subscribe(&viewer, "$share/g/jobs", 1);
+	submit(JOBS, 1, (size_t) 20 * PICTURE, false);
+	TURN_UNTIL(viewer.unsent > 0);
+	((Packet *) g_queue_peek_head(&viewer.output))->id = 0;
+	publish(CAMERA, 0, 1000);
+	pass(300);
+	publish(JOBS, 1, 1);
+	while (viewer.session->rare->burst != NULL) {
+		viewer.wants_drained = false; /* the rest may wait in the kernel */
+		pass(1);
+	}
+	viewer.wants_drained = false;
+	read_the_rest();
+	ck_assert_int_eq(count_dropped(), 0);
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("burst", a_member_that_acknowledges_late_gets_jobs_after_a_long_burst,
+          a_backlog_of_jobs_leaves_room_for_a_stream_with_qos_0,
           a_client_that_replaces_its_filter_at_once_keeps_its_burst,
           a_message_passes_its_own_topic_instead_of_expiring,
           a_stream_that_is_too_fast_loses_a_share_of_qos_0_and_no_more_than_without_the_buffer,
