@@ -103,7 +103,7 @@ memory_get_burst_level(void)
 void
 memory_count_burst(int64_t bytes)
 {
-	uint64_t now = burst_bytes += (uint64_t) bytes;
+	uint64_t now = atomic_fetch_add(&burst_bytes, (uint64_t) bytes) + (uint64_t) bytes;
 
 	if (now > burst_peak)
 		burst_peak = now;
