@@ -3,9 +3,11 @@
  * evidence.h - what the plans (plan.h) of one export know about its target
  *
  * They number their batches together, so a success in one thread can show that a message in another
- * is bad. They also share the count for `max_refusals`, and a pause that the target has requested.
+ * is bad. It does so only if its batch began after the failure, and its message is later in the queue:
+ * the target may have broken meanwhile, or may refuse everything from some message on. The plans also
+ * share the limit `max_refusals`, and a pause that the target has requested.
  *
- * Threads: any. Take a reference with g_atomic_rc_box_acquire().
+ * Threads: any; `thread` is the index of the caller's. Take a reference with g_atomic_rc_box_acquire().
  */
 #pragma once
 
@@ -14,7 +16,7 @@
 typedef struct Evidence Evidence;
 
 /* With `is_halted`, it starts as if `max_refusals` had been exceeded. */
-Evidence *evidence_new(unsigned max_refusals, bool is_halted);
+Evidence *evidence_new(unsigned n_threads, unsigned max_refusals, bool is_halted);
 void      evidence_unref(Evidence *evidence);
 
 /* Return the number of a new batch, of the latest batch, and of the latest that was accepted. */
@@ -23,13 +25,19 @@ uint64_t evidence_get_begun(const Evidence *evidence);
 uint64_t evidence_get_taken(const Evidence *evidence);
 
 /* Records that the target has accepted the item, as the last one of this batch. */
-void evidence_add_success(Evidence *evidence, uint64_t batch, const Item *item);
+void evidence_add_success(Evidence *evidence, unsigned thread, uint64_t batch, const Item *item);
+
+/* Whether a success shows that the target works, although the item has failed after this batch began. */
+bool evidence_blames(Evidence *evidence, unsigned thread, uint64_t failed_at, const Item *item);
 
 /*
  * Records a definite refusal, and returns whether the item becomes a dead letter. `added_at` is the
  * result of evidence_get_begun() when the item came into its plan.
  */
-bool evidence_add_refusal(Evidence *evidence, uint64_t added_at, const Item *item);
+bool evidence_add_refusal(Evidence *evidence, unsigned thread, uint64_t added_at, const Item *item);
+
+/* Whether the thread has refusals that no success has followed. */
+bool evidence_has_refusals(Evidence *evidence, unsigned thread);
 
 /* Record and return the end of the pause that the target has requested with Retry-After. */
 void    evidence_add_pause(Evidence *evidence, int64_t resume_ms);

@@ -74,6 +74,8 @@ typedef struct {
 
 	int64_t arrived_ms; /* The arrival time on the monotonic clock. sender.c sets it. */
 
+	uint64_t place; /* With several threads, it rises in the order of the queue. */
+
 	/* True if the payload has no usable timestamp where the option `time_member` points. */
 	bool lacks_time;
 

@@ -72,6 +72,7 @@ struct Plan {
 	GHashTable     *lanes;
 	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
 	Evidence       *evidence;
+	unsigned        thread;
 	unsigned        n_failures;          /* since the last success */
 	uint64_t        taken_at, paused_at; /* numbers of batches */
 	TargetState     target;
@@ -103,6 +104,7 @@ plan_new(const Settings *settings, Evidence *evidence, unsigned thread)
 	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	plan->max_bytes = MAX_BATCH_BYTES;
 	plan->evidence = g_atomic_rc_box_acquire(evidence);
+	plan->thread = thread;
 	return plan;
 }
 
@@ -306,7 +308,8 @@ fill(Plan *plan, Lane *lane, int64_t now_ms)
 	*running = (Running){
 		.lane = lane,
 		.first = link,
-		.is_to_blame = get_suspected_at(lane, first) < plan->taken_at,
+		.is_to_blame = evidence_blames(plan->evidence, plan->thread,
+	                                       get_suspected_at(lane, first), first->item),
 	};
 	for (; link != NULL && running->batch.n < most; link = link->next) {
 		Item  *item = ((Entry *) link->data)->item;
@@ -370,6 +373,8 @@ follow_other_threads(Plan *plan)
 	if (taken_at == plan->taken_at)
 		return;
 	plan->taken_at = taken_at;
+	if (evidence_has_refusals(plan->evidence, plan->thread))
+		return;
 	plan->n_failures = 0;
 	plan->repeat_ms = 0;
 	if (plan->target == TARGET_REFUSES)
@@ -486,7 +491,7 @@ remove_settled(Plan *plan, const Running *running)
 	}
 	if (taken != NULL) {
 		plan->taken_at = MAX(plan->taken_at, running->number);
-		evidence_add_success(plan->evidence, running->number, taken);
+		evidence_add_success(plan->evidence, plan->thread, running->number, taken);
 		plan->n_failures = plan->pause_ms = 0;
 		plan->repeat_ms = 0;
 		plan->target = TARGET_WORKS;
@@ -514,10 +519,11 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	Lane  *lane = running->lane;
 	Entry *entry = running->first->data;
 	bool   is_definite = running->batch.result == SEND_REFUSED;
-	bool   is_believed = entry->item->is_resent ||
-	                   (is_definite &&
-	                    (running->is_to_blame || running->batch.attempt.is_conflict ||
-	                     evidence_add_refusal(plan->evidence, entry->added_at, entry->item)));
+	bool   is_believed =
+		entry->item->is_resent ||
+		(is_definite && (running->is_to_blame || running->batch.attempt.is_conflict ||
+	                         evidence_add_refusal(plan->evidence, plan->thread, entry->added_at,
+	                                              entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);

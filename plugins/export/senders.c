@@ -2,6 +2,8 @@
 /* senders.c - divides the messages of an export among its threads, and combines their reports */
 #include "senders.h"
 
+#include <vibemq/loop.h>
+
 typedef struct {
 	Senders   *all;
 	Sender    *sender;
@@ -19,6 +21,7 @@ struct Senders {
 	void           *data;
 	const Settings *settings; /* only compared with those of reports */
 	bool            is_keyed_by_topic;
+	uint64_t        n_added;
 	unsigned        n;
 	Member          members[];
 };
@@ -70,7 +73,7 @@ is_interrupted(const Member *member, Interruption interruption)
 static void
 configure(Senders *senders, Settings *settings, bool is_halted, Interruption interruption)
 {
-	Evidence *evidence = evidence_new(settings->max_refusals, is_halted);
+	Evidence *evidence = evidence_new(senders->n, settings->max_refusals, is_halted);
 
 	g_assert(settings->n_threads == senders->n);
 	senders->settings = settings;
@@ -135,8 +138,14 @@ senders_add(Senders *senders, GPtrArray *items)
 	gsize             n;
 	g_autofree Item **all = (Item **) g_ptr_array_steal(items, &n);
 
-	for (gsize i = 0; i < n; i++)
-		g_ptr_array_add(choose_member(senders, all[i])->share, all[i]);
+	for (gsize i = 0; i < n; i++) {
+		Member *member = choose_member(senders, all[i]);
+
+		all[i]->place = ++senders->n_added;
+		/* A thread that is still connecting does not report it. */
+		member->oldest_ms = MIN(member->oldest_ms, vmq_now_ms());
+		g_ptr_array_add(member->share, all[i]);
+	}
 	for (Member *at = senders->members; at < senders->members + senders->n; at++)
 		give(at, at->share);
 }

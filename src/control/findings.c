@@ -34,7 +34,7 @@
 	"`vibemqctl queues --by full`"
 #define EXPORT_REMEDY                                                                           \
 	"check the target with `vibemqctl exports`; if it answers, raise the export's threads " \
-	"(not with republish), or for a webhook first its connections; "
+	"(not with republish or out_key), or for a webhook first its connections; "
 
 static const struct {
 	const char *cause, *remedy;

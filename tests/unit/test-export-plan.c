@@ -38,7 +38,7 @@ never_called(G_GNUC_UNUSED void **state, G_GNUC_UNUSED Batch *batch)
 static Plan *
 make_plan(bool is_halted)
 {
-	Evidence *evidence = evidence_new(sim.settings.max_refusals, is_halted);
+	Evidence *evidence = evidence_new(1, sim.settings.max_refusals, is_halted);
 	Plan     *plan = plan_new(&sim.settings, evidence, 0);
 
 	evidence_unref(evidence);
@@ -303,7 +303,62 @@ START_TEST(exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order
 }
 END_TEST
 
+/* ---- two threads ---- */
+
+static Item *
+at_place(Item *item, uint64_t place)
+{
+	static const uint8_t clients[] = "abc";
+
+	*item = (Item){.place = place, .client_id = {&clients[place % 3], 1}};
+	return item;
+}
+
+START_TEST(another_thread_blames_a_message_only_with_a_later_batch_and_a_later_message)
+{
+	Evidence *evidence = evidence_new(2, 100, false);
+	Item      failing, taken;
+	uint64_t  slow = evidence_begin_batch(evidence), failed_at = evidence_begin_batch(evidence);
+
+	at_place(&failing, 50);
+	evidence_add_success(evidence, 1, slow, at_place(&taken, 60));
+	ck_assert(!evidence_blames(evidence, 0, failed_at, &failing));
+	evidence_add_success(evidence, 1, evidence_begin_batch(evidence), at_place(&taken, 40));
+	ck_assert(!evidence_blames(evidence, 0, failed_at, &failing));
+	evidence_add_success(evidence, 1, evidence_begin_batch(evidence), at_place(&taken, 70));
+	ck_assert(evidence_blames(evidence, 0, failed_at, &failing));
+	evidence_unref(evidence);
+}
+END_TEST
+
+START_TEST(a_slow_or_lagging_thread_does_not_lift_max_refusals)
+{
+	Evidence *evidence = evidence_new(3, 10, false);
+	Item      item;
+	uint64_t  slow = evidence_begin_batch(evidence);
+	unsigned  n_dead = 0;
+
+	for (unsigned i = 0; i < 100; i++) {
+		evidence_begin_batch(evidence);
+		n_dead += evidence_add_refusal(evidence, i % 2, 0, at_place(&item, 1000 + i));
+		if (i == 50)
+			evidence_add_success(evidence, 2, slow, at_place(&item, 2000));
+		else if (i % 5 == 0)
+			evidence_add_success(evidence, 2, evidence_begin_batch(evidence),
+			                     at_place(&item, i));
+	}
+	ck_assert_uint_eq(n_dead, 10);
+	evidence_add_success(evidence, 2, evidence_begin_batch(evidence), at_place(&item, 2001));
+	ck_assert(!evidence_has_refusals(evidence, 0) && !evidence_has_refusals(evidence, 1));
+	for (unsigned i = 10; i < 100; i++)
+		ck_assert(evidence_add_refusal(evidence, i % 2, 0, at_place(&item, 1000 + i)));
+	evidence_unref(evidence);
+}
+END_TEST
+
 UNIT_MAIN("export-plan", a_target_that_refuses_all_costs_max_refusals_and_few_requests,
+          another_thread_blames_a_message_only_with_a_later_batch_and_a_later_message,
+          a_slow_or_lagging_thread_does_not_lift_max_refusals,
           keys_that_always_fail_do_not_fill_the_window_for_good,
           scattered_unclear_errors_do_not_each_cost_pauses, a_long_outage_makes_no_dead_letter,
           a_run_of_bad_messages_within_the_window_is_passed,
