@@ -19,6 +19,9 @@
 	"the query tests the result of ->, which is always JSON text, so that 25 is greater than " \
 	"30, and true is false; compare with ->> instead"
 
+/* An operand begins here. Behind an arithmetic operator, SQLite makes a number of a text. */
+#define OPERAND "(?:[(,]|\\b(?:SELECT|WHERE|CASE|WHEN|THEN|ELSE|AND|OR|NOT|ON|HAVING))\\s*"
+
 static const struct {
 	const char *pattern, *warning;
 } mistakes[] = {
@@ -30,17 +33,20 @@ static const struct {
 	{"\\bjson_(?:set|insert|replace|remove)\\s*[(]\\s*payload\\b",
          "the query changes JSON in the column payload, where a member can occur twice or be "
          "written with escapes; use the column data instead"},
+	{OPERAND "'_*'\\s*[+]|[+]\\s*'", "in SQL, + adds numbers; to join text, write ||"},
+	{"\\bunpack\\s*[(]\\s*data\\s*->",
+         "unpack() reads bytes, but a member of data is text; decode it first, as in "
+         "unpack(unbase64(data->>'a'), 0, 'uint8'), or with unhex()"},
 };
 
 #define NUMBER   "[-+]?[.]?\\d[\\w.]*+"
 #define OPERATOR "\\s*(?:[<>=!]=?|<>|\\bIS(?:\\s+NOT)?\\b)\\s*"
-#define CONTENT  "\\b((?:\\w+[.])?(?:payload|data))\\b"
+#define CONTENT                                                      \
+	"\\b((?:\\w+[.])?(?:payload|data)\\b|level\\s*[(][^()]*[)]|" \
+	"properties\\s*->>\\s*'_*')"
 #define WITH_NUMBER                                                                       \
 	"(" OPERATOR NUMBER "|\\s+(?:NOT\\s+)?(?:BETWEEN\\s+" NUMBER "\\s+AND\\s+" NUMBER \
 	"|IN\\s*[(]\\s*" NUMBER "[^()]*[)])|\\s+WHEN\\s+" NUMBER "(?=\\s+THEN))"
-
-/* An operand begins here. Behind an arithmetic operator, SQLite makes a number of a text. */
-#define OPERAND "(?:[(,]|\\b(?:SELECT|WHERE|CASE|WHEN|THEN|ELSE|AND|OR|NOT|ON|HAVING))\\s*"
 
 /* The three groups are the text before the operand, the operand, and the text behind it. */
 static const char *const comparisons[] = {
@@ -114,7 +120,9 @@ check_comparisons(GPtrArray *warnings, const SqlText *text, const char *pattern)
 
 	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
 		g_autofree char *before = g_match_info_fetch(match, 1);
-		g_autofree char *operand = g_match_info_fetch(match, 2);
+		g_autofree char *masked = g_match_info_fetch(match, 2);
+		g_autofree char *written = sql_text_fetch(text, match, 2);
+		const char      *operand = strchr(masked, '\'') != NULL ? written : masked;
 		g_autofree char *behind = g_match_info_fetch(match, 3);
 
 		warn(warnings,
@@ -148,7 +156,24 @@ check_paths(GPtrArray *warnings, const SqlText *text)
 	}
 }
 
+/* Double quotes name a column, if there is one of this name. */
+static void
+check_quoted_members(GPtrArray *warnings, const SqlText *text)
+{
+	g_autoptr(GMatchInfo) match = sql_text_search(text, "->>?\\s*" MESSAGE_COLUMN "\\b");
+
+	for (int start = 0; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_autofree char *name = sql_text_fetch(text, match, 1);
+
+		if (g_match_info_fetch_pos(match, 1, &start, NULL) && text->sql[start - 1] == '"')
+			warn(warnings, "\"%s\" is a column of message; for the member, write '%s'",
+			     name, name);
+	}
+}
+
 #define DECODED "\\b(?:unbase64|unhex)\\s*([(](?:[^()]++|(?-1))*[)])"
+#define AS_JSON "\\s*->"
+#define JSON_OF "\\bjson(?:_(?!object|array\\b|group)\\w+)?\\s*[(]\\s*"
 #define WITH_TEXT \
 	"(?:" OPERATOR "|\\s*(?:NOT\\s+)?(?:LIKE|GLOB|BETWEEN|IN\\s*[(])\\s*)(?:'|" NUMBER ")"
 
@@ -165,13 +190,21 @@ check_bytes(GPtrArray *warnings, const SqlText *text)
 	                                   "|number\\s*[(]\\s*\\g{-1}\\b)"))
 		warn(warnings, "unbase64() and unhex() return bytes, which equal no text or "
 		               "number; write CAST(unbase64(x) AS TEXT)");
+	if (sql_mask_has(text->mask, DECODED AS_JSON
+	                 "|" JSON_OF DECODED "|" DECODED
+	                 "\\s*(?:AS\\s+)?(\\w++).*(?:\\b\\g{-1}" AS_JSON "|" JSON_OF "\\g{-1}\\b)|"
+	                 "(?:\\b(\\w++)" AS_JSON "|" JSON_OF "(\\w++)).*" DECODED
+	                 "\\s*(?:AS\\s+)?(?:\\g{-3}|\\g{-2})\\b(?<!\\bdata)"))
+		warn(warnings,
+		     "unbase64() and unhex() return bytes, which newer versions of SQLite "
+		     "can misread as binary JSON; write CAST(unbase64(x) AS TEXT)");
 	if (sql_mask_has(text->mask, "\\bx'|\\b(?:unpack|hex)\\s*[(]") &&
 	    sql_mask_has(text->mask,
 	                 "\\b(?:substr|substring|length|instr)\\s*[(]\\s*(?:\\w+[.])?payload\\s*[,)"
 	                 "]|\\bpayload(?:" OPERATOR "|\\s+IN\\s*[(]\\s*)x'"))
 		warn(warnings, "payload is text whenever its bytes are valid UTF-8; to count, cut "
 		               "or compare bytes, write CAST(payload AS BLOB)");
-	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+	for (int end = 0; g_match_info_matches(match); g_match_info_next(match, NULL)) {
 		g_autofree char *type = sql_text_fetch(text, match, 2);
 
 		if (!sql_mask_has(
@@ -181,6 +214,11 @@ check_bytes(GPtrArray *warnings, const SqlText *text)
 			     "unpack() has no type '%s', so the query will fail; write one such as "
 			     "'uint8', 'int16be' or 'float32le'",
 			     type);
+		else if (*type != 'f' && g_match_info_fetch_pos(match, 0, NULL, &end) &&
+		         sql_mask_has(text->mask + end, "^\\s*/\\s*10+\\b(?![.])"))
+			warn(warnings,
+			     "the query divides the integer of unpack() by an integer, which drops "
+			     "the fraction; write a divisor such as 10.0");
 	}
 }
 
@@ -188,7 +226,8 @@ static void
 check_wildcards(GPtrArray *warnings, const SqlText *text)
 {
 	g_autoptr(GMatchInfo) match =
-		sql_text_search(text, "\\btopic(?:" OPERATOR "|\\s+LIKE\\s*|\\s*=~\\s*)'(_+)'");
+		sql_text_search(text, "\\btopic(?:" OPERATOR
+	                              "|\\s+(?:NOT\\s+)?(?:LIKE|IN\\s*[(])\\s*|\\s*=~\\s*)'(_+)'");
 
 	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
 		g_autofree char *filter = sql_text_fetch(text, match, 1);
@@ -349,6 +388,7 @@ mistakes_find(const Settings *settings, const char *select, const Rule *rule)
 		for (unsigned i = 0; i < G_N_ELEMENTS(comparisons); i++)
 			check_comparisons(warnings, &text, comparisons[i]);
 		check_paths(warnings, &text);
+		check_quoted_members(warnings, &text);
 		check_bytes(warnings, &text);
 		check_wildcards(warnings, &text);
 		check_aliases(warnings, &text);

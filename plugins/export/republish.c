@@ -47,6 +47,11 @@ republish_check(Settings *settings, const VmqConf *conf, GError **error)
 	unsigned level = fence_find_fixed_level(settings);
 
 	settings->publishes_below = fence_reads_parent(settings);
+	if (g_regex_match_simple("(^|/)%[cu](/|$)|[$][{]", filter, 0, 0))
+		vmq_warn("export",
+		         "%s: republish has no placeholders, so %s is used as it is written; end "
+		         "it with #, and compute the topic in the query, as out_topic",
+		         settings->name, filter);
 	if (level != 0)
 		vmq_warn("export",
 		         "%s: the + in level %u of republish stands for the same level of the "

@@ -83,6 +83,21 @@ sql_text_fetch(const SqlText *text, const GMatchInfo *match, int group)
 	return g_strndup(text->sql + MAX(start, 0), (size_t) (end - start));
 }
 
+/* As in LIKE 't%' */
+static bool
+has_start_of_python_word(const SqlText *text)
+{
+	g_autoptr(GMatchInfo) match = sql_text_search(text, "\\b(?:LIKE|GLOB)\\s*'(_+)'");
+
+	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_autofree char *pattern = sql_text_fetch(text, match, 1);
+
+		if (sql_mask_has(pattern, "^(t|tru?|f|fa|fals?|n|non?)[%%*]$"))
+			return true;
+	}
+	return false;
+}
+
 bool
 sql_text_has_python_word(const SqlText *text)
 {
@@ -95,5 +110,5 @@ sql_text_has_python_word(const SqlText *text)
 		if (sql_mask_has(string, "%s\\b(True|False|None)\\b", ignores_case ? "" : "(?-i)"))
 			return true;
 	}
-	return false;
+	return has_start_of_python_word(text);
 }

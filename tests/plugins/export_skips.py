@@ -62,13 +62,14 @@ def folded_comments_and_topics_of_events_cause_warnings():
   - {name: events, topics: [$events/client_connected, $SYS/brokers/+/clients/#], webhook: "%s"}
   - name: folded
     topics: [in/a]
-    republish: b
+    republish: b/%%c
     select: >
       SELECT id FROM message -- all
       WHERE qos = 1
 """ % hook.url)
         with broker:
-            for words in r"events: topics has \$events.*/connected", "events: .*format: payload", "folded: .*comment":
+            for words in (r"events: topics has \$events.*/connected", "events: .*format: payload", "folded: .*comment",
+                          "folded: republish has no placeholders"):
                 assert broker.logged(words)
             assert "comment" in tried(broker, "warning", export="folded")[0]["warning"]
 

@@ -288,6 +288,21 @@ START_TEST(warnings_have_the_corrected_text)
 		{"SELECT unpack(unhex(ifnull(payload, 'a')), 0, 'Int16BE') AS a",
 	         "unpack() has no type 'Int16BE'*le'"},
 		{"WHERE topic = 't/#'", "no topic equals 't/#'*"},
+		{"WHERE unbase64(data->>'d')->>'t' > 5", "*binary JSON*AS TEXT)"},
+		{"SELECT json_extract(unhex(payload), '$.t') AS t", "*binary JSON*"},
+		{"SELECT unhex(payload) AS f FROM message WHERE f->>'t' > 5", "*binary JSON*"},
+		{"SELECT f->'t' AS t FROM (SELECT unhex(payload) f FROM message)", "*binary JSON*"},
+		{"SELECT f->'t' AS t FROM (SELECT CAST(unhex(data->>'d') AS TEXT) AS f)", ""},
+		{"WHERE topic IN ('t/+', 'u')", "no topic equals 't/+'*"},
+		{"WHERE level(topic, 2) > 100", "*write number(level(topic, 2)) > 100"},
+		{"WHERE 7 = properties->>'n'", "*write 7 = number(properties->>'n')"},
+		{"WHERE level(topic, 2) = '7' OR number(level(topic, 2)) = 7", ""},
+		{"SELECT unpack(data->>'d', 0, 'int8') AS a", "*unpack(unbase64(*"},
+		{"SELECT unpack(payload, 0, 'int16be') / 100 AS a", "*such as 10.0"},
+		{"SELECT unpack(payload, 0, 'int8') / 10.0, unpack(payload, 0, 'int8') / 16", ""},
+		{"SELECT 'dev-' + clientid AS a", "*write ||"},
+		{"SELECT data->>'a' + 1 AS a, data->>clientid AS b", ""},
+		{"SELECT data->>\"timestamp\" AS a", "*write 'timestamp'"},
 		{"SELECT 1 AS\u00a0a", "*U+00A0*"},
 		{"SELECT 1 AS \u201ca\u201d", "*typographic*"},
 		{"SELECT '\u00a0\u2019' AS \"\u00a0\", 1 AS größe /* \u2019 */", ""},
@@ -329,6 +344,9 @@ START_TEST(payloads_of_python_and_c_are_read)
 	check_value("data", "{'a':[True,False,None,'True'],None:1}",
 	            "{\"a\":[true,false,null,\"True\"],\"None\":1}");
 	check_value("data->>'a' = 'True'", "{'a': True}", "1");
+	check_value("data->>'a' LIKE 't%'", "{'a': True}", "1");
+	check_value("data->>'a' GLOB 'Fa*'", "{'a': False}", "1");
+	check_value("data->>'a' = 1 OR topic LIKE 'tank%'", "{'a': True}", "1");
 	check_value("lower(data->>'a') = 'none'", "{'a': None}", "1");
 	check_value("data", "[\"\\u00fc\\u0000x\\\\u0000\\u0000\\u0000\"]",
 	            "[\"\\u00fc\\ufffdx\\\\u0000\"]");
