@@ -48,9 +48,12 @@ VMQ_EXPORT VmqVerdict vmq_subscribe_refuse(VmqSubscribe *subscribe, VmqReason re
  */
 
 /*
- * Queues a message for this client alone, within the limits of its queue. Only the topic, payload,
- * properties, QoS and expiry of the draft count. The client needs no subscription and no right. But a
- * message that is read back from the disk, or moves to another node, is checked like any other.
+ * Queues a message for this client alone. Only the topic, payload, properties, QoS and expiry of the
+ * draft count. A full queue drops it like any other, although the call succeeds.
+ *
+ * The client needs no subscription. It needs the right to read the topic only if that matches the filter
+ * of an on_subscribe with `is_restricted`, or if the message is read back from the disk or moves to
+ * another node.
  */
 VMQ_EXPORT VmqReason vmq_client_send(const VmqClient *client, const VmqDraft *draft);
 

@@ -416,7 +416,7 @@ hooks_next_publish(int *plugin)
 VmqVerdict
 hooks_publish(int plugin, VmqPublish *publish)
 {
-	HookCall call = {publish->client, entries[plugin].plugin, false};
+	HookCall call = {publish->client, entries[plugin].plugin, false, NULL};
 
 	hooks_call =
 		publish->kind == VMQ_PUBLISHER_CLIENT && !publish->draft->is_will ? &call : NULL;
@@ -458,7 +458,8 @@ hooks_next_subscribe(int *plugin)
 VmqVerdict
 hooks_subscribe(int plugin, VmqSubscribe *subscribe)
 {
-	hooks_call = &(HookCall){subscribe->client, entries[plugin].plugin, true};
+	hooks_call = &(HookCall){subscribe->client, entries[plugin].plugin, true,
+	                         subscribe->is_restricted ? subscribe->filter : NULL};
 
 	VmqVerdict verdict = entries[plugin].hooks.on_subscribe(entries[plugin].state, subscribe);
 
@@ -472,7 +473,7 @@ hooks_unsubscribe(const VmqSubscribe *subscribe)
 	for (unsigned i = 0; i < n_open(); i++) {
 		if (entries[i].hooks.on_unsubscribe == NULL)
 			continue;
-		hooks_call = &(HookCall){subscribe->client, entries[i].plugin, false};
+		hooks_call = &(HookCall){subscribe->client, entries[i].plugin, false, NULL};
 		entries[i].hooks.on_unsubscribe(entries[i].state, subscribe);
 		hooks_call = NULL;
 	}
@@ -538,7 +539,7 @@ hooks_client_online(const VmqClient *client)
 	for (unsigned i = 0; i < n_open(); i++) {
 		if (entries[i].hooks.on_client_online == NULL)
 			continue;
-		hooks_call = &(HookCall){client, entries[i].plugin, false};
+		hooks_call = &(HookCall){client, entries[i].plugin, false, NULL};
 		entries[i].hooks.on_client_online(entries[i].state, client);
 		hooks_call = NULL;
 	}

@@ -88,6 +88,7 @@ typedef struct {
 	const VmqClient *client;
 	const char      *plugin;
 	bool             precedes_suback;
+	const char      *restricted; /* the filter of on_subscribe, if it has `is_restricted` */
 } HookCall;
 
 /* NULL: none. A function for plugins clears it while it may cause other hooks. */

@@ -69,6 +69,10 @@ run_send(Conn *conn, const HookCall *call, const void *argument)
 		return (Result){VMQ_REASON_PROTOCOL_ERROR, mistake};
 	if (draft.payload.size + draft.properties.size > core_limits()->max_packet_size)
 		return (Result){VMQ_REASON_QUOTA_EXCEEDED, "limits.max_packet_size"};
+	/* A plugin that answers a subscription with current values must not bypass the ACL. */
+	if (call->restricted != NULL && vmq_filter_matches(call->restricted, draft.topic) &&
+	    !rights_may_read(conn->session, draft.topic, false))
+		return (Result){VMQ_REASON_NOT_AUTHORIZED, "the client may not read that topic"};
 	if (call->precedes_suback) /* many clients expect SUBACK first */
 		session_await_suback(conn->session, true);
 	return (Result){session_send_direct(conn->session, &draft), NULL};

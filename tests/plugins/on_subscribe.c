@@ -2,7 +2,8 @@
 /*
  * on_subscribe.c - a filter has the answer: "a=0" is a QoS, "a=151" a reason code, "a=deny" a verdict
  *
- * "a=greet" sends a message. A PUBLISH whose topic ends with "send", "sink", "add", "remove" or "thread"
+ * "a=greet" sends a message, and "a=echo" one on the filter's own topic.
+ * A PUBLISH whose topic ends with "send", "sink", "add", "remove" or "thread"
  * calls a function with its payload. The client "ann" is sent a welcome on the topic `word`, if that is set.
  */
 #include "tiny.h"
@@ -27,6 +28,8 @@ on_subscribe(void *state, VmqSubscribe *subscribe)
 	         subscribe->is_new);
 	if (g_strcmp0(word, "greet") == 0)
 		send_to(subscribe->client, "greeting", 0);
+	if (g_strcmp0(word, "echo") == 0)
+		tiny_say(state, "result", "%u", send_to(subscribe->client, subscribe->filter, 0));
 	if (word == NULL || !g_ascii_isdigit(*word))
 		return tiny_verdict(word);
 

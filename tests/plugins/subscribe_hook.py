@@ -126,6 +126,16 @@ def subscriptions_need_the_right_and_survive_a_restart():
 
 
 @test
+def an_answer_to_a_subscription_does_not_bypass_an_acl_that_accepts_every_filter():
+    with hooked(Guarded("user ann\ntopic read ok/#\n")) as broker:
+        ann = login(broker, "ann")
+        ann.subscribed("secret/a=echo")
+        ann.subscribed("ok/a=echo")
+        ann.taken("ok/a=echo")
+        assert calls(broker, "result") == [str(NOT_AUTHORIZED), "0"]
+
+
+@test
 def the_rights_service_decides_on_a_subscription_of_a_plugin():
     with contextlib.closing(Deciding()) as service:
         service.denied.add(("ann", "secret"))
