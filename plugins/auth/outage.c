@@ -8,14 +8,15 @@
 /* Without another failure it is over after this time. */
 #define QUIET_MS 90000
 
-/* The same if the server answers other requests. Clients that still wait try again sooner. */
+/* The same if the server answers other requests, unless the failures were over half as far apart. */
 #define SHORT_QUIET_MS 10000
 
 void
 outage_note(Outage *outage, guint sender, bool is_harmless, int64_t now_ms)
 {
 	if (outage->n == 0 || now_ms - outage->last_ms > QUIET_MS)
-		*outage = (Outage){.first_ms = now_ms, .sender = sender};
+		*outage = (Outage){.first_ms = now_ms, .last_ms = now_ms, .sender = sender};
+	outage->longest_gap_ms = MAX(outage->longest_gap_ms, now_ms - outage->last_ms);
 	outage->n = MIN(outage->n + 1, LEAST_FAILURES);
 	outage->last_ms = now_ms;
 	outage->answers_others = false;
@@ -33,7 +34,11 @@ outage_note_other_answer(Outage *outage)
 bool
 outage_is_lasting(const Outage *outage, int64_t now_ms)
 {
+	int64_t quiet_ms = outage->answers_others
+	                           ? CLAMP(2 * outage->longest_gap_ms, SHORT_QUIET_MS, QUIET_MS)
+	                           : QUIET_MS;
+
 	return outage->is_general && outage->n == LEAST_FAILURES &&
 	       outage->last_ms - outage->first_ms >= LEAST_MS &&
-	       now_ms - outage->last_ms <= (outage->answers_others ? SHORT_QUIET_MS : QUIET_MS);
+	       now_ms - outage->last_ms <= quiet_ms;
 }

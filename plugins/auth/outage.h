@@ -12,6 +12,7 @@
 
 typedef struct {
 	int64_t  first_ms, last_ms;
+	int64_t  longest_gap_ms; /* between two failures */
 	unsigned n;
 	guint    sender;          /* of the first request */
 	bool     is_general;      /* that sender cannot be the only cause */

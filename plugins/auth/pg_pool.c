@@ -79,6 +79,7 @@ typedef struct {
 	unsigned    n_steps;
 	SendMode    mode;
 	int64_t     sent_us;
+	bool        has_timed_out; /* without an answer, not even the server's own timeout */
 	bool may_be_stale; /* the error may be that of a statement that was prepared earlier */
 } Link;
 
@@ -188,7 +189,7 @@ add_rows(const Link *link, const PGresult *result)
 
 /* Waits until PQgetResult() would not block. */
 static bool
-await_result(const Link *link, int64_t due_us)
+await_result(Link *link, int64_t due_us)
 {
 	for (int unsent; (unsent = PQflush(link->conn)) != 0 || PQisBusy(link->conn);) {
 		if (unsent < 0)
@@ -199,6 +200,7 @@ await_result(const Link *link, int64_t due_us)
 			fail(link->job, PG_FAILED,
 			     g_strdup_printf("it has not answered for %u ms (timeout)",
 			                     link->pool->target.timeout_ms));
+			link->has_timed_out = true;
 			/* A pooler accepts more connections than it can serve. */
 			if (!link->was_connected && link->job->outcome == PG_FAILED)
 				link->job->admission = PG_IGNORED;
@@ -306,7 +308,7 @@ attempt(Link *link, SendMode mode)
 	char  *error = NULL;
 
 	link->mode = mode == SEND_QUERY && link->pool->has_pooler ? SEND_UNPREPARED : mode;
-	link->may_be_stale = false;
+	link->may_be_stale = link->has_timed_out = false;
 	link->sent_us = 0;
 	job->outcome = PG_ROWS;
 	job->admission = PG_ADMITTED;
@@ -333,8 +335,14 @@ retry_unprepared(Link *link)
 {
 	bool was_new = link->steps[link->n_steps - 2] != NULL;
 
-	if (attempt(link, SEND_UNPREPARED) != PG_ROWS)
+	if (attempt(link, SEND_UNPREPARED) != PG_ROWS) {
+		/* Settings of the role, such as search_path, apply only to a new session. */
+		if (link->was_connected && g_str_has_prefix(link->job->error, "SQLSTATE 42")) {
+			disconnect(link);
+			attempt(link, SEND_QUERY);
+		}
 		return;
+	}
 	g_clear_slist(&link->prepared, g_free);
 	if (was_new || ++link->generation >= MAX_GENERATIONS)
 		link->pool->has_pooler = true;
@@ -354,6 +362,12 @@ find_cause(Link *link)
 	link->job->outcome = is_of_values ? PG_BAD_VALUE : PG_FAILED;
 }
 
+static bool
+is_server_full(const PgJob *job)
+{
+	return strstr(job->error, "too many") != NULL;
+}
+
 static void on_done(void *data);
 
 static void
@@ -363,7 +377,7 @@ on_work(void *data)
 	PgJob    *job = link->job;
 	LinkState works = LINK_WORKS;
 
-	if (job->has_retried && !link->was_connected && strstr(job->error, "too many") != NULL)
+	if (job->has_retried && !link->was_connected && is_server_full(job))
 		poll(NULL, 0, RECOUNT_MS);
 	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
 	attempt(link, SEND_QUERY);
@@ -419,6 +433,25 @@ take_idle(const PgPool *pool, bool from_any_pool)
 	return NULL;
 }
 
+/* This does not block: their threads are idle, and PQfinish() waits for no answer. */
+static void
+close_idle(const PgPool *pool, bool of_any_pool)
+{
+	for (Link *link; (link = take_idle(pool, of_any_pool)) != NULL;) {
+		disconnect(link);
+		g_queue_push_head(&link->pool->spare, link);
+	}
+}
+
+/* Whether an open connection has fallen silent, or has died and cannot be replaced. */
+static bool
+has_lost_server(const Link *link)
+{
+	return link->was_connected &&
+	       (link->has_timed_out ||
+	        (link->job->admission != PG_ADMITTED && !is_server_full(link->job)));
+}
+
 /* After a refusal, links that still connect count, too: they may have taken the server's last places. */
 static bool
 can_wait(const PgJob *job)
@@ -472,6 +505,8 @@ on_done(void *data)
 	g_queue_remove(&busy, link);
 	g_queue_push_head(link->conn != NULL ? &idle : &link->pool->spare, link);
 	g_queue_init(&waiting);
+	if (has_lost_server(link)) /* each of the others would cost one more timeout */
+		close_idle(link->pool, true);
 	if (job->admission != PG_ADMITTED) {
 		job->pool->full_until_ms = vmq_now_ms() + GROWTH_PAUSE_MS;
 		job->last_rival = n_jobs;
@@ -526,18 +561,14 @@ pg_pools_stop(void)
 	}
 }
 
-/* Nothing here blocks: the threads are idle, and PQfinish() waits for no answer. */
 void
 pg_pool_free(PgPool *pool)
 {
 	if (pool == NULL)
 		return;
-	for (Link *link; (link = take_idle(pool, false)) != NULL;)
-		g_queue_push_head(&pool->spare, link);
-	for (Link *link; (link = g_queue_pop_head(&pool->spare)) != NULL; g_free(link)) {
+	close_idle(pool, false);
+	for (Link *link; (link = g_queue_pop_head(&pool->spare)) != NULL; g_free(link))
 		vmq_serial_free(link->thread);
-		disconnect(link);
-	}
 	wipe_free((char *) pool->target.url);
 	wipe_free((char *) pool->target.password);
 	g_free((char *) pool->target.ca);

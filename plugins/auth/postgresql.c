@@ -450,6 +450,19 @@ postgresql_new(const VmqConf *conf, Checks *passwords, const CheckLimits *limits
 	return service_new(backend, conf, limits);
 }
 
+/* Whether a comment has prose, and then what looks like a condition. */
+static bool
+may_hide_condition(const PgQuery *query, const char *text)
+{
+	for (unsigned i = 0; i < query->comments->len; i++)
+		if (g_regex_match_simple(
+			    "^--\\h*+(?!(?i:where|and|or|join)\\b)\\S.*\\h(WHERE|AND|JOIN|"
+			    "(?i:where|and)\\h.*=)\\h*\\S",
+			    text + g_array_index(query->comments, size_t, i), G_REGEX_RAW, 0))
+			return true;
+	return false;
+}
+
 static void
 warn_of_query(const VmqConf *conf, const char *key)
 {
@@ -482,6 +495,11 @@ warn_of_query(const VmqConf *conf, const char *key)
 		         "%s is one line with a -- comment, so PostgreSQL ignores all that "
 		         "follows, also lines that Helm has joined: "
 		         "write | and several lines, or use /* */",
+		         key);
+	else if (may_hide_condition(&query, text))
+		vmq_warn("auth",
+		         "%s has a -- comment that seems to contain a condition, which PostgreSQL "
+		         "ignores; if Helm has joined two lines, write | instead of >",
 		         key);
 	pg_query_clear(&query);
 }

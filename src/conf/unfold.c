@@ -8,6 +8,9 @@
 
 #define NEXT_LINE 0x85 /* libyaml takes this character for a line break */
 
+/* Programs that write YAML, such as Helm and PyYAML, break a line at its first space beyond this column. */
+#define WRAP_COLUMN 80
+
 static bool
 is_break(gunichar c)
 {
@@ -42,17 +45,32 @@ skip_character(const char **source, char style)
 	       !is_blank((gunichar) g_ascii_strtoull(digits, NULL, 16));
 }
 
+/* Whether the line ends where such a program would break it. It begins at this column. */
+static bool
+is_wrapped(const char *line, size_t column)
+{
+	for (; *line != '\0' && !is_break(g_utf8_get_char(line)); line = g_utf8_next_char(line))
+		if (column++ > WRAP_COLUMN && *line == ' ')
+			return false;
+	return column > WRAP_COLUMN;
+}
+
 /* Folding changes only white space, so the other characters of both texts correspond. */
 char *
-unfold_scalar(const char *value, const char *source)
+unfold_scalar(const char *value, const char *source, size_t column)
 {
-	GString *out = g_string_new(NULL);
-	char     style = *source;
-	bool     begins_line = false;
+	GString    *out = g_string_new(NULL);
+	const char *line = source;
+	char        style = *source;
+	bool        begins_line = false;
 
 	source += style == '>' ? strcspn(source, "\r\n") : (size_t) (style == '"' || style == '\'');
 	while (*source != '\0') {
-		begins_line |= is_break(g_utf8_get_char(source));
+		if (is_break(g_utf8_get_char(source))) {
+			begins_line |= style == '>' || !is_wrapped(line, column);
+			line = g_utf8_next_char(source);
+			column = 0;
+		}
 		if (!skip_character(&source, style))
 			continue;
 		for (; is_blank(g_utf8_get_char(value)); value = g_utf8_next_char(value))

@@ -405,7 +405,8 @@ read_unfolded(Reader *reader, NodePlace place)
 	const char         *start = seek(reader, event->start_mark);
 	g_autofree char    *source =
 		g_strndup(start, (size_t) (seek(reader, event->end_mark) - start));
-	g_autofree char *lines = unfold_scalar((const char *) event->data.scalar.value, source);
+	g_autofree char *lines = unfold_scalar((const char *) event->data.scalar.value, source,
+	                                       event->start_mark.column);
 
 	return substitute(lines, place, NULL);
 }

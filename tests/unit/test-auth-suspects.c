@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "outage.h"
 #include "suspects.h"
 #include "unit.h"
 
@@ -136,7 +137,31 @@ START_TEST(a_service_that_fails_for_a_third_of_all_requests_hardly_ever_convicts
 }
 END_TEST
 
-UNIT_MAIN("auth-suspects",
+/* One kind of question fails for a while, and another is answered. Returns how long the outage outlasts that. */
+static int64_t
+measure_quiet_time(int64_t gap_ms)
+{
+	Outage  outage = {0};
+	int64_t now_ms = 0, quiet_ms = 0;
+
+	for (unsigned i = 0; i < 5; i++) {
+		outage_note(&outage, CLIENT, true, now_ms += gap_ms);
+		outage_note_other_answer(&outage);
+	}
+	while (outage_is_lasting(&outage, now_ms + quiet_ms + 1000))
+		quiet_ms += 1000;
+	return quiet_ms;
+}
+
+START_TEST(other_answers_do_not_end_an_outage_between_two_of_its_failures)
+{
+	ck_assert_int_eq(measure_quiet_time(1000), 10000);
+	ck_assert_int_eq(measure_quiet_time(25000), 50000);
+	ck_assert_int_eq(measure_quiet_time(80000), 90000);
+}
+END_TEST
+
+UNIT_MAIN("auth-suspects", other_answers_do_not_end_an_outage_between_two_of_its_failures,
           a_question_that_fails_between_controls_that_pass_is_convicted_until_it_is_answered,
           an_outage_convicts_nothing_and_leaves_no_strikes,
           a_question_that_was_once_allowed_is_convicted_only_after_minutes,

@@ -278,9 +278,23 @@ START_TEST(a_comment_hides_the_lines_that_yaml_joins_with_it)
 }
 END_TEST
 
+/* With the key before it and a quote, it ends at column 78. */
+#define LONG_LINE "SELECT hash FROM logins WHERE name = $username -- locked devices are in an"
+
+START_TEST(a_comment_that_a_program_has_wrapped_hides_nothing)
+{
+	ck_assert(!hides_line(LONG_LINE " archive\n  table"));
+	ck_assert(!hides_line("'" LONG_LINE " archive\n  table\n\n  AND a'"));
+	ck_assert(!hides_line("\"" LONG_LINE " archive\\\n  \\ table\\nAND a\""));
+	ck_assert(hides_line(LONG_LINE "\n  AND a"));
+	ck_assert(hides_line(LONG_LINE " archive table\n  AND a"));
+	ck_assert(hides_line(">\n  " LONG_LINE " archive\n  AND a"));
+}
+END_TEST
+
 UNIT_MAIN("yaml", a_comment_hides_the_lines_that_yaml_joins_with_it,
-          every_node_knows_its_line_and_column, an_empty_file_is_an_empty_mapping,
-          only_unquoted_empty_and_null_scalars_have_no_value,
+          a_comment_that_a_program_has_wrapped_hides_nothing, every_node_knows_its_line_and_column,
+          an_empty_file_is_an_empty_mapping, only_unquoted_empty_and_null_scalars_have_no_value,
           variables_are_replaced_by_their_values, a_dollar_sign_without_a_brace_is_kept,
           values_of_variables_are_not_parsed_as_yaml, an_error_names_the_place_and_the_cause,
           the_depth_is_limited, only_open_collections_count_for_the_depth,

@@ -17,6 +17,7 @@ from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.exports import Postgres, Server, empty_postgres, write_file
 from lib.layers import certified, tls
+from lib.proxy import Proxy
 from lib.secure import Authority
 from lib.tap import run, test, within
 from lib.users import PASSWORD, login, resume, write_users
@@ -580,6 +581,55 @@ def the_primary_serves_while_the_preferred_standby_is_silent(db):
             wait_until(lambda: broker.attempt("ann") == 0, 20, broker.log)
 
 
+@contextlib.contextmanager
+def pool_behind_proxy(db):
+    """Gives a broker with at least four idle connections, and the proxy that they pass."""
+    db.sql(TABLES)
+    port = free_port(socket.SOCK_STREAM)
+    with Proxy(("127.0.0.1", port), ("127.0.0.1", db.port)) as proxy, \
+            Site(db.url.replace(str(db.port), str(port)), timeout="2s",
+                 login_query=LOGIN + " AND pg_sleep(0.1) IS NOT NULL") as broker:
+        def opens_connections():
+            for one in [broker.begin("ann") for _ in range(8)]:
+                one.expect(p.CONNACK, 25)
+            return count_connections(db) > 3
+        wait_until(opens_connections, 30)
+        yield broker, proxy
+
+
+@test
+def connections_that_have_become_silent_cost_one_login_and_not_one_each(db):
+    with pool_behind_proxy(db) as (broker, proxy):
+        for connection in proxy.connections:
+            connection.stop()
+        assert broker.attempt("ann") == UNAVAILABLE
+        wait_until(lambda: all(one.ended for one in proxy.connections), 10)
+        wait_until(lambda: broker.attempt("ann") == 0, 20, broker.log)
+
+
+@test
+def a_login_waits_once_for_a_server_that_has_gone_and_not_once_for_each_connection(db):
+    with pool_behind_proxy(db) as (broker, proxy):
+        n_before, proxy.stop_after = len(proxy.connections), 0
+        for connection in proxy.connections:
+            connection.cut()
+        assert broker.attempt("ann") == UNAVAILABLE
+        assert len(proxy.connections) - n_before < 3 and not broker.logged("lower max_connections.*timeout")
+
+
+@test
+def a_new_search_path_applies_when_the_tables_have_moved(db):
+    db.sql(TABLES + "; CREATE ROLE writer LOGIN PASSWORD 'pw' IN ROLE pg_read_all_data")
+    with Site(db.url.replace("admin@", "writer:pw@")) as broker:
+        assert broker.attempt("ann") == 0
+        db.sql("CREATE SCHEMA moved; ALTER TABLE users SET SCHEMA moved; ALTER TABLE rules SET SCHEMA moved; "
+               "ALTER ROLE writer SET search_path = moved")
+        try:
+            assert broker.attempt("ann") == 0
+        finally:
+            db.sql("DROP SCHEMA moved CASCADE")
+
+
 class PgBouncer(Server):
     user = Postgres.user
 
@@ -659,6 +709,10 @@ def wrong_options_are_refused_without_showing_a_password(_):
     assert "both cert and key" in check(cert="/dev/null") and "password_file" in check(password_file="/nonexistent")
     assert "must be the last source" in check({"http": {"url": "http://127.0.0.1:1/"}})
     assert "write $username without braces" in check(login_query="SELECT ${username}")
+    for comment in "not locked AND NOT is_locked", "the owner and kind = 'x'":
+        assert "seems to contain a condition" in check(login_query=LOGIN + "\nAND true -- " + comment, status=0)
+    for comment in "AND NOT is_locked AND a = 1", "where the shop keeps names and hashes":
+        assert "_query" not in check(login_query=LOGIN + " -- " + comment + "\nAND true", status=0)
     assert "has no parameter" in check(rights_query="TABLE rules", status=0)
     for condition in "a='%u'", "a IN ('x', '%c')", "'%u' = a", "lower(a) = lower('%u')":
         assert "placeholder of another broker" in check(login_query=LOGIN + " AND " + condition, status=0)
