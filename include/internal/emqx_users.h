@@ -17,6 +17,9 @@
 #define EMQX_ROLE_SET    "emqx-role-set"
 #define EMQX_ROLE_REMOVE "emqx-role-remove"
 
+/* Answers with a line that has the role's lists `publish`, `subscribe` and `deny`, or with none. */
+#define EMQX_ROLE_GET "emqx-role-get"
+
 /* For VMQ_ERROR_CODE: the user has console rights. */
 #define EMQX_ERROR_FORBIDDEN "forbidden"
 

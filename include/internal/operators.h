@@ -63,6 +63,13 @@ VMQ_EXPORT bool vmq_registry_amend(const VmqEntry *entry, const char *value, GEr
 /* False until the node was ready once: its journal or other nodes may still bring users. */
 VMQ_EXPORT bool vmq_operators_are_complete(void);
 
+/*
+ * Whether this node may have missed changes of the registry that another node is about to send. That ends by
+ * itself. The plugin that connects the nodes supplies the answer; NULL removes it. Control thread.
+ */
+VMQ_EXPORT bool vmq_registry_is_behind(void);
+VMQ_EXPORT void vmq_registry_set_behind_check(bool (*is_behind)(void *state), void *state);
+
 /* Remembers a failed login for the command "refused". */
 VMQ_EXPORT void vmq_operators_note_refusal(const char *user, const char *address, const char *why);
 

@@ -266,6 +266,8 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access, AclFunc ask)
 	Acl acl = *policy->acl;
 
 	acl.given = &rights.all;
+	/* As in EMQX, a will outside the rules does not keep the client out. */
+	acl.is_tolerant |= rights.has_emqx_rules && access->kind == VMQ_ACCESS_PUBLISH;
 	return ask(policy, &acl, access);
 }
 

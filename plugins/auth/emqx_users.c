@@ -229,7 +229,10 @@ remove_rules(Change *change, const VmqRequest *request, GError **error)
 
 /* ---- commands ---- */
 
-/* A node that has just started may lack the latest changes, so it leaves the command to another. */
+/*
+ * A node that has just started may lack the latest changes, so it leaves the command to another. One that
+ * was paused or cut off waits for them. By then it also knows whether the asking node has given up.
+ */
 static bool
 refuse_if_starting(VmqAnswer *answer)
 {
@@ -246,6 +249,8 @@ refuse_if_starting(VmqAnswer *answer)
 	{                                                                                      \
 		if (refuse_if_starting(answer))                                                \
 			return VMQ_ANSWER_DONE;                                                \
+		if (vmq_registry_is_behind())                                                  \
+			return VMQ_ANSWER_LATER;                                               \
 		return manage_run(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
@@ -262,6 +267,8 @@ run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 	if (refuse_if_starting(answer))
 		return VMQ_ANSWER_DONE;
+	if (vmq_registry_is_behind())
+		return VMQ_ANSWER_LATER;
 	if (user == NULL)
 		return manage_list_users(state, request, answer, position);
 
@@ -269,6 +276,27 @@ run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 	if (find_user(request) != NULL)
 		manage_answer_roles(answer, user, roles);
+	return VMQ_ANSWER_DONE;
+}
+
+static VmqAnswerState
+run_role_get(G_GNUC_UNUSED void *state, const VmqRequest *request, VmqAnswer *answer,
+             G_GNUC_UNUSED uint64_t *position)
+{
+	static const char *const lists[] = {"publish", "subscribe", "deny"};
+
+	if (refuse_if_starting(answer))
+		return VMQ_ANSWER_DONE;
+	if (vmq_registry_is_behind())
+		return VMQ_ANSWER_LATER;
+	if (find_role(request) == NULL)
+		return VMQ_ANSWER_DONE;
+	vmq_answer_line(answer, "role");
+	for (unsigned i = 0; i < G_N_ELEMENTS(lists); i++) {
+		g_autofree char *list = dup_field(find_role(request), lists[i]);
+
+		vmq_answer_text(answer, lists[i], list != NULL ? list : "");
+	}
 	return VMQ_ANSWER_DONE;
 }
 
@@ -296,6 +324,7 @@ static const VmqArgument of_user_list[] = {
 static const VmqArgument of_user_add[] = {USER, ROLES, ACCOUNT, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {USER, ACCOUNT, {.name = NULL}};
 static const VmqArgument of_user_remove[] = {USER, ROLES, TLS_NAMES, {.name = NULL}};
+static const VmqArgument of_role_get[] = {USER, ROLES, {.name = NULL}};
 static const VmqArgument of_role_remove[] = {USER, ROLES, {.name = NULL}};
 static const VmqArgument of_role_set[] = {
 	USER, ROLES,
@@ -313,6 +342,7 @@ static const VmqCommand commands[] = {
 	{EMQX_USER_ADD, "makes a user", of_user_add, CHANGES, .run = run_user_add},
 	{EMQX_USER_PASSWD, "changes a user", of_user_passwd, CHANGES, .run = run_user_passwd},
 	{EMQX_USER_REMOVE, "removes a user", of_user_remove, CHANGES, .run = run_user_remove},
+	{EMQX_ROLE_GET, "shows a user's rules", of_role_get, READS, .run = run_role_get},
 	{EMQX_ROLE_SET, "sets a user's rules", of_role_set, CHANGES, .run = run_role_set},
 	{EMQX_ROLE_REMOVE, "removes a user's rules", of_role_remove, CHANGES, .run = run_role_remove},
 	{.name = NULL},

@@ -231,6 +231,9 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT);
 		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_PERM))
 			vmq_answer_text(answer, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN);
+		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOSPC) &&
+		    vmq_request_get(request, "default_roles") != NULL) /* from emqx_users.c */
+			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 		return VMQ_ANSWER_DONE;
 	}
 	if (change->step == STEP_CHECK)

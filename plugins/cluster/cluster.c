@@ -429,6 +429,7 @@ on_gossip_timer(void *data)
 	int64_t        now_ms = vmq_now_ms();
 
 	forget_unused(cluster);
+	entries_note_gossip_round(cluster->entries);
 	vmq_timer_set(cluster->gossip_timer, (unsigned) cluster->gossip_interval_ms);
 	interest_gossip(cluster->interest, cluster->gossip);
 	if (cluster->is_full != vmq_journal_is_full()) {

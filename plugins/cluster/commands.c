@@ -292,6 +292,9 @@ on_link_ended(Peer *peer, void *data)
 
 		if (running->peer == peer)
 			running->peer = NULL;
+		/* End it at once: the asking node may already have made a newer change. */
+		if (running->peer == NULL && running->on_lines == NULL)
+			vmq_timer_set(commands->timer, 0);
 	}
 }
 

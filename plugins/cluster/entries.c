@@ -4,6 +4,7 @@
 
 #include "relay/peer.h"
 
+#include <internal/operators.h>
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
 #include <vibemq/registry.h>
@@ -22,6 +23,9 @@
 #define GRACE_MS (SOON_MS / 2)
 #define NEVER    INT64_MAX
 
+/* A node whose gossip pauses for so many intervals may be taken for dead. */
+#define PAUSE_INTERVALS 2
+
 #define SUMS_BYTES (VMQ_REGISTRY_PARTS * sizeof(uint64_t))
 
 /* What is known of one peer. */
@@ -31,6 +35,7 @@ typedef struct {
 	bool is_due[VMQ_REGISTRY_PARTS]; /* it has to be sent these parts */
 	bool wants_end;                  /* and then FRAME_REGISTRY_END */
 	bool has_sent_all;
+	int64_t awaited_until_ms; /* it may have changes that this node has missed; 0: it has sent them */
 	bool keeps_all; /* its journal has all entries of this node, also the last that was made here */
 } Exchange;
 
@@ -38,8 +43,9 @@ struct Entries {
 	Cluster    *cluster;
 	GHashTable *exchanges; /* Peer -> Exchange */
 	VmqTimer   *compare, *pump;
-	bool        is_soon; /* `compare` is set because of a change */
-	uint64_t    mark;    /* of the journal, behind the last change */
+	bool        is_soon;  /* `compare` is set because of a change */
+	uint64_t    mark;     /* of the journal, behind the last change */
+	int64_t     round_ms; /* of the last round of gossip */
 };
 
 /* NULL: the peer cannot be sent entries now. */
@@ -170,6 +176,15 @@ compare(Peer *peer, void *data)
 	pump(peer, data);
 }
 
+/* If the peer never answers, the wait ends as that of a starting node does. */
+static void
+await_changes(const Entries *entries, Peer *peer)
+{
+	if (peer->life != PEER_DEAD)
+		get_exchange(entries, peer)->awaited_until_ms =
+			vmq_now_ms() + entries->cluster->join_timeout_ms;
+}
+
 /* A peer that starts is ready after the first answer, so that must be complete. */
 static void
 on_links_changed(Peer *peer, void *data)
@@ -177,6 +192,8 @@ on_links_changed(Peer *peer, void *data)
 	Exchange *exchange = get_exchange(data, peer);
 
 	memset(exchange->grace_ends_ms, 0, sizeof(exchange->grace_ends_ms));
+	if (get_link(peer) != NULL)
+		await_changes(data, peer);
 	compare(peer, data);
 }
 
@@ -264,6 +281,7 @@ on_end(Entries *entries, Peer *peer, VmqBytes sums)
 	Exchange *exchange = get_exchange(entries, peer);
 
 	exchange->has_sent_all = true;
+	exchange->awaited_until_ms = 0;
 	exchange->keeps_all = sums.size == SUMS_BYTES;
 	for (unsigned i = 0; exchange->keeps_all && i < VMQ_REGISTRY_PARTS; i++)
 		exchange->keeps_all = !differs(sums, i);
@@ -351,6 +369,41 @@ entries_are_awaited(const Entries *entries, const Peer *peer)
 	return get_link(peer) != NULL && (exchange == NULL || !exchange->has_sent_all);
 }
 
+static void
+check_for_pause(Entries *entries)
+{
+	if (entries->round_ms == 0 ||
+	    vmq_now_ms() - entries->round_ms <
+	            PAUSE_INTERVALS * entries->cluster->gossip_interval_ms)
+		return;
+	entries->round_ms = vmq_now_ms();
+	FOR_EACH_PEER (peer, entries->cluster) {
+		if (get_exchange(entries, peer)->has_sent_all) /* even if it has closed its links */
+			await_changes(entries, peer);
+		compare(peer, entries);
+	}
+}
+
+void
+entries_note_gossip_round(Entries *entries)
+{
+	check_for_pause(entries);
+	entries->round_ms = vmq_now_ms();
+}
+
+/* After a pause, a command can come before the next round. */
+static bool
+is_behind(void *state)
+{
+	Entries *entries = state;
+
+	check_for_pause(entries);
+	FOR_EACH_PEER (peer, entries->cluster)
+		if (vmq_now_ms() < get_exchange(entries, peer)->awaited_until_ms)
+			return true;
+	return false;
+}
+
 /* If no peer is known to keep them, all are asked again. */
 static bool
 are_kept(Entries *entries)
@@ -389,6 +442,7 @@ entries_new(Cluster *cluster)
 	entries->pump = vmq_timer_new(on_pump, entries);
 	vmq_timer_set(entries->compare, INTERVAL_MS);
 	vmq_registry_set_carrier(&carrier, entries);
+	vmq_registry_set_behind_check(is_behind, entries);
 	observers_add(cluster->observers, PEER_EVENT_LINKS_CHANGED, on_links_changed, entries);
 	observers_add(cluster->observers, PEER_EVENT_FREED, on_freed, entries);
 	observers_handle_frames(cluster->observers, FRAME_REGISTRY, PEER_ENCRYPTED_LINK, on_frame,
@@ -402,6 +456,7 @@ entries_free(Entries *entries)
 	if (entries == NULL)
 		return;
 	vmq_registry_set_carrier(NULL, NULL);
+	vmq_registry_set_behind_check(NULL, NULL);
 	g_hash_table_unref(entries->exchanges);
 	vmq_timer_free(entries->compare);
 	vmq_timer_free(entries->pump);

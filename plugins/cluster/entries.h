@@ -19,3 +19,6 @@ void     entries_free(Entries *entries); /* accepts NULL; after the peers */
 
 /* Whether the peer can send its entries, and has not sent all of them since this node started. */
 bool entries_are_awaited(const Entries *entries, const Peer *peer);
+
+/* Call it before each round. After a long gap, the peers are asked for what this node has missed. */
+void entries_note_gossip_round(Entries *entries);

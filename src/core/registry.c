@@ -441,18 +441,26 @@ check_open(GError **error)
 }
 
 static bool
+refuse_for_room(GError **error, const char *why)
+{
+	g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_NOSPC, why);
+	return false;
+}
+
+static bool
 check_room(GError **error)
 {
 	uint32_t most = core_limits()->max_registry_entries;
 
 	if (journal_is_open() && journal_is_full())
-		return refuse(error, "the disk of the journal is full: free some space");
+		return refuse_for_room(error, "the disk of the journal is full: free some space");
 	if (most == 0 || registry_count() < most)
 		return true;
 	vmq_counter_add(core.counters.entries_refused, 1);
 	vmq_warn_limited(10000, "registry",
 	                 "a user, role or ban was refused: limits.max_registry_entries is reached");
-	return refuse(error, "limits.max_registry_entries is reached: raise it, and reload");
+	return refuse_for_room(error,
+	                       "limits.max_registry_entries is reached: raise it, and reload");
 }
 
 static void
@@ -525,6 +533,24 @@ vmq_registry_set_carrier(const VmqRegistryCarrier *carrier, void *state)
 {
 	registry.carrier = carrier;
 	registry.carrier_state = state;
+}
+
+static struct {
+	bool (*run)(void *state);
+	void *state;
+} behind_check;
+
+void
+vmq_registry_set_behind_check(bool (*is_behind)(void *state), void *state)
+{
+	behind_check.run = is_behind;
+	behind_check.state = state;
+}
+
+bool
+vmq_registry_is_behind(void)
+{
+	return behind_check.run != NULL && behind_check.run(behind_check.state);
 }
 
 char *

@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """emqx_api.py - the routes of EMQX's REST API in a cluster"""
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
 from lib.accounts import LET_IN, change, try_login
+from lib.control import ask
 from lib.dead_nodes import Nodes
 from lib.emqx import RULES, USERS, add_api, add_user, gives, granted, request, rules
 from lib.tap import run, test, within
@@ -31,6 +35,47 @@ def a_user_and_its_rules_hold_at_other_nodes_and_after_a_failover(nodes):
     wait_until(lambda: try_login(three, "bob") == LET_IN, 120)
     assert granted(three, "bob", "a", "b") == ["a"]
     assert gives(200, three, "GET", USERS)["meta"]["count"] == 2
+
+
+@test
+@within(240)
+def a_node_that_returns_from_a_pause_undoes_no_change(nodes):
+    one, two, three = nodes.nodes
+    change(one, "role-set", role="open", subscribe="#")
+    add_user(two, "ann")
+    add_user(two, "bob")
+    one.freeze()
+    for path, body in (USERS + "/ann", {"password": "refused"}), (RULES + "/bob", rules("bob", "allow all #")):
+        request(two, "PUT", path, body)
+    for path, body in (USERS + "/ann", {"password": "new"}), (RULES + "/bob", rules("bob", "deny all #")):
+        wait_until(lambda: request(two, "PUT", path, body)[0] < 300, 120)
+
+    def sets_rules():
+        with contextlib.suppress(OSError):      # it starts again if it was failed over
+            return request(one, "PUT", RULES + "/ann", rules("ann", "allow all a"))[0] == 204
+    with ThreadPoolExecutor(1) as pool:
+        early = pool.submit(sets_rules)
+        one.thaw()
+        wait_until(lambda: early.result() or sets_rules(), 120)
+    add_user(one, "last")
+    wait_until(lambda: try_login(three, "last") == LET_IN, 120)
+    assert try_login(three, "ann", "new") == LET_IN
+    assert gives(200, three, "GET", RULES + "/bob") == rules("bob", "deny all #")
+
+
+@test
+@within(240)
+def a_node_that_is_cut_off_does_not_say_that_a_client_is_absent(nodes):
+    one, two, three = nodes.nodes
+    two.client("device")
+    gives(200, three, "GET", "clients/device")
+    for node in one, two:
+        node.freeze()
+    wait_until(lambda: request(three, "GET", "status")[0] == 503, 120)
+    wait_until(lambda: not any("connected" in peer["code"] for peer in ask(three, "peers", node="node3")), 120)
+    for method, path in ("GET", "clients"), ("GET", "clients/device"), ("DELETE", "clients/device"):
+        gives(503, three, method, path)
+    nodes.crash(one, two)
 
 
 run(given=for_test)

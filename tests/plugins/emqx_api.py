@@ -2,6 +2,7 @@
 """emqx_api.py - the routes of EMQX's REST API at a single broker"""
 from concurrent.futures import ThreadPoolExecutor
 
+from lib import packet as p
 from lib.accounts import LET_IN, add, add_operator, change, try_login
 from lib.control import ask, with_control
 from lib.daemon import Daemon
@@ -50,7 +51,7 @@ def only_the_name_and_value_of_a_token_are_credentials(broker):
 
 @test
 def the_rights_and_topics_of_a_token_apply(broker):
-    order = {"topic": "orders/1", "payload": "AP8=", "payload_encoding": "base64"}
+    order = {"topic": "orders/1", "payload": "AP\r\n8=\n", "payload_encoding": "base64"}
     gives(202, broker, "POST", "publish", order, basic("shop"))
     client = login(broker, "filed")
     client.subscribed("#")
@@ -90,6 +91,49 @@ def rules_change_only_their_own_role_and_the_default_roles(broker):
     assert not gives(200, broker, "PUT", USERS + "/ann", {"password": "x", "is_superuser": False})["is_superuser"]
     gives(404, broker, "GET", USERS + "/a*")
     assert [line["role"] for line in ask(broker, "role-list", role="rules:*")] == ["rules:p%252Cq", "rules:p%2Cq"]
+
+
+@test
+def rules_can_be_read_and_sent_again(broker):
+    make_roles(broker)
+    add_user(broker, "a*")
+    gives(204, broker, "POST", RULES, [rules("ann", "allow all x")])
+    gives(404, broker, "GET", RULES + "/a*")
+    for texts in ((), ("deny all #",), ("deny all #", "allow all a"), ("allow subscribe a",),
+                  ("deny all a/key", "allow all a/#", 'allow publish %u/${clientid}/"', "allow subscribe ${username}",
+                   "deny all #")):
+        gives(204, broker, "PUT", RULES + "/a*", rules("a*", *texts))
+        assert gives(200, broker, "GET", RULES + "/a*", credentials=basic("reader")) == rules("a*", *texts)
+    gives(403, broker, "GET", RULES + "/a*", credentials=basic("shop"))
+
+
+@test
+def a_lack_of_room_is_no_bad_request(broker):
+    make_roles(broker)
+    broker.settings["limits"] = {"max_registry_entries": 4}
+    broker.reload()
+    assert "max_registry_entries" in gives(503, broker, "POST", RULES, [rules("ann"), rules("bob")])["message"]
+    add_user(broker, "ann", 503)
+
+
+@test
+def a_will_outside_the_rules_is_dropped_and_the_client_connects(broker):
+    make_roles(broker)
+    add_user(broker, "ann")
+    gives(204, broker, "POST", RULES, [rules("ann", "allow all a/#", "deny all #")])
+    watcher = login(broker, "filed")
+    watcher.subscribed("#")
+    for topic in "status/ann", "a/status":
+        login(broker, "ann", topic, will=p.Will(topic, b"offline")).drop()
+    watcher.expect_publish("a/status", b"offline")
+    watcher.expect_quiet()
+    assert not granted(broker, "ann", "status/ann")
+
+
+@test
+def the_built_in_database_is_found_by_its_backend(broker):
+    assert [(one["id"], one["backend"]) for one in gives(200, broker, "GET", "authentication")] == [
+        (USERS.split("/")[1], "built_in_database")]
 
 
 @test
@@ -172,7 +216,7 @@ def a_batch_reports_only_the_check_that_fails(broker):
 @test
 def publish_says_what_it_cannot_do(broker):
     body = {"topic": "$delayed/5/a", "payload": "!"}
-    gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}}})
+    gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}, "content_type": None}})
     assert broker.logged(r"uses \$delayed/")
     for odd in {"user_properties": {"a": "b"}}, {"user_properties": 1}, {"user_properties": {}, "content_type": "a"}:
         gives(400, broker, "POST", "publish", {**body, "properties": odd})

@@ -236,6 +236,17 @@ call_run(Call *call, CallLineFunc on_line, CallFunc on_done)
 	start_command(call, NULL, on_command_end);
 }
 
+void
+call_run_status(Call *call, CallFunc on_done)
+{
+	unsigned flags = call->flags;
+
+	call->flags = VMQ_ASK_ONLY_HERE;
+	call_begin(call, "status");
+	call_run(call, NULL, on_done);
+	call->flags = flags;
+}
+
 /* ---- the primary ---- */
 
 /*

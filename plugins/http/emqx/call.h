@@ -71,8 +71,11 @@ void call_add(Call *call, const char *argument, const char *value);
  */
 void call_run(Call *call, CallLineFunc on_line, CallFunc on_done);
 
+/* Runs the command "status" at this node alone. on_done() finds the answer in `first_line`. */
+void call_run_status(Call *call, CallFunc on_done);
+
 /*
- * The same, but runs a command of <internal/emqx_users.h> at the *primary*: the node with the lowest
+ * As call_run(), but runs a command of <internal/emqx_users.h> at the *primary*: the node with the lowest
  * name among those that are alive and can run it. A safe change may not have reached every node yet,
  * so only that node is sure to know the results of earlier requests.
  */

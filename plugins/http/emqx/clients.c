@@ -13,6 +13,7 @@ typedef struct {
 	guint64    count;
 	char      *mount; /* of the first one */
 	bool       has_other_mounts;
+	CallFunc   on_done;
 } Matches;
 
 static void
@@ -125,17 +126,34 @@ get_pattern(const GPtrArray *names)
 	return names->len == 1 && strlen(names->pdata[0]) <= PATTERN_BYTES ? names->pdata[0] : NULL;
 }
 
+/* A node that is cut off takes the others for dead, so it has not asked them. */
+static void
+on_status(Call *call)
+{
+	if (g_str_equal(survey_get_text(call->first_line, "health"), "not serving"))
+		call_fail(call, FAIL_UNAVAILABLE, "this node does not serve: try another one");
+	else
+		((Matches *) call->state)->on_done(call);
+}
+
+static void
+on_searched(Call *call)
+{
+	call_run_status(call, on_status);
+}
+
 static void
 search(Call *call, CallFunc on_done)
 {
-	call->state = g_memdup2(&(Matches){.items = g_sequence_new(g_free)}, sizeof(Matches));
+	call->state = g_memdup2(&(Matches){.items = g_sequence_new(g_free), .on_done = on_done},
+	                        sizeof(Matches));
 	call->free_state = free_matches;
 	if (call->name != NULL)
 		g_ptr_array_add(call->query.client_ids, g_strdup(call->name));
 	call_begin(call, "clients");
 	call_add(call, "client", get_pattern(call->query.client_ids));
 	call_add(call, "user", get_pattern(call->query.usernames));
-	call_run(call, on_client, on_done);
+	call_run(call, on_client, on_searched);
 }
 
 static void

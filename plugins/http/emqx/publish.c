@@ -30,18 +30,38 @@ on_published(Call *call)
 		            "{\"reason_code\":16,\"message\":\"no_matching_subscribers\"}");
 }
 
-/* Accepts NULL. An empty user_properties does not count. */
+/* Accepts NULL. Members that are null do not count, nor does an empty user_properties. */
 static bool
 has_properties(JsonNode *node)
 {
+	JsonObjectIter iter;
+	const char    *name;
+	JsonNode      *value;
+
 	if (node == NULL)
 		return false;
+	json_object_iter_init(&iter, json_node_get_object(node));
+	while (json_object_iter_next(&iter, &name, &value)) {
+		bool has_no_pairs = g_str_equal(name, "user_properties") &&
+		                    JSON_NODE_HOLDS_OBJECT(value) &&
+		                    json_object_get_size(json_node_get_object(value)) == 0;
 
-	JsonNode *pairs = json_object_get_member(json_node_get_object(node), "user_properties");
-	bool      has_empty_pairs = pairs != NULL && JSON_NODE_HOLDS_OBJECT(pairs) &&
-	                       json_object_get_size(json_node_get_object(pairs)) == 0;
+		if (!JSON_NODE_HOLDS_NULL(value) && !has_no_pairs)
+			return true;
+	}
+	return false;
+}
 
-	return json_object_get_size(json_node_get_object(node)) > (has_empty_pairs ? 1u : 0u);
+/* Many encoders break Base64 into lines. */
+static char *
+dup_without_space(const char *text)
+{
+	GString *result = g_string_new(NULL);
+
+	for (; *text != '\0'; text++)
+		if (!g_ascii_isspace(*text))
+			g_string_append_c(result, *text);
+	return g_string_free(result, FALSE);
 }
 
 void
@@ -66,6 +86,9 @@ publish_post(Call *call)
 	} else if (!access_may_publish(call->holder, topic)) {
 		call_fail(call, FAIL_FORBIDDEN, ACCESS_WRONG_TOPIC);
 	} else {
+		const char      *payload = json_object_get_string_member(body, "payload");
+		g_autofree char *encoded = is_plain ? NULL : dup_without_space(payload);
+
 		if (g_str_has_prefix(topic, "$delayed/"))
 			vmq_warn_limited(600000, "http",
 			                 "%s uses $delayed/, which is an ordinary topic level "
@@ -76,7 +99,7 @@ publish_post(Call *call)
 		call_begin(call, "publish");
 		call_add(call, "topic", topic);
 		call_add(call, is_plain ? "payload" : "payload_base64",
-		         json_object_get_string_member(body, "payload"));
+		         is_plain ? payload : encoded);
 		call_add(call, "qos", qos);
 		call_add(call, "retain", retains ? "true" : NULL);
 		call_run(call, NULL, on_published);

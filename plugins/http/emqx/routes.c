@@ -87,15 +87,16 @@ on_status(Call *call)
 static void
 get_status(Call *call)
 {
-	call->flags = VMQ_ASK_ONLY_HERE;
-	call_begin(call, "status");
-	call_run(call, NULL, on_status);
+	call_run_status(call, on_status);
 }
 
 static void
 get_authenticators(Call *call)
 {
-	call_answer(call, "200 OK", "[{\"id\":\"" AUTHENTICATOR "\"}]");
+	call_answer(call, "200 OK",
+	            "[{\"id\":\"" AUTHENTICATOR "\",\"mechanism\":\"password_based\","
+	            "\"backend\":\"built_in_database\",\"user_id_type\":\"username\","
+	            "\"enable\":true}]");
 }
 
 typedef struct {
@@ -116,6 +117,7 @@ static const Route routes[] = {
 	{"POST", USERS, users_post, ACCESS_CHANGE, .change = EMQX_USER_ADD},
 	{"PUT", USERS "/*", users_put, ACCESS_CHANGE, .change = EMQX_USER_PASSWD},
 	{"DELETE", USERS "/*", users_delete, ACCESS_CHANGE, .change = EMQX_USER_REMOVE},
+	{"GET", RULES "/*", users_get_rules, .rights = ACCESS_READ},
 	{"POST", RULES, users_post_rules, ACCESS_CHANGE, .change = EMQX_ROLE_SET},
 	{"PUT", RULES "/*", users_put_rules, ACCESS_CHANGE, .change = EMQX_ROLE_SET},
 	{"DELETE", RULES "/*", users_delete_rules, ACCESS_CHANGE, .change = EMQX_ROLE_REMOVE},

@@ -2,6 +2,8 @@
 /* rules.c - translates the ACL rules that EMQX keeps for a user into a role */
 #include "rules.h"
 
+#include "strict.h"
+
 #include <internal/emqx_users.h>
 #include <vibemq/broker.h>
 
@@ -126,7 +128,7 @@ add_rule(Rules *rules, JsonObject *rule, bool is_last)
 		              : "a deny rule must have the action all";
 	if (!g_str_equal(permission, "allow"))
 		return "the permission must be allow or deny";
-	/* In EMQX's rules a wildcard also matches a first level with $, but in a role it does not. */
+	/* Before EMQX 5.8.3 a wildcard also matches a first level with $, but in a role it does not. */
 	if (*filter->str == '$' && rules->denies_any_root)
 		return "a topic that begins with $ cannot follow a deny rule that begins with a "
 		       "wildcard";
@@ -188,4 +190,54 @@ rules_free(void *data)
 	g_string_free(rules->subscribe, TRUE);
 	g_string_free(rules->deny, TRUE);
 	g_free(rules);
+}
+
+/* ---- from a role back to rules ---- */
+
+static void
+describe_rule(GString *json, const char *permission, const char *action, const char *filter)
+{
+	g_autoptr(GString) topic = g_string_new(NULL);
+
+	for (const char *at = filter; *at != '\0'; at++) {
+		if (*at != '%' || at[1] == '\0')
+			g_string_append_c(topic, *at);
+		else if (*++at == '%')
+			g_string_append_c(topic, '%');
+		else
+			g_string_append(topic, *at == 'u' ? "${username}" : "${clientid}");
+	}
+	g_string_append_printf(json, "%s{\"permission\":\"%s\",\"action\":\"%s\",\"topic\":",
+	                       json->str[json->len - 1] == '[' ? "" : ",", permission, action);
+	strict_quote(json, topic->str);
+	g_string_append_c(json, '}');
+}
+
+static bool
+has(GStrv filters, const char *filter)
+{
+	return g_strv_contains((const char *const *) filters, filter);
+}
+
+char *
+rules_describe(const char *user, const char *publish, const char *subscribe, const char *deny)
+{
+	g_auto(GStrv) published = g_strsplit(publish, ",", -1);
+	g_auto(GStrv) subscribed = g_strsplit(subscribe, ",", -1);
+	g_auto(GStrv) denied = g_strsplit(deny, ",", -1);
+	GString *json = g_string_new("{\"username\":");
+
+	strict_quote(json, user);
+	g_string_append(json, ",\"rules\":[");
+	for (char **at = denied; *at != NULL; at++)
+		if (!g_str_equal(*at, EMQX_CLOSED_MARK))
+			describe_rule(json, "deny", "all", *at);
+	for (char **at = published; *at != NULL; at++)
+		describe_rule(json, "allow", has(subscribed, *at) ? "all" : "publish", *at);
+	for (char **at = subscribed; *at != NULL; at++)
+		if (!has(published, *at))
+			describe_rule(json, "allow", "subscribe", *at);
+	if (has(denied, EMQX_CLOSED_MARK) && !has(denied, "#"))
+		describe_rule(json, "deny", "all", "#");
+	return g_string_free(g_string_append(json, "]}"), FALSE);
 }

@@ -24,5 +24,9 @@ void   rules_free(void *data);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Rules, rules_free)
 
+/* Returns JSON, to be freed, that rules_read() turns into these lists again. */
+char *rules_describe(const char *user, const char *publish, const char *subscribe,
+                     const char *deny);
+
 /* Returns the name of a user's role, to be freed. It is stored, so it must never change. */
 char *rules_name_role(const char *user);

@@ -161,6 +161,32 @@ users_delete(Call *call)
 /* ---- rules ---- */
 
 static void
+on_role(Call *call, JsonObject *line)
+{
+	if (g_str_equal(survey_get_text(line, "type"), "role"))
+		call->state = rules_describe(call->name, survey_get_text(line, "publish"),
+		                             survey_get_text(line, "subscribe"),
+		                             survey_get_text(line, "deny"));
+}
+
+static void
+answer_rules(Call *call)
+{
+	if (call->state == NULL)
+		call_fail(call, FAIL_NOT_FOUND, "this user has no rules");
+	else
+		call_answer(call, "200 OK", call->state);
+}
+
+void
+users_get_rules(Call *call)
+{
+	begin_with_roles(call, EMQX_ROLE_GET, call->name);
+	call->free_state = g_free;
+	call_run_at_primary(call, on_role, answer_rules);
+}
+
+static void
 run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 {
 	g_free(call->error_prefix);

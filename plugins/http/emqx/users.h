@@ -10,6 +10,7 @@ void users_post(Call *call);
 void users_put(Call *call);
 void users_delete(Call *call);
 
+void users_get_rules(Call *call);
 void users_post_rules(Call *call);
 void users_put_rules(Call *call);
 void users_delete_rules(Call *call);
