@@ -93,6 +93,44 @@ add_expiring(Topic *topic, Message *message)
 	g_queue_push_tail(&topic->expiring, message);
 }
 
+/* 0: none of its messages expires. */
+static int64_t
+get_expiry_ms(Topic *topic)
+{
+	const Message *soonest = g_queue_peek_head(&topic->expiring);
+
+	return soonest != NULL ? soonest->msg->expires_ms : 0;
+}
+
+static bool
+is_near(int64_t expiry_ms)
+{
+	return expiry_ms != 0 && expiry_ms <= vmq_now_ms() + EXPIRY_MARGIN_MS;
+}
+
+static void
+note_expiry(Blocked *self, int64_t expiry_ms)
+{
+	if (expiry_ms != 0 && (self->expiry_ms == 0 || expiry_ms < self->expiry_ms))
+		self->expiry_ms = expiry_ms;
+}
+
+void
+blocked_hurry(Blocked *self)
+{
+	if (!is_near(self->expiry_ms))
+		return;
+	self->expiry_ms = 0;
+	for (GList *turn = self->turns.head, *next; turn != NULL; turn = next) {
+		next = turn->next;
+		note_expiry(self, get_expiry_ms(turn->data));
+		if (is_near(get_expiry_ms(turn->data))) {
+			g_queue_unlink(&self->turns, turn);
+			g_queue_push_head_link(&self->turns, turn);
+		}
+	}
+}
+
 /* Returns false if the delivery, which follows the blocked ones, is free. */
 static bool
 add_if_blocked(Blocked *self, const Delivery *delivery, int64_t position, const Deferred *deferred)
@@ -122,6 +160,7 @@ add_if_blocked(Blocked *self, const Delivery *delivery, int64_t position, const 
 	g_queue_push_tail(&topic->messages, g_sequence_append(self->messages, message));
 	if (message->msg->expires_ms != 0)
 		add_expiring(topic, message);
+	note_expiry(self, message->msg->expires_ms);
 	return true;
 }
 
@@ -138,7 +177,9 @@ blocked_note_taken(Blocked *self, uint64_t place)
 		g_queue_pop_head(&topic->expiring);
 	g_sequence_remove(g_queue_pop_head(&topic->messages));
 	g_queue_unlink(&self->turns, &topic->turn);
-	if (topic->messages.length > 0)
+	if (is_near(get_expiry_ms(topic)))
+		g_queue_push_head_link(&self->turns, &topic->turn);
+	else if (topic->messages.length > 0)
 		g_queue_push_tail_link(&self->turns, &topic->turn);
 	else
 		g_hash_table_remove(self->topics, topic->name);
@@ -165,9 +206,8 @@ blocked_find_blocker(const Blocked *self, const Deferred *deferred)
 		return NULL;
 
 	const Message *first = g_sequence_get(get_first_in_turn(self));
-	const Message *soonest = g_queue_peek_head(&first->topic->expiring);
 
-	if (soonest != NULL && msg_is_expired(soonest->msg, vmq_now_ms() + EXPIRY_MARGIN_MS))
+	if (is_near(get_expiry_ms(first->topic)))
 		return NULL;
 	return deferred_find_blocker(deferred, first->msg, first->position);
 }

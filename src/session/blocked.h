@@ -19,6 +19,8 @@ typedef struct {
 	GSequence  *messages; /* one for each blocked place of the queue; NULL: there is none */
 	GHashTable *topics;
 	GQueue turns; /* the same topics; the deferred messages of the first one are sent next */
+
+	int64_t expiry_ms; /* no message expires earlier; 0: none does */
 } Blocked;
 
 /*
@@ -32,6 +34,9 @@ void blocked_note_taken(Blocked *self, uint64_t place);
 
 /* Returns the deferred message that the first topic waits for, or NULL. */
 DeferredEntry *blocked_find_blocker(const Blocked *self, const Deferred *deferred);
+
+/* Gives the next turns to the topics with a message that is about to expire. Call it at each tick. */
+void blocked_hurry(Blocked *self);
 
 /* That message was sent. If its topic is still blocked, another one is next. */
 void blocked_end_turn(Blocked *self, const Deferred *deferred);

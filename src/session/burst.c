@@ -388,6 +388,7 @@ on_tick(Timer *timer)
 	else if (get_held(burst) > 0 && burst->read_ms <= overdue_ms && is_not_reading(burst))
 		take_back(burst, true, "limits.max_burst_time");
 	reclaim_if_short();
+	blocked_hurry(&burst->blocked);
 	if (burst->session->has_deferred) /* nothing else reports that the kernel has fewer bytes */
 		worker_at_turn_end(worker_here(), TURN_WORK,
 		                   &session_change_rare(burst->session)->continue_scans);
@@ -485,10 +486,14 @@ hold(Burst *burst, const Delivery *delivery, bool is_owed)
 	reclaim_if_short();
 	burst->has_overflowed |= !is_taken && get_held(burst) > 0;
 	if (is_taken) {
-		if (bytes > burst->allowance && !is_owed && !may_grow(burst))
-			burst->debt += bytes;
+		/* A queue that has had to wait for the list may use all room that is freed. */
+		uint64_t cost =
+			delivery->qos > 0 && burst->has_blocked_queue ? bytes / 4 * 3 : bytes;
+
+		if (cost > burst->allowance && !is_owed && !may_grow(burst))
+			burst->debt += cost;
 		else
-			burst->allowance -= MIN(burst->allowance, bytes);
+			burst->allowance -= MIN(burst->allowance, cost);
 		memory_allocated(bytes);
 	} else if (burst->state == BURST_OPEN && core_limits()->max_burst_bytes > 0) {
 		vmq_warn_limited(LOG_MS, "session",
@@ -601,9 +606,20 @@ burst_defer_queued(Session *session, const Delivery *delivery)
 	}
 }
 
-/* Half of the output stays free for the messages that pass. */
+/* Half of the output stays free for the messages that pass. A full window of large ones has taken that half. */
+static bool
+has_share_of_output(const Session *session, bool is_window_full)
+{
+	uint64_t half = core_limits()->max_unsent_bytes / 2;
+
+	return session->outlet->is_half_empty(session->conn) ||
+	       (is_window_full && session->window.bytes >= half / 2 &&
+	        session->outlet->has_room(session->conn) &&
+	        session->outlet->get_unread(session->conn) < half + session->window.bytes);
+}
+
 bool
-burst_take_deferred(Session *session, bool only_due, Delivery *delivery)
+burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delivery *delivery)
 {
 	Burst    *burst = session->rare->burst;
 	Deferred *list = &burst->deferred;
@@ -611,7 +627,7 @@ burst_take_deferred(Session *session, bool only_due, Delivery *delivery)
 		deferred_is_due(list, blocked_get_first_position(&burst->blocked, &session->queue));
 
 	if (is_due ? !session->outlet->has_room(session->conn)
-	           : only_due || !session->outlet->is_half_empty(session->conn))
+	           : only_due || !has_share_of_output(session, is_window_full))
 		return false;
 
 	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
@@ -623,6 +639,19 @@ burst_take_deferred(Session *session, bool only_due, Delivery *delivery)
 	*delivery = take_deferred(burst, entry);
 	if (ends_turn)
 		blocked_end_turn(&burst->blocked, list);
+	return true;
+}
+
+bool
+burst_take_blocker(Session *session, VmqMsg *msg, Delivery *delivery)
+{
+	Burst         *burst = session->rare->burst;
+	DeferredEntry *entry = deferred_find_blocker(&burst->deferred, msg, INT64_MAX);
+
+	if (!deferred_is_topic_short(entry, core_limits()->max_unsent_bytes / 8))
+		return false;
+	burst_note_passed(session, &entry->delivery);
+	*delivery = take_deferred(burst, entry);
 	return true;
 }
 

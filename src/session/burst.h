@@ -33,7 +33,10 @@ void burst_defer_queued(Session *session, const Delivery *delivery);
 /* The functions up to the next heading need a session with `has_deferred`. */
 
 /* Takes the next message if the output has room for it. With `only_due`, it must be one that precedes the queue. */
-bool burst_take_deferred(Session *session, bool only_due, Delivery *delivery);
+bool burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delivery *delivery);
+
+/* For a message that burst_blocks(): takes the oldest one of its topic, unless that has a long backlog. */
+bool burst_take_blocker(Session *session, VmqMsg *msg, Delivery *delivery);
 
 /* Whether a new message has to wait for a deferred one of its topic. */
 bool burst_blocks(const Session *session, VmqMsg *msg);

@@ -11,6 +11,8 @@
 #define STREAM_FACTOR 2
 #define JOB_DIVISOR   4 /* Even so, jobs get one byte for so many that the list sends. */
 
+#define SHORT_TOPIC_MESSAGES 64
+
 static VmqBytes
 get_topic(const DeferredEntry *entry)
 {
@@ -111,6 +113,21 @@ deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position)
 	DeferredEntry *oldest = find_oldest_of_topic(list, msg);
 
 	return oldest != NULL && oldest->position <= position ? oldest : NULL;
+}
+
+bool
+deferred_is_topic_short(const DeferredEntry *oldest, uint64_t most_bytes)
+{
+	const DeferredEntry *entry = oldest;
+	uint64_t             bytes = 0;
+
+	for (unsigned n = 0; n < SHORT_TOPIC_MESSAGES; n++) {
+		bytes += delivery_bytes(&entry->delivery);
+		entry = entry->newer;
+		if (entry == oldest)
+			return bytes <= most_bytes;
+	}
+	return false;
 }
 
 void

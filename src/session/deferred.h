@@ -54,6 +54,9 @@ DeferredEntry *deferred_get_newest(const Deferred *list);
 /* Returns the oldest message that must precede `msg`, which has this position, or NULL. */
 DeferredEntry *deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t position);
 
+/* Whether the topic of this blocker has only a few messages, with at most so many bytes. */
+bool deferred_is_topic_short(const DeferredEntry *oldest, uint64_t most_bytes);
+
 /* The delivery was sent before those of the list. */
 void deferred_note_passed(Deferred *list, const Delivery *delivery);
 

@@ -37,8 +37,8 @@ has_room(const Session *session)
  * connection does not count against the client's Receive Maximum, but it still uses a packet
  * identifier.
  */
-static bool
-has_room_for_new(const Session *session)
+static inline bool
+has_room_in_window(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 	uint64_t            max_bytes = session_max_inflight_bytes(session, limits);
@@ -46,8 +46,13 @@ has_room_for_new(const Session *session)
 	return session->window.n_quota < session->client_receive_maximum &&
 	       (session->window.n_in_flight < limits->max_inflight ||
 	        session->window.n_in_flight < session_max_inflight(session, limits)) &&
-	       (max_bytes == 0 || session->window.bytes < max_bytes) &&
-	       session->outlet->has_room(session->conn);
+	       (max_bytes == 0 || session->window.bytes < max_bytes);
+}
+
+static bool
+has_room_for_new(const Session *session)
+{
+	return has_room_in_window(session) && session->outlet->has_room(session->conn);
 }
 
 /*
@@ -224,7 +229,7 @@ send_again(Session *session, InFlight *flight)
 
 /* Takes the delivery. If a limit is exceeded, limits.drop_policy chooses the message to drop. */
 static void
-enqueue(Session *session, Delivery delivery)
+enqueue_at(Session *session, Delivery delivery, QueueEntrance entrance)
 {
 	if (!room_make(session, &delivery))
 		return;
@@ -235,7 +240,7 @@ enqueue(Session *session, Delivery delivery)
 		                    .topic = msg_topic(delivery.msg),
 		                    .qos = delivery.qos,
 		                    .payload_size = delivery.msg->payload_size});
-	queue_add(&session->queue, delivery, QUEUE_BACK);
+	queue_add(&session->queue, delivery, entrance);
 	if (G_UNLIKELY(session->rare->meter != NULL))
 		session->rare->meter->n_pushed++;
 	room_note_push(session, &delivery);
@@ -247,6 +252,12 @@ enqueue(Session *session, Delivery delivery)
 	if (session->has_deferred ||
 	    (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2))
 		pump_later(session); /* it may pass */
+}
+
+static inline void
+enqueue(Session *session, Delivery delivery)
+{
+	enqueue_at(session, delivery, QUEUE_BACK);
 }
 
 /*
@@ -531,6 +542,18 @@ send_waiting(Session *session, Delivery delivery, bool was_queued)
 	}
 }
 
+/* Takes a delivery that has left the list of a burst. */
+static void
+send_undeferred(Session *session, Delivery delivery)
+{
+	worker_take_steps(worker_here(), 1);
+	if (session_is_trusted(session) || msg_is_expired(delivery.msg, vmq_now_ms()) ||
+	    may_read(session, delivery.msg))
+		send_waiting(session, delivery, false);
+	else
+		withhold_waiting(session, delivery);
+}
+
 bool
 session_find_retained(Session *session)
 {
@@ -575,12 +598,16 @@ enqueue_retained(Session *session, Delivery delivery)
 	session->has_queued_retained = true;
 }
 
-/* The scan goes on, and only this message waits for the deferred ones of its topic. */
+/*
+ * The scan goes on, and only this message waits for the deferred ones of its topic. It stays before the
+ * queued ones, which may be newer.
+ */
 static void
 postpone_retained(Session *session, Delivery delivery)
 {
 	if (delivery.qos > 0) {
-		enqueue(session, delivery);
+		enqueue_at(session, delivery, QUEUE_RETURNED);
+		burst_note_reordered(session);
 	} else {
 		burst_defer_retained(session, &delivery);
 		delivery_clear(&delivery);
@@ -598,10 +625,16 @@ send_retained(Session *session)
 	        (is_queue_stuck(session) && !session->has_queued_retained) ||
 	        (session->has_deferred && !journal_is_stalled() &&
 	         burst_blocks_whole_queue(session)))) {
-		VmqMsg *msg = retained_scans_peek(session->scans);
+		VmqMsg  *msg = retained_scans_peek(session->scans);
+		Delivery earlier;
 
 		if (msg == NULL && session_find_retained(session))
 			continue;
+		if (msg != NULL && is_blocked(session, msg) &&
+		    burst_take_blocker(session, msg, &earlier)) {
+			send_undeferred(session, earlier);
+			continue;
+		}
 		if (msg == NULL ||
 		    (is_blocked(session, msg) && !room_suffices(session, &(Delivery){.msg = msg})))
 			return;
@@ -723,14 +756,10 @@ send_deferred(Session *session, bool only_due)
 	Delivery delivery;
 
 	if (!has_steps(session) ||
-	    !burst_take_deferred(session, only_due || yields_to_queue(session), &delivery))
+	    !burst_take_deferred(session, only_due || yields_to_queue(session),
+	                         !has_room_in_window(session), &delivery))
 		return false;
-	worker_take_steps(worker_here(), 1);
-	if (session_is_trusted(session) || msg_is_expired(delivery.msg, vmq_now_ms()) ||
-	    may_read(session, delivery.msg))
-		send_waiting(session, delivery, false);
-	else
-		withhold_waiting(session, delivery);
+	send_undeferred(session, delivery);
 	return true;
 }
 

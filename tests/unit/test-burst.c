@@ -41,6 +41,8 @@ typedef struct {
 	int       unsent, speed;
 	bool      wants_drained;
 	int       newest[N_TOPICS][2]; /* the highest number that it has read, by QoS */
+
+	const Message *last[N_TOPICS];
 } Reader;
 
 static Reader  viewer, other;
@@ -211,6 +213,7 @@ receive(Reader *reader, const Packet *packet)
 		ck_abort_msg("message %d on %s is repeated, or was passed", packet->number,
 		             topics[message->topic]);
 	newest[message->qos] = packet->number;
+	reader->last[message->topic] = message;
 	message->read = now;
 	if (packet->id != 0)
 		session_recv_puback(reader->session, packet->id);
@@ -697,7 +700,95 @@ START_TEST(a_member_that_acknowledges_late_gets_jobs_after_a_long_burst)
 }
 END_TEST
 
-UNIT_MAIN("burst", a_member_that_acknowledges_late_gets_jobs_after_a_long_burst,
+START_TEST(a_full_window_of_large_messages_does_not_delay_a_stream_with_qos_0)
+{
+	setup();
+	limits.max_inflight = 50;
+	begin(BURST_BYTES);
+	publish(YARD, 1, 400);
+	publish(CAMERA, 0, 30);
+	for (int i = 0; i < 200; i++, pass(1))
+		publish(CAMERA, 0, i % 3 == 0);
+	read_the_rest();
+	ck_assert_int_le(find_highest_lag(CAMERA), 3 * OUTPUT_STEPS); /* the first 30 take two */
+	teardown();
+}
+END_TEST
+
+START_TEST(a_retained_message_that_has_waited_precedes_newer_ones_of_its_topic)
+{
+	setup();
+	limits.max_inflight = 1;
+	for (int i = 0; i < 3; i++) {
+		int     n_earlier = i < 2 ? 1 : 300;
+		uint8_t qos = i > 0;
+
+		begin(BURST_BYTES);
+		session_unsubscribe(viewer.session, "a/#");
+
+		const Message *old = submit(STATUS, 1, 10, true);
+
+		subscribe(&viewer, "a/camera", 0);
+		ck_assert_int_eq(session_subscribe(viewer.session,
+		                                   &(SubscribeRequest){.filter = "a/status",
+		                                                       .retain_handling = 2}),
+		                 0);
+		subscribe(&viewer, "a/door", 1);
+		publish(CAMERA, 0, 500);
+		publish(STATUS, 0, n_earlier);
+		publish(DOOR, 1, 1); /* It fills the window, so the scan has to wait. */
+		subscribe(&viewer, "+/status", 1);
+
+		const Message *new = publish(STATUS, qos, 1);
+
+		read_the_rest();
+		ck_assert(old->read != 0 && viewer.last[STATUS] == new);
+		fixture_retain("a/status", "", 0);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(a_message_does_not_expire_while_another_topic_has_its_turn)
+{
+	setup();
+	for (int topic = CAMERA; topic <= STATUS; topic++)
+		for (int i = 0; i < 20; i++)
+			submit(topic, 0, (size_t) 20 * PICTURE, false);
+	publish(CAMERA, 1, 1);
+	for (int topic = YARD; topic <= STATUS; topic++) {
+		int      number = n_messages++;
+		VmqDraft draft = draft_of(topics[topic], "", 1);
+
+		messages[number] =
+			(Message){DOOR + topic - YARD, 1, now}; /* exempt from the order */
+		draft.payload = (VmqBytes){(const uint8_t *) &number, sizeof(number)};
+		draft.expiry_s = 20 + (uint32_t) topic;
+		publish_submit(&draft);
+	}
+	read_the_rest();
+	ck_assert_int_eq(count_dropped() + count_missing(-1, -1), 0);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_burst_stays_whole_before_a_stream_with_qos_1_that_the_subscriber_can_read)
+{
+	setup();
+	publish(CAMERA, 0, 1500);
+	for (int i = 0; i < 1500; i++, pass(1))
+		publish(CAMERA, 1, i % 5 > 0 ? 2 : 1);
+	read_the_rest();
+	ck_assert_int_eq(count_dropped(), 0);
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("burst", a_full_window_of_large_messages_does_not_delay_a_stream_with_qos_0,
+          a_retained_message_that_has_waited_precedes_newer_ones_of_its_topic,
+          a_message_does_not_expire_while_another_topic_has_its_turn,
+          a_burst_stays_whole_before_a_stream_with_qos_1_that_the_subscriber_can_read,
+          a_member_that_acknowledges_late_gets_jobs_after_a_long_burst,
           a_backlog_of_jobs_leaves_room_for_a_stream_with_qos_0,
           a_client_that_replaces_its_filter_at_once_keeps_its_burst,
           a_message_passes_its_own_topic_instead_of_expiring,
