@@ -337,7 +337,7 @@ retry_unprepared(Link *link)
 
 	if (attempt(link, SEND_UNPREPARED) != PG_ROWS) {
 		/* Settings of the role, such as search_path, apply only to a new session. */
-		if (link->was_connected && g_str_has_prefix(link->job->error, "SQLSTATE 42")) {
+		if (!was_new && g_str_has_prefix(link->job->error, "SQLSTATE 42")) {
 			disconnect(link);
 			attempt(link, SEND_QUERY);
 		}
@@ -362,10 +362,24 @@ find_cause(Link *link)
 	link->job->outcome = is_of_values ? PG_BAD_VALUE : PG_FAILED;
 }
 
-static bool
-is_server_full(const PgJob *job)
+/* The job has failed to open a connection, so it does not try that again if this one is dead. */
+static void
+attempt_after_refusal(Link *link)
 {
-	return strstr(job->error, "too many") != NULL;
+	PgJob           *job = link->job;
+	PgAdmission      admission = job->admission;
+	g_autofree char *refusal = g_steal_pointer(&job->error);
+
+	if (attempt(link, SEND_QUERY) == PG_UNREACHABLE) {
+		job->admission = admission;
+		g_free(job->error);
+		job->error = g_steal_pointer(&refusal);
+	} else if (link->conn != NULL) {
+		vmq_warn_limited(60000, "auth",
+		                 "the database gives no further connection, so queries wait for "
+		                 "the open ones; if this lasts, lower max_connections: %s",
+		                 refusal);
+	}
 }
 
 static void on_done(void *data);
@@ -377,13 +391,13 @@ on_work(void *data)
 	PgJob    *job = link->job;
 	LinkState works = LINK_WORKS;
 
-	if (job->has_retried && !link->was_connected && is_server_full(job))
+	if (job->has_retried && !link->was_connected && strstr(job->error, "too many") != NULL)
 		poll(NULL, 0, RECOUNT_MS);
 	job->rows = (PgRows){.cells = g_ptr_array_new_with_free_func(wipe_free)};
-	attempt(link, SEND_QUERY);
-	/* An idle connection may have died. */
-	if (link->was_connected && job->outcome == PG_UNREACHABLE)
-		attempt(link, SEND_QUERY);
+	if (link->was_connected && job->admission != PG_ADMITTED)
+		attempt_after_refusal(link);
+	else if (attempt(link, SEND_QUERY) == PG_UNREACHABLE && link->was_connected)
+		attempt(link, SEND_QUERY); /* an idle connection may have died */
 	if (link->may_be_stale)
 		retry_unprepared(link);
 	if (job->outcome == PG_BAD_VALUE && job->needs_cause)
@@ -443,15 +457,6 @@ close_idle(const PgPool *pool, bool of_any_pool)
 	}
 }
 
-/* Whether an open connection has fallen silent, or has died and cannot be replaced. */
-static bool
-has_lost_server(const Link *link)
-{
-	return link->was_connected &&
-	       (link->has_timed_out ||
-	        (link->job->admission != PG_ADMITTED && !is_server_full(link->job)));
-}
-
 /* After a refusal, links that still connect count, too: they may have taken the server's last places. */
 static bool
 can_wait(const PgJob *job)
@@ -475,12 +480,6 @@ place_job(PgJob *job)
 	bool  is_full = has_tried || vmq_now_ms() < job->pool->full_until_ms;
 	Link *link = take_idle(job->pool, is_full);
 
-	if (link != NULL && has_tried)
-		vmq_warn_limited(60000, "auth",
-		                 "the database gives no further connection, so queries wait for "
-		                 "the open ones; "
-		                 "if this lasts, lower max_connections: %s",
-		                 job->error);
 	if (link == NULL && is_full && can_wait(job))
 		g_queue_push_tail(&waiting, job);
 	else if (link != NULL || !has_tried)
@@ -505,7 +504,8 @@ on_done(void *data)
 	g_queue_remove(&busy, link);
 	g_queue_push_head(link->conn != NULL ? &idle : &link->pool->spare, link);
 	g_queue_init(&waiting);
-	if (has_lost_server(link)) /* each of the others would cost one more timeout */
+	/* Each of the others would cost one more timeout. */
+	if (link->was_connected && link->has_timed_out)
 		close_idle(link->pool, true);
 	if (job->admission != PG_ADMITTED) {
 		job->pool->full_until_ms = vmq_now_ms() + GROWTH_PAUSE_MS;

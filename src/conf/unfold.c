@@ -45,32 +45,50 @@ skip_character(const char **source, char style)
 	       !is_blank((gunichar) g_ascii_strtoull(digits, NULL, 16));
 }
 
-/* Whether the line ends where such a program would break it. It begins at this column. */
 static bool
-is_wrapped(const char *line, size_t column)
+is_empty_line(const char *line)
 {
-	for (; *line != '\0' && !is_break(g_utf8_get_char(line)); line = g_utf8_next_char(line))
-		if (column++ > WRAP_COLUMN && *line == ' ')
+	return is_break(g_utf8_get_char(line + strspn(line, " \t")));
+}
+
+/* Whether each line that YAML joins with the next one ends where such a program would break it. */
+static bool
+is_wrapped(const char *source, size_t column)
+{
+	const char *line = source;
+	bool        has_late_space = false;
+
+	for (const char *at = source; *at != '\0'; at = g_utf8_next_char(at)) {
+		if (!is_break(g_utf8_get_char(at))) {
+			has_late_space |= column++ > WRAP_COLUMN && *at == ' ';
+			continue;
+		}
+		at += g_str_has_prefix(at, "\r\n");
+		if ((column <= WRAP_COLUMN || has_late_space) && !is_empty_line(line) &&
+		    !is_empty_line(g_utf8_next_char(at)))
 			return false;
-	return column > WRAP_COLUMN;
+		line = g_utf8_next_char(at);
+		column = 0;
+		has_late_space = false;
+	}
+	return true;
 }
 
 /* Folding changes only white space, so the other characters of both texts correspond. */
 char *
 unfold_scalar(const char *value, const char *source, size_t column)
 {
-	GString    *out = g_string_new(NULL);
-	const char *line = source;
-	char        style = *source;
-	bool        begins_line = false;
+	char style = *source;
+
+	if (style != '>' && is_wrapped(source, column))
+		return g_strdup(value);
+
+	GString *out = g_string_new(NULL);
+	bool     begins_line = false;
 
 	source += style == '>' ? strcspn(source, "\r\n") : (size_t) (style == '"' || style == '\'');
 	while (*source != '\0') {
-		if (is_break(g_utf8_get_char(source))) {
-			begins_line |= style == '>' || !is_wrapped(line, column);
-			line = g_utf8_next_char(source);
-			column = 0;
-		}
+		begins_line |= is_break(g_utf8_get_char(source));
 		if (!skip_character(&source, style))
 			continue;
 		for (; is_blank(g_utf8_get_char(value)); value = g_utf8_next_char(value))

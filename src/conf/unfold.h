@@ -7,6 +7,6 @@
 /*
  * Returns a copy of `value` with an additional "\n" wherever a line of its source begins. `source`
  * is the scalar in the file, from its quote or ">" on, which is at `column`. Both must be valid UTF-8.
- * Except after ">", a line break does not count if a program that wraps long values may have made it.
+ * Except after ">", the copy is unchanged if a program that wraps long values may have made all its lines.
  */
 char *unfold_scalar(const char *value, const char *source, size_t column);

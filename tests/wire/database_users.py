@@ -618,6 +618,19 @@ def a_login_waits_once_for_a_server_that_has_gone_and_not_once_for_each_connecti
 
 
 @test
+def a_missing_table_or_a_refused_connection_closes_no_other_connection(db):
+    with pool_behind_proxy(db) as (broker, proxy):
+        proxy.admitting = False
+        for connection in [one for one in proxy.connections if not one.ended][1:]:
+            connection.cut()
+        assert [broker.attempt("ann") for _ in range(3)] == [0] * 3
+        n_before, proxy.admitting = len(proxy.connections), True
+        db.sql("ALTER TABLE users RENAME TO former")
+        assert [broker.attempt("ann") for _ in range(20)] == [UNAVAILABLE] * 20
+        assert len(proxy.connections) - n_before < 10
+
+
+@test
 def a_new_search_path_applies_when_the_tables_have_moved(db):
     db.sql(TABLES + "; CREATE ROLE writer LOGIN PASSWORD 'pw' IN ROLE pg_read_all_data")
     with Site(db.url.replace("admin@", "writer:pw@")) as broker:
