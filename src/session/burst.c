@@ -389,17 +389,17 @@ on_tick(Timer *timer)
 		take_back(burst, true, "limits.max_burst_time");
 	reclaim_if_short();
 	blocked_hurry(&burst->blocked);
-	if (burst->session->has_deferred) /* nothing else reports that the kernel has fewer bytes */
+
+	bool is_over = has_caught_up(burst);
+
+	/* Nothing else reports that the kernel has fewer bytes, or that a member may offer more room. */
+	if (burst->session->has_deferred || is_over)
 		worker_at_turn_end(worker_here(), TURN_WORK,
 		                   &session_change_rare(burst->session)->continue_scans);
-	if (has_caught_up(burst)) {
-		Session *session = burst->session;
-
-		burst_end(session);
-		member_update(session);
-	} else {
+	if (is_over)
+		burst_end(burst->session);
+	else
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + TICK_MS);
-	}
 }
 
 static Burst *
@@ -475,6 +475,17 @@ session_can_defer(const Session *session)
 	return core_limits()->is_unsent_default && has_room(session, 0);
 }
 
+/*
+ * Whether the queue is long because it has waited for the list, and not because its messages come too fast.
+ * It may then use all room that is freed.
+ */
+static bool
+is_held_back(const Burst *burst)
+{
+	return burst->has_blocked_queue && !lacks_memory() &&
+	       (burst->session->has_deferred || !burst->has_overflowed);
+}
+
 /* Takes room for a delivery that is then added to a list. With `is_owed`, no limit applies. */
 static bool
 hold(Burst *burst, const Delivery *delivery, bool is_owed)
@@ -486,9 +497,7 @@ hold(Burst *burst, const Delivery *delivery, bool is_owed)
 	reclaim_if_short();
 	burst->has_overflowed |= !is_taken && get_held(burst) > 0;
 	if (is_taken) {
-		/* A queue that has had to wait for the list may use all room that is freed. */
-		uint64_t cost =
-			delivery->qos > 0 && burst->has_blocked_queue ? bytes / 4 * 3 : bytes;
+		uint64_t cost = delivery->qos > 0 && is_held_back(burst) ? bytes / 4 * 3 : bytes;
 
 		if (cost > burst->allowance && !is_owed && !may_grow(burst))
 			burst->debt += cost;

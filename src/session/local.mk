@@ -92,6 +92,6 @@ dist_check_SCRIPTS += tests/wire/burst_room.py tests/wire/burst_promises.py
 dist_check_SCRIPTS += tests/cluster/burst_streams.py
 EXTRA_DIST += tests/lib/bursts.py
 check_PROGRAMS += tests/unit/test-burst
-tests_unit_test_burst_SOURCES = tests/unit/test-burst.c
+tests_unit_test_burst_SOURCES = tests/unit/test-burst.c tests/unit/burst_fixture.h
 tests_unit_test_burst_LDADD = $(FAKE_CLOCK) $(SESSION_TEST_LIBS)
 tests_unit_test_burst_CFLAGS = $(UNIT_CFLAGS)

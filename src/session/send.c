@@ -598,19 +598,33 @@ enqueue_retained(Session *session, Delivery delivery)
 	session->has_queued_retained = true;
 }
 
+static bool
+may_have_queued(const Session *session, VmqBytes topic)
+{
+	const Delivery *queued;
+
+	for (uint32_t i = 0; (queued = queue_peek_in_memory(&session->queue, i)) != NULL; i++)
+		if (msg_topic(queued->msg).size == topic.size &&
+		    memcmp(msg_topic(queued->msg).data, topic.data, topic.size) == 0)
+			return true;
+	return queue_has_segments(&session->queue);
+}
+
 /*
  * The scan goes on, and only this message waits for the deferred ones of its topic. It stays before the
- * queued ones, which may be newer.
+ * queued ones of that topic, which may be newer.
  */
 static void
 postpone_retained(Session *session, Delivery delivery)
 {
-	if (delivery.qos > 0) {
+	if (delivery.qos == 0) {
+		burst_defer_retained(session, &delivery);
+		delivery_clear(&delivery);
+	} else if (may_have_queued(session, msg_topic(delivery.msg))) {
 		enqueue_at(session, delivery, QUEUE_RETURNED);
 		burst_note_reordered(session);
 	} else {
-		burst_defer_retained(session, &delivery);
-		delivery_clear(&delivery);
+		enqueue(session, delivery);
 	}
 }
 
