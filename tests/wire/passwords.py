@@ -129,7 +129,7 @@ def a_crowd_from_one_address_is_not_refused(broker):
 @config(is_measured=True)
 def hashes_are_computed_one_by_one_if_two_do_not_fit_into_memory(broker):
     before = broker.resident_kib()
-    broker.reload(limits={"memory_limit": "%dKiB" % (before + 30 * 1024)})
+    broker.reload(limits={"memory_limit": "%dKiB" % (before * daemon.shadow() + 30 * 1024)})
     with broker.busy():
         clients = [connect_from(broker, "127.0.0.1", "wrong") for _ in range(8)]
     broker.reload()
