@@ -429,6 +429,7 @@ START_TEST(a_retained_message_that_has_waited_precedes_newer_ones_of_its_topic)
 
 		read_the_rest();
 		ck_assert(old->read != 0 && viewer.last[STATUS] == new);
+		detach(&viewer); /* it cannot read an empty message */
 		fixture_retain("a/status", "", 0);
 	}
 	teardown();
