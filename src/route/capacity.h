@@ -39,8 +39,9 @@ typedef struct {
 	atomic_bool      is_awaited[NEED_NOTHING]; /* somebody has found no such room */
 	atomic_bool      is_rechecked;             /* see wake_groups() in dispatch.c */
 	atomic_bool      has_had_jobs;             /* another node, from this one */
+	atomic_bool      is_behind;                /* a session that has a burst to read first */
 	Lock             lock;
-	GQueue           parked[NEED_NOTHING]; /* of a session: see pool.h */
+	GQueue           parked[NEED_NOTHING], passed_over; /* of a session: see pool.h */
 } MemberCapacity;
 
 static inline uint32_t

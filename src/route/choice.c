@@ -2,10 +2,19 @@
 /* choice.c - finds the connected member of a shared group that gets a job now */
 #include "route/choice.h"
 
+#include <vibemq/loop.h>
+
 /* For keys, a node with more members counts as one with so many. */
 #define MOST_WEIGHT 256
 
 #define SCORES_PER_STEP 16
+
+/*
+ * For so long after it has got a job, a member counts as working. A node's idle room may be outdated, so it has to
+ * offer more within the shorter time.
+ */
+#define WORKING_MS     1000
+#define UNCONFIRMED_MS 250
 
 static bool
 is_taker(const Choice *choice, const Match *member)
@@ -53,6 +62,63 @@ try_node(Choice *choice, const Match *node, CapacityNeed need)
 	                         : capacity_left(capacity, need) > 0);
 }
 
+/* ---- members that are behind ---- */
+
+static inline void
+note_taker(Members *members, VmqAddr taker, int64_t for_ms)
+{
+	int64_t until_ms = vmq_now_ms() + for_ms;
+
+	if (vmq_addr_equal(members->last_taker, taker) && until_ms <= members->working_until_ms)
+		return;
+	atomic_store_explicit(&members->last_taker, taker, memory_order_relaxed);
+	atomic_store_explicit(&members->working_until_ms, until_ms, memory_order_relaxed);
+}
+
+void
+choice_note_idle_node(Members *members, VmqAddr node)
+{
+	if (vmq_addr_equal(members->last_taker, node) && vmq_now_ms() < members->working_until_ms)
+		note_taker(members, node, WORKING_MS);
+}
+
+/* Whether the last job went to a member that is still working, is not behind, and may read this one. */
+static bool
+has_working_member(const Choice *choice)
+{
+	if (vmq_now_ms() >= choice->members->working_until_ms)
+		return false;
+
+	Match                 taker = {.addr = choice->members->last_taker};
+	const MemberCapacity *capacity = choice_find_capacity(choice->capacities, taker.addr, 0);
+
+	if (capacity == NULL) {
+		capacity = choice_find_capacity(choice->capacities, taker.addr, choice->group);
+		taker.flags = VMQ_GRANT_RELAY;
+	}
+	return capacity != NULL && !capacity->is_behind &&
+	       (choice->job == NULL || is_taker(choice, &taker));
+}
+
+/* A job from another node can leave this one only through the group's queue. */
+static bool
+may_find_idle_elsewhere(const Choice *choice)
+{
+	return choice->reserves && choice->job->is_forwarded && choice->job->kind != JOB_QUEUED &&
+	       members_count_elsewhere(choice->members, true) > 0;
+}
+
+/* A job would wait behind the burst, and the other member will have room sooner. */
+bool
+choice_passes_over(const Choice *choice, PoolMember *member, CapacityNeed need)
+{
+	if (member->capacity == NULL || G_LIKELY(!member->capacity->is_behind) || need > NEED_FREE)
+		return false;
+	return (need == NEED_IDLE || has_working_member(choice) ||
+	        may_find_idle_elsewhere(choice)) &&
+	       pool_pass_over(member);
+}
+
 /* ---- in turn ---- */
 
 static bool
@@ -61,7 +127,9 @@ try_range(Choice *choice, CapacityNeed need, uint32_t first, uint32_t end)
 	const Pool *pool = choice->pool;
 
 	for (uint32_t i = first; i < end && (i = pool_next(pool, need, i)) < end; i++) {
-		if (try_member(choice, pool->members[i], need)) {
+		if (choice_passes_over(choice, pool->members[i], need)) {
+			choice->n_steps++;
+		} else if (try_member(choice, pool->members[i], need)) {
 			atomic_store_explicit(&choice->members->next, i + 1, memory_order_relaxed);
 			return true;
 		}
@@ -247,5 +315,14 @@ choice_make(Choice *choice)
 		return try_nodes(choice, NEED_NOTHING, choice->members->connected.n);
 	if (group_strategy_is_keyed(choice->strategy))
 		return try_owner(choice);
-	return try_all(choice, NEED_IDLE) || try_all(choice, NEED_FREE);
+
+	bool is_idle = try_all(choice, NEED_IDLE);
+
+	if (!is_idle && !try_all(choice, NEED_FREE))
+		return false;
+	if (!(choice->chosen.flags & VMQ_GRANT_RELAY))
+		note_taker(choice->members, choice->chosen.addr, WORKING_MS);
+	else if (is_idle) /* else its members may be behind */
+		note_taker(choice->members, choice->chosen.addr, UNCONFIRMED_MS);
+	return true;
 }

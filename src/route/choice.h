@@ -33,6 +33,12 @@ KeyOwner choice_find_owner(Choice *choice);
 /* Whether this member or this node has room; if both are NULL, whether any has. */
 bool choice_has_room(Choice *choice, PoolMember *member, const Match *node);
 
+/* Whether the member's room does not count now, because it is behind. The choice needs no job. */
+bool choice_passes_over(const Choice *choice, PoolMember *member, CapacityNeed need);
+
+/* The node has renewed its idle room, so its members are working. */
+void choice_note_idle_node(Members *members, VmqAddr node);
+
 /* The same in all versions and on all nodes, which have to agree on the member for a key. */
 uint32_t choice_hash(VmqBytes name);
 

@@ -245,12 +245,32 @@ dispatch_offer(Router *router, MemberCapacity *capacity, VmqGroupRoom room)
 }
 
 void
+dispatch_set_behind(Router *router, MemberCapacity *capacity, bool is_behind)
+{
+	capacity->is_behind = is_behind;
+	brlock_read(router->lock, vmq_worker_here());
+
+	g_autoptr(GSList) pools = pool_recall(capacity);
+
+	for (const GSList *one = pools; one != NULL; one = one->next, router_n_steps++) {
+		Group *group = container_of(one->data, Group, pool);
+
+		wake_queue(router, group);
+		tell_room(router, group);
+	}
+	unlock(router);
+}
+
+void
 dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room)
 {
-	MemberCapacity *capacity = lock_group(router, number) != NULL
-	                                   ? choice_find_capacity(router->capacities, sink, number)
-	                                   : NULL;
+	Group          *group = lock_group(router, number);
+	MemberCapacity *capacity =
+		group != NULL ? choice_find_capacity(router->capacities, sink, number) : NULL;
 
+	/* Each job that is sent lowers the room. */
+	if (capacity != NULL && room.n_idle >= MAX(capacity->n_idle, 1))
+		choice_note_idle_node(&group->members, sink);
 	if (capacity != NULL && set_room(capacity, room))
 		wake_groups(router, capacity);
 	unlock(router);
@@ -755,10 +775,12 @@ dispatch_take_census(Router *router, uint32_t number)
 #define UNLIMITED 1024
 
 static uint32_t
-count_room(PoolMember *member, CapacityNeed need)
+count_room(const Choice *choice, PoolMember *member, CapacityNeed need)
 {
 	if (member->capacity == NULL)
 		return UNLIMITED;
+	if (choice_passes_over(choice, member, need))
+		return 0;
 	return pool_count_room(member, need) * (member->grant.qos == 0 ? UNLIMITED : 1);
 }
 
@@ -770,6 +792,7 @@ dispatch_get_load(Router *router, uint32_t number)
 
 	if (group != NULL) {
 		const Pool *pool = &group->pool;
+		Choice      choice = prepare_choice(router, group, 0, NULL);
 
 		group->is_watched = true;
 		load.n_waiting = minus_or_zero(group->n_waiting, group->n_skipped);
@@ -777,8 +800,8 @@ dispatch_get_load(Router *router, uint32_t number)
 		for (uint32_t i = pool_next(pool, NEED_FREE, 0);
 		     !router->is_closing && i < pool->n && load.n_idle < 4 * UNLIMITED;
 		     i = pool_next(pool, NEED_FREE, i + 1)) {
-			load.n_idle += count_room(pool->members[i], NEED_IDLE);
-			load.n_free += count_room(pool->members[i], NEED_FREE);
+			load.n_idle += count_room(&choice, pool->members[i], NEED_IDLE);
+			load.n_free += count_room(&choice, pool->members[i], NEED_FREE);
 		}
 	}
 	unlock(router);

@@ -56,6 +56,12 @@ MemberCapacity *dispatch_open_capacity(Router *router, VmqAddr session, const ch
 void            dispatch_close_capacity(Router *router, MemberCapacity *capacity);
 void            dispatch_offer(Router *router, MemberCapacity *capacity, VmqGroupRoom room);
 
+/*
+ * A member that is behind gets jobs only while no other one works, unless they have a key. It repeats this call
+ * a few times a second, which wakes the groups that have passed it over.
+ */
+void dispatch_set_behind(Router *router, MemberCapacity *capacity, bool is_behind);
+
 /* For the sink that relays to a node: see vmq_group_set_room(). */
 void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room);
 

@@ -20,6 +20,10 @@ typedef struct {
 	GrantList    nodes;  /* other nodes: see members_set_node() */
 	uint32_t     n_durable; /* grants with MATCH_DURABLE, without those in `nodes` */
 	_Atomic uint next, next_node; /* whose turn it is */
+
+	/* The last member here that has got a job in its turn, or the last node that has got one as idle. */
+	_Atomic VmqAddr last_taker;
+	_Atomic int64_t working_until_ms; /* see choice_passes_over() */
 } Members;
 
 void members_free(Members *members); /* leaves it empty */

@@ -41,7 +41,7 @@ pool_add(Pool *pool, PoolMember *member)
 		memset((void *) pool->ready[pool->n / WORD_BITS], 0, sizeof(*pool->ready));
 	member->pool = pool;
 	member->index = pool->n++;
-	member->link.data = member;
+	member->link.data = member->passed_link.data = member;
 	member->parked_for = NEED_NOTHING;
 	pool->members[member->index] = member;
 	mark(pool, member->index, NEED_NOTHING);
@@ -54,6 +54,8 @@ pool_remove(PoolMember *member)
 	PoolMember *last = pool->members[--pool->n];
 
 	set_parked(member, NEED_NOTHING);
+	if (member->is_passed_over)
+		g_queue_unlink(&member->capacity->passed_over, &member->passed_link);
 	last->index = member->index;
 	pool->members[last->index] = last;
 	mark(pool, last->index, last->parked_for);
@@ -118,4 +120,37 @@ pool_unpark(MemberCapacity *capacity)
 		lock_release(&capacity->lock);
 	}
 	return member != NULL ? member->pool : NULL;
+}
+
+bool
+pool_pass_over(PoolMember *member)
+{
+	MemberCapacity *capacity = member->capacity;
+
+	if (member->is_passed_over)
+		return true;
+	lock_take(&capacity->lock);
+
+	bool is_behind = capacity->is_behind;
+
+	if (is_behind && !atomic_exchange(&member->is_passed_over, true))
+		g_queue_push_tail_link(&capacity->passed_over, &member->passed_link);
+	lock_release(&capacity->lock);
+	return is_behind;
+}
+
+GSList *
+pool_recall(MemberCapacity *capacity)
+{
+	GSList *pools = NULL;
+
+	lock_take(&capacity->lock);
+	while (capacity->passed_over.length > 0) {
+		PoolMember *member = g_queue_pop_tail_link(&capacity->passed_over)->data;
+
+		member->is_passed_over = false;
+		pools = g_slist_prepend(pools, member->pool);
+	}
+	lock_release(&capacity->lock);
+	return pools;
 }

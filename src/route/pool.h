@@ -6,6 +6,9 @@
  * at the member's capacity. When the member has room again, the groups leave that line one by one. So a job costs
  * the same however many members are busy, and an acknowledgement however many groups wait.
  *
+ * A member that is behind is *passed over* while its group has another one that takes jobs. The group then joins one
+ * more line at the capacity, which is emptied from time to time, so that it looks at the member again.
+ *
  * Owner:   the group. With all fields 0 it is empty.
  * Threads: any worker with the router's read lock; pool_add() and pool_remove() need the write lock.
  */
@@ -26,7 +29,8 @@ typedef struct {
 
 	/* With the lock of the capacity. */
 	CapacityNeed parked_for; /* NEED_NOTHING: it is not parked */
-	GList        link;
+	GList        link, passed_link;
+	atomic_bool  is_passed_over;
 } PoolMember;
 
 struct Pool {
@@ -57,3 +61,9 @@ uint32_t pool_count_room(PoolMember *member, CapacityNeed need);
 
 /* The pool that has waited longest for room which the capacity has now. It waits no more. NULL: none. */
 Pool *pool_unpark(MemberCapacity *capacity);
+
+/* Returns false, and does nothing, if the member has caught up meanwhile. */
+bool pool_pass_over(PoolMember *member);
+
+/* Returns the pools that have passed the member over since the last call. The caller frees the list. */
+GSList *pool_recall(MemberCapacity *capacity);

@@ -2,6 +2,7 @@
 /* blocked.c - queued messages that wait for deferred messages of their topic */
 #include "session/blocked.h"
 
+#include "base/hash.h"
 #include "run/worker.h"
 
 #include <vibemq/hash.h>
@@ -71,6 +72,34 @@ int64_t
 blocked_get_first_position(const Blocked *self, const Queue *queue)
 {
 	return count(self) > 0 ? get_at(self, 0)->position : blocked_get_next_position(self, queue);
+}
+
+static unsigned
+get_topic_bit(const VmqMsg *msg)
+{
+	return hash_bytes(msg_topic(msg)) % BLOCKED_TOPIC_BITS;
+}
+
+void
+blocked_note_queued(Blocked *self, const Queue *queue, const VmqMsg *msg)
+{
+	unsigned bit = get_topic_bit(msg);
+
+	if (queue_size(queue).n == 1)
+		memset(self->queued_topics, 0, sizeof(self->queued_topics));
+	self->queued_topics[bit / 8] |= (uint8_t) (1u << bit % 8);
+	self->position++;
+}
+
+bool
+blocked_may_precede(const Blocked *self, const Queue *queue, const DeferredEntry *entry)
+{
+	if (queue_is_empty(queue) || entry->position <= blocked_get_first_position(self, queue))
+		return false;
+
+	unsigned bit = get_topic_bit(entry->delivery.msg);
+
+	return self->queued_topics[bit / 8] & 1u << bit % 8;
 }
 
 bool

@@ -14,14 +14,25 @@
 #include "queue/queue.h"
 #include "session/deferred.h"
 
+#define BLOCKED_TOPIC_BITS 512
+
 typedef struct {
-	int64_t     position; /* of the next new message; the owner counts it */
+	int64_t     position; /* of the next new message */
 	GSequence  *messages; /* one for each blocked place of the queue; NULL: there is none */
 	GHashTable *topics;
 	GQueue turns; /* the same topics; the deferred messages of the first one are sent next */
 
 	int64_t expiry_ms; /* no message expires earlier; 0: none does */
+
+	/* One bit for the hash of each topic that was queued since the queue was last empty. */
+	uint8_t queued_topics[BLOCKED_TOPIC_BITS / 8];
 } Blocked;
+
+/* The message has just entered the queue. */
+void blocked_note_queued(Blocked *self, const Queue *queue, const VmqMsg *msg);
+
+/* Whether the queue may have an earlier message of the entry's topic. Those from before the burst do not count. */
+bool blocked_may_precede(const Blocked *self, const Queue *queue, const DeferredEntry *entry);
 
 /*
  * Returns the place of the next message that is not blocked, or QUEUE_NOWHERE. That may be one with QoS 0, whatever

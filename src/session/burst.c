@@ -4,6 +4,8 @@
 
 #include "base/container.h"
 #include "core/reserve.h"
+#include "journal/journal.h"
+#include "route/dispatch.h"
 #include "run/worker.h"
 #include "session/blocked.h"
 #include "session/budget.h"
@@ -23,6 +25,12 @@
 static const struct {
 	int64_t idle_ms, not_reading_ms;
 } patience[2] = {[false] = {600, 7000}, [true] = {5000, 30000}}; /* by Burst.has_read */
+
+/*
+ * The list waits for a full window rather than pass a queued message of its topic. That costs nothing while the client
+ * has earlier messages to read. After so many ticks without any, it waits no more in this burst.
+ */
+#define MOST_WASTED_TICKS 2
 
 #define LOG_MS 10000
 
@@ -65,6 +73,9 @@ typedef struct Burst {
 	bool     has_unsubscribed;  /* so a message that waits may be unwanted */
 	bool     has_overflowed;    /* a message has found no room behind the others */
 	TurnTask drop_unwanted;
+
+	bool     has_awaited_window; /* since the last tick */
+	unsigned n_wasted_ticks;
 
 	Timer          tick;
 	bool           has_read;         /* it has made progress since its first tick */
@@ -339,6 +350,8 @@ measure_progress(Burst *burst)
 	}
 	burst->n_sent = session->client->n_sent;
 	burst->n_unread = n_unread;
+	burst->n_wasted_ticks += burst->has_awaited_window && n_unread <= session->window.bytes;
+	burst->has_awaited_window = false;
 }
 
 static bool
@@ -389,6 +402,9 @@ on_tick(Timer *timer)
 		take_back(burst, true, "limits.max_burst_time");
 	reclaim_if_short();
 	blocked_hurry(&burst->blocked);
+	if (burst->session->is_member)
+		dispatch_set_behind(core.router, burst->session->rare->capacity,
+		                    burst->session->has_deferred);
 
 	bool is_over = has_caught_up(burst);
 
@@ -627,6 +643,16 @@ has_share_of_output(const Session *session, bool is_window_full)
 	        session->outlet->get_unread(session->conn) < half + session->window.bytes);
 }
 
+/* Whether the oldest message has to wait for room in the window. An urgent one would be sent instead. */
+static bool
+must_await_window(const Burst *burst)
+{
+	return burst->n_wasted_ticks < MOST_WASTED_TICKS && burst->deferred.urgent.length == 0 &&
+	       !journal_is_stalled() &&
+	       blocked_may_precede(&burst->blocked, &burst->session->queue,
+	                           deferred_get_oldest(&burst->deferred));
+}
+
 bool
 burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delivery *delivery)
 {
@@ -640,6 +666,12 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 		return false;
 
 	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
+
+	if (is_window_full && blocker == NULL && must_await_window(burst)) {
+		burst->has_awaited_window = true;
+		return false;
+	}
+
 	DeferredEntry *entry = deferred_choose(list, is_due ? deferred_get_oldest(list) : blocker);
 	bool           ends_turn = entry == blocker;
 
@@ -878,10 +910,10 @@ burst_cover(Session *session, const Delivery *delivery)
 }
 
 void
-burst_note_queued(Session *session)
+burst_note_queued(Session *session, const VmqMsg *msg)
 {
 	if (session->rare->burst != NULL)
-		session->rare->burst->blocked.position++;
+		blocked_note_queued(&session->rare->burst->blocked, &session->queue, msg);
 }
 
 /* The positions are lost, so all deferred messages now count as earlier than the queued ones. */

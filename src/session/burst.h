@@ -72,7 +72,7 @@ bool burst_can_cover(const Session *session, size_t size);
 /* Precedes queue_add() of a delivery that exceeds a limit. Returns false if there is no room. */
 bool burst_cover(Session *session, const Delivery *delivery);
 
-void burst_note_queued(Session *session);
+void burst_note_queued(Session *session, const VmqMsg *msg);
 void burst_note_reordered(Session *session);
 
 /* Messages have left the queue of a session that has a `burst`. */

@@ -60,6 +60,8 @@ member_offer_room(Session *session)
 {
 	atomic_store_explicit(&session->rare->capacity->n_in_flight, session->window.n_in_flight,
 	                      memory_order_relaxed);
+	if (G_UNLIKELY(session->has_deferred != session->rare->capacity->is_behind))
+		dispatch_set_behind(core.router, session->rare->capacity, session->has_deferred);
 	dispatch_offer(core.router, session->rare->capacity, find_room(session));
 	if (session->rare->watch.tick.place == 0)
 		failure_watch(session);

@@ -414,7 +414,7 @@ void
 room_note_push(Session *session, const Delivery *delivery)
 {
 	if (G_UNLIKELY(session->rare->burst != NULL))
-		burst_note_queued(session);
+		burst_note_queued(session, delivery->msg);
 	if (msg_origin(delivery->msg) != NULL && is_slow_consumer(session))
 		slow_consumers_add(session->addr);
 	if (queue_has_segments(&session->queue) && session_rules(session)->warns_at_half)

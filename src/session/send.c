@@ -100,11 +100,14 @@ send_qos0(Session *session, const Delivery *delivery)
 		write_qos0(session, delivery);
 		return;
 	}
+
+	bool had_deferred = session->has_deferred;
+
 	burst_defer(session, delivery);
-	if (delivery->is_shared) { /* it passes the other deferred messages */
+	if (delivery->is_shared || session->has_deferred != had_deferred)
 		member_update(session);
+	if (delivery->is_shared) /* it passes the other deferred messages */
 		pump_later(session);
-	}
 }
 
 /* Whether an earlier message of its topic is deferred. */
@@ -594,7 +597,7 @@ enqueue_retained(Session *session, Delivery delivery)
 		return;
 	}
 	queue_add(&session->queue, delivery, QUEUE_BACK);
-	burst_note_queued(session);
+	burst_note_queued(session, delivery.msg);
 	session->has_queued_retained = true;
 }
 

@@ -42,7 +42,8 @@ typedef struct {
 	VmqClient client;
 	GQueue    output; /* of Packet */
 	int       unsent, speed;
-	bool      wants_drained;
+	bool      wants_drained, never_acknowledges;
+	int       n_passed; /* messages with QoS 1 that came after a later one of their topic */
 	int       newest[N_TOPICS][2]; /* the highest number that it has read, by QoS */
 
 	const Message *last[N_TOPICS];
@@ -215,10 +216,11 @@ receive(Reader *reader, const Packet *packet)
 	    newest[message->qos] > packet->number)
 		ck_abort_msg("message %d on %s is repeated, or was passed", packet->number,
 		             topics[message->topic]);
+	reader->n_passed += newest[0] > packet->number;
 	newest[message->qos] = packet->number;
 	reader->last[message->topic] = message;
 	message->read = now;
-	if (packet->id != 0)
+	if (packet->id != 0 && !reader->never_acknowledges)
 		session_recv_puback(reader->session, packet->id);
 }
 

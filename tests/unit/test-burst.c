@@ -482,7 +482,167 @@ START_TEST(a_burst_stays_whole_before_a_stream_with_qos_1_that_the_subscriber_ca
 }
 END_TEST
 
-UNIT_MAIN("burst", a_full_window_of_large_messages_does_not_delay_a_stream_with_qos_0,
+START_TEST(a_burst_waits_for_the_window_instead_of_passing_a_message_of_its_topic)
+{
+	setup();
+	limits.max_inflight = 2;
+	for (unsigned seed = unit_seed(); seed < unit_seed() + unit_rounds(10); seed++) {
+		begin(BURST_BYTES);
+		publish(CAMERA, 0, 100);
+		play_stream(seed, 200);
+		read_the_rest();
+		ck_assert_int_eq(count_dropped(), 0);
+		ck_assert_int_eq(viewer.n_passed, 0);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_later)
+{
+	int steps[3];
+
+	setup();
+	limits.max_inflight = 1;
+	for (int i = 0; i < 3; i++) {
+		begin(BURST_BYTES);
+		viewer.never_acknowledges = true;
+		publish(CAMERA, 0, 100);
+		for (int j = 0; j < 2 * (i > 0); j++)
+			submit(i == 1 ? DOOR : CAMERA, 1, 10, false);
+
+		const Message *last = publish(CAMERA, 0, 300);
+
+		pass(300);
+		ck_assert_int_eq(count_missing(CAMERA, 0), 0);
+		steps[i] = last->read;
+	}
+	ck_assert_int_le(steps[1], steps[0] + 1); /* another topic does not wait at all */
+	ck_assert_int_le(steps[2], steps[0] + 1 + 1000 / STEP_MS);
+	teardown();
+}
+END_TEST
+
+/* The viewer has a burst, and shares the jobs with `other`. */
+static void
+begin_with_two_members(uint8_t qos)
+{
+	detach(&other);
+	limits.max_inflight = 2;
+	begin(BURST_BYTES);
+	subscribe(&viewer, "$share/g/jobs", qos);
+	attach(&other, "other", "$share/g/jobs");
+	publish(CAMERA, 0, 1000);
+}
+
+START_TEST(a_member_that_is_behind_gets_no_jobs_while_another_one_takes_them)
+{
+	setup();
+	for (uint8_t qos = 0; qos < 2; qos++) {
+		begin_with_two_members(qos);
+		publish(JOBS, 1, 200);
+		pass(110);
+		ck_assert_int_eq(other.client.n_sent, 200);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(a_member_that_is_behind_gets_the_jobs_when_the_other_one_stops)
+{
+	setup();
+	begin_with_two_members(1);
+	other.speed = 0;
+	publish(JOBS, 1, 4);
+	pass(OUTPUT_STEPS + 1000 / STEP_MS);
+	ck_assert_int_eq(count_missing(JOBS, 1), 2);
+	teardown();
+}
+END_TEST
+
+START_TEST(jobs_do_not_wait_for_a_member_that_has_fallen_behind_too)
+{
+	setup();
+	begin_with_two_members(1);
+	pass(OUTPUT_STEPS);
+	publish(JOBS, 1, 1);
+	subscribe(&other, "a/yard", 0);
+	publish(YARD, 0, 100);
+
+	const Message *job = publish(JOBS, 1, 1);
+
+	ck_assert_int_eq(
+		dispatch_take_census(core.router, router_find_group(core.router, "$share/g/jobs"))
+			.n_jobs,
+		0);
+	pass(OUTPUT_STEPS);
+	ck_assert_int_ne(job->read, 0);
+	teardown();
+}
+END_TEST
+
+static VmqAddr relay; /* stands for another node */
+
+static void
+on_relay(void *n_relayed, G_GNUC_UNUSED VmqMsg *msg, const VmqGrant *grant)
+{
+	++*(int *) n_relayed;
+	dispatch_offer_node(core.router, grant->group, relay, (VmqGroupRoom){0});
+}
+
+static void
+offer_one_job_elsewhere(uint32_t group)
+{
+	dispatch_offer_node(core.router, group, relay, (VmqGroupRoom){1, 1, PICTURE});
+}
+
+START_TEST(jobs_from_another_node_go_back_as_long_as_its_members_take_them)
+{
+	static const VmqSinkOps ops = {.deliver = on_relay};
+	static const char       filter[] = "$share/g/jobs";
+	int                     n_relayed = 0;
+
+	setup();
+	subscribe(&viewer, filter, 1);
+	relay = slots_add(worker_slots(worker_here()), &n_relayed, &ops);
+	router_set_node(core.router, filter, relay, (VmqMembers){.n_connected = 1}, false, "other");
+
+	uint32_t group = router_find_group(core.router, filter);
+
+	offer_one_job_elsewhere(group);
+	publish(CAMERA, 0, 1000);
+	pass(OUTPUT_STEPS);
+	for (int i = 0; i < 12; i++) {
+		VmqDraft draft = draft_of(topics[JOBS], "", 1);
+		int      number = n_messages++;
+
+		messages[number] = (Message){JOBS, 1, now};
+		draft.payload = (VmqBytes){(const uint8_t *) &number, sizeof(number)};
+		draft.origin = "other";
+		draft.group = filter;
+		publish_submit(&draft);
+	}
+	for (int i = 1; i < 10; i++, pass(2)) {
+		TURN_UNTIL(n_relayed == i);
+		ck_assert_int_eq(dispatch_get_load(core.router, group).n_free, 0);
+		offer_one_job_elsewhere(group);
+	}
+	pass(OUTPUT_STEPS + 1000 / STEP_MS);
+	ck_assert_int_eq(n_relayed, 10);
+	ck_assert_int_eq(count_missing(JOBS, 1), 10); /* the viewer has got the last two */
+	router_set_node(core.router, filter, relay, (VmqMembers){0}, false, "other");
+	slots_remove(worker_slots(worker_here()), relay);
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("burst", jobs_from_another_node_go_back_as_long_as_its_members_take_them,
+          a_burst_waits_for_the_window_instead_of_passing_a_message_of_its_topic,
+          a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_later,
+          a_member_that_is_behind_gets_no_jobs_while_another_one_takes_them,
+          a_member_that_is_behind_gets_the_jobs_when_the_other_one_stops,
+          jobs_do_not_wait_for_a_member_that_has_fallen_behind_too,
+          a_full_window_of_large_messages_does_not_delay_a_stream_with_qos_0,
           a_retained_message_that_has_waited_precedes_newer_ones_of_its_topic,
           a_message_does_not_expire_while_another_topic_has_its_turn,
           a_backlog_shrinks_once_its_queue_no_longer_waits_for_qos_0,
