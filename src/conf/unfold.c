@@ -8,7 +8,7 @@
 
 #define NEXT_LINE 0x85 /* libyaml takes this character for a line break */
 
-/* Programs that write YAML, such as Helm and PyYAML, break a line at its first space beyond this column. */
+/* Programs that write YAML, such as Helm and PyYAML, break a line at its first single space beyond this column. */
 #define WRAP_COLUMN 80
 
 static bool
@@ -60,7 +60,8 @@ is_wrapped(const char *source, size_t column)
 
 	for (const char *at = source; *at != '\0'; at = g_utf8_next_char(at)) {
 		if (!is_break(g_utf8_get_char(at))) {
-			has_late_space |= column++ > WRAP_COLUMN && *at == ' ';
+			has_late_space |= column++ > WRAP_COLUMN && at > source && at[-1] != ' ' &&
+			                  at[0] == ' ' && at[1] != ' ';
 			continue;
 		}
 		at += g_str_has_prefix(at, "\r\n");

@@ -286,6 +286,8 @@ START_TEST(a_comment_that_a_program_has_wrapped_hides_nothing)
 	ck_assert(!hides_line(LONG_LINE " archive\n  table"));
 	ck_assert(!hides_line("'" LONG_LINE " archive\n  table\n\n  AND a'"));
 	ck_assert(!hides_line("\"" LONG_LINE " archive\\\n  \\ table\\nAND a\""));
+	ck_assert(!hides_line("\"" LONG_LINE " archive\\n  AND\n  a\""));
+	ck_assert(!hides_line("'" LONG_LINE " archive  old\n  table\n\n  AND a'"));
 	ck_assert(hides_line(LONG_LINE "\n  AND a"));
 	ck_assert(hides_line("a\r\n   " LONG_LINE " archive\r\n  and a"));
 	ck_assert(hides_line(LONG_LINE " archive table\n  AND a"));
