@@ -464,3 +464,9 @@ conn_get_unread(void *conn)
 {
 	return stream_get_undelivered(((const Conn *) conn)->stream);
 }
+
+uint64_t
+conn_get_waiting(void *conn)
+{
+	return stream_get_waiting(((const Conn *) conn)->stream);
+}

@@ -371,6 +371,7 @@ void         conn_send_pubrel(void *conn, uint16_t packet_id);
 bool         conn_has_room(void *conn);
 bool         conn_is_half_empty(void *conn);
 uint64_t     conn_get_unread(void *conn);
+uint64_t     conn_get_waiting(void *conn);
 
 /* ---- conn_subacks.c ---- */
 

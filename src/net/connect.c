@@ -241,6 +241,7 @@ static const SessionOutlet outlet = {
 	.has_room = conn_has_room,
 	.is_half_empty = conn_is_half_empty,
 	.get_unread = conn_get_unread,
+	.get_waiting = conn_get_waiting,
 	.set_throttled = on_set_throttled,
 	.is_held_up = is_held_up,
 	.get_silence_ms = get_silence_ms,

@@ -100,6 +100,9 @@ int64_t stream_get_silence_ms(const VmqStream *stream);
 /* The bytes that are unsent, or that the kernel has and the other side has not taken yet. */
 uint64_t stream_get_undelivered(const VmqStream *stream);
 
+/* Those of them that the kernel has not sent yet either. Over a long distance, many others are on their way. */
+uint64_t stream_get_waiting(const VmqStream *stream);
+
 /* Whether a transport, such as TLS, ended the connection; on_closed() was told why. */
 bool stream_was_refused(const VmqStream *stream);
 

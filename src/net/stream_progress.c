@@ -65,6 +65,16 @@ stream_get_undelivered(const VmqStream *stream)
 	return vmq_stream_get_unsent(stream) + get_kernel_output(stream);
 }
 
+uint64_t
+stream_get_waiting(const VmqStream *stream)
+{
+	int n = 0;
+
+	if (ioctl(stream->watch.fd, SIOCOUTQNSD, &n) != 0) /* a Unix socket */
+		return stream_get_undelivered(stream);
+	return vmq_stream_get_unsent(stream) + (unsigned) n;
+}
+
 /*
  * The stream's own counts would not do: TLS returns nothing before a record is whole, and a socket
  * accepts a large packet long before the line has carried it.

@@ -16,6 +16,9 @@
 #define WORKING_MS     1000
 #define UNCONFIRMED_MS 250
 
+/* If a group has had a backlog for so long, the working members do not suffice. */
+#define OVERLOAD_MS 5000
+
 static bool
 is_taker(const Choice *choice, const Match *member)
 {
@@ -100,6 +103,13 @@ has_working_member(const Choice *choice)
 	       (choice->job == NULL || is_taker(choice, &taker));
 }
 
+static bool
+is_overloaded(const Choice *choice)
+{
+	return choice->job != NULL && choice->job->kind == JOB_QUEUED &&
+	       vmq_now_ms() - choice->members->backlog_since_ms >= OVERLOAD_MS;
+}
+
 /* A job from another node can leave this one only through the group's queue. */
 static bool
 may_find_idle_elsewhere(const Choice *choice)
@@ -114,7 +124,7 @@ choice_passes_over(const Choice *choice, PoolMember *member, CapacityNeed need)
 {
 	if (member->capacity == NULL || G_LIKELY(!member->capacity->is_behind) || need > NEED_FREE)
 		return false;
-	return (need == NEED_IDLE || has_working_member(choice) ||
+	return (need == NEED_IDLE || (has_working_member(choice) && !is_overloaded(choice)) ||
 	        may_find_idle_elsewhere(choice)) &&
 	       pool_pass_over(member);
 }

@@ -503,8 +503,8 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		matches->need_stamp = true;
 	if (is_older(way))
 		group->n_older++;
-	if (way > WAY_DIRECT)
-		group->n_waiting++;
+	if (way > WAY_DIRECT && group->n_waiting++ == 0)
+		group->members.backlog_since_ms = vmq_now_ms();
 	if (!(choice->chosen.flags & VMQ_GRANT_RELAY) &&
 	    (router->keeps_members || group->members.n_durable > 0))
 		choice->chosen.flags |= MATCH_DURABLE;

@@ -24,6 +24,7 @@ typedef struct {
 	/* The last member here that has got a job in its turn, or the last node that has got one as idle. */
 	_Atomic VmqAddr last_taker;
 	_Atomic int64_t working_until_ms; /* see choice_passes_over() */
+	_Atomic int64_t backlog_since_ms; /* when the group's queue was last empty */
 } Members;
 
 void members_free(Members *members); /* leaves it empty */

@@ -27,10 +27,10 @@ static const struct {
 } patience[2] = {[false] = {600, 7000}, [true] = {5000, 30000}}; /* by Burst.has_read */
 
 /*
- * The list waits for a full window rather than pass a queued message of its topic. That costs nothing while the client
- * has earlier messages to read. After so many ticks without any, it waits no more in this burst.
+ * The list waits for a full window rather than pass a queued message of its topic. That costs nothing while earlier
+ * messages wait to be transmitted. When the connection has been idle for so long in all, the list waits no more.
  */
-#define MOST_WASTED_TICKS 2
+#define MOST_WASTED_MS 100
 
 #define LOG_MS 10000
 
@@ -74,8 +74,8 @@ typedef struct Burst {
 	bool     has_overflowed;    /* a message has found no room behind the others */
 	TurnTask drop_unwanted;
 
-	bool     has_awaited_window; /* since the last tick */
-	unsigned n_wasted_ticks;
+	int64_t awaits_window_ms; /* since when; 0: it does not */
+	int64_t wasted_ms;
 
 	Timer          tick;
 	bool           has_read;         /* it has made progress since its first tick */
@@ -350,8 +350,6 @@ measure_progress(Burst *burst)
 	}
 	burst->n_sent = session->client->n_sent;
 	burst->n_unread = n_unread;
-	burst->n_wasted_ticks += burst->has_awaited_window && n_unread <= session->window.bytes;
-	burst->has_awaited_window = false;
 }
 
 static bool
@@ -643,11 +641,23 @@ has_share_of_output(const Session *session, bool is_window_full)
 	        session->outlet->get_unread(session->conn) < half + session->window.bytes);
 }
 
+static void
+end_wait_for_window(Burst *burst)
+{
+	const Session *session = burst->session;
+	int64_t        waited_ms = vmq_now_ms() - burst->awaits_window_ms;
+
+	if (burst->awaits_window_ms != 0 && waited_ms > 0 &&
+	    session->outlet->get_waiting(session->conn) <= session->window.bytes)
+		burst->wasted_ms += waited_ms;
+	burst->awaits_window_ms = 0;
+}
+
 /* Whether the oldest message has to wait for room in the window. An urgent one would be sent instead. */
 static bool
 must_await_window(const Burst *burst)
 {
-	return burst->n_wasted_ticks < MOST_WASTED_TICKS && burst->deferred.urgent.length == 0 &&
+	return burst->wasted_ms < MOST_WASTED_MS && burst->deferred.urgent.length == 0 &&
 	       !journal_is_stalled() &&
 	       blocked_may_precede(&burst->blocked, &burst->session->queue,
 	                           deferred_get_oldest(&burst->deferred));
@@ -661,6 +671,7 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 	bool      is_due =
 		deferred_is_due(list, blocked_get_first_position(&burst->blocked, &session->queue));
 
+	end_wait_for_window(burst);
 	if (is_due ? !session->outlet->has_room(session->conn)
 	           : only_due || !has_share_of_output(session, is_window_full))
 		return false;
@@ -668,7 +679,7 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
 
 	if (is_window_full && blocker == NULL && must_await_window(burst)) {
-		burst->has_awaited_window = true;
+		burst->awaits_window_ms = vmq_now_ms();
 		return false;
 	}
 

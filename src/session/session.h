@@ -42,6 +42,7 @@ typedef struct {
 
 	/* The bytes that have not reached the client yet, with those that the kernel has. */
 	uint64_t (*get_unread)(void *conn);
+	uint64_t (*get_waiting)(void *conn); /* the same, without those that are on their way */
 
 	/* Stops or resumes reading from the client. */
 	void (*set_throttled)(void *conn, bool is_throttled);

@@ -89,6 +89,7 @@ static const SessionOutlet fake_outlet = {
 	.has_room = on_has_room,
 	.is_half_empty = on_has_room,
 	.get_unread = on_get_unread,
+	.get_waiting = on_get_unread,
 	.set_throttled = on_set_throttled,
 	.close = on_close,
 	.evict = on_evict,

@@ -42,6 +42,7 @@ typedef struct {
 	VmqClient client;
 	GQueue    output; /* of Packet */
 	int       unsent, speed;
+	int       on_their_way; /* bytes that TCP has not acknowledged */
 	bool      wants_drained, never_acknowledges;
 	int       n_passed; /* messages with QoS 1 that came after a later one of their topic */
 	int       newest[N_TOPICS][2]; /* the highest number that it has read, by QoS */
@@ -88,9 +89,15 @@ is_half_empty(void *conn)
 }
 
 static uint64_t
-get_unread(void *conn)
+get_waiting(void *conn)
 {
 	return (uint64_t) ((Reader *) conn)->unsent;
+}
+
+static uint64_t
+get_unread(void *conn)
+{
+	return get_waiting(conn) + (uint64_t) ((Reader *) conn)->on_their_way;
 }
 
 static bool
@@ -116,6 +123,7 @@ attach(Reader *reader, const char *name, const char *filter)
 	                                     .has_room = has_room,
 	                                     .is_half_empty = is_half_empty,
 	                                     .get_unread = get_unread,
+	                                     .get_waiting = get_waiting,
 	                                     .is_held_up = is_held_up};
 	bool                       is_present;
 

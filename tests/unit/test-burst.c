@@ -498,7 +498,7 @@ START_TEST(a_burst_waits_for_the_window_instead_of_passing_a_message_of_its_topi
 }
 END_TEST
 
-START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_later)
+START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_one_tick_later)
 {
 	int steps[3];
 
@@ -507,6 +507,7 @@ START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_late
 	for (int i = 0; i < 3; i++) {
 		begin(BURST_BYTES);
 		viewer.never_acknowledges = true;
+		viewer.on_their_way = 10 * PICTURE;
 		publish(CAMERA, 0, 100);
 		for (int j = 0; j < 2 * (i > 0); j++)
 			submit(i == 1 ? DOOR : CAMERA, 1, 10, false);
@@ -518,7 +519,7 @@ START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_late
 		steps[i] = last->read;
 	}
 	ck_assert_int_le(steps[1], steps[0] + 1); /* another topic does not wait at all */
-	ck_assert_int_le(steps[2], steps[0] + 1 + 1000 / STEP_MS);
+	ck_assert_int_le(steps[2], steps[0] + 2);
 	teardown();
 }
 END_TEST
@@ -540,8 +541,10 @@ START_TEST(a_member_that_is_behind_gets_no_jobs_while_another_one_takes_them)
 	setup();
 	for (uint8_t qos = 0; qos < 2; qos++) {
 		begin_with_two_members(qos);
-		publish(JOBS, 1, 200);
-		pass(110);
+		for (int i = 0; i < 8; i++) {
+			publish(JOBS, 1, 25);
+			pass(14);
+		}
 		ck_assert_int_eq(other.client.n_sent, 200);
 	}
 	teardown();
@@ -556,6 +559,17 @@ START_TEST(a_member_that_is_behind_gets_the_jobs_when_the_other_one_stops)
 	publish(JOBS, 1, 4);
 	pass(OUTPUT_STEPS + 1000 / STEP_MS);
 	ck_assert_int_eq(count_missing(JOBS, 1), 2);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_member_that_is_behind_helps_with_a_backlog_that_lasts)
+{
+	setup();
+	begin_with_two_members(1);
+	publish(JOBS, 1, 200);
+	pass(5000 / STEP_MS + 2);
+	ck_assert_int_eq(viewer.session->window.n_in_flight, 2);
 	teardown();
 }
 END_TEST
@@ -638,9 +652,10 @@ END_TEST
 
 UNIT_MAIN("burst", jobs_from_another_node_go_back_as_long_as_its_members_take_them,
           a_burst_waits_for_the_window_instead_of_passing_a_message_of_its_topic,
-          a_client_that_never_acknowledges_gets_its_burst_at_most_a_second_later,
+          a_client_that_never_acknowledges_gets_its_burst_at_most_one_tick_later,
           a_member_that_is_behind_gets_no_jobs_while_another_one_takes_them,
           a_member_that_is_behind_gets_the_jobs_when_the_other_one_stops,
+          a_member_that_is_behind_helps_with_a_backlog_that_lasts,
           jobs_do_not_wait_for_a_member_that_has_fallen_behind_too,
           a_full_window_of_large_messages_does_not_delay_a_stream_with_qos_0,
           a_retained_message_that_has_waited_precedes_newer_ones_of_its_topic,
