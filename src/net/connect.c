@@ -158,7 +158,8 @@ is_held_up(void *data)
 {
 	const Conn *conn = data;
 
-	return pause_stops_keep_alive(conn->paused) || buf_bytes(&conn->held).size > 0;
+	return pause_stops_keep_alive(conn->paused) || pause_has_just_ended(conn->rare->watch) ||
+	       buf_bytes(&conn->held).size > 0;
 }
 
 static int64_t

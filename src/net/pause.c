@@ -57,6 +57,7 @@ struct PauseWatch {
 	const PauseOps *ops;
 	void           *owner;
 	const char     *last_cause;    /* of the slowing pause that ended last */
+	int64_t         ended_ms;      /* when that pause ended */
 	Timer           timer;         /* runs while the client counts as slowed */
 	int64_t         slowed_ms;     /* when a slowing reason was last seen to hold */
 	int64_t         gone_check_ms; /* when check_gone() is due */
@@ -71,6 +72,12 @@ bool
 pause_is_slowed(const PauseWatch *watch)
 {
 	return watch != NULL && watch->timer.place != 0;
+}
+
+bool
+pause_has_just_ended(const PauseWatch *watch)
+{
+	return watch != NULL && watch->ended_ms == vmq_now_ms();
 }
 
 bool
@@ -197,8 +204,10 @@ pause_begin(PauseSet *set, VmqStream *stream, PauseWatch *watch, PauseReason rea
 bool
 pause_end(PauseSet *set, VmqStream *stream, PauseWatch *watch, PauseReason reason)
 {
-	if (pause_has(*set, reason) && rules[reason].slows)
+	if (pause_has(*set, reason) && rules[reason].slows) {
 		watch->last_cause = get_name(watch, reason);
+		watch->ended_ms = vmq_now_ms();
+	}
 	set->bits &= (uint16_t) ~(1U << reason);
 	if (!pause_has_any(*set))
 		vmq_stream_set_reading(stream, true);

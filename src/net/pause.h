@@ -92,6 +92,9 @@ void        pause_watch_free(PauseWatch *watch);
 /* Returns whether the client is slowed now, or was within the last second. */
 bool pause_is_slowed(const PauseWatch *watch);
 
+/* Returns whether a slowing pause has ended in this turn, so that the client may not have been read yet. */
+bool pause_has_just_ended(const PauseWatch *watch);
+
 /* Returns whether the client has gone, and there is memory to read the rest of it at any rate. */
 bool pause_is_exempt(const PauseWatch *watch);
 

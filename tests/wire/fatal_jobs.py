@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """fatal_jobs.py - a job of which workers die, or on which they hang, does not stop its group"""
 import os
+import time
 
 from lib import daemon, packet as p
 from lib.control import ask, vibemqctl, with_control
@@ -201,6 +202,26 @@ def a_member_from_which_the_broker_does_not_read_is_not_blamed(broker):
     for name in "hung", "hung-too":
         Worker(broker, name).read_until(p.DISCONNECT)
     assert count(broker, "ack_timeouts") == 2
+
+
+@test
+@within(120)
+@group({"clients": [{"client_id": "slowed", "max_publish_rate": 1}]}, ack_timeout="250ms")
+def a_throttled_member_is_not_blamed_between_two_pauses(broker):
+    slowed = Worker(broker, "slowed", 1)
+    for _ in range(200):
+        slowed.client.publish("results", b"", 0)
+    wait_until(lambda: broker.logged("slowed down: client=slowed"), 30)
+    publish_jobs(broker.client("p"), [0])
+    slowed.client.expect(p.PUBLISH, 60)
+    for _ in range(3):  # the end of a pause and the check of the timeout become due in one turn
+        time.sleep(0.3)
+        broker.freeze()
+        time.sleep(0.3)
+        broker.thaw()
+    publish_jobs(broker.client("q"), [1])
+    Worker(broker, "hung").read_until(p.DISCONNECT)
+    assert count(broker, "ack_timeouts") == 1
 
 
 @test
