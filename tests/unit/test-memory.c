@@ -175,7 +175,7 @@ START_TEST(bursts_give_way_before_memory_is_pressed)
 	g_autofree char *block = take();
 
 	fixture_start(1);
-	memory_count_burst(TAKEN / 2);
+	memory_count_burst((int64_t) memory_now() / 2);
 	limit_to(memory_now() / 70 * 100);
 	ck_assert(memory_get_burst_level() == MEMORY_BURSTS_GROW);
 	limit_to(memory_now() / 90 * 100);
