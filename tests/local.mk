@@ -53,6 +53,7 @@ EXTRA_DIST += tests/model/play.py
 EXTRA_DIST += tests/model/script.py
 EXTRA_DIST += tests/model/scripts/a-retained-copy-and-a-queued-one.script
 EXTRA_DIST += tests/model/scripts/a-retained-copy-of-a-dropped-message.script
+EXTRA_DIST += tests/model/scripts/a-retained-copy-with-earlier-options.script
 EXTRA_DIST += tests/model/scripts/absent-member-with-qos-0.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
 EXTRA_DIST += tests/model/scripts/backlog-joins-the-end-of-a-queue.script

@@ -155,7 +155,7 @@ class Session:
         self.broker, self.name, self.node, self.user = broker, name, node, user
         self.filters, self.flights = {}, {}     # subscriptions by filter, Flights by packet identifier
         self.waiting, self.queue = Waiting(), Queue(name, lambda: broker.get_queue_limit(self.expiry))
-        self.scanned = set()            # filters whose retained messages may not all have been sent
+        self.scanned = {}               # by filter: the subscription whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
         self.newest_stamp = 0           # of the retained messages that came, the last subscription or restart
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
@@ -437,8 +437,9 @@ class Broker:
             # Those who had a message of a group may have ended at the same time.
             self.excuse([delivery for delivery in session.waiting if delivery.group and not delivery.is_ordered])
             for filter in session.scanned:      # all retained messages are sent again
+                session.scanned[filter] = session.filters[filter]
                 for message in self.retained.values():
-                    self.resend(message, session, filter, False)
+                    self.resend(message, session, filter, session.filters[filter], False)
 
     def lose(self, session):
         """It was in memory only, but the journal has its will, and the jobs that it has not acknowledged."""
@@ -473,14 +474,17 @@ class Broker:
         return present
 
     def send_missed(self, session, filter):
-        """The client left while it was sent retained messages: it may get those with QoS 0 that came since."""
-        subscription = session.filters[filter]
-        for message in self.retained.values():
-            if min(message.qos, subscription.qos) == 0:
-                self.resend(message, session, filter, False)
+        """The client left while it was sent retained messages: it may get those with QoS 0 that came since.
+        They have the options of the SUBSCRIBE that asked for them. A session that has moved knows only the last ones."""
+        subscriptions = [session.scanned[filter]]
+        if self.is_cluster and session.filters[filter] not in subscriptions:
+            subscriptions.append(session.filters[filter])
+        for subscription in subscriptions:
+            for message in self.retained.values():
+                if min(message.qos, subscription.qos) == 0:
+                    self.resend(message, session, filter, subscription, False)
 
-    def resend(self, message, session, filter, must):
-        subscription = session.filters[filter]
+    def resend(self, message, session, filter, subscription, must):
         is_own = subscription.no_local and message.publisher == session.name    # [MQTT-3.8.3-3]
         if matches(filter, message.topic) and not is_own:
             terms = min(message.qos, subscription.qos), 1, [subscription.id] if subscription.id else []
@@ -570,14 +574,14 @@ class Broker:
         if group or subscription.handling == 2 or (subscription.handling == 1 and not is_new):
             return
         self.excuse([delivery for delivery in session.waiting if delivery.filter == filter])
-        session.scanned.add(filter)
+        session.scanned[filter] = subscription
         for message in self.retained.values():
-            self.resend(message, session, filter, True)
+            self.resend(message, session, filter, subscription, True)
 
     def unsubscribe(self, session, filter):
         self.excuse([delivery for delivery in session.waiting if delivery.filter == filter])
         was_there = session.filters.pop(filter, None) is not None
-        session.scanned.discard(filter)
+        session.scanned.pop(filter, None)
         self.note_end(filter)
         if was_there and not self.members(filter):      # Excuse.REMOTE_BACKLOG in excuses.py
             lacks_room = len(session.waiting) > self.limits["max_queued_messages"]      # Excuse.LARGE_BACKLOG
