@@ -475,7 +475,7 @@ class Broker:
 
     def send_missed(self, session, filter):
         """The client left while it was sent retained messages: it may get those with QoS 0 that came since.
-        They have the options of the SUBSCRIBE that asked for them. A session that has moved knows only the last ones."""
+        They have the options of the SUBSCRIBE that asked for them. A moved session knows only the last ones."""
         subscriptions = [session.scanned[filter]]
         if self.is_cluster and session.filters[filter] not in subscriptions:
             subscriptions.append(session.filters[filter])
