@@ -28,8 +28,9 @@ static const struct {
 
 /*
  * The list waits for a full window rather than pass a queued message of its topic. That costs nothing while earlier
- * messages wait to be transmitted. When the connection has been idle for so long in all, the list waits no more.
+ * messages wait to be transmitted. The connection may be idle for this part of the burst's time, and so long in all.
  */
+#define WASTED_DIVISOR 32
 #define MOST_WASTED_MS 100
 
 #define LOG_MS 10000
@@ -76,6 +77,7 @@ typedef struct Burst {
 
 	int64_t awaits_window_ms; /* since when; 0: it does not */
 	int64_t wasted_ms;
+	Timer   recheck; /* nothing reports that the kernel has transmitted all */
 
 	Timer          tick;
 	bool           has_read;         /* it has made progress since its first tick */
@@ -440,6 +442,7 @@ burst_end(Session *session)
 	uncover(burst);
 	g_assert(get_held(burst) == 0);
 	worker_stop_timer(worker_here(), &burst->tick);
+	worker_stop_timer(worker_here(), &burst->recheck);
 	worker_cancel(worker_here(), &burst->drop_unwanted);
 	session_change_rare(session)->burst = NULL;
 }
@@ -653,12 +656,35 @@ end_wait_for_window(Burst *burst)
 	burst->awaits_window_ms = 0;
 }
 
+static int64_t
+get_wasted_limit_ms(const Burst *burst)
+{
+	return MIN((vmq_now_ms() - burst->since_ms) / WASTED_DIVISOR + 1, MOST_WASTED_MS);
+}
+
+static void
+on_recheck(Timer *timer)
+{
+	Session *session = container_of(timer, Burst, recheck)->session;
+
+	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->continue_scans);
+}
+
+static void
+begin_wait_for_window(Burst *burst)
+{
+	burst->awaits_window_ms = vmq_now_ms();
+	burst->recheck.func = on_recheck;
+	worker_set_timer(worker_here(), &burst->recheck,
+	                 vmq_now_ms() + get_wasted_limit_ms(burst) / 4 + 1);
+}
+
 /* Whether the oldest message has to wait for room in the window. An urgent one would be sent instead. */
 static bool
 must_await_window(const Burst *burst)
 {
-	return burst->wasted_ms < MOST_WASTED_MS && burst->deferred.urgent.length == 0 &&
-	       !journal_is_stalled() &&
+	return burst->wasted_ms < get_wasted_limit_ms(burst) &&
+	       burst->deferred.urgent.length == 0 && !journal_is_stalled() &&
 	       blocked_may_precede(&burst->blocked, &burst->session->queue,
 	                           deferred_get_oldest(&burst->deferred));
 }
@@ -679,7 +705,7 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
 
 	if (is_window_full && blocker == NULL && must_await_window(burst)) {
-		burst->awaits_window_ms = vmq_now_ms();
+		begin_wait_for_window(burst);
 		return false;
 	}
 

@@ -524,6 +524,29 @@ START_TEST(a_client_that_never_acknowledges_gets_its_burst_at_most_one_tick_late
 }
 END_TEST
 
+START_TEST(a_short_burst_does_not_wait_long_for_a_client_that_never_acknowledges)
+{
+	int ms[2] = {0};
+
+	setup();
+	limits.max_inflight = 1;
+	for (int i = 0; i < 2; i++) {
+		begin(BURST_BYTES);
+		viewer.never_acknowledges = true;
+		publish(CAMERA, 0, 100);
+		publish(i == 0 ? DOOR : CAMERA, 1, 2);
+		for (const Message *last = publish(CAMERA, 0, 300); last->read == 0; ms[i]++) {
+			fake_clock_advance(1);
+			read_some(&viewer);
+			turn_once();
+		}
+		ck_assert_int_eq(count_missing(CAMERA, 0), 0);
+	}
+	ck_assert_int_le(ms[1], ms[0] + ms[0] / 25);
+	teardown();
+}
+END_TEST
+
 /* The viewer has a burst, and shares the jobs with `other`. */
 static void
 begin_with_two_members(uint8_t qos)
@@ -653,6 +676,7 @@ END_TEST
 UNIT_MAIN("burst", jobs_from_another_node_go_back_as_long_as_its_members_take_them,
           a_burst_waits_for_the_window_instead_of_passing_a_message_of_its_topic,
           a_client_that_never_acknowledges_gets_its_burst_at_most_one_tick_later,
+          a_short_burst_does_not_wait_long_for_a_client_that_never_acknowledges,
           a_member_that_is_behind_gets_no_jobs_while_another_one_takes_them,
           a_member_that_is_behind_gets_the_jobs_when_the_other_one_stops,
           a_member_that_is_behind_helps_with_a_backlog_that_lasts,
