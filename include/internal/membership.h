@@ -22,6 +22,9 @@ VMQ_EXPORT void     vmq_group_set_returns(const char *group, VmqMsg *msg, uint64
 /* The same for the next draft with a group that this worker publishes. Call it with 0 afterwards. */
 VMQ_EXPORT void vmq_group_set_draft_returns(uint64_t packed);
 
+/* Whether the group has connected members on this node, and all of them have a burst to read first. */
+VMQ_EXPORT bool vmq_group_is_behind(const char *group);
+
 /* Returns whether the group's strategy keeps the order of each publisher or topic. */
 VMQ_EXPORT bool vmq_group_is_keyed(const char *group);
 

@@ -136,6 +136,12 @@ vmq_group_get_load(VmqHost *host, const char *group)
 	return dispatch_get_load(core.router, router_find_group(core.router, group));
 }
 
+bool
+vmq_group_is_behind(const char *group)
+{
+	return dispatch_is_behind(core.router, router_find_group(core.router, group));
+}
+
 void
 vmq_group_deliver_new(VmqHost *host, VmqMsg *msg)
 {

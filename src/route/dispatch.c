@@ -809,6 +809,21 @@ dispatch_get_load(Router *router, uint32_t number)
 }
 
 bool
+dispatch_is_behind(Router *router, uint32_t number)
+{
+	const Group *group = lock_group(router, number);
+	bool         is_behind = group != NULL && group->pool.n > 0;
+
+	for (uint32_t i = 0; is_behind && i < group->pool.n; i++) {
+		const MemberCapacity *capacity = group->pool.members[i]->capacity;
+
+		is_behind = capacity != NULL && capacity->is_behind;
+	}
+	unlock(router);
+	return is_behind;
+}
+
+bool
 dispatch_is_open(const Router *router)
 {
 	return router->ops != NULL && !router->is_closed;

@@ -62,6 +62,9 @@ void            dispatch_offer(Router *router, MemberCapacity *capacity, VmqGrou
  */
 void dispatch_set_behind(Router *router, MemberCapacity *capacity, bool is_behind);
 
+/* See vmq_group_is_behind(); from any worker. */
+bool dispatch_is_behind(Router *router, uint32_t number);
+
 /* For the sink that relays to a node: see vmq_group_set_room(). */
 void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room);
 

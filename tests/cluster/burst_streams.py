@@ -4,6 +4,7 @@
 import contextlib
 import random
 import socket
+import time
 
 from lib import packet as p
 from lib.bursts import SIZE, send, take, viewer
@@ -20,6 +21,10 @@ USUAL_BYTES = 16 << 20      # more than limits.max_unsent_bytes and the kernel's
 
 def counter(node, name):
     return next(line["value"] for line in node.answer("counters") if line["counter"] == "vibemq_" + name)
+
+
+def await_pictures(node, n):
+    wait_until(lambda: counter(node, "burst_bytes") + counter(node, "publishes_sent_total") * SIZE >= n * SIZE)
 
 
 @contextlib.contextmanager
@@ -43,7 +48,7 @@ def messages_of_another_node_keep_the_order_of_their_topic_and_pass_other_topics
     await_filters(nodes[1], nodes[2])
     device, rand = nodes[2].client(), random.Random(1)
     send(nodes[2], range(80))
-    wait_until(lambda: counter(nodes[1], "burst_bytes") + counter(nodes[1], "publishes_sent_total") * SIZE >= 80 * SIZE)
+    await_pictures(nodes[1], 80)
     states = [("state/%d" % rand.randrange(3), int(rand.random() < 0.03)) for _ in range(300)]
     states += [("state/%d" % i, 1) for i in range(3)] + [("jobs", 1)] * 3
     for number, (topic, qos) in enumerate(states):
@@ -66,6 +71,38 @@ def messages_of_another_node_keep_the_order_of_their_topic_and_pass_other_topics
     for topic in dict(states):
         assert [n for n in got if states[n][0] == topic] == [n for n, state in enumerate(states) if state[0] == topic]
     assert take(client, 80 - n_pictures) == list(range(n_pictures, 80))
+
+
+@test
+@within(120)
+def jobs_do_not_go_back_and_forth_while_all_consumers_are_behind(nodes):
+    homes = nodes[1], nodes[2]
+    consumers = {viewer(node, node.name): [] for node in homes}
+    for consumer in consumers:
+        consumer.subscribed("$share/g/jobs", qos=1)
+    await_filters(nodes[1], nodes[2])
+    await_filters(nodes[2], nodes[1])
+    send(nodes[2], range(160))
+    await_pictures(nodes[1], 160)
+
+    def read_one_picture():
+        for consumer, jobs in consumers.items():
+            while (packet := consumer.acknowledged(consumer.expect(p.PUBLISH))).qos > 0:
+                jobs.append(int(packet.payload))
+        time.sleep(0.03)    # they are slow
+
+    publisher = nodes[2].client()
+    publisher.published("jobs", b"0", 1)    # until they have exchanged a job, the nodes take each other for idle
+    while not any(consumers.values()):
+        read_one_picture()
+    n_relayed = counter(nodes[1], "cluster_frames_sent_total")
+    for number in range(1, 1000):
+        publisher.published("jobs", b"%d" % number, 1)
+    while min(counter(node, "burst_bytes") for node in homes) > USUAL_BYTES:
+        read_one_picture()
+    assert counter(nodes[1], "cluster_frames_sent_total") == n_relayed
+    for jobs in consumers.values():
+        assert len(jobs) > 1 and jobs == sorted(jobs), jobs
 
 
 @test

@@ -160,11 +160,14 @@ static FrameRoom
 take_room(Reader *in)
 {
 	FrameRoom room = {.group = take_string(in)};
+	Trailer   trailer;
 
 	room.arrived = take_portion(in);
 	room.n_idle = (uint32_t) take_number(in, 4);
 	room.n_free = (uint32_t) take_number(in, 4);
 	room.n_share = (uint32_t) take_number(in, 4);
+	trailer_decode(in->rest, &trailer);
+	room.is_behind = trailer.flags & TRAILER_BEHIND;
 	return room;
 }
 

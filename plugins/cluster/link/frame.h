@@ -142,6 +142,7 @@ typedef struct {
 	uint32_t     n_idle, n_free; /* behind these, as in VmqGroupRoom */
 	uint32_t
 		n_share; /* without room: the part of what the members have lately taken that is due to each node */
+	bool is_behind;  /* as vmq_group_is_behind(); a flag of the trailer */
 } FrameRoom;
 
 /* Which members are set depends on the type. */
@@ -225,6 +226,7 @@ typedef enum {
 	TRAILER_WILL = 2,     /* as VmqDraft.is_will */
 	TRAILER_ASKS = 4,     /* for an acknowledgement: see CLUSTER_CAP_ASKS */
 	TRAILER_BLOCKED = 8,  /* of a BOUND frame: as VmqNodeBound.is_blocked */
+	TRAILER_BEHIND = 16,  /* of a ROOM frame: as FrameRoom.is_behind */
 } TrailerFlags;
 
 typedef struct {

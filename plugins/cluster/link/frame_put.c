@@ -241,13 +241,16 @@ frame_put_portion(GByteArray *out, FramePortion portion)
 void
 frame_put_room(GByteArray *out, const FrameRoom *room)
 {
+	Trailer  trailer = {.expiry_s = VMQ_NO_EXPIRY, .flags = TRAILER_BEHIND};
+	size_t   max_size = 6 * NUMBER_BYTES + room->group.size + max_trailer_size(&trailer);
 	guint    start;
-	uint8_t *at = begin(out, FRAME_ROOM, 6 * NUMBER_BYTES + room->group.size, &start);
+	uint8_t *at = begin(out, FRAME_ROOM, max_size, &start);
 
 	at = put_bytes(at, room->group);
 	at = put_number(put_number(at, room->arrived.messages), room->arrived.bytes);
 	at = put_number(put_number(at, room->n_idle), room->n_free);
-	end(out, start, put_number(at, room->n_share));
+	at = put_number(at, room->n_share);
+	end(out, start, put_trailer(at, room->is_behind ? &trailer : NULL));
 }
 
 void

@@ -7,6 +7,7 @@
 #include "relay/groups.h"
 #include "relay/outbox.h"
 
+#include <internal/membership.h>
 #include <vibemq/client.h>
 #include <vibemq/hash.h>
 
@@ -28,6 +29,7 @@ typedef struct {
 	uint32_t shared_n,
 		looked_n; /* VmqGroupLoad.n_taken here at the last share, and the last look */
 	bool         is_stalled; /* members here have taken nothing between the last two looks */
+	bool         is_behind;  /* as the peer has last reported */
 	FramePortion unreported;
 	uint64_t     end; /* the spool's number behind the last of these */
 	char         group[];
@@ -84,6 +86,8 @@ offer(const Credits *credits, const Credit *credit)
 
 	if (credit->is_stalled)
 		room.n_idle = room.n_free;
+	if (credit->is_behind) /* idle room would bring its own jobs back to it */
+		room.n_idle = 0;
 	if (n < most)
 		room.bytes = (uint32_t) less(CLAMP(bytes, 1, MOST_BYTES), credit->unreported.bytes);
 	vmq_group_set_room(peer_get_sink(credits->peer), credit->group, room);
@@ -106,6 +110,7 @@ credits_reset(Credits *credits, const char *group, uint32_t n_connected)
 		credit->n_idle =
 			(uint32_t) MIN((uint64_t) n_connected * GUESS_PER_MEMBER, GUESS_UNTOLD);
 	credit->n_free = credit->n_idle;
+	credit->is_behind = false;
 	offer(credits, credit);
 }
 
@@ -137,6 +142,7 @@ credits_take_room(Credits *credits, const FrameRoom *room)
 	credit->unreported.bytes = less(credit->unreported.bytes, room->arrived.bytes);
 	credit->n_idle = room->n_idle;
 	credit->n_free = room->n_free;
+	credit->is_behind = room->is_behind;
 	if (room->n_share > 0) { /* as far as the members here have done less */
 		uint32_t n_taken = vmq_group_get_load(credits->peer->cluster->host, group).n_taken;
 
@@ -191,13 +197,18 @@ credits_settle(Credits *credits)
 
 /* ---- receiving ---- */
 
+/* Members that are behind get nothing in advance: it would wait, and go back out of order if another is idle first. */
 static uint32_t
-measure_pace(Report *report, uint32_t n_taken)
+measure_pace(Report *report, uint32_t n_taken, bool is_behind)
 {
 	int64_t passed_ms = vmq_now_ms() - report->from_ms;
 
 	if (report->from_ms == 0 || (int32_t) (n_taken - report->from_n) < 0) /* the group is new */
 		report->from_n = report->shared_n = n_taken;
+	if (is_behind) {
+		report->from_n = n_taken;
+		report->n_ahead = 0;
+	}
 	if (passed_ms >= AHEAD_MS) {
 		report->n_ahead =
 			(uint32_t) ((int64_t) (n_taken - report->from_n) * AHEAD_MS / passed_ms);
@@ -223,20 +234,25 @@ find_room(const Credits *credits, Report *report)
 		most = MIN(most, less(bound->n_most, bound->n_older));
 	}
 
-	uint64_t n_free =
-		less((uint64_t) load.n_free + measure_pace(report, load.n_taken), load.n_waiting);
+	bool     is_behind = vmq_group_is_behind(report->group);
+	uint64_t n_ahead = measure_pace(report, load.n_taken, is_behind);
+	uint64_t n_free = less(load.n_free + n_ahead, load.n_waiting);
 	uint32_t n_share = 0;
 
 	/* Else a backlog here would keep the messages of a node without working members waiting for ever. */
-	if (n_free == 0 && bound == NULL && report->from_ms == vmq_now_ms())
+	if (n_free == 0 && bound == NULL && report->from_ms == vmq_now_ms() &&
+	    (!is_behind || load.n_waiting > 0))
 		n_share = (uint32_t) MIN((load.n_taken - report->shared_n) / (n_peers + 1),
 		                         MIN(most, GUESS_UNTOLD));
 	if (n_free + n_share > 0)
 		report->shared_n = load.n_taken;
 	n_free = MIN(MIN(n_free, most), UINT32_MAX);
-	return (FrameRoom){vmq_bytes(report->group), report->told.arrived,
-	                   (uint32_t) MIN(less(load.n_idle, load.n_waiting), n_free),
-	                   (uint32_t) n_free, n_share};
+	return (FrameRoom){.group = vmq_bytes(report->group),
+	                   .arrived = report->told.arrived,
+	                   .n_idle = (uint32_t) MIN(less(load.n_idle, load.n_waiting), n_free),
+	                   .n_free = (uint32_t) n_free,
+	                   .n_share = n_share,
+	                   .is_behind = is_behind};
 }
 
 static gboolean
@@ -248,7 +264,7 @@ send_report(gpointer key, G_GNUC_UNUSED gpointer value, gpointer data)
 	FrameRoom room = find_room(credits, report);
 
 	if (room.arrived.messages == 0 && room.n_idle + room.n_share == 0 &&
-	    room.n_free <= report->told.n_free)
+	    room.n_free <= report->told.n_free && room.is_behind == report->told.is_behind)
 		return TRUE;
 	if (link != NULL && link_can(link, "room")) { /* else the next link makes the peer guess */
 		g_autoptr(GByteArray) frame = g_byte_array_new();
@@ -256,7 +272,8 @@ send_report(gpointer key, G_GNUC_UNUSED gpointer value, gpointer data)
 		frame_put_room(frame, &room);
 		link_send(link, frame);
 	}
-	report->told = (FrameRoom){.n_idle = room.n_idle, .n_free = room.n_free};
+	report->told = (FrameRoom){
+		.n_idle = room.n_idle, .n_free = room.n_free, .is_behind = room.is_behind};
 	return TRUE;
 }
 
