@@ -10,6 +10,7 @@
 #include "session/blocked.h"
 #include "session/budget.h"
 #include "session/burst_memory.h"
+#include "session/burst_wait.h"
 #include "session/drops.h"
 #include "session/inspect.h"
 
@@ -25,13 +26,6 @@
 static const struct {
 	int64_t idle_ms, not_reading_ms;
 } patience[2] = {[false] = {600, 7000}, [true] = {5000, 30000}}; /* by Burst.has_read */
-
-/*
- * The list waits for a full window rather than pass a queued message of its topic. That costs nothing while earlier
- * messages wait to be transmitted. The connection may be idle for this part of the burst's time, and so long in all.
- */
-#define WASTED_DIVISOR 32
-#define MOST_WASTED_MS 100
 
 #define LOG_MS 10000
 
@@ -75,9 +69,7 @@ typedef struct Burst {
 	bool     has_overflowed;    /* a message has found no room behind the others */
 	TurnTask drop_unwanted;
 
-	int64_t awaits_window_ms; /* since when; 0: it does not */
-	int64_t wasted_ms;
-	Timer   recheck; /* nothing reports that the kernel has transmitted all */
+	BurstWait wait;
 
 	Timer          tick;
 	bool           has_read;         /* it has made progress since its first tick */
@@ -442,7 +434,7 @@ burst_end(Session *session)
 	uncover(burst);
 	g_assert(get_held(burst) == 0);
 	worker_stop_timer(worker_here(), &burst->tick);
-	worker_stop_timer(worker_here(), &burst->recheck);
+	burst_wait_clear(&burst->wait);
 	worker_cancel(worker_here(), &burst->drop_unwanted);
 	session_change_rare(session)->burst = NULL;
 }
@@ -644,46 +636,11 @@ has_share_of_output(const Session *session, bool is_window_full)
 	        session->outlet->get_unread(session->conn) < half + session->window.bytes);
 }
 
-static void
-end_wait_for_window(Burst *burst)
-{
-	const Session *session = burst->session;
-	int64_t        waited_ms = vmq_now_ms() - burst->awaits_window_ms;
-
-	if (burst->awaits_window_ms != 0 && waited_ms > 0 &&
-	    session->outlet->get_waiting(session->conn) <= session->window.bytes)
-		burst->wasted_ms += waited_ms;
-	burst->awaits_window_ms = 0;
-}
-
-static int64_t
-get_wasted_limit_ms(const Burst *burst)
-{
-	return MIN((vmq_now_ms() - burst->since_ms) / WASTED_DIVISOR + 1, MOST_WASTED_MS);
-}
-
-static void
-on_recheck(Timer *timer)
-{
-	Session *session = container_of(timer, Burst, recheck)->session;
-
-	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->continue_scans);
-}
-
-static void
-begin_wait_for_window(Burst *burst)
-{
-	burst->awaits_window_ms = vmq_now_ms();
-	burst->recheck.func = on_recheck;
-	worker_set_timer(worker_here(), &burst->recheck,
-	                 vmq_now_ms() + get_wasted_limit_ms(burst) / 4 + 1);
-}
-
 /* Whether the oldest message has to wait for room in the window. An urgent one would be sent instead. */
 static bool
 must_await_window(const Burst *burst)
 {
-	return burst->wasted_ms < get_wasted_limit_ms(burst) &&
+	return burst_wait_is_allowed(&burst->wait, vmq_now_ms() - burst->since_ms) &&
 	       burst->deferred.urgent.length == 0 && !journal_is_stalled() &&
 	       blocked_may_precede(&burst->blocked, &burst->session->queue,
 	                           deferred_get_oldest(&burst->deferred));
@@ -697,7 +654,7 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 	bool      is_due =
 		deferred_is_due(list, blocked_get_first_position(&burst->blocked, &session->queue));
 
-	end_wait_for_window(burst);
+	burst_wait_end(&burst->wait);
 	if (is_due ? !session->outlet->has_room(session->conn)
 	           : only_due || !has_share_of_output(session, is_window_full))
 		return false;
@@ -705,7 +662,7 @@ burst_take_deferred(Session *session, bool only_due, bool is_window_full, Delive
 	DeferredEntry *blocker = blocked_find_blocker(&burst->blocked, list);
 
 	if (is_window_full && blocker == NULL && must_await_window(burst)) {
-		begin_wait_for_window(burst);
+		burst_wait_begin(&burst->wait, session, vmq_now_ms() - burst->since_ms);
 		return false;
 	}
 

@@ -2,6 +2,7 @@
 noinst_LTLIBRARIES += libsession.la
 libsession_la_SOURCES = \
 	src/session/burst.c src/session/burst.h src/session/burst_memory.c src/session/burst_memory.h \
+	src/session/burst_wait.c src/session/burst_wait.h \
 	src/session/blocked.c src/session/blocked.h src/session/deferred.c src/session/deferred.h \
 	src/session/failure.c \
 	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
