@@ -14,7 +14,7 @@ from lib.layers import certified, conversation, tls
 from lib.pair import await_filters
 from lib.secure import Authority
 from lib.tap import run, skip, test, within
-from lib.wait import wait_until
+from lib.wait import PATIENCE, wait_until
 
 USUAL_BYTES = 16 << 20      # more than limits.max_unsent_bytes and the kernel's buffers
 
@@ -103,6 +103,35 @@ def jobs_do_not_go_back_and_forth_while_all_consumers_are_behind(nodes):
     assert counter(nodes[1], "cluster_frames_sent_total") == n_relayed
     for jobs in consumers.values():
         assert len(jobs) > 1 and jobs == sorted(jobs), jobs
+
+
+@test
+@within(120)
+def jobs_leave_the_node_of_a_hung_consumer_for_one_that_stays_behind(nodes):
+    """Consumers that crash leave more jobs there than the 32 that a node is sent before it has reported its room."""
+    hung = nodes[1].client("hung", properties={"receive_maximum": 1})
+    crashing = [nodes[1].client(name) for name in "ab"]
+    for consumer in hung, *crashing:
+        consumer.subscribed("$share/g/jobs", qos=1)
+    slow, camera, publisher = viewer(nodes[2]), nodes[2].client(), nodes[3].client()
+    for number in range(60):
+        publisher.published("jobs", b"%d" % number, 1)
+    jobs = [int(hung.expect(p.PUBLISH).payload)]
+    wait_until(lambda: counter(nodes[1], "publishes_sent_total") == 60)
+    for consumer in crashing:
+        consumer.drop()
+    send(nodes[2], range(120))
+    slow.subscribe("$share/g/jobs", qos=1)
+    deadline = time.monotonic() + 40 * PATIENCE
+    while len(jobs) < 60:
+        assert time.monotonic() < deadline, jobs
+        packet = slow.receive()
+        if packet.type == p.PUBLISH and slow.acknowledged(packet).qos > 0:
+            jobs.append(int(packet.payload))
+        elif packet.type == p.PUBLISH:
+            camera.published("camera", packet.payload, 1)
+            time.sleep(0.03)
+    assert sorted(jobs) == list(range(60)) and counter(nodes[2], "burst_bytes") > USUAL_BYTES
 
 
 @test

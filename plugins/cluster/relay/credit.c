@@ -23,13 +23,16 @@
 /* Beyond their room, members are sent what they take in this time, so that they never wait for a link. */
 #define AHEAD_MS 100
 
+/* Members that are behind take jobs in batches. So for a peer that is behind, a stall here has to last this long. */
+#define LONG_STALL_MS 5000
+
 /* Of a group with connected members on the peer's node. */
 typedef struct {
 	uint32_t n_idle, n_free;
 	uint32_t shared_n,
-		looked_n; /* VmqGroupLoad.n_taken here at the last share, and the last look */
-	bool         is_stalled; /* members here have taken nothing between the last two looks */
-	bool         is_behind;  /* as the peer has last reported */
+		looked_n;   /* VmqGroupLoad.n_taken here at the last share, and the last look */
+	int64_t stalled_ms; /* since that look, members here have taken nothing; 0: they have */
+	bool    is_behind;  /* as the peer has last reported */
 	FramePortion unreported;
 	uint64_t     end; /* the spool's number behind the last of these */
 	char         group[];
@@ -84,9 +87,10 @@ offer(const Credits *credits, const Credit *credit)
 	VmqGroupRoom room = {.n_idle = (uint32_t) less(MIN(credit->n_idle, most), n),
 	                     .n_free = (uint32_t) less(MIN(credit->n_free, most), n)};
 
-	if (credit->is_stalled)
+	if (credit->stalled_ms != 0 &&
+	    (!credit->is_behind || vmq_now_ms() - credit->stalled_ms >= LONG_STALL_MS))
 		room.n_idle = room.n_free;
-	if (credit->is_behind) /* idle room would bring its own jobs back to it */
+	else if (credit->is_behind) /* idle room would bring its own jobs back to it */
 		room.n_idle = 0;
 	if (n < most)
 		room.bytes = (uint32_t) less(CLAMP(bytes, 1, MOST_BYTES), credit->unreported.bytes);
@@ -164,12 +168,16 @@ credits_look(Credits *credits)
 	while (g_hash_table_iter_next(&iter, NULL, &value)) {
 		Credit *credit = value;
 
-		if (credit->n_idle == credit->n_free && !credit->is_stalled)
+		if (credit->n_idle == credit->n_free && credit->stalled_ms == 0 &&
+		    !credit->is_behind)
 			continue;
 
 		VmqGroupLoad load = vmq_group_get_load(credits->peer->cluster->host, credit->group);
 
-		credit->is_stalled = load.n_waiting > 0 && load.n_taken == credit->looked_n;
+		if (load.n_waiting == 0 || load.n_taken != credit->looked_n)
+			credit->stalled_ms = 0;
+		else if (credit->stalled_ms == 0)
+			credit->stalled_ms = vmq_now_ms();
 		credit->looked_n = load.n_taken;
 		offer(credits, credit);
 	}
