@@ -283,6 +283,41 @@ acknowledge_qos2(unsigned n)
 	client_close(&other);
 }
 
+/* The client is behind, as long topics fill its socket. Six topics of different rates then have both QoS 0 and 1. */
+static void
+read_mixed_burst(unsigned n)
+{
+	enum { N_LONG = 500 };
+	Client           client, other;
+	Buf              packets = {0};
+	Limits           limits = *core_limits();
+	g_autofree char *long_topic = g_strnfill(1000, 'a');
+	g_autoptr(GRand) rand = g_rand_new_with_seed(1);
+
+	limits.max_unsent_bytes = 64 << 10;
+	limits.is_unsent_default = true;
+	limits.max_burst_bytes = 1 << 30;
+	limits.max_burst_time_ms = 3600 * 1000;
+	core_set_limits(&limits);
+	client_login(&client, &login);
+	client_login(&other, &other_login);
+	subscribe(&client, same("+", 1), 1, 0);
+	publish(&other, same(long_topic, N_LONG), 0);
+	for (unsigned i = 0; i < n; i++) {
+		char     topic[] = {(char) ('0' + g_bit_storage(g_rand_int(rand) % 64)), '\0'};
+		unsigned qos = g_rand_boolean(rand);
+
+		packet_publish(&packets, topic, qos, (uint16_t) (qos * (i + 1)), 0);
+	}
+	client_send(&other, &packets);
+	g_assert(vmq_counter_read(core.counters.burst_bytes) > 0);
+	cost_start();
+	client_wait_for(&client, N_LONG + n);
+	cost_stop();
+	client_close(&client);
+	client_close(&other);
+}
+
 /* Groups get queues, and each member takes one message at a time. */
 static void
 start_pools(void)
@@ -497,6 +532,8 @@ const Cost cost_messages[] = {
          "a member takes n waiting messages, while the n others of its group are busy"},
 	{"puback-gap", 1000, acknowledge_behind_gap,
          "PUBACK for n messages, where n before them are acknowledged, but not the first"},
+	{"burst-mixed", 4000, read_mixed_burst,
+         "a subscriber that is behind reads n messages, in topics that mix QoS 0 and 1"},
 	{"pubrec-pubcomp", 1000, acknowledge_qos2,
          "PUBREC and PUBCOMP for n in flight, the last one first"},
 	{"pubrel", 1000, release, "PUBREL for n messages, the last one first"},

@@ -55,4 +55,32 @@ def waiting_messages_with_qos_0_need_the_right_to_read_them(broker):
     assert take(client, 31) == [*range(30), 40]
 
 
+@test
+@config(max_queued_messages=100)
+def a_burst_leaves_the_kernel_nearly_empty_while_a_limited_queue_is_half_full(broker):
+    """The queue sends one window in each round trip, so each unread picture slows it until it overflows."""
+    client = viewer(broker, topics="+", qos=1, properties=WINDOW)
+    camera, door = broker.client(), broker.client()
+    for _ in range(400):
+        camera.publish("camera", bytes(100000))
+    camera.pinged()
+    for number in range(95):
+        door.published("door", b"%d" % number, 1)
+    n_pictures = []
+    for _ in range(10):
+        alarms, n = [], 0
+        while len(alarms) < 2:
+            packet = client.expect(p.PUBLISH)
+            alarms += [packet] * packet.qos
+            n += packet.qos == 0
+        n_pictures.append(n)
+        broker.await_idle()     # it has written as many pictures as it wants
+        for alarm in alarms:
+            client.ack(p.PUBACK, alarm.id)
+        broker.await_idle()
+    # The first window follows a full output. Later ones follow the receive buffer of 512 KiB, and 256 KiB more.
+    assert max(n_pictures[2:]) <= 12, n_pictures
+    assert dropped(broker) == 0
+
+
 run(given=given)
