@@ -10,3 +10,6 @@
  * `key`: the caller finds the comments, because each SQL dialect has its own quotes. Any thread.
  */
 VMQ_EXPORT bool vmq_conf_comment_hides_line(const VmqConf *conf, const char *key, size_t offset);
+
+/* Whether such a line looks like SQL. If none does, a program has probably wrapped a long comment. */
+VMQ_EXPORT bool vmq_conf_comment_hides_sql(const VmqConf *conf, const char *key, size_t offset);

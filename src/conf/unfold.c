@@ -116,40 +116,94 @@ find_unfolded(const VmqConf *node, size_t size)
 	return at;
 }
 
-/* Whether the SQL has more than complete comments and semicolons. */
-static bool
-has_code(const char *at, const char *end)
+/* Returns the SQL without comments and semicolons. Of an unclosed comment, the opening stays. */
+static char *
+strip_comments(const char *at, const char *end)
 {
+	GString *code = g_string_new(NULL);
 	unsigned depth = 0;
 
 	while (at < end) {
 		if (depth == 0 && at[0] == '-' && at[1] == '-') {
 			at += strcspn(at, "\n");
 		} else if (at[0] == '/' && at[1] == '*') {
+			g_string_append_c(code, ' ');
 			depth++;
 			at += 2;
 		} else if (depth > 0 && at[0] == '*' && at[1] == '/') {
 			depth--;
 			at += 2;
-		} else if (depth > 0 || g_ascii_isspace(*at) || *at == ';') {
+		} else if (depth > 0 || *at == ';') {
 			at++;
 		} else {
-			return true;
+			g_string_append_c(code, g_ascii_isspace(*at) && *at != '\n' ? ' ' : *at);
+			at++;
 		}
 	}
-	return depth > 0;
+	return g_strstrip(g_string_free(g_string_append(code, depth > 0 ? "/*" : ""), FALSE));
+}
+
+/* Returns the lines that YAML has joined with the comment, without their own comments. */
+static char *
+get_hidden_lines(const VmqConf *conf, const char *key, size_t offset)
+{
+	const NodeEntry *entry = node_find(conf, key);
+
+	if (entry == NULL || entry->value->unfolded == NULL)
+		return g_strdup("");
+
+	const VmqConf *node = entry->value;
+	size_t         end = offset + strcspn(node->text + offset, "\r\n");
+
+	return strip_comments(find_unfolded(node, offset), find_unfolded(node, end));
 }
 
 bool
 vmq_conf_comment_hides_line(const VmqConf *conf, const char *key, size_t offset)
 {
-	const NodeEntry *entry = node_find(conf, key);
+	g_autofree char *hidden = get_hidden_lines(conf, key, offset);
 
-	if (entry == NULL || entry->value->unfolded == NULL)
-		return false;
+	return *hidden != '\0';
+}
 
-	const VmqConf *node = entry->value;
-	size_t         end = offset + strcspn(node->text + offset, "\r\n");
+/* ---- SQL or prose ---- */
 
-	return has_code(find_unfolded(node, offset), find_unfolded(node, end));
+#define KEYWORD                                                                                   \
+	"(?:SELECT|WITH|VALUES|DISTINCT|AS|FROM|JOIN|LEFT|RIGHT|INNER|OUTER|FULL|CROSS|NATURAL|"  \
+	"LATERAL|ON|USING|WHERE|AND|OR|NOT|IS|IN|LIKE|ILIKE|SIMILAR|BETWEEN|EXISTS|ANY|ALL|NULL|" \
+	"TRUE|FALSE|CASE|WHEN|THEN|ELSE|END|GROUP|HAVING|ORDER|BY|ASC|DESC|NULLS|LIMIT|OFFSET|"   \
+	"FETCH|FOR|UNION|INTERSECT|EXCEPT)\\b"
+
+/* As in "name = $username", "AND enabled" and ", salt". */
+#define CERTAIN_SQL "[$=<>]|^ *(?:" KEYWORD "|[,~]|::|\\|\\||/\\*)"
+
+/* As in "and enabled" and "lower(name)", but also in "and are disabled (see the wiki)". */
+#define POSSIBLE_SQL "(?i)[()]|^ *" KEYWORD
+
+/*
+ * A common English word that SQL lacks, or three words in a row that are no keywords, as in "disabled
+ * each night". SQL has at most two: a name and its alias. Quoted text is skipped.
+ */
+#define PLAIN_WORD "(?<![\\w.:])(?!" KEYWORD ")[a-z\\x80-\\xff]++(?![\\w(]|\\.\\w)"
+#define PROSE                                                                            \
+	"(?i)(?<!\\w)(['\"]).*?\\1(*SKIP)(*FAIL)|(?<![\\w.])(?:the|are|that|which|this|" \
+	"were|their)(?![\\w.])|" PLAIN_WORD "(?: \\(?" PLAIN_WORD "){2}"
+
+static bool
+matches(const char *pattern, const char *line)
+{
+	return g_regex_match_simple(pattern, line, G_REGEX_RAW, 0);
+}
+
+bool
+vmq_conf_comment_hides_sql(const VmqConf *conf, const char *key, size_t offset)
+{
+	g_autofree char *hidden = get_hidden_lines(conf, key, offset);
+	g_auto(GStrv) lines = g_strsplit(hidden, "\n", -1);
+
+	for (char **line = lines; *line != NULL; line++)
+		if (matches(CERTAIN_SQL, *line) ||
+		    (matches(POSSIBLE_SQL, *line) && !matches(PROSE, *line)))
+			return true;
+	return false;
 }

@@ -258,6 +258,13 @@ vmq_conf_comment_hides_line(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED con
 	return false;
 }
 
+bool
+vmq_conf_comment_hides_sql(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key,
+                           G_GNUC_UNUSED size_t offset)
+{
+	return false;
+}
+
 void
 vmq_client_add_mount(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED const char *mount)
 {

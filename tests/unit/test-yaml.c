@@ -295,7 +295,43 @@ START_TEST(a_comment_that_a_program_has_wrapped_hides_nothing)
 }
 END_TEST
 
+static bool
+hides_sql(const char *line)
+{
+	g_autofree char *text = g_strconcat("q: >\n  a = 1 -- b\n  ", line, "\n\n  AND c\n", NULL);
+	g_autoptr(VmqConf) root = read_well(text);
+
+	ck_assert(vmq_conf_comment_hides_line(root, "q", strlen("a = 1 ")));
+	return vmq_conf_comment_hides_sql(root, "q", strlen("a = 1 "));
+}
+
+START_TEST(a_hidden_line_is_told_from_the_rest_of_a_wrapped_comment)
+{
+	g_auto(GStrv) sql = g_strsplit(
+		"AND enabled|and enabled|And not locked|or d.is_admin|where name = $username|"
+		"name <> 'x'|, salt|lower(name)|role in ('a')|limit 1|from devices d|"
+		"join sites s using (site)|and revoked_at is null|order by rank desc nulls last|"
+		"and kind in ('one of the three')|and coalesce (enabled, false)|/* x */ and "
+		"enabled|"
+		"and enabled -- those that are in use|in the shop\n  and enabled|)|/* opens|"
+		"the job AND enabled = true|and valid between starts and ends",
+		"|", -1);
+	g_auto(GStrv) prose = g_strsplit(
+		"billing job each night, see the wiki|table|and are disabled|in the archive|"
+		"(see the wiki)|billing job (nightly)|For details ask support staff.|"
+		"or whose owner hasn't paid|android devices|see wiki/devices; ask Ann|"
+		"in größeren Anlagen gesperrt|by the\n  billing job|marked as 'returned'",
+		"|", -1);
+
+	for (char **line = sql; *line != NULL; line++)
+		ck_assert_msg(hides_sql(*line), "%s", *line);
+	for (char **line = prose; *line != NULL; line++)
+		ck_assert_msg(!hides_sql(*line), "%s", *line);
+}
+END_TEST
+
 UNIT_MAIN("yaml", a_comment_hides_the_lines_that_yaml_joins_with_it,
+          a_hidden_line_is_told_from_the_rest_of_a_wrapped_comment,
           a_comment_that_a_program_has_wrapped_hides_nothing, every_node_knows_its_line_and_column,
           an_empty_file_is_an_empty_mapping, only_unquoted_empty_and_null_scalars_have_no_value,
           variables_are_replaced_by_their_values, a_dollar_sign_without_a_brace_is_kept,

@@ -132,7 +132,7 @@ def only_a_true_value_makes_a_superuser(broker):
 
 
 @test
-def a_comment_that_hides_a_line_of_a_query_is_refused(broker):
+def a_comment_that_hides_a_line_of_sql_is_refused_and_a_wrapped_one_causes_a_warning(broker):
     def reload(key, style, *lines):
         folder = pathlib.Path(broker.dir, "conf.d")
         folder.mkdir(exist_ok=True)
@@ -149,6 +149,12 @@ def a_comment_that_hides_a_line_of_a_query_is_refused(broker):
     assert broker.logged("login_query is one line with a -- comment")
     for key, style in ("login_query", ">-"), ("rights_query", ">"), ("rights_query", ""):
         assert "write | after" in reload(key, style, "SELECT * FROM t -- note", "WHERE name = $username")
+    wrapped = "-- Returned devices are disabled by the", "billing job", "", "SELECT * FROM t WHERE name = $username"
+    for key, style, first in ("login_query", ">", []), ("rights_query", ">-", [""]):
+        assert not broker.logged(key + ": YAML has joined a -- comment with a later line, .* if it is not")
+        assert not reload(key, style, *first, *wrapped)
+        assert broker.logged(key + ": YAML has joined a -- comment with a later line, .* if it is not")
+        assert "write | after" in reload(key, style, *first, *wrapped, "-- only those", "in use", "and enabled")
 
 
 run(given=given)
