@@ -145,16 +145,42 @@ get_names(const VmqClient *client)
 	                     .username = vmq_client_get_username(client)};
 }
 
+/*
+ * A token's deny rules in the format of EMQX also match without the mount point. In that form, a filter
+ * that begins with a wildcard even overlaps rules such as "other-tenant/#". If nothing else denies such
+ * a filter, the subscription is accepted, and the broker checks each of its messages.
+ */
+static bool
+is_denied_only_unmounted(const Policy *policy, const Acl *acl, const Rights *own,
+                         const VmqAccess *access, FilterNames names)
+{
+	const char *why = NULL;
+
+	if (names.mount == NULL || !g_str_has_prefix(access->topic, names.mount))
+		return false;
+
+	char first = access->topic[strlen(names.mount)];
+
+	if (access->kind != VMQ_ACCESS_SUBSCRIBE || (first != '+' && first != '#'))
+		return false;
+	names.mount = NULL;
+	return policy->is_either
+	               ? acl_find_denial(acl, own, access->kind, access->topic, &names) == NULL
+	               : acl_allows(acl, own, access->kind, access->topic, &names, &why);
+}
+
 /* With combine_rights: either, on_authorize applies only the denials. is_granted_here() has the grants. */
 static VmqVerdict
-ask_denials(const Acl *acl, const Rights *own, VmqAccess *access, const FilterNames *names)
+ask_denials(const Policy *policy, const Acl *acl, const Rights *own, VmqAccess *access,
+            const FilterNames *names)
 {
 	const char *why = acl_find_denial(acl, own, access->kind, access->topic, names);
 
 	if (why == NULL)
 		return VMQ_NEXT;
 	access->why = why;
-	access->is_tolerated = acl->is_tolerant;
+	access->is_tolerated =
+		acl->is_tolerant || is_denied_only_unmounted(policy, acl, own, access, *names);
 	if (access->kind == VMQ_ACCESS_SUBSCRIBE && !access->is_delivery)
 		access->is_partial |= !acl_denies_all(acl, access->topic, names);
 	return VMQ_DENY;
@@ -186,12 +212,13 @@ ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 	if (had_token && !acl_denies(acl, access->topic, &names))
 		return VMQ_ALLOW; /* its token may have granted it */
 	if (policy->is_either)
-		return ask_denials(acl, own, access, &names);
+		return ask_denials(policy, acl, own, access, &names);
 	if (!had_token && !policy->has_acl && own == NULL && acl->given == NULL)
 		return VMQ_NEXT;
 	if (acl_allows(acl, own, access->kind, access->topic, &names, &access->why))
 		return VMQ_ALLOW;
-	access->is_tolerated = acl->is_tolerant;
+	access->is_tolerated =
+		acl->is_tolerant || is_denied_only_unmounted(policy, acl, own, access, names);
 	if (access->kind == VMQ_ACCESS_SUBSCRIBE && !access->is_delivery)
 		access->is_partial |= had_token || acl_allows_some(acl, own, access->topic, &names);
 	return VMQ_DENY;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """tokens.py - clients that log in with a signed token (auth plugin)"""
 import base64
+import contextlib
 import hashlib
 import hmac
 import json
@@ -9,7 +10,9 @@ import time
 
 from lib import packet as p
 from lib.daemon import Daemon
+from lib.foreign_services import ForeignService
 from lib.tap import run, test, versions, within
+from lib.users import LASTING
 
 SECRET = b"a secret of more than thirty-two bytes"
 LEEWAY_S = 30       # the broker accepts a token for so long after it has expired
@@ -187,6 +190,110 @@ def a_rule_of_emqx_that_cannot_be_applied_refuses_the_token(broker):
                 [rule("allow", "all", "a", ipaddr="::1")], [rule("allow", "all", "${cert_subject}")], ["#"], "#", None,
                 {"pub": ["a"], "deny": ["b"]}):
         assert try_token(broker, acl=acl) == 0x86, acl
+
+
+@contextlib.contextmanager
+def mounted(combination=None):
+    """A broker with the mount point north/. With a value for combine_rights, it has a service that grants all."""
+    with ForeignService(lambda *_: (200, {"result": "allow"})) as service:
+        broker = Guarded()
+        auth = broker.settings["plugins"][0]
+        auth["sources"][1]["jwt"]["allow_emqx_acl"] = True
+        if combination:
+            auth["sources"].append({"http": {"url": service.url + "/login", "rights_url": service.url + "/rights"}})
+            auth["combine_rights"] = combination
+        broker.settings["listeners"] = [{"address": "127.0.0.1:0", "mount_point": "north/"}]
+        broker.settings["plugins"].append({"name": "persist", "path": broker.dir + "/journal", "file_size": "64KiB"})
+        with broker:
+            yield broker
+
+
+def tenant(broker, client_id, *denied, allowed="north/#", **how):
+    acl = [rule("deny", "all", topic) for topic in denied] + [rule("allow", "all", allowed)]
+    return broker.client(client_id, password=make_token(acl=acl), **how)
+
+
+def publish_each(broker, *topics, **how):
+    writer = tenant(broker, "writer")
+    for topic in topics:
+        writer.published(topic, b"1", 1, **how)
+    writer.disconnect()
+
+
+def take_only(client, *topics):
+    for topic in topics:
+        client.taken(topic, b"1")
+    client.expect_quiet()
+
+
+@test
+def at_a_mount_point_a_deny_rule_refuses_a_leading_wildcard_only_with_the_mount_point(_):
+    filters = "+/config", "+/+", "#", "+", "config", "lamp/#", "lamp/+", "south/+", "$share/g/+/+", "$share/g/lamp/#"
+    for combination in None, "both", "either":
+        with mounted(combination) as broker:
+            for denied, refused in (("north/config", ["#", "+", "config"]), ("south/#", ["south/+"]),
+                                    ("lamp/key", ["lamp/#", "lamp/+", "$share/g/lamp/#"])):
+                client = tenant(broker, "c", denied)
+                reasons = client.expect(p.SUBACK, id=client.subscribe(*filters)).reasons
+                assert [one for one, reason in zip(filters, reasons) if reason] == refused, (combination, denied)
+                client.disconnect()
+            client = tenant(broker, "c", "south/#", allowed="north/lamp/#")
+            client.expect(p.SUBACK, id=client.subscribe("#"), reasons=[0 if combination == "either" else 0x87])
+
+
+@test
+def such_a_subscription_gets_no_denied_message_whether_new_retained_or_shared(_):
+    for combination in None, "both", "either":
+        with mounted(combination) as broker:
+            publish_each(broker, "lamp/key", "south/a", "lamp/state", retain=True)
+            for topic_filter in "#", "+/+", "$share/g/#":
+                client = tenant(broker, "c", "lamp/key", "south/#")
+                client.subscribed(topic_filter, qos=1)
+                take_only(client, *([] if "$share" in topic_filter else ["lamp/state"]))
+                publish_each(broker, "lamp/key", "south/b", "lamp/a")
+                take_only(client, "lamp/a")
+                broker.reload()
+                publish_each(broker, "south/c", "lamp/b")
+                take_only(client, "lamp/b")
+                client.disconnect()
+
+
+@test
+def a_denied_message_of_a_group_goes_to_a_member_that_may_read_it(_):
+    with mounted() as broker:
+        narrow, wide = tenant(broker, "narrow", "lamp/key"), tenant(broker, "wide")
+        for member in narrow, wide:
+            member.subscribed("$share/g/+/key", qos=1)
+        publish_each(broker, *["lamp/key"] * 6)
+        take_only(wide, *["lamp/key"] * 6)
+        take_only(narrow)
+
+
+@test
+@within(90)
+def a_stored_session_with_such_a_subscription_gets_no_denied_message(_):
+    def resume(is_present, *denied):
+        return tenant(broker, "c", *denied, clean=False, properties=LASTING, session_present=is_present)
+
+    for topic_filter in "+/+", "$share/g/+/+":
+        with mounted() as broker:
+            client = resume(0, "lamp/key")
+            client.subscribed(topic_filter, qos=1)
+            for restarts in False, True:
+                client.disconnect()
+                publish_each(broker, "lamp/key", "lamp/a")
+                if restarts:
+                    broker.stop()
+                    broker.start()
+                publish_each(broker, "lamp/key", "lamp/b")
+                client = resume(1, "lamp/key")
+                take_only(client, "lamp/a", "lamp/b")
+            publish_each(broker, "door/key")
+            client.expect_publish("door/key", b"1")     # it is not acknowledged, and the next token denies it
+            client.drop()
+            client = resume(1, "lamp/key", "door/key")
+            publish_each(broker, "door/key", "lamp/c")
+            take_only(client, "lamp/c")
 
 
 def expect_of_two_sources(broker, first, second, *tries):
