@@ -28,6 +28,12 @@ VMQ_EXPORT bool vmq_ask_streams_payloads(const VmqAsk *ask);
 /* For VmqCommand.flags: it is internal, but a whole change, so the audit log has it like any other. */
 #define VMQ_COMMAND_AUDITED (1u << 26)
 
+/*
+ * For VmqCommand.flags: it is left out if a third-party plugin has a command with its name, or with the
+ * first word of its name. Each listed command that is newer than 0.8.0 needs this flag.
+ */
+#define VMQ_COMMAND_YIELDS (1u << 25)
+
 /* For VmqAskFlags: privileged commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
 #define VMQ_ASK_PRIVILEGED (1u << 28)
 

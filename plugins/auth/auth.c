@@ -22,6 +22,7 @@
 #include "tokens.h"
 #include "verified.h"
 
+#include <internal/control.h>
 #include <internal/own_plugin.h>
 #include <internal/service_name.h>
 #include <vibemq/plugin.h>
@@ -563,7 +564,7 @@ run_status(void *state, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answ
 
 static const VmqCommand commands[] = {
 	{"auth-status", "tells whether the user database or service keeps failing",
-         .run = run_status},
+         .flags = VMQ_COMMAND_YIELDS, .run = run_status},
 	{.name = NULL},
 };
 

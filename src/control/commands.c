@@ -5,14 +5,22 @@
 #include <internal/control.h>
 #include <internal/json_tree.h>
 #include <internal/text.h>
+#include <vibemq/log.h>
 
 /* Arguments of every command. */
 #define NODE  "node"
 #define LIMIT "limit"
 
-static GArray *commands; /* of Command */
+static GArray     *commands; /* of Command */
+static const char *adding_plugin;
 
 _Atomic bool commands_are_stopped;
+
+void
+commands_set_plugin(const char *name)
+{
+	adding_plugin = name;
+}
 
 void
 vmq_commands_add(VmqHost *host, const VmqCommand *added, void *state)
@@ -21,7 +29,7 @@ vmq_commands_add(VmqHost *host, const VmqCommand *added, void *state)
 	if (commands == NULL)
 		commands = g_array_new(FALSE, FALSE, sizeof(Command));
 	for (; added->name != NULL; added++)
-		g_array_append_val(commands, ((Command){added, state}));
+		g_array_append_val(commands, ((Command){added, state, adding_plugin}));
 }
 
 const VmqCommand *
@@ -44,11 +52,114 @@ commands_find(const char *name)
 	return NULL;
 }
 
+/* ---- collisions ---- */
+
+/* Whether vibemqctl takes "WORD verb" for the command `name`, as it takes "user add" for user-add. */
+static bool
+is_first_word(const char *word, const char *name)
+{
+	return g_str_has_prefix(name, word) && name[strlen(word)] == '-';
+}
+
+/* The third-party command that `own` would hide; NULL: there is none. */
+static const Command *
+find_successor(const Command *own)
+{
+	for (unsigned i = 0; i < commands->len; i++) {
+		const Command *other = &g_array_index(commands, Command, i);
+
+		if (other->plugin != NULL &&
+		    (g_str_equal(other->command->name, own->command->name) ||
+		     is_first_word(other->command->name, own->command->name)))
+			return other;
+	}
+	return NULL;
+}
+
+static bool
+takes_bare_value(const VmqCommand *command)
+{
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
+		if (at->is_first)
+			return true;
+	return false;
+}
+
+/* Whether `winner` runs for some request or command line that could mean `loser`. */
+static bool
+hides(const Command *winner, const Command *loser)
+{
+	if (g_str_equal(winner->command->name, loser->command->name))
+		return winner < loser;
+	return winner->plugin != loser->plugin &&
+	       !(winner->command->flags & VMQ_COMMAND_INTERNAL) &&
+	       is_first_word(loser->command->name, winner->command->name) &&
+	       takes_bare_value(loser->command);
+}
+
+static char *
+describe_command(const Command *command)
+{
+	return g_strdup_printf("the command \"%s\" of %s%s", command->command->name,
+	                       command->plugin != NULL ? "the plugin " : "vibemq",
+	                       command->plugin != NULL ? command->plugin : "");
+}
+
+static void
+warn_if_hidden(const Command *loser)
+{
+	static const char *const of_vibemqctl[] = {"backup", "restore", "help", "user-import",
+	                                           NULL};
+
+	const Command *winner = NULL;
+
+	for (unsigned i = 0; winner == NULL && i < commands->len; i++) {
+		const Command *other = &g_array_index(commands, Command, i);
+
+		if ((other->plugin != NULL || loser->plugin != NULL) && hides(other, loser))
+			winner = other;
+	}
+	if (winner == NULL &&
+	    (loser->plugin == NULL || !g_strv_contains(of_vibemqctl, loser->command->name)))
+		return;
+
+	g_autofree char *hidden = describe_command(loser);
+	g_autofree char *runs =
+		winner != NULL ? describe_command(winner) : g_strdup("that of vibemqctl itself");
+
+	vmq_warn("control", "%s collides with %s, which runs instead: rename the plugin's command",
+	         hidden, runs);
+}
+
+void
+commands_resolve_collisions(void)
+{
+	for (unsigned i = commands->len; i-- > 0;) {
+		const Command *own = &g_array_index(commands, Command, i);
+		const Command *successor =
+			own->plugin == NULL && own->command->flags & VMQ_COMMAND_YIELDS
+				? find_successor(own)
+				: NULL;
+
+		if (successor == NULL)
+			continue;
+		vmq_info("control",
+		         "the command \"%s\" of vibemq is left out, because the plugin %s has "
+		         "\"%s\"",
+		         own->command->name, successor->plugin, successor->command->name);
+		g_array_remove_index(commands, i);
+	}
+	for (unsigned i = 0; i < commands->len; i++)
+		warn_if_hidden(&g_array_index(commands, Command, i));
+}
+
 /* ---- the list ---- */
 
 static void
-put_command(VmqAnswer *answer, const VmqCommand *command)
+put_command(VmqAnswer *answer, const Command *entry)
 {
+	const VmqCommand *command = entry->command;
+
 	if (command->flags & VMQ_COMMAND_INTERNAL)
 		return;
 	vmq_answer_line(answer, "command");
@@ -57,6 +168,8 @@ put_command(VmqAnswer *answer, const VmqCommand *command)
 	vmq_answer_switch(answer, "changes", command->flags & VMQ_COMMAND_CHANGES);
 	vmq_answer_switch(answer, "record", command->flags & VMQ_COMMAND_RECORD);
 	vmq_answer_switch(answer, "live", command->flags & VMQ_COMMAND_LIVE);
+	if (entry->plugin != NULL)
+		vmq_answer_text(answer, "plugin", entry->plugin);
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
 		vmq_answer_line(answer, "argument");
 		vmq_answer_text(answer, "command", command->name);
@@ -75,7 +188,7 @@ run_commands(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 	(void) request;
 	(void) position;
 	for (unsigned i = 0; i < commands->len; i++)
-		put_command(answer, g_array_index(commands, Command, i).command);
+		put_command(answer, &g_array_index(commands, Command, i));
 	return VMQ_ANSWER_DONE;
 }
 

@@ -10,8 +10,18 @@
 
 typedef struct {
 	const VmqCommand *command;
-	void             *state; /* of vmq_commands_add() */
+	void             *state;  /* of vmq_commands_add() */
+	const char       *plugin; /* the third-party plugin that has added it; NULL: it is ours */
 } Command;
+
+/* Names the third-party plugin that adds the next commands; NULL: none. The name is not copied. */
+void commands_set_plugin(const char *name);
+
+/*
+ * Call it once, when all commands are added. It removes those that yield (VMQ_COMMAND_YIELDS), and warns
+ * of the other collisions, in which the earlier command wins.
+ */
+void commands_resolve_collisions(void);
 
 /* NULL: there is none with this name. */
 const Command *commands_find(const char *name);

@@ -11,6 +11,7 @@
 #include "base/control_group.h"
 #include "base/log.h"
 #include "conf/conf.h"
+#include "control/commands.h"
 #include "control/control.h"
 #include "control/drift.h"
 #include "control/health.h"
@@ -684,6 +685,7 @@ start(GError **error)
 	if (g_getenv(BROKER_STAND_IN) == NULL) {
 		history_begin_run();
 		drift_start();
+		commands_resolve_collisions();
 	}
 	if (g_getenv(BROKER_STAND_IN) == NULL && core.node_id != NULL && journal_syncs_late())
 		vmq_warn("persist", "`sync: 1s` is meant for a single broker: a crash of this node "

@@ -89,7 +89,13 @@ run(void)
 		log_set_debug(cmdline.debug);
 	vmq_info("broker", "vibemqd %s, configuration: %s", version_text,
 	         cmdline.config_file != NULL ? cmdline.config_file : "no file");
-	if (!plugins_check(conf, false, &error))
+	/* A check can wait for ever, as for a file that is a pipe, and it leaves nothing to undo. */
+	signals_allow_stop();
+
+	bool is_valid = plugins_check(conf, false, &error);
+
+	signals_block();
+	if (!is_valid)
 		return fail(conf, error);
 	if (settings.has_default_listener)
 		vmq_info("broker",

@@ -15,6 +15,8 @@ static struct {
 	VmqWatch *watch; /* NULL: there is no `fd` either */
 	void (*stop)(const char *signal_name);
 	void (*reload)(void);
+
+	sigset_t mask_before; /* of the last signals_block() */
 } signals;
 
 static sigset_t
@@ -47,7 +49,40 @@ signals_block(void)
 	sigset_t set = all_signals();
 
 	signal(SIGPIPE, SIG_IGN);
-	sigprocmask(SIG_BLOCK, &set, NULL);
+	sigprocmask(SIG_BLOCK, &set, &signals.mask_before);
+}
+
+/*
+ * A thread that was started after signals_allow_stop() never blocks these signals, so it passes them
+ * on to the main thread. That one runs this handler only while it does not block them.
+ */
+static void
+on_unblocked_stop(int number)
+{
+	sigset_t set = stop_signals();
+
+	if (gettid() != getpid()) {
+		tgkill(getpid(), getpid(), number);
+		return;
+	}
+	signal(number, SIG_DFL);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
+	raise(number);
+	_exit(128 + number); /* process 1 of a container ignores a signal without a handler */
+}
+
+void
+signals_allow_stop(void)
+{
+	const struct sigaction action = {.sa_handler = on_unblocked_stop,
+	                                 .sa_flags = SA_RESTART | SA_ONSTACK};
+	sigset_t               set = stop_signals();
+
+	if (sigismember(&signals.mask_before, SIGTERM))
+		return;
+	sigaction(SIGTERM, &action, NULL);
+	sigaction(SIGINT, &action, NULL);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
 }
 
 /* One read in a turn, which has each signal once: SIGHUP may come again before each reload has ended. */

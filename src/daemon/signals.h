@@ -9,6 +9,12 @@
 /* Call it before any thread is made, because threads inherit the mask. */
 void signals_block(void);
 
+/*
+ * Call it after signals_block(). Until that is called again, SIGTERM and SIGINT end the process at
+ * once, unless its parent has blocked them.
+ */
+void signals_allow_stop(void);
+
 /* Replaces an earlier watch. If `reload` is NULL, all but SIGTERM and SIGINT wait for a later one. */
 void signals_watch(void (*stop)(const char *signal_name), void (*reload)(void));
 

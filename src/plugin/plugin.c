@@ -4,6 +4,7 @@
 
 #include "base/metrics.h"
 #include "conf/conf.h"
+#include "control/commands.h"
 #include "core/hooks.h"
 #include "plugin/abi3.h"
 #include "plugin/deprecated.h"
@@ -445,10 +446,13 @@ plugins_init(void (*on_change_)(void), GError **error)
 		VmqHost         *host = &hosts[i];
 		const VmqPlugin *plugin = host->plugin;
 
-		if (own_plugin_get_version(host->module, plugin) == NULL)
+		if (own_plugin_get_version(host->module, plugin) == NULL) {
 			metrics_set_plugin(host->name);
+			commands_set_plugin(host->name);
+		}
 		host->state = plugin->init(host, host->section, error);
 		metrics_set_plugin(NULL);
+		commands_set_plugin(NULL);
 		if (host->state == NULL) {
 			if (*error == NULL)
 				g_set_error(error, G_IO_ERROR, G_IO_ERROR_FAILED,

@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """hook_faults.py - a plugin of another author harms neither the cluster nor the metrics"""
+import contextlib
+import os
 import select
+import signal
 
 from lib import cluster
-from lib.control import ask, with_control
+from lib.accounts import change
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import SESSION, Nodes
 from lib.tap import run, test, within
-from lib.tiny import said, section
+from lib.tiny import path, said, section
 from lib.wait import wait_until
 from lib.web import add_http, fetch
 
@@ -31,6 +35,74 @@ def odd_counters_leave_the_metrics_valid():
 def signals_are_blocked_before_a_plugin_is_loaded():
     with Daemon({"plugins": [section("careless", "a")]}) as broker:
         assert said(broker, "blocked") == [("a", 0, "1")]
+
+
+@test
+def a_signal_ends_a_start_whose_check_waits_for_a_pipe():
+    def open_for_writing():
+        with contextlib.suppress(OSError):      # it fails until the broker reads
+            return stack.enter_context(open(os.open(pipe, os.O_WRONLY | os.O_NONBLOCK), "wb"))
+
+    for number in signal.SIGTERM, signal.SIGINT:
+        for name in "http", "export":
+            with contextlib.closing(Daemon()) as broker, contextlib.ExitStack() as stack:
+                pipe = os.path.join(broker.dir, "pipe")
+                os.mkfifo(pipe, 0o600)
+                options = {"http": {"address": "127.0.0.1:0", "token_file": pipe},
+                           "export": {"to": [{"webhook": "http://127.0.0.1:1/", "token_file": pipe}]}}
+                broker.settings["plugins"] = [{"name": name, **options[name]}]
+                broker.spawn()
+                stack.callback(broker.kill)
+                wait_until(open_for_writing, 30, broker.log)
+                broker.signal(number)
+                assert broker.wait_exit() == -number, broker.log()
+
+
+@test
+def a_thread_that_a_check_has_started_leaves_the_stop_orderly():
+    with Daemon({"plugins": [section("on_check", "a", word="thread")]}) as broker:
+        broker.stop()
+        assert broker.logged("broker: stopped"), broker.log()
+
+
+def with_command(name, is_first=False):
+    sections = [{"name": "auth", "allow_anonymous": True},
+                {"name": "mine", "file": path("own_config"), "command": name}]
+    return with_control(Daemon({"plugins": sections[::-1] if is_first else sections}))
+
+
+def listed(broker, name):
+    return [line.get("plugin") for line in ask(broker, "commands")
+            if (line["type"], line["command"]) == ("command", name)]
+
+
+@test
+def auth_status_yields_to_a_command_with_its_name_or_first_word():
+    for is_first in False, True:
+        for name, listing in ("auth-status", ["mine"]), ("auth", []):
+            with with_command(name, is_first) as broker:
+                assert '"own"' in vibemqctl(broker, "--json", "auth", "status")
+                assert listed(broker, "auth-status") == listing and not broker.logged("collides")
+    with with_command("auth-flush") as broker:
+        assert listed(broker, "auth-status") == [None] and not broker.logged("collides")
+
+
+@test
+def other_collisions_of_commands_keep_their_winner_and_cause_a_warning():
+    ours, theirs = 'the command "%s" of vibemq', 'the command "%s" of the plugin mine'
+    for name, is_first, words, winner, loser in (
+            ("status", True, ["status"], ours % "status", theirs % "status"),
+            ("role-list", False, ["role", "list"], ours % "role-list", theirs % "role-list"),
+            ("role-list", True, ["role", "list"], theirs % "role-list", ours % "role-list"),
+            ("role", True, ["role", "list"], ours % "role-.*", theirs % "role"),
+            ("client-ann", True, ["client", "ann"], theirs % "client-ann", ours % "client"),
+            ("help", True, ["help"], "that of vibemqctl itself", theirs % "help")):
+        with with_command(name, is_first) as broker:
+            change(broker, "role-set", role="lamps", publish="a")
+            vibemqctl(broker, *words)
+            assert bool(broker.logged("its command runs")) == ("mine" in winner), name
+            assert broker.logged("warn .*%s collides with %s, which runs" % (loser, winner)), broker.log()
+            assert broker.log().count("collides") == 1, broker.log()
 
 
 @test

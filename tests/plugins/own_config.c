@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_config.c - a plugin for 0.5.0, which was free to name a command "config" */
+/* own_config.c - a plugin for 0.5.0, which was free to name a command "config", or as its option says */
 #include <vibemq/control.h>
 #include <vibemq/plugin.h>
 
@@ -7,17 +7,27 @@ static VmqAnswerState
 run(G_GNUC_UNUSED void *state, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
     G_GNUC_UNUSED uint64_t *position)
 {
+	vmq_info("own", "its command runs");
 	vmq_answer_line(answer, "own");
 	return VMQ_ANSWER_DONE;
 }
 
-static const VmqCommand commands[] = {{.name = "config", .help = "", .run = run}, {.name = NULL}};
+static const VmqArgument arguments[] = {{"what", "WHAT", "", .is_first = true}, {.name = NULL}};
+
+static const VmqOption options[] = {
+	{.key = "command", .type = VMQ_OPTION_STRING, .fallback = "config", .help = "its name"},
+	VMQ_OPTIONS_END,
+};
 
 static void *
-init(VmqHost *host, G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED GError **error)
+init(VmqHost *host, const VmqConf *conf, G_GNUC_UNUSED GError **error)
 {
+	VmqCommand *commands = g_new0(VmqCommand, 2);
+
+	commands[0] = (VmqCommand){g_intern_string(vmq_conf_get_string(conf, "command")), "",
+	                           arguments, .run = run};
 	vmq_commands_add(host, commands, NULL);
-	return host;
+	return commands;
 }
 
-VMQ_PLUGIN_DEFINE(own_config, "has a command of its own", NULL, NULL, init, NULL);
+VMQ_PLUGIN_DEFINE(own_config, "has a command of its own", options, NULL, init, g_free);
