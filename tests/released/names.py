@@ -14,14 +14,14 @@ import os
 import re
 import subprocess
 
-from lib import cluster, packet as p
+from lib import cluster, packet as p, tiny
 from lib.control import ask, with_control
 from lib.daemon import BUILD, Daemon
 from lib.exports import Hook
 from lib.layers import conversation, tls
 from lib.pair import Secured
 from lib.secure import Authority
-from lib.tap import PATIENCE, run
+from lib.tap import PATIENCE, run, test, within
 from lib.wait import wait_until
 from released.releases import RECORD, SOURCE, for_releases, path
 
@@ -39,7 +39,7 @@ ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers":
          "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
          "history": {}, "timeline": {}, "charts": {}, "dead-letters": {}, "denials": {}, "confirm-damage": {},
          "dead-letters-show": {"of": "$export/webhook", "values": True},
-         "config": {}, "limits": {}, "top": {}, "refused": {}}
+         "config": {}, "limits": {}, "top": {}, "refused": {}, "auth-status": {}}
 ONLY_WITH_GIT = {"member status status.commit"}     # a build from the tarball lacks it
 # The words with which a schema refuses values, and whether a change from one value to another refuses no more.
 LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
@@ -93,8 +93,10 @@ def add_plugins(broker, other, authority):
     with_control(broker).settings["sys_interval"] = "1s"
     secured = dict(authority.certificate("server"), client_ca=authority.path("ca.pem"))
     broker.settings["listeners"].append({"address": "127.0.0.1:0", "tls": secured})
+    broker.settings["listeners"].append({"address": "127.0.0.2:0"})
+    asking = {"address": "127.0.0.2:0", "sources": [{"http": {"url": "http://127.0.0.1:1/"}}]}   # it is never asked
     broker.settings["plugins"] += [
-        {"name": "auth", "users": authority.path("passwd"), "allow_anonymous": True},
+        {"name": "auth", "users": authority.path("passwd"), "allow_anonymous": True, "listeners": [asking]},
         {"name": "persist", "path": authority.path("journal"), "file_size": "64KiB"},
         {"name": "http", "address": "127.0.0.1:0", "token_file": authority.path("token")},
         {"name": "bridge", "remotes": [{"name": "NAME", "address": "mqtt://" + other, "topics": [{"out": "b"}]}]},
@@ -148,6 +150,23 @@ def every_name_is_still_there(nodes, release):
         released = set(file.read().splitlines())
     assert len(released) > 100
     wait_until(lambda: found.update(present(nodes)) or released <= found, 10, lambda: str(sorted(released - found)))
+
+
+@test
+@within(90)
+def each_command_that_is_newer_than_0_8_0_yields_to_a_plugin(nodes):
+    """A plugin for an earlier release may have a command of that name: see VMQ_COMMAND_YIELDS."""
+    def listed():
+        return [line for line in ask(nodes[1], "commands") if line["type"] == "command"]
+
+    with open(path("b74f9bee", "names.txt"), encoding="utf-8") as file:
+        old = file.read().splitlines()
+    new = [line["command"] for line in listed() if "command " + line["command"] not in old]
+    nodes[1].stop()
+    nodes[1].settings["plugins"] += [{"name": "own-" + name, "file": tiny.path("own_config"), "command": name}
+                                     for name in new]
+    nodes[1].start()
+    assert new and [line.get("plugin") for line in listed() if line["command"] in new] == ["own-" + n for n in new]
 
 
 def breaks(then, now, where=""):

@@ -12,6 +12,7 @@ from lib import packet as p
 from lib.daemon import BUILD, Daemon
 from lib.tap import run, test, within
 from lib.wait import wait_until
+from lib.web import add_http, fetch
 from released.releases import HERE, SOURCE, for_releases, unpack
 
 TODAY = os.path.join(SOURCE, "include")
@@ -200,6 +201,42 @@ def the_path_of_persist_is_its_folder_whatever_its_name(folder):
     journal = os.path.join(folder, "journal.so")
     with Daemon({"plugins": [{"name": "persist", "path": journal, "file_size": "64KiB"}]}):
         assert glob.glob(os.path.join(journal, "*.wal"))
+
+
+# ---- what 0.9.0 has added ----
+
+def check_subscriber(folder, headers):
+    built = compiled(folder, os.path.join(HERE, "subscriber.c"), headers)
+    broker = Daemon({"plugins": [{"name": "subscriber", "file": built}]})
+    add_http(broker)
+    with broker:
+        client = broker.client("anna")
+        client.publish("news", b"1")
+        client.expect_publish("news", b"1")
+        for topic_filter, seen in ("a", b"a - 2 1 0"), ("a", b"a - 2 0 0"), ("$share/g/b", b"b g 2 1 0"):
+            client.expect(p.SUBACK, id=client.subscribe(topic_filter, qos=2), reasons=[1])
+            client.expect_publish("subscribed", seen)
+        client.expect(p.SUBACK, id=client.subscribe("refused"), reasons=[0x97])
+        client.unsubscribe("a")
+        answers = {packet.type: packet for packet in (client.receive(), client.receive())}
+        assert answers[p.UNSUBACK].reasons == [0] and answers[p.PUBLISH].payload == b"a"
+        client.publish("news", b"2")
+        client.expect_quiet()
+        assert [line for line in fetch(broker, "/metrics")[1].splitlines() if " filters_total" in " " + line] == [
+            "# HELP filters_total Filters", "# TYPE filters_total counter", 'filters_total{result="granted"} 3',
+            'filters_total{result="refused"} 1']
+
+
+@test
+@within(90)
+def subscription_hooks_and_labels_work_with_the_headers_of_today(folder):
+    check_subscriber(folder, TODAY)
+
+
+@test
+@within(90)
+def subscription_hooks_and_labels_work_as_they_were_compiled(folder):
+    check_subscriber(folder, headers_of("ca54bcd7", folder))
 
 
 # ---- our own plugins ----

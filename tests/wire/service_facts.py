@@ -143,6 +143,17 @@ def the_common_name_comes_only_from_a_verified_certificate(broker):
 
 
 @test
+@config(send_certificate=True)
+def an_empty_rename_omits_the_common_name_for_a_strict_service(broker):
+    broker.authority.certificate("device", "7/O=Example")
+    broker.source["http"]["members"] = [{"name": "cert_common_name", "rename": ""}]
+    broker.reload()
+    use_topics(login_with(broker, ["device"]))
+    asked = broker.service.heard + broker.service.questions
+    assert [[name for name in one if name.startswith("cert") or not name] for one in asked] == [["cert_subject"]] * 3
+
+
+@test
 @config(send_attributes=True, send_certificate=True)
 def a_control_question_has_the_facts_of_the_client_that_it_names(broker):
     broker.authority.certificate("device", "7")
