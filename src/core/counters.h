@@ -29,6 +29,8 @@
 	COUNTER(connect_packets, "vibemq_connect_packets_total", "CONNECT packets received") \
 	COUNTER(connect_timeouts, "vibemq_connect_timeouts_total", \
 	        "Handshakes that took longer than connect_timeout") \
+	COUNTER(handshakes_failed, "vibemq_handshakes_failed_total", \
+	        "Connections that failed before their login was checked, without health checks") \
 	COUNTER(slow_transfers, "vibemq_slow_transfers_total", \
 	        "Clients that were disconnected as a packet was slower than min_transfer_rate") \
 	COUNTER(unanswered, "vibemq_unanswered_total", \

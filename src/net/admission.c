@@ -41,9 +41,12 @@ uncount(Listener *listener)
 static bool
 refuse(const char *address, const char *limit, VmqCounter counter)
 {
+	char why[80];
+
+	g_snprintf(why, sizeof(why), "%s is reached", limit);
+	recent_note_host(address, why);
 	vmq_counter_add(counter, 1);
-	vmq_warn_limited(10000, "conn", "connection from %s refused: %s is reached", address,
-	                 limit);
+	vmq_warn_limited(10000, "conn", "connection from %s refused: %s", address, why);
 	return false;
 }
 

@@ -436,6 +436,20 @@ check_keep_alive(Conn *conn)
 	}
 }
 
+/* A connection that has sent nothing may be a health check, and is not listed as refused. */
+static void
+end_slow_handshake(Conn *conn)
+{
+	const char *why = "the handshake took longer than limits.connect_timeout";
+
+	vmq_counter_add(core.counters.connect_timeouts, 1);
+	log_silent_plugin(conn);
+	if (conn->state == CONN_AWAITING_CONNECT &&
+	    (stream_is_in_handshake(conn->stream) || stream_get_incomplete(conn->stream) > 0))
+		recent_note_failed_handshake(conn->client.address, why);
+	conn_close(conn, VMQ_REASON_SUCCESS, why);
+}
+
 static void
 on_timer(Timer *timer)
 {
@@ -444,10 +458,7 @@ on_timer(Timer *timer)
 	if (pause_has(conn->paused, PAUSE_MEMORY) && !memory_is_short())
 		conn_resume(conn, PAUSE_MEMORY);
 	if (conn->state != CONN_ACTIVE) {
-		vmq_counter_add(core.counters.connect_timeouts, 1);
-		log_silent_plugin(conn);
-		conn_close(conn, VMQ_REASON_SUCCESS,
-		           "the handshake took longer than limits.connect_timeout");
+		end_slow_handshake(conn);
 	} else if (conn->exchange != NULL && conn->exchange->due_ms <= vmq_now_ms()) {
 		log_silent_plugin(conn);
 		conn_set_outage(conn, conn->exchange->serial != 0 ? OUTAGE_LOGIN : OUTAGE_NONE);
@@ -661,6 +672,8 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		                outage_is_hidden(conn->outage, &conn->client), session);
 	else if (conn->client.id != NULL)
 		note_refusal(conn, reason, why);
+	else if (reason != VMQ_REASON_SUCCESS && !core.is_stopping)
+		recent_note_failed_handshake(conn->client.address, why);
 	if (trace_is_on())
 		conn_trace_closed(conn, why);
 	conn_set_state(conn, CONN_CLOSING);

@@ -13,6 +13,8 @@
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
 #include "net/admission.h"
+#include "net/health_check.h"
+#include "net/recent.h"
 
 #include <vibemq/log.h>
 
@@ -253,15 +255,12 @@ close_probe(Conn *conn, const char *why)
 	conn_close(conn, VMQ_REASON_SUCCESS, why);
 }
 
-/* No version of MQTT has this protocol level. A health check that sends it needs no password. */
-#define PROBE_LEVEL 0
-
 /* Names the protocol of a client that has probably connected to the wrong port. */
 static const char *
 name_mistake(VmqBytes first, const char *otherwise)
 {
-	if (first.data[0] == 0x16) /* a handshake */
-		return "it began with TLS, which the listener does not expect (tls)";
+	if (first.data[0] == TLS_FIRST_BYTE)
+		return UNEXPECTED_TLS;
 	if (first.size >= 4 && memcmp(first.data, "GET ", 4) == 0)
 		return "it sent an HTTP request, which the listener does not expect (websocket)";
 	if (first.size >= 6 &&
@@ -270,6 +269,8 @@ name_mistake(VmqBytes first, const char *otherwise)
 		       "(proxy_protocol)";
 	return otherwise;
 }
+
+#define TOO_LARGE "its first packet is larger than limits.max_connect_size"
 
 /* Closes the connection: the packet is malformed, too large or of an unknown version. */
 static void
@@ -287,6 +288,7 @@ reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason re
 		uint8_t level = packet->connect.level;
 
 		why = name_mistake(bytes, fault);
+		conn->is_probe = is_connect && level == HEALTH_CHECK_LEVEL;
 
 		/*
 		 * Other packets get no answer: the other side may not speak MQTT at all. MQTT 5
@@ -297,7 +299,7 @@ reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason re
 			conn->client.protocol = MIN(level, MQTT_V5);
 			conn_send_refusal(conn, reason);
 		}
-		if (is_connect && level == PROBE_LEVEL) {
+		if (conn->is_probe) {
 			close_probe(conn, "a health check");
 			return;
 		}
@@ -307,6 +309,11 @@ reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason re
 		why = conn->state == CONN_ACTIVE ? "limits.max_packet_size"
 		                                 : "limits.max_connect_size";
 	}
+	if (is_first && !health_check_matches(bytes))
+		recent_note_failed_handshake(conn->client.address,
+		                             reason == VMQ_REASON_PACKET_TOO_LARGE
+		                                     ? name_mistake(bytes, TOO_LARGE)
+		                                     : why);
 	vmq_counter_add(core.counters.malformed, 1);
 	conn_close(conn, is_first ? VMQ_REASON_SUCCESS : reason, why);
 }
@@ -468,6 +475,9 @@ on_closed(void *data, const char *why)
 	bool  has_sent = conn->last_seen_ms != 0 || stream_get_incomplete(conn->stream) > 0 ||
 	                stream_was_refused(conn->stream);
 
+	if (conn->state == CONN_AWAITING_CONNECT && stream_get_incomplete(conn->stream) > 0)
+		recent_note_failed_handshake(conn->client.address,
+		                             "its connection ended before CONNECT was complete");
 	if (has_sent)
 		conn_close(conn, VMQ_REASON_SUCCESS, why);
 	else
@@ -499,6 +509,15 @@ on_address(void *data)
 	}
 	g_free((char *) conn->client.address);
 	conn->client.address = g_strdup(address);
+}
+
+static void
+on_transport_failure(void *data, const char *why)
+{
+	const Conn *conn = data;
+
+	if (conn->state == CONN_AWAITING_CONNECT)
+		recent_note_failed_handshake(conn->client.address, why);
 }
 
 /* How often a connection with PAUSE_TAPS checks whether it may go on. */
@@ -545,6 +564,7 @@ conn_accept(VmqStream *stream, void *listener)
 
 	vmq_stream_set_events(stream, &events, conn);
 	stream_set_on_address(stream, on_address);
+	stream_set_on_failure(stream, on_transport_failure);
 	stream_set_rationed(stream, true); /* until conn_allow() */
 	stream_read_after_reset(stream);
 	stream_count_sent(stream, &core.counters.bytes_out);

@@ -21,6 +21,7 @@ libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h s
 libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/packets.h
 libnet_la_SOURCES += src/net/progress.c src/net/progress.h src/net/stream_progress.c
 libnet_la_SOURCES += src/net/tls_describe.c src/net/conn_api.c
+libnet_la_SOURCES += src/net/health_check.c src/net/health_check.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \

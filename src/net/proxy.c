@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "net/address.h"
+#include "net/health_check.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -275,9 +276,11 @@ proxy_handshake(Transport *transport)
 		if (proxy->identifies &&
 		    (!proxy_read_name((VmqBytes){buf_bytes(&proxy->in).data, size}, &proxy->user) ||
 		     proxy->user == NULL)) {
-			transport->why =
-				"its proxy tells no usable Common Name of a verified certificate, which "
-				"proxy_identity requires; haproxy needs send-proxy-v2-ssl-cn";
+			transport->why = "its proxy sent no usable Common Name of a verified "
+					 "certificate for "
+					 "proxy_identity; haproxy needs send-proxy-v2-ssl-cn";
+			/* The header of a proxy's own health check names no client. */
+			transport->trouble = proxy->address != NULL ? TROUBLE_FAILED : TROUBLE_NONE;
 			return EPROTO;
 		}
 		transport->user = proxy->user;
@@ -296,6 +299,8 @@ proxy_handshake(Transport *transport)
 	                         ? "its header of the PROXY protocol is malformed, or not for TCP"
 	                         : "it sent no header of the PROXY protocol, which proxy_protocol "
 	                           "requires";
+	if (!health_check_matches(buf_bytes(&proxy->in)))
+		transport->trouble = TROUBLE_FAILED;
 	return EPROTO;
 }
 

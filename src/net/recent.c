@@ -48,8 +48,8 @@ typedef struct {
 /* Anybody can be refused. These have a table of their own, so that they displace no others. */
 static Pasts connected[WORKER_MAX], refused[WORKER_MAX], addresses;
 
-/* Hosts that have sent no certificate. Health checks are among them, and must displace no refusal. */
-static Pasts uncertified[WORKER_MAX];
+/* Hosts that were refused without a name. Port scans are among them, and must displace no login. */
+static Pasts hosts[WORKER_MAX];
 
 /* ---- tables ---- */
 
@@ -345,21 +345,50 @@ recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 		    core_limits()->max_recent_clients / 4 / client_workers_count());
 }
 
+static void
+add_host(void *data)
+{
+	RecentEnd  *end = data;
+	const char *id = g_steal_pointer(&end->username);
+
+	add(&hosts[vmq_worker_here()], id, NULL, end,
+	    core_limits()->max_recent_clients / 4 / client_workers_count());
+}
+
+/* Each host belongs to one worker, so that it is listed once. */
+static void
+note_host(const char *kind, const char *address, const char *why)
+{
+	const char      *port = strrchr(address, ':');
+	g_autofree char *id = g_strdup_printf(
+		"(%s) %.*s", kind, port != NULL ? (int) (port - address) : TEXT_BYTES, address);
+	/* The identifier travels to add_host() as the user name. */
+	const VmqClient client = {.id = id, .username = id, .address = address};
+
+	if (is_remembered(&client))
+		vmq_invoke(client_workers_first() + vmq_str_hash(id) % client_workers_count(),
+		           add_host, end_new(&client, -1, why), g_free);
+}
+
 void
 recent_note_uncertified(const char *address)
 {
-	const char      *port = strrchr(address, ':');
-	g_autofree char *id =
-		g_strdup_printf("(no certificate) %.*s",
-	                        port != NULL ? (int) (port - address) : TEXT_BYTES, address);
-	const VmqClient client = {.id = id, .address = address};
+	note_host("no certificate", address,
+	          "it sent no certificate: it has none from an authority in client_ca, or is a "
+	          "health check");
+}
 
-	if (is_remembered(&client))
-		add(&uncertified[vmq_worker_here()], id, NULL,
-		    end_new(&client, -1,
-		            "it sent no certificate: it has none from an authority in client_ca, "
-		            "or is a health check"),
-		    core_limits()->max_recent_clients / 4 / client_workers_count());
+void
+recent_note_host(const char *address, const char *why)
+{
+	note_host("handshake", address, why);
+}
+
+void
+recent_note_failed_handshake(const char *address, const char *why)
+{
+	vmq_counter_add(core.counters.handshakes_failed, 1);
+	recent_note_host(address, why);
 }
 
 /* Only the last refusal of an identifier is listed, so each user gets one of its own. */
@@ -404,7 +433,7 @@ void
 recent_collect(const char *client_id, GPtrArray *ends)
 {
 	collect(&refused[vmq_worker_here()], client_id, ends);
-	collect(&uncertified[vmq_worker_here()], client_id, ends);
+	collect(&hosts[vmq_worker_here()], client_id, ends);
 	collect(&connected[vmq_worker_here()], client_id, ends);
 	g_ptr_array_sort(ends, by_age);
 }
@@ -413,8 +442,7 @@ void
 recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end, void *data),
                        void *data)
 {
-	const Pasts *const tables[] = {&refused[vmq_worker_here()],
-	                               &uncertified[vmq_worker_here()]};
+	const Pasts *const tables[] = {&refused[vmq_worker_here()], &hosts[vmq_worker_here()]};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(tables); i++) {
 		for (GList *link = tables[i]->order.head; link != NULL; link = link->next) {
@@ -443,7 +471,7 @@ const RecentEnd *
 recent_next(RecentCursor *cursor)
 {
 	const Pasts *const tables[] = {&connected[vmq_worker_here()], &refused[vmq_worker_here()],
-	                               &uncertified[vmq_worker_here()]};
+	                               &hosts[vmq_worker_here()]};
 
 	while (cursor->table < G_N_ELEMENTS(tables)) {
 		GTree     *tree = tables[cursor->table]->by_name;
@@ -518,7 +546,7 @@ recent_stop(void)
 	for (unsigned i = 0; i < WORKER_MAX; i++) {
 		clear(&connected[i]);
 		clear(&refused[i]);
-		clear(&uncertified[i]);
+		clear(&hosts[i]);
 	}
 	clear(&addresses);
 }

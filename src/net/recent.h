@@ -38,8 +38,14 @@ void recent_note_end(const VmqClient *client, const char *mount, VmqReason reaso
                      uint32_t n_refused, bool is_outage, Session *session);
 void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
-/* A client has sent no certificate although one is required. Such refusals are listed after all others. */
+/*
+ * These list a connection by its host, after all other refusals: one that has sent no certificate although
+ * one is required, one that a limit has refused, and one that has failed before its login was checked.
+ * The last function also counts it.
+ */
 void recent_note_uncertified(const char *address);
+void recent_note_host(const char *address, const char *why);
+void recent_note_failed_handshake(const char *address, const char *why);
 
 /* Appends the RecentEnd that this worker has of an identifier, at up to 100 mount points, the newest first. */
 void recent_collect(const char *client_id, GPtrArray *ends);

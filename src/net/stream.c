@@ -51,6 +51,16 @@ close_transport(VmqStream *stream)
 	free_output(stream);
 }
 
+static void
+report_failure(VmqStream *stream)
+{
+	if (stream->transport == NULL || stream->transport->trouble != TROUBLE_FAILED ||
+	    stream->transport->why == NULL || stream->rare->on_failure == NULL)
+		return;
+	stream->rare->on_failure(stream->data, stream->transport->why);
+	stream->rare->on_failure = NULL;
+}
+
 /* The connection is lost. The owner is told at the end of the turn. */
 static void
 die(VmqStream *stream, const char *why)
@@ -60,6 +70,8 @@ die(VmqStream *stream, const char *why)
 
 	bool has_owner = stream->state != STREAM_FINISHING;
 
+	if (has_owner)
+		report_failure(stream);
 	stream->state = STREAM_DEAD;
 	stream->why = why;
 	stream->was_refused = stream->transport != NULL && stream->transport->why != NULL;
@@ -341,9 +353,6 @@ stream_receive(VmqStream *stream)
 	look_at_transport(stream);
 }
 
-/* The first byte of a connection that begins with TLS: a record of the handshake. */
-#define TLS_FIRST_BYTE 0x16
-
 /* As TransportOps.handshake. */
 static int
 continue_handshake(VmqStream *stream)
@@ -385,6 +394,7 @@ continue_connecting(VmqStream *stream)
 	note_address(stream);
 	if (stream->state != STREAM_CONNECTING)
 		return;
+	report_failure(stream);
 	if (status == EAGAIN) {
 		set_events(stream);
 		if (stream->transport->has_unread)
@@ -675,6 +685,20 @@ stream_set_on_address(VmqStream *stream, void (*on_address)(void *data))
 {
 	if (stream->state == STREAM_CONNECTING)
 		need_rare(stream)->on_address = on_address;
+}
+
+void
+stream_set_on_failure(VmqStream *stream, void (*on_failure)(void *data, const char *why))
+{
+	if (stream->state == STREAM_CONNECTING)
+		need_rare(stream)->on_failure = on_failure;
+}
+
+bool
+stream_is_in_handshake(const VmqStream *stream)
+{
+	return stream->state == STREAM_CONNECTING &&
+	       stream->transport->trouble == TROUBLE_UNFINISHED;
 }
 
 void

@@ -19,11 +19,12 @@ typedef enum {
 typedef struct {
 	VmqStream *stream;
 	Timer      deadline;
-	void (*on_address)(void *data); /* NULL: nobody wants to know */
-	VmqTls   *tls_if_offered;       /* used if the other end begins TLS, or NULL */
-	char     *socket_address;       /* for transports above TCP; a proxy's stays here */
-	GList     link;                 /* in `finishing`; data NULL: it is not in there */
-	InputPlan plan;                 /* while the stream `has_plan` */
+	void (*on_address)(void *data);                  /* NULL: nobody wants to know */
+	void (*on_failure)(void *data, const char *why); /* the same, or it was called */
+	VmqTls   *tls_if_offered; /* used if the other end begins TLS, or NULL */
+	char     *socket_address; /* for transports above TCP; a proxy's stays here */
+	GList     link;           /* in `finishing`; data NULL: it is not in there */
+	InputPlan plan;           /* while the stream `has_plan` */
 } StreamRare;
 
 /* The fields that each write uses come first. */

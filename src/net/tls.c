@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tls.c - the transport that encrypts, with OpenSSL */
 #include "base/buf.h"
+#include "net/health_check.h"
 #include "net/packets.h"
 #include "net/tls_priv.h"
 
@@ -37,6 +38,7 @@ typedef struct {
 	bool        is_at_end;      /* `lower` is */
 	bool        is_drained;     /* `lower` returned less than it could: until the next event */
 	bool        has_received;   /* anything at all */
+	bool        is_health_check; /* as its first bytes show */
 	bool        is_complete;    /* the handshake */
 	TlsKey      key;            /* the one that the connecting end uses */
 	char       *user;
@@ -61,6 +63,8 @@ bio_read(BIO *bio, char *into, size_t room, size_t *size)
 		n = tls->lower->ops->read(tls->lower, into, room);
 	*size = n > 0 ? (size_t) n : 0;
 	tls->n_without_data += *size;
+	if (n > 0 && !tls->has_received)
+		tls->is_health_check = health_check_matches((VmqBytes){(uint8_t *) into, *size});
 	tls->has_received |= n > 0;
 	tls->is_at_end = n == 0;
 	tls->is_drained |= n > 0 && *size < room && !tls->lower->has_unread;
@@ -124,6 +128,42 @@ send_encrypted(Tls *tls)
 
 /* ---- the transport ---- */
 
+#define REJECTS "it rejects the broker's certificate"
+
+/* For a server. An alert is the client's own statement, and its name is kept for searching. */
+static const char *
+explain_client(int reason)
+{
+	switch (reason) {
+	case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+		return REJECTS
+			": it does not trust the authority, or the chain is incomplete (alert "
+			"unknown ca)";
+	case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+		return REJECTS
+			": check its host name, authorities and clock (alert bad certificate)";
+	case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+		return REJECTS ": check its host name, authorities and clock (alert certificate "
+			       "unknown)";
+	case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+		return REJECTS " as expired: check the certificate and the client's clock";
+	case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+		return REJECTS " as revoked";
+	case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+		return REJECTS ": it does not support its type or purpose";
+	case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
+		return "it cannot verify a signature: it may trust another authority of the same "
+		       "name "
+		       "(alert decrypt error)";
+	case SSL_R_UNSUPPORTED_PROTOCOL:
+	case SSL_R_VERSION_TOO_LOW:
+		return "its TLS version is older than tls.min_version of the listener (unsupported "
+		       "protocol)";
+	default:
+		return NULL;
+	}
+}
+
 /* In the words of an operator, where OpenSSL has only its own; NULL: it says enough. */
 static const char *
 explain(const Tls *tls, int reason)
@@ -131,6 +171,8 @@ explain(const Tls *tls, int reason)
 	bool is_server = SSL_is_server(tls->ssl);
 	bool has_wrong_key = g_hash_table_size(tls->context->keys) > 0 && !tls->is_complete;
 
+	if (is_server && explain_client(reason) != NULL)
+		return explain_client(reason);
 	switch (reason) {
 	case SSL_R_HTTP_REQUEST:
 	case SSL_R_WRONG_VERSION_NUMBER:
@@ -544,6 +586,23 @@ forget_authorities(SSL *ssl)
 		X509_free(sk_X509_pop(chain));
 }
 
+/* Returns the errno of a handshake that has failed. `error` is from SSL_get_error(). */
+static int
+fail_handshake(Tls *tls, int error)
+{
+	bool has_left = error != SSL_ERROR_SSL && tls->is_at_end && SSL_is_server(tls->ssl);
+
+	fail(tls);
+	if (has_left)
+		tls->transport.why =
+			"it left during the TLS handshake: it may not trust the broker's "
+			"certificate";
+	/* A reset is no sign of trouble: load balancers end their checks with one. */
+	if ((error == SSL_ERROR_SSL || has_left) && !tls->is_health_check)
+		tls->transport.trouble = TROUBLE_FAILED;
+	return EPROTO;
+}
+
 static int
 tls_handshake(Transport *transport)
 {
@@ -572,21 +631,26 @@ tls_handshake(Transport *transport)
 	if (error == SSL_ERROR_SSL && has_tried_to_log_in(tls))
 		return fail(tls), refuse(tls);
 	if (error == SSL_ERROR_SSL && tls->context->on_refused != NULL &&
-	    ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
+	    ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
 		tls->context->on_refused(&(TlsRefusal){.address = transport->address});
+		return fail(tls), EPROTO;
+	}
 	/* A client that has not waited for its ticket may have sent all that it has. */
 	if (!is_sent && errno != EAGAIN && (status != 1 || !SSL_is_server(tls->ssl)))
 		return errno;
-	if (status != 1 && error == SSL_ERROR_WANT_READ)
+	if (status != 1 && error == SSL_ERROR_WANT_READ) {
+		transport->trouble = tls->has_received ? TROUBLE_UNFINISHED : TROUBLE_NONE;
 		return EAGAIN;
+	}
 	if (status != 1 && (tls->is_at_end || error == SSL_ERROR_SYSCALL) && !tls->has_received)
 		return ECONNRESET; /* a health check */
 	if (status != 1)
-		return fail(tls), EPROTO;
+		return fail_handshake(tls, error);
 	/* The configuration of the system may allow what `ciphers` cannot. */
 	if (SSL_CIPHER_get_auth_nid(SSL_get_current_cipher(tls->ssl)) == NID_auth_null) {
 		transport->why = "it has chosen an anonymous cipher, which proves nothing: add "
 				 ":!aNULL to CipherString in openssl.cnf";
+		transport->trouble = TROUBLE_FAILED;
 		return EPROTO;
 	}
 	tls->user = find_user(tls);

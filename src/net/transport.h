@@ -13,6 +13,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
@@ -20,6 +21,17 @@ typedef struct Transport Transport;
 typedef struct TlsKey    TlsKey; /* a pre-shared key, with its identity */
 
 typedef struct x509_st Certificate; /* OpenSSL's X509 */
+
+/* The first byte of a connection that begins with TLS: a record of the handshake. */
+#define TLS_FIRST_BYTE 0x16
+#define UNEXPECTED_TLS "it began with TLS, which the listener does not expect (tls)"
+
+/* Whether a client has trouble with a transport. Health checks never have. */
+typedef enum {
+	TROUBLE_NONE,
+	TROUBLE_UNFINISHED, /* it has begun a handshake that is not complete yet */
+	TROUBLE_FAILED,     /* it cannot connect, and `why` has the cause */
+} TransportTrouble;
 
 typedef struct {
 	/* As read(2): the number of bytes, 0 at the end of the stream, or -1 and errno. */
@@ -57,6 +69,7 @@ struct Transport {
 	bool        has_unread;     /* read() has more, although the descriptor may not be ready */
 	bool        wants_room;     /* the handshake waits until the descriptor can be written to */
 	bool        has_own_address; /* this transport has found `address`, not one below it */
+	uint8_t     trouble;         /* TransportTrouble */
 	const char *why; /* of a failure, when errno does not say enough: a static string */
 
 	/*
@@ -84,6 +97,7 @@ transport_inherit(Transport *transport, const Transport *lower)
 	transport->has_unread = lower->has_unread;
 	transport->wants_room = lower->wants_room;
 	transport->why = lower->why;
+	transport->trouble = lower->trouble;
 	if (lower->address != NULL && !transport->has_own_address)
 		transport->address = lower->address;
 	if (lower->user != NULL)

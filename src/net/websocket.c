@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "net/forwarded.h"
+#include "net/health_check.h"
 #include "net/packets.h"
 
 #include <errno.h>
@@ -247,6 +248,13 @@ end_with(Websocket *websocket, CloseCode code)
 {
 	add_close(websocket, code);
 	websocket->is_over = true;
+	if (code == CLOSE_NORMAL)
+		return;
+	websocket->transport.trouble = TROUBLE_FAILED;
+	websocket->transport.why =
+		code == CLOSE_UNSUPPORTED_DATA
+			? "it sent a WebSocket text frame, but MQTT needs binary ones"
+			: "it sent a malformed WebSocket frame";
 }
 
 static Opcode
@@ -391,6 +399,8 @@ answer(Websocket *websocket, const char *status, const char *fields, const char 
 
 	buf_append(&websocket->own, response, strlen(response));
 	websocket->transport.why = text;
+	if (!health_check_matches(buf_bytes(&websocket->in)))
+		websocket->transport.trouble = TROUBLE_FAILED;
 }
 
 static bool
@@ -566,6 +576,8 @@ read_request(Websocket *websocket)
 		answer(websocket, "431 Request Header Fields Too Large", "",
 		       "its HTTP request is too large: the URL and the header fields, such as "
 		       "cookies, may have 8 KiB together");
+	else if (buf_bytes(&websocket->in).data[0] == TLS_FIRST_BYTE)
+		answer(websocket, "400 Bad Request", "", UNEXPECTED_TLS);
 	else
 		answer(websocket, "400 Bad Request", "",
 		       "it sent no HTTP request, which websocket requires");

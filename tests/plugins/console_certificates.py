@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """console_certificates.py - the console shows refused logins and the certificates of clients, in Chromium"""
 import contextlib
+import socket
 
+from lib import packet as p
 from lib.console import given, look, open_page
 from lib.layers import conversation, tls
 from lib.secure import Authority
@@ -71,6 +73,26 @@ def the_page_of_a_client_has_the_issuer_and_the_end_of_its_certificate(broker):
         browser.sees("h1", "plain")
         assert not browser.texts(".facts dt", "Certificate")
         clients[0].pinged()
+
+
+@test
+@within(240)
+def failed_handshakes_are_listed_by_host_and_offer_no_ban_of_that_name(broker):
+    with Authority() as files, Authority(files) as stranger:
+        add_listener(broker, files)
+        with socket.create_connection(broker.addresses[1], 20, ("127.0.0.7", 0)) as sock, contextlib.suppress(OSError):
+            tls(stranger.context())(sock)
+        with socket.create_connection(broker.addresses[1], 20, ("127.0.0.8", 0)) as sock:
+            sock.sendall(p.connect(5, "plain"))
+        browser = open_page(broker, "Clients")
+        browser.fill("[aria-label=State]", "refused")
+        browser.sees(".refused tr", "did not begin with TLS")
+        assert "(handshake) 127.0.0.7" in browser.sees(".refused tr", "rejects the broker's certificate")
+        look(browser, "refused-handshakes")
+        browser.click(".refused td.main a", "127.0.0.7")
+        browser.sees("td.main", "does not trust the authority")
+        assert not browser.texts("button", "Ban")
+        look(browser, "client-handshake")
 
 
 run(given)

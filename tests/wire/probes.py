@@ -57,6 +57,7 @@ def the_health_check_needs_no_password_and_is_not_logged(broker):
         wait_until(lambda: passes(question), 10, question)
     wait_until(lambda: broker.descriptors() == before, 10, "the end of all checks")
     assert counted(broker)["vibemq_connection_probes_total"] == len(statuses)
+    assert "vibemq_connects_refused_total" not in counted(broker)
     assert not broker.logged(CLOSED), broker.log()
 
 

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""refused_logins.py - a refused certificate is counted and named like a wrong password"""
+"""refused_logins.py - a refused certificate is listed like a wrong password, and a failed handshake by its host"""
 import contextlib
 import itertools
 import json
 import os
 import pathlib
 import re
+import socket
 import ssl
 import subprocess
 
@@ -125,7 +126,7 @@ def a_wrong_pre_shared_key_counts():
 
 
 @test
-def scans_health_checks_and_clients_that_distrust_the_broker_do_not_count():
+def scans_health_checks_and_clients_that_distrust_the_broker_are_no_refused_logins():
     with Authority() as files, Authority() as stranger, with_listener(for_devices(files)) as broker:
         issue(files, "meter")
         conversation(broker).drop()
@@ -136,7 +137,8 @@ def scans_health_checks_and_clients_that_distrust_the_broker_do_not_count():
             conversation(broker, tls(context_of(files, "meter", version=version))).drop()
         broker.await_idle()
         assert count(broker) == count(broker, "connects_refused") == 0
-        assert {line["client"] for line in ask(broker, "refused")} == {"(no certificate) 127.0.0.1"}
+        assert {line["client"] for line in ask(broker, "refused")} == {
+            "(no certificate) 127.0.0.1", "(handshake) 127.0.0.1"}
         assert "logins" not in ask(broker, "denials")[0]
 
 
@@ -270,6 +272,142 @@ def clients_without_a_required_certificate_are_listed_and_displace_no_other_refu
                 wait_until(lambda broker=broker: [line["client"] for line in ask(broker, "refused")] == [
                     "(certificate) CN=foreign", "(no certificate) 127.0.0.1"])
                 assert count(broker) == count(broker, "connects_refused") == ask(broker, "denials")[0]["logins"] == 1
+
+
+PLAIN, TLS, WS, PROXY, WSS, ELSEWHERE, ONLY_1_3, FULL = range(8)
+UPGRADE = (b"GET /mqtt HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+           b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\n\r\n")
+HEADER = b"PROXY TCP4 192.0.2.7 192.0.2.1 4000 1883\r\n"
+
+
+def with_all_listeners(files, **limits):
+    server, websocket = files.certificate("server"), {"path": "/mqtt"}
+    listeners = [{"max_qos": 1, "protocol_versions": ["3.1.1", "5"]}, {"tls": server}, {"websocket": websocket},
+                 {"proxy_protocol": True}, {"tls": server, "websocket": websocket},
+                 {"proxy_protocol": True, "from": ["192.0.2.1"]}, {"tls": {**server, "min_version": "1.3"}},
+                 {"max_connections": 1}]
+    return with_control(Daemon({"listeners": [{"address": "127.0.0.1:0", **one} for one in listeners], "workers": 3,
+                                "limits": {"max_recent_clients": 5000, **limits}}))
+
+
+def dial(broker, at, data=b"", host="127.0.0.1"):
+    sock = socket.create_connection(broker.addresses[at], 20, (host, 0))
+    with contextlib.suppress(OSError):
+        sock.sendall(data)
+    return sock
+
+
+def send_and_leave(broker, at, data, host="127.0.0.1"):
+    with dial(broker, at, data, host) as sock, contextlib.suppress(OSError):
+        sock.shutdown(socket.SHUT_WR)
+        while sock.recv(4096):
+            pass
+
+
+def client_hello(files):
+    sent = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        files.context().wrap_bio(ssl.MemoryBIO(), sent, server_hostname="localhost").do_handshake()
+    return sent.read()
+
+
+def await_cause(broker, host, cause):
+    def causes():
+        return [line["why"] for line in ask(broker, "refused") if line["client"] == "(handshake) " + host]
+    wait_until(lambda: len(causes()) == 1 and re.search(cause, causes()[0]), 10, lambda: "%s: %s" % (cause, causes()))
+
+
+@test
+def a_client_with_the_wrong_protocol_is_listed_by_its_host_and_counted_once():
+    with Authority() as files, with_all_listeners(files) as broker:
+        connect, hello = p.connect(5, "c"), client_hello(files)
+        cases = [(PLAIN, hello, "began with TLS"), (PLAIN, UPGRADE, "HTTP request"),
+                 (PLAIN, HEADER, "header of a proxy"),
+                 (PLAIN, connect[:9], "before CONNECT was complete"), (PLAIN, b"\xc0\0", "PINGREQ"),
+                 (PLAIN, connect.replace(b"MQTT\5", b"MQTT\6"), "(?i)version"),
+                 (PLAIN, p.connect(3, "c"), "protocol_versions"), (PLAIN, p.connect(4, "c", flags=3), "bad CONNECT"),
+                 (PLAIN, p.connect(4, "", flags=0), "identifier is empty"),
+                 (PLAIN, b"\x10\xff\xff\xff\x07" + connect[2:], "larger than limits.max_connect_size"),
+                 (TLS, connect, "did not begin with TLS"), (TLS, UPGRADE, "did not begin with TLS"),
+                 (TLS, hello, "left during the TLS handshake"), (WSS, UPGRADE, "did not begin with TLS"),
+                 (WS, connect, "no HTTP request"), (WS, hello, "began with TLS"),
+                 (WS, UPGRADE.replace(b"/mqtt", b"/ws"), "websocket.path"),
+                 (WS, UPGRADE.replace(b"Host", b"Sec-WebSocket-Protocol: chat\r\nHost"), "another protocol"),
+                 (WS, UPGRADE + b"\x81\x81\0\0\0\0a", "text frame"),
+                 (WS, UPGRADE + b"\x82\x04abcd", "malformed WebSocket"),
+                 (PROXY, connect, "no header"), (PROXY, b"PROXY TCP4 a\r\n", "malformed"),
+                 (ELSEWHERE, HEADER, '"from"')]
+        for n, (at, data, cause) in enumerate(cases, 1):
+            send_and_leave(broker, at, data, "127.0.1.%d" % n)
+            await_cause(broker, "127.0.1.%d" % n, cause)
+            assert count(broker, "handshakes_failed") == n, cause
+        send_and_leave(broker, PROXY, HEADER + hello)
+        await_cause(broker, "192.0.2.7", "began with TLS")
+        assert count(broker) == 0
+
+
+@test
+def a_failure_of_tls_says_who_rejects_whom():
+    with Authority() as files, Authority() as namesake, Authority(files) as below, with_all_listeners(files) as broker:
+        unrelated = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        rejects = "it rejects the broker's certificate: "
+        cases = [(ONLY_1_3, files.context(version=VERSIONS[0]), "localhost", "older than tls.min_version"),
+                 (WSS, unrelated, "localhost", rejects + "it does not trust")]
+        for version in VERSIONS:
+            cases += [(TLS, below.context(version=version), "localhost", rejects + "it does not trust"),
+                      (TLS, namesake.context(version=version), "localhost", "authority"),
+                      (TLS, files.context(version=version), "wrong.test", rejects + ".*host name")]
+        for n, (at, context, name, cause) in enumerate(cases, 1):
+            with dial(broker, at, host="127.0.1.%d" % n) as sock, contextlib.suppress(ssl.SSLError):
+                context.wrap_socket(sock, server_hostname=name)
+            await_cause(broker, "127.0.1.%d" % n, cause)
+        assert count(broker, "handshakes_failed") == len(cases)
+
+
+@test
+def a_client_that_stalls_stays_or_meets_a_limit_is_listed_but_not_a_silent_one():
+    with Authority() as files, with_all_listeners(files, connect_timeout="2s") as broker:
+        cases = [(PLAIN, b"\x10", "connect_timeout"), (TLS, client_hello(files), "connect_timeout"),
+                 (WSS, client_hello(files), "connect_timeout"), (WS, UPGRADE.replace(b"/mqtt", b"/"), "websocket.path")]
+        sockets = [dial(broker, at, data, "127.0.1.%d" % n) for n, (at, data, _) in enumerate(cases, 1)]
+        sockets += [dial(broker, at) for at in (PLAIN, TLS, WS, PROXY)]
+        wait_until(lambda: count(broker, "connect_timeouts") == len(sockets), 20, broker.log)
+        for n, (_, _, cause) in enumerate(cases, 1):
+            await_cause(broker, "127.0.1.%d" % n, cause)
+        assert count(broker, "handshakes_failed") == len(ask(broker, "refused")) == len(cases)
+        broker.open(at=FULL).connected("first")
+        send_and_leave(broker, FULL, p.connect(5, "second"), "127.0.2.1")
+        await_cause(broker, "127.0.2.1", "max_connections of its listener is reached")
+
+
+@test
+def health_checks_at_any_listener_are_neither_listed_nor_counted():
+    checks = (b"", b"GET /health HTTP/1.1\r\nHost: a\r\n\r\n", b"OPTIONS * HTTP/1.0\r\n\r\n",
+              b"HEAD /mqtt HTTP/1.0\r\n\r\n",
+              b"\x10\x0c\0\4MQTT\0\2\0\5\0\0", b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0",
+              b"\x16\3\0\0\x2d\1\0\0\x29\3\0\0\0\0\0HAPROXYSSLCHK\n" + b"\0" * 15 + b"\0\2\0\x2f\1\0")
+    with Authority() as files, with_all_listeners(files) as broker:
+        for at, data in itertools.product((PLAIN, TLS, WS, PROXY, WSS), checks):
+            send_and_leave(broker, at, data)
+            assert count(broker, "handshakes_failed") == 0, (at, data)
+        for at, version, data in itertools.product((TLS, WSS), VERSIONS, checks[:2]):
+            with tls(files.context(version=version))(dial(broker, at)) as sock:
+                sock.sendall(data)
+        broker.await_idle()
+        assert ask(broker, "refused") == []
+        assert count(broker, "handshakes_failed") == count(broker, "connects_refused") == 0
+
+
+@test
+def a_port_scan_is_bounded_and_displaces_no_refused_client():
+    with Authority() as files, with_all_listeners(files, max_recent_clients=24) as broker:
+        ask(broker, "ban", client="gate")
+        send_and_leave(broker, PLAIN, p.connect(5, "gate"))
+        for n in range(1, 61):
+            send_and_leave(broker, TLS, b"SSH-2.0-scan\r\n", "127.0.1.%d" % n)
+        await_cause(broker, "127.0.1.60", "did not begin with TLS")
+        listed = [line["client"] for line in ask(broker, "refused")]
+        assert "gate" in listed and len(listed) <= 1 + 24 // 4, listed
 
 
 run()

@@ -17,7 +17,7 @@ const MAX_LINES = 500;
 const MAX_SEEN = 6;
 
 /* Such a name stands for a client that was refused before it could send its identifier. */
-const REFUSED_IN_HANDSHAKE = /^\((certificate|key)\) /;
+const REFUSED_IN_HANDSHAKE = /^\((certificate|key|no certificate|handshake)\) /;
 
 /* Why the broker does not read from a client. */
 const PAUSES = {journal: 'the disk or a replica is slow', worker: 'another thread is behind', queue_memory: 'queues wait for the disk',
