@@ -4,6 +4,7 @@
  * and changes which ones it accepts
  *
  * `kind` is a word such as "bridge", and `name` tells those of one kind apart. Both are copied.
+ * In on_check, if vmq_checks_all() is true, adding a certificate only warns if it is not valid now.
  *
  * Threads: control.
  */

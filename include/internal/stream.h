@@ -2,7 +2,17 @@
 /* stream.h - additions to <vibemq/stream.h> for our own plugins; not installed, so they may change */
 #pragma once
 
+#include <vibemq/conf.h>
 #include <vibemq/stream.h>
+
+#include <sys/socket.h>
+
+/*
+ * Tells --check-config that the plugin will listen at `address` because of its option `key`, which is not
+ * copied. `type` is SOCK_STREAM or SOCK_DGRAM. Call it only in on_check, if vmq_checks_all() is true.
+ */
+VMQ_EXPORT void vmq_check_address(const VmqConf *conf, const char *key, const char *address,
+                                  int type);
 
 /*
  * The acceptor asks `has_room` before each connection, with the data of its VmqAcceptFunc. While the

@@ -216,6 +216,11 @@ on_check(const VmqConf *conf, GError **error)
 {
 	g_autoptr(GPtrArray) settings = read_settings(conf, error);
 
+	for (guint i = 0; settings != NULL && vmq_checks_all() && i < settings->len; i++) {
+		const RemoteSettings *one = settings->pdata[i];
+
+		vmq_certificates_add("bridge", one->name, one->addresses[0].tls);
+	}
 	return settings != NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "store/coordinator.h"
 
 #include <internal/control.h>
+#include <internal/stream.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
@@ -214,6 +215,24 @@ warn_of_unknown_seeds(const VmqConf *conf, char *const *seeds)
 	}
 }
 
+/* Only for --check-config. */
+static void
+check_port(const VmqConf *conf, const char *key, const char *advertise_key, int type)
+{
+	g_autofree char *bound = own_address_get_bound(conf, key, advertise_key);
+	const char      *advertised = vmq_conf_get_string(conf, advertise_key);
+	g_autoptr(GArray) addresses = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
+	g_autoptr(GError) warning = NULL;
+
+	vmq_check_address(conf, key, bound, type);
+	if (advertised == NULL || seeds_resolve_now(advertised, addresses))
+		return;
+	vmq_conf_set_error(conf, &warning, advertise_key,
+	                   "%s does not resolve on this machine now, so a start would fail",
+	                   advertised);
+	vmq_warn("cluster", "%s", warning->message);
+}
+
 static void
 warn_of_empty_spools(const VmqConf *conf, const char *key)
 {
@@ -269,8 +288,11 @@ check_conf(const VmqConf *conf, GError **error)
 		                    "secret_mode: enforce");
 	warn_of_empty_spools(conf, "max_spool_messages");
 	warn_of_empty_spools(conf, "max_spool_bytes");
-	if (vmq_checks_all())
+	if (vmq_checks_all()) {
 		warn_of_unknown_seeds(conf, seeds);
+		check_port(conf, "gossip_addr", "gossip_advertise_addr", SOCK_DGRAM);
+		check_port(conf, "peer_addr", "peer_advertise_addr", SOCK_STREAM);
+	}
 	return own_address_check(conf, "gossip_advertise_addr", error) &&
 	       own_address_check(conf, "peer_advertise_addr", error) &&
 	       protection_check(conf, error) && coordinator_check(conf, error);

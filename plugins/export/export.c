@@ -134,6 +134,11 @@ on_check(const VmqConf *conf, GError **error)
 {
 	g_autoptr(GPtrArray) settings = read_settings(conf, error);
 
+	for (guint i = 0; settings != NULL && vmq_checks_all() && i < settings->len; i++) {
+		const Settings *one = settings->pdata[i];
+
+		vmq_certificates_add_file("export", one->name, one->cert);
+	}
 	return settings != NULL;
 }
 

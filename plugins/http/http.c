@@ -16,6 +16,8 @@
 #include <internal/certificates.h>
 #include <internal/control.h>
 #include <internal/own_plugin.h>
+#include <internal/stream.h>
+#include <vibemq/broker.h>
 #include <vibemq/plugin.h>
 
 #define TEXT "Content-Type: text/plain; charset=utf-8\r\n"
@@ -599,6 +601,10 @@ on_check(const VmqConf *conf, GError **error)
 
 	if (access == NULL || !emqx_settings_check(conf, error) || !read_tls(conf, &tls, error))
 		return false;
+	if (vmq_checks_all()) {
+		vmq_check_address(conf, "address", address, SOCK_STREAM);
+		vmq_certificates_add("console", address, tls);
+	}
 	vmq_tls_free(tls);
 	if ((access->holders->len > 0 || access->requires_login) &&
 	    vmq_conf_get_bool(conf, "show_payloads")) {

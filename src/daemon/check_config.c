@@ -2,6 +2,8 @@
 /* check_config.c - vibemqd --check-config: finds what would keep the broker from starting */
 #include "daemon/check_config.h"
 
+#include "daemon/check_addresses.h"
+#include "net/certificates.h"
 #include "plugin/plugin.h"
 
 #include <errno.h>
@@ -101,12 +103,20 @@ check_config(const char *file, const char *user, BrokerLoad load)
 	g_autoptr(VmqConf) conf = error == NULL ? load(&settings, &error) : NULL;
 	int status = EX_CONFIG;
 
-	if (conf != NULL && plugins_load(conf, &error) && plugins_check(conf, true, &error))
+	if (file == NULL)
+		fputs("no file was read, so only environment variables are checked; name the file "
+		      "with -c FILE\n",
+		      stderr);
+	certificates_begin_config_check();
+	if (conf != NULL && plugins_load(conf, &error) && plugins_check(conf, true, &error) &&
+	    check_addresses_compare(&settings, &error))
 		status = check_listeners(&settings, other_user != NULL, &error)
 		                 ? EXIT_SUCCESS
 		                 : broker_exit_status(error);
-	if (status == EXIT_SUCCESS)
+	if (status == EXIT_SUCCESS) {
+		check_addresses_try();
 		check_control(&settings);
+	}
 	plugins_unload();
 
 	g_autofree char *as = other_user != NULL

@@ -6,6 +6,7 @@ libsettings_la_LIBADD = libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/auto_limits.c src/daemon/auto_limits.h \
 	src/daemon/broker.c src/daemon/broker.h \
+	src/daemon/check_addresses.c src/daemon/check_addresses.h \
 	src/daemon/check_config.c src/daemon/check_config.h \
 	src/daemon/drain.c src/daemon/drain.h \
 	src/daemon/file_watch.c src/daemon/file_watch.h \
@@ -62,3 +63,5 @@ check_PROGRAMS += tests/fuzz/fuzz-yaml
 tests_fuzz_fuzz_yaml_SOURCES = tests/fuzz/fuzz-yaml.c
 tests_fuzz_fuzz_yaml_LDADD = $(FUZZ_MAIN) libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)
+
+dist_check_SCRIPTS += tests/wire/config_check.py

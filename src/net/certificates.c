@@ -12,7 +12,16 @@
 #define WARNING_S (14 * DAY_S)
 #define REREAD_MS 60000 /* only a file that expires within WARNING_S is read again */
 
-typedef enum { VALID, SPARE_EXPIRES, SPARE_EXPIRED, EXPIRES, EXPIRED, NOT_YET_VALID } State;
+typedef enum {
+	VALID,
+	SPARE_EXPIRES,
+	SPARE_EXPIRED,
+	EXPIRES,
+	/* In the following states, connections fail. */
+	EXPIRED,
+	NOT_YET_VALID,
+	NO_VALID_ROOT,
+} State;
 
 typedef struct {
 	char     *kind, *name;
@@ -25,6 +34,7 @@ typedef struct {
 } Owner;
 
 static GSList *owners;
+static bool    is_config_check;
 
 static int64_t
 get_left_s(int64_t time_s)
@@ -38,6 +48,8 @@ get_state(TlsExpiry expiry)
 	int64_t needed_s = get_left_s(expiry.needed_s), any_s = get_left_s(expiry.any_s);
 
 	if (get_left_s(expiry.start_s) > 0)
+		return NO_VALID_ROOT;
+	if (needed_s >= 0 && get_left_s(expiry.valid_from_s) > 0)
 		return NOT_YET_VALID;
 	if (needed_s < WARNING_S)
 		return needed_s < 0 ? EXPIRED : EXPIRES;
@@ -45,9 +57,8 @@ get_state(TlsExpiry expiry)
 }
 
 static void
-log_state(Owner *owner)
+log_state(const Owner *owner, State state)
 {
-	State       state = get_state(owner->expiry);
 	int64_t     left_s = get_left_s(owner->expiry.needed_s);
 	bool        is_listener = g_str_equal(owner->kind, CERTIFICATE_OF_LISTENER);
 	const char *what = owner->is_client_ca ? "the last authority in client_ca"
@@ -57,11 +68,19 @@ log_state(Owner *owner)
 	                     : is_listener      ? "clients cannot connect"
 	                                        : "new connections fail";
 
-	if (state == owner->logged && vmq_now_ms() - owner->logged_ms < DAY_S * INT64_C(1000))
-		return;
-	owner->logged = state;
-	owner->logged_ms = vmq_now_ms();
 	if (state == NOT_YET_VALID)
+		vmq_warn(owner->kind,
+		         "%s: %s is not valid yet, so %s: check its start date and this machine's "
+		         "clock",
+		         owner->name, what, effect);
+	else if (is_config_check && state == EXPIRED)
+		vmq_warn(owner->kind, "%s: %s has expired, so %s: renew it", owner->name, what,
+		         effect);
+	else if (is_config_check)
+		vmq_warn(owner->kind,
+		         "%s: client_ca has no root authority that is valid now, so %s",
+		         owner->name, effect);
+	else if (state == NO_VALID_ROOT)
 		vmq_error(owner->kind,
 		          "%s: client_ca has no root authority that is valid now, so %s: add the "
 		          "root and send SIGHUP, or correct the clock",
@@ -85,16 +104,33 @@ log_state(Owner *owner)
 		         owner->name, state == SPARE_EXPIRED ? "has expired" : "expires soon");
 }
 
+static void
+log_if_due(Owner *owner)
+{
+	State state = get_state(owner->expiry);
+
+	if (state == owner->logged && vmq_now_ms() - owner->logged_ms < DAY_S * INT64_C(1000))
+		return;
+	owner->logged = state;
+	owner->logged_ms = vmq_now_ms();
+	log_state(owner, state);
+}
+
 /* `verifier` is the context whose client_ca this is, or NULL. */
 static void
 add(const char *kind, const char *name, const char *path, TlsExpiry expiry, const SSL_CTX *verifier)
 {
-	Owner owner = {g_strdup(kind), g_strdup(name),   g_strdup(path),
-	               expiry,         verifier != NULL, .read_ms = vmq_now_ms()};
+	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path), expiry,
+	               .is_client_ca = verifier != NULL};
 
 	owner.is_optional = verifier != NULL &&
 	                    !(SSL_CTX_get_verify_mode(verifier) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT);
-	log_state(&owner);
+	if (!is_config_check) {
+		owner.read_ms = vmq_now_ms();
+		log_if_due(&owner);
+	} else if (get_state(expiry) >= EXPIRED) {
+		log_state(&owner, get_state(expiry));
+	}
 	owners = g_slist_append(owners, g_memdup2(&owner, sizeof(owner)));
 }
 
@@ -141,9 +177,21 @@ certificates_get(unsigned i, CertificateInfo *info)
 
 	if (owner != NULL)
 		*info = (CertificateInfo){owner->kind, owner->name,
-		                          tls_expiry_get_left_s(owner->expiry),
-		                          owner->is_client_ca};
+		                          tls_expiry_get_left_s(owner->expiry), owner->is_client_ca,
+		                          get_state(owner->expiry) == NOT_YET_VALID};
 	return owner != NULL;
+}
+
+void
+certificates_begin_config_check(void)
+{
+	is_config_check = true;
+}
+
+bool
+certificates_is_config_check(void)
+{
+	return is_config_check;
 }
 
 void
@@ -157,6 +205,6 @@ certificates_check(void)
 			owner->read_ms = vmq_now_ms();
 			tls_expiry_read_file(owner->path, &owner->expiry);
 		}
-		log_state(owner);
+		log_if_due(owner);
 	}
 }

@@ -190,6 +190,8 @@ listeners_prepare(const char *address, const char *const *all, const ListenerOpt
 
 	if (layers == NULL)
 		return false;
+	if (certificates_is_config_check())
+		vmq_certificates_add(CERTIFICATE_OF_LISTENER, address, layers_get_tls(layers));
 	for (const char *const *other = all; *other != NULL && !ipv6_only; other++)
 		ipv6_only = address_needs_ipv6_only(address, *other);
 

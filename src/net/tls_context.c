@@ -91,8 +91,10 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		X509_CRL *crl = X509_OBJECT_get0_X509_CRL(
 			sk_X509_OBJECT_value(X509_STORE_get0_objects(store), i));
 
-		if (crl != NULL)
-			tls_expiry_note(&context->expiry, X509_CRL_get0_nextUpdate(crl), true);
+		if (crl == NULL)
+			continue;
+		tls_expiry_note(&context->expiry, X509_CRL_get0_nextUpdate(crl), true);
+		tls_expiry_note_start(&context->expiry, X509_CRL_get0_lastUpdate(crl));
 	}
 	return true;
 }

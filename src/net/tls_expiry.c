@@ -45,6 +45,14 @@ tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end, bool is_needed)
 		expiry->needed_s = MIN(expiry->needed_s, end_s);
 }
 
+void
+tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start)
+{
+	int64_t start_s = tls_expiry_to_unix(start);
+
+	expiry->valid_from_s = MAX(expiry->valid_from_s, start_s);
+}
+
 /* Of several copies of the issuer, the one that is valid longest. NULL: the chain has none. */
 static X509 *
 find_issuer(STACK_OF(X509) * chain, X509 *cert)
@@ -88,6 +96,7 @@ tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl)
 	                    !may_be_cross_signature(cert, depth);
 	     depth++) {
 		tls_expiry_note(expiry, X509_get0_notAfter(cert), true);
+		tls_expiry_note_start(expiry, X509_get0_notBefore(cert));
 		cert = find_issuer(chain, cert);
 	}
 }
@@ -125,7 +134,7 @@ tls_expiry_of_authorities(X509_STORE *store)
 	}
 	sk_X509_pop_free(all, X509_free);
 	return (TlsExpiry){MAX(until_s, 0),
-	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s};
+	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s, 0};
 }
 
 bool

@@ -19,9 +19,10 @@ typedef struct {
 	int64_t needed_s; /* of those without which the other end certainly refuses the connection */
 	int64_t any_s;    /* also of old copies, and of what may be a cross-signature */
 	int64_t start_s; /* only for authorities: before this time none is valid; INT64_MAX: no root */
+	int64_t valid_from_s; /* not for authorities: the latest start of those that are needed */
 } TlsExpiry;
 
-#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0})
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0, 0})
 
 int64_t tls_expiry_to_unix(const ASN1_TIME *time); /* 0: it is malformed */
 
@@ -36,6 +37,7 @@ TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
 
 void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,
                      bool is_needed);                           /* `end` may be NULL */
+void tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start);
 void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
 bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
 

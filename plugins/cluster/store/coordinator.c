@@ -238,10 +238,10 @@ open_etcd(const Section *section, Store **store)
 	    !check_pem(section, "key_file", server.key_file))
 		return false;
 	server.endpoints = (const char *const *) urls->pdata;
-	if (store == NULL)
-		return true;
-	*store = etcd_new(&server, &config);
-	vmq_certificates_add_file("coordinator", "etcd", server.cert_file);
+	if (store != NULL)
+		*store = etcd_new(&server, &config);
+	if (store != NULL || vmq_checks_all())
+		vmq_certificates_add_file("coordinator", "etcd", server.cert_file);
 	return true;
 }
 
