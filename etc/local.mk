@@ -37,7 +37,7 @@ EXTRA_DIST += etc/vibemqd.service.in
 CLEANFILES += etc/vibemqd.service
 etc/vibemqd.service: $(top_srcdir)/etc/vibemqd.service.in Makefile
 	$(AM_V_GEN)$(MKDIR_P) etc && \
-	sed -e 's|@sbindir[@]|$(sbindir)|' -e 's|@confdir[@]|$(confdir)|' \
+	sed -e 's|@sbindir[@]|$(sbindir)|' -e 's|@bindir[@]|$(bindir)|' -e 's|@confdir[@]|$(confdir)|' \
 		$(top_srcdir)/etc/vibemqd.service.in > $@.tmp && mv $@.tmp $@
 
 dist_check_SCRIPTS += tests/rules/shipped-config.sh

@@ -247,7 +247,8 @@ def the_unit_of_the_source_needs_no_user_and_waits_for_its_disk(stack):
     host = new_host(stack)
     host.run("dpkg -x build/deb/vibemqd_*.deb files; rm -r files/lib files/usr/lib/*.d; cp -r files/* /")
     host.write("/etc/systemd/system/vibemqd.service",
-               unit.replace("@sbindir@", "/usr/sbin").replace("@confdir@", "/etc/vibemq"))
+               unit.replace("@sbindir@", "/usr/sbin").replace("@bindir@", "/usr/bin")
+               .replace("@confdir@", "/etc/vibemq"))
     host.run("systemctl enable --now vibemqd; ! grep vibemq /etc/passwd")
     with keeping_messages(host):
         move_to_disk(host)

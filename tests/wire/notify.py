@@ -3,9 +3,11 @@
 import os
 import shlex
 import signal
+import socket
 import subprocess
 
-from lib.daemon import Daemon
+from lib.control import ask, with_control
+from lib.daemon import BUILD, Daemon
 from lib.managed import Managed, unit_values
 from lib.tap import config, run, test
 from lib.wait import wait_until
@@ -18,13 +20,15 @@ LONELY = {"plugins": [{"name": "cluster", "gossip_addr": "127.0.0.1:0", "peer_ad
 def reload_like_systemd(broker):
     """Runs the commands of ExecReload= until one fails, and returns the exit status of the last one."""
     values = {"@sbindir@/vibemqd": broker.binary, "@confdir@/vibemqd.yaml": broker.write_settings(),
-              "${MAINPID}": str(broker.process.pid)}
+              "@bindir@": BUILD, "${RUNTIME_DIRECTORY}": broker.dir, "${MAINPID}": str(broker.process.pid)}
+    if os.getuid() == 0:        # systemd runs the check as the user of the broker
+        values["--check-config"] = "--check-config --user root"
     status = None
     for command in unit_values("ExecReload"):
         for name, value in values.items():
             command = command.replace(name, value)
         status = subprocess.run(shlex.split(command), check=False, stdout=subprocess.DEVNULL,
-                                stderr=subprocess.DEVNULL).returncode
+                                stderr=subprocess.DEVNULL, env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir)).returncode
         if status != 0:
             break
     return status
@@ -65,6 +69,33 @@ def systemctl_reload_fails_if_the_configuration_is_invalid(broker):
     broker.settings["listenrs"] = 1
     assert reload_like_systemd(broker) == 78
     wait_until(lambda: broker.logged("reload failed"), 10, broker.log)
+
+
+@test
+def systemctl_reload_fails_if_only_the_running_broker_finds_the_fault(_):
+    del os.environ["NOTIFY_SOCKET"]
+    with with_control(Daemon({"listeners": [{"address": "127.0.0.1:0"}]})) as broker, socket.create_server(("127.0.0.1", 0)) as other:
+        assert reload_like_systemd(broker) == 0 and broker.log().count("configuration reloaded") == 1
+        broker.settings["listeners"].append({"address": "127.0.0.1:%d" % other.getsockname()[1]})
+        assert reload_like_systemd(broker) == 1 and broker.log().count("reload failed") == 1
+
+
+@test
+def systemctl_reload_succeeds_while_the_broker_waits_for_its_journal(_):
+    del os.environ["NOTIFY_SOCKET"]
+    broker = with_control(Daemon({}))
+    secret = os.path.join(broker.dir, "secret")
+    with open(os.open(secret, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="ascii") as file:
+        file.write("0123456789abcdef" * 4)
+    broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "data")},
+                                  {**LONELY["plugins"][0], "secret_file": secret, "seeds": ["127.0.0.1:1", "127.0.0.1:2"]}]
+    try:
+        broker.spawn()
+        wait_until(lambda: os.path.exists(broker.control), 10, broker.log)
+        assert "the broker is starting" in str(ask(broker, "reload")), broker.log()
+        assert reload_like_systemd(broker) == 0, broker.log()
+    finally:
+        broker.close()
 
 
 @test
