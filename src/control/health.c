@@ -266,6 +266,13 @@ check_resources(VmqHealth *health)
 				"a certificate%s of the %s %s has expired",
 				is_of_listener(&owner) ? " or the crl" : "", owner.kind,
 				owner.name);
+		else if (owner.is_early)
+			health_warn(
+				health, "certificate_not_yet_valid",
+				"a certificate%s of the %s %s is not valid yet: check its start "
+				"date and this machine's clock",
+				is_of_listener(&owner) ? " or the crl" : "", owner.kind,
+				owner.name);
 }
 
 static void
