@@ -14,6 +14,7 @@
 #include "http.h"
 #include "http_rights.h"
 #include "key_url.h"
+#include "login_prediction.h"
 #include "login_rights.h"
 #include "manage.h"
 #include "operators.h"
@@ -694,6 +695,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	manage_start(host, &auth->settings);
 	emqx_users_start(host, &auth->settings);
 	operators_start(&auth->settings);
+	login_prediction_start(&auth->settings);
 	denials_start();
 	checks_start();
 	verified_start();
@@ -728,6 +730,7 @@ auth_exit(void *state)
 	vmq_name_reader_set(NULL);
 	postgresql_stop();
 	operators_stop();
+	login_prediction_stop();
 	accounts_stop();
 	settings_free(atomic_load(&auth->settings));
 	g_free(auth);

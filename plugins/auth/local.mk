@@ -36,6 +36,7 @@ libauth_la_SOURCES = \
 	plugins/auth/manage.c plugins/auth/manage.h plugins/auth/manage_priv.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
 	plugins/auth/operators.c plugins/auth/operators.h \
+	plugins/auth/login_prediction.c plugins/auth/login_prediction.h \
 	plugins/auth/pace.c plugins/auth/pace.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
 	plugins/auth/pg_files.c plugins/auth/pg_files.h \
@@ -92,6 +93,7 @@ EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
 dist_check_SCRIPTS += tests/wire/password_change.py tests/wire/user_prefixes.py
 dist_check_SCRIPTS += tests/wire/certified.py tests/wire/strangers.py tests/cluster/plain_links.py
 EXTRA_DIST += include/internal/logins.h include/internal/libpq.h include/internal/service_name.h
+EXTRA_DIST += include/internal/login_prediction.h
 
 # The broker's functions are not linked into the tests, which use small fakes instead.
 AUTH_FAKES = $(FAKE_CONF) $(FAKE_PLUGIN_HOST)

@@ -3,13 +3,9 @@
 #include "control/denials.h"
 
 #include "control/publisher.h"
-#include "core/access.h"
 #include "core/denial_stats.h"
-#include "core/hooks.h"
-#include "net/conn.h"
 #include "session/inspect.h"
 
-#include <internal/service_name.h>
 #include <vibemq/loop.h>
 
 /* The most clients that a node lists for each action. */
@@ -68,34 +64,21 @@ run_denials(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 	return VMQ_ANSWER_DONE;
 }
 
+/* `prefix` is that of the client's mount point, or NULL. Clears the prediction. */
 static void
-put_subscriber(VmqAnswer *answer, const VmqClient *client, const char *given, bool is_absent)
+put_subscriber(const VmqRequest *request, VmqAnswer *answer, const char *prefix,
+               Prediction prediction)
 {
-	size_t           group_size;
-	const char      *prefix = publisher_get_prefix(client->mount);
-	const char      *plain = vmq_filter_strip_share(given, &group_size);
+	size_t      group_size;
+	const char *plain = vmq_filter_strip_share(vmq_request_get(request, "filter"), &group_size);
 	g_autofree char *filter = g_strconcat(prefix != NULL ? prefix : "", plain, NULL);
-	g_autofree char *with_group =
-		g_strdup_printf("%.*s%s", (int) (plain - given), given, filter);
-	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .topic = filter};
-	VmqRuling ruling =
-		access_ask(client, is_absent, &access) ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 
-	access.topic = with_group;
-	if (ruling == VMQ_RULING_ALLOW && hooks_get_service() != NULL && !is_absent)
-		ruling = conn_peek_ruling(client, &access);
-	else if (ruling == VMQ_RULING_ALLOW &&
-	         access_needs_service(client, access.kind, with_group))
-		ruling = VMQ_RULING_UNKNOWN;
 	vmq_answer_line(answer, "subscriber");
-	vmq_answer_text(answer, "client", client->id);
+	vmq_answer_text(answer, "client", vmq_request_get(request, "client"));
 	vmq_answer_text(answer, "filter", filter);
-	vmq_answer_switch(answer, "allowed", ruling != VMQ_RULING_DENY);
-	vmq_answer_text(answer, "why", ruling == VMQ_RULING_DENY ? access.why : NULL);
-	if (ruling == VMQ_RULING_UNKNOWN) {
-		vmq_answer_switch(answer, "service_decides", true);
-		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
-	}
+	publisher_put_decision(answer, &prediction);
+	publisher_put_remarks(answer, &prediction);
+	prediction_clear(&prediction);
 }
 
 static VmqAnswerState
@@ -111,25 +94,16 @@ run_may_subscribe(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnsw
 		return VMQ_ANSWER_DONE;
 	}
 	if (user != NULL && vmq_worker_here() == 0)
-		put_subscriber(answer,
-		               &(VmqClient){.id = id,
-		                            .username = *user != '\0' ? user : NULL,
-		                            .address = "-"},
-		               filter, true);
+		put_subscriber(request, answer, NULL,
+		               prediction_for_names(id, *user != '\0' ? user : NULL,
+		                                    VMQ_ACCESS_SUBSCRIBE, filter));
 
 	const Session *session = user == NULL ? sessions_next_of(id, position) : NULL;
 
 	if (session == NULL)
 		return VMQ_ANSWER_DONE;
-
-	SessionInfo info = session_inspect(session);
-	VmqClient   absent = {.id = id,
-	                      .username = info.owner.username,
-	                      .address = "-",
-	                      .mount = info.owner.mount};
-
-	put_subscriber(answer, info.client != NULL ? info.client : &absent, filter,
-	               info.client == NULL);
+	put_subscriber(request, answer, publisher_get_prefix(session_inspect(session).owner.mount),
+	               prediction_for_session(session, VMQ_ACCESS_SUBSCRIBE, filter));
 	return VMQ_ANSWER_MORE;
 }
 

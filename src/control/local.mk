@@ -33,7 +33,7 @@ noinst_LTLIBRARIES += libsurvey.la
 libsurvey_la_SOURCES = src/control/survey.c src/base/quote.c
 libsurvey_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
+dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py tests/wire/why_predictions.py
 dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stream.py tests/plugins/denials.py
 dist_check_SCRIPTS += tests/cluster/small_stack.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py

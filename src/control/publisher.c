@@ -2,11 +2,8 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/publisher.h"
 
-#include "core/access.h"
 #include "core/core.h"
 #include "core/hold.h"
-#include "core/hooks.h"
-#include "net/conn.h"
 #include "route/router.h"
 #include "session/inspect.h"
 
@@ -24,80 +21,57 @@ publisher_get_prefix(const char *mount)
 	return g_strcmp0(mount, INSIDE_MOUNT) != 0 ? mount : NULL;
 }
 
-static const char *
-refuse(const VmqClient *client, const char *topic, bool is_absent)
+void
+publisher_put_decision(VmqAnswer *answer, const Prediction *prediction)
 {
-	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH,
-	                    .client = client,
-	                    .topic = topic,
-	                    .is_question = true,
-	                    .is_review = is_absent,
-	                    .is_absent = is_absent};
-
-	if (topic_is_sys(vmq_bytes(topic)))
-		return "only the broker publishes below $SYS";
-	if (hooks_authorize(&access) != VMQ_DENY)
-		return NULL;
-	return access.why != NULL ? access.why : "a plugin denies it";
-}
-
-const char *
-publisher_refuse_absent(const char *client_id, const char *username, const char *topic)
-{
-	return refuse(&(VmqClient){.id = client_id, .username = username, .address = "-"}, topic,
-	              true);
-}
-
-bool
-publisher_needs_service(const char *client_id, const char *username, const char *topic)
-{
-	const VmqClient absent = {.id = client_id, .username = username, .address = "-"};
-
-	return access_needs_service(&absent, VMQ_ACCESS_PUBLISH, topic);
-}
-
-/* Sets *refusal with a denial. */
-static VmqRuling
-peek_ruling(const SessionInfo *info, const char *topic, const char **refusal)
-{
-	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH, .topic = topic};
-
-	if (info->client == NULL)
-		return publisher_needs_service(info->owner.client_id, info->owner.username, topic)
-		               ? VMQ_RULING_UNKNOWN
-		               : VMQ_RULING_ALLOW;
-
-	VmqRuling ruling = conn_peek_ruling(info->client, &access);
-
-	if (ruling == VMQ_RULING_DENY)
-		*refusal = access.why;
-	return ruling;
-}
-
-static void
-put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
-{
-	const char *refusal = info->client != NULL
-	                              ? refuse(info->client, topic, false)
-	                              : publisher_refuse_absent(info->owner.client_id,
-	                                                        info->owner.username, topic);
-	bool        is_unasked =
-		refusal == NULL && peek_ruling(info, topic, &refusal) == VMQ_RULING_UNKNOWN;
-
-	vmq_answer_line(answer, "publisher");
-	vmq_answer_text(answer, "client", info->owner.client_id);
-	vmq_answer_text(answer, "mount_point", publisher_get_prefix(info->owner.mount));
-	if (session_kind_rules[info->kind].is_inside)
-		vmq_answer_switch(answer, "inside", true);
-	vmq_answer_switch(answer, "connected", info->client != NULL);
-	vmq_answer_text(answer, "topic", topic);
-	vmq_answer_switch(answer, "allowed", refusal == NULL);
-	vmq_answer_text(answer, "why", refusal);
-	if (is_unasked) {
+	vmq_answer_switch(answer, "allowed", prediction->refusal == NULL);
+	vmq_answer_text(answer, "why", prediction->refusal);
+	if (prediction->needs_service) {
 		vmq_answer_switch(answer, "service_decides", true);
 		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
 	}
+}
+
+/* The index is a set of QoS levels. */
+static const char *const qos_lists[] = {"", "0", "1", "0,1", "2", "0,2", "1,2", "0,1,2"};
+
+void
+publisher_put_remarks(VmqAnswer *answer, const Prediction *prediction)
+{
+	vmq_answer_text(answer, "login_refused", prediction->login_refusal);
+	vmq_answer_text(answer, "unchecked", prediction->unchecked);
+	vmq_answer_text(answer, "listener_mount_point", prediction->mount);
+	if (prediction->mount_varies)
+		vmq_answer_switch(answer, "mount_point_varies", true);
+	if (prediction->unasked_qos != 0)
+		vmq_answer_text(answer, "unasked_qos", qos_lists[prediction->unasked_qos]);
+	if (prediction->refusal != NULL)
+		return;
+	vmq_answer_text(answer, "restriction", prediction->restriction);
+	if (prediction->refused_qos != 0) {
+		vmq_answer_text(answer, "possible_qos", qos_lists[prediction->possible_qos]);
+		vmq_answer_text(answer, "refused_qos", qos_lists[prediction->refused_qos]);
+	}
+}
+
+/* `topic` is `given` with the mount point. */
+static void
+put_publisher(VmqAnswer *answer, const Session *session, const char *given, const char *topic)
+{
+	SessionInfo info = session_inspect(session);
+	g_auto(Prediction) prediction = prediction_for_session(session, VMQ_ACCESS_PUBLISH, given);
+
+	vmq_answer_line(answer, "publisher");
+	vmq_answer_text(answer, "client", info.owner.client_id);
+	vmq_answer_text(answer, "mount_point", publisher_get_prefix(info.owner.mount));
+	if (session_kind_rules[info.kind].is_inside)
+		vmq_answer_switch(answer, "inside", true);
+	vmq_answer_switch(answer, "connected", info.client != NULL);
+	vmq_answer_text(answer, "topic", topic);
+	publisher_put_decision(answer, &prediction);
 	vmq_answer_text(answer, "hold_text", hold_explain());
+	vmq_answer_text(answer, "session_user", info.owner.username);
+	publisher_put_remarks(answer, &prediction);
 }
 
 /* For a client that has gone, such as mosquitto_pub. */
@@ -106,18 +80,15 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 {
 	const char *id = vmq_request_get(request, "client"),
 		   *topic = vmq_request_get(request, "topic");
-	const char *refusal = publisher_refuse_absent(id, *user != '\0' ? user : NULL, topic);
+	g_auto(Prediction) prediction =
+		prediction_for_names(id, *user != '\0' ? user : NULL, VMQ_ACCESS_PUBLISH, topic);
 
 	vmq_answer_line(answer, "publisher");
 	vmq_answer_text(answer, "client", id);
 	vmq_answer_text(answer, "user", user);
 	vmq_answer_text(answer, "topic", topic);
-	vmq_answer_switch(answer, "allowed", refusal == NULL);
-	vmq_answer_text(answer, "why", refusal);
-	if (refusal == NULL && publisher_needs_service(id, *user != '\0' ? user : NULL, topic)) {
-		vmq_answer_switch(answer, "service_decides", true);
-		vmq_answer_text(answer, "service", vmq_rights_service_get_name());
-	}
+	publisher_put_decision(answer, &prediction);
+	publisher_put_remarks(answer, &prediction);
 }
 
 /* The most groups that are looked at for one part. */
@@ -186,7 +157,7 @@ run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer
 	const char      *prefix = publisher_get_prefix(info.owner.mount);
 	g_autofree char *topic = g_strconcat(prefix != NULL ? prefix : "", given, NULL);
 
-	put_publisher(answer, &info, topic);
+	put_publisher(answer, session, given, topic);
 	if (vmq_topic_is_valid(vmq_bytes(topic))) /* it may be too long now */
 		router_match(core.router, vmq_bytes(topic), 0, &progress->matches);
 	return VMQ_ANSWER_MORE;
@@ -217,8 +188,9 @@ const VmqCommand publisher_commands[] = {
 /* ---- asking all nodes ---- */
 
 struct PublisherAsk {
-	Survey   *survey;
-	Publisher publisher;
+	/* The second survey asks about the names, for a client without a session; it may be NULL. */
+	Survey   *survey, *survey_of_names;
+	Publisher publisher, named;
 };
 
 static const char *
@@ -234,13 +206,77 @@ set_text(char **text, JsonObject *line, const char *key)
 	*text = g_strdup(get_text(line, key));
 }
 
+static bool
+get_switch(JsonObject *line, const char *key)
+{
+	return json_object_get_boolean_member_with_default(line, key, FALSE);
+}
+
+static unsigned
+get_qos_set(JsonObject *line, const char *key, unsigned fallback)
+{
+	for (unsigned set = 0; set < G_N_ELEMENTS(qos_lists); set++)
+		if (g_strcmp0(get_text(line, key), qos_lists[set]) == 0)
+			return set;
+	return fallback;
+}
+
+static void
+take_prediction(Publisher *publisher, JsonObject *line)
+{
+	set_text(&publisher->refusal, line, "why");
+	set_text(&publisher->restriction, line, "restriction");
+	set_text(&publisher->login_refusal, line, "login_refused");
+	set_text(&publisher->unchecked, line, "unchecked");
+	publisher->needs_service = get_switch(line, "service_decides");
+	publisher->mount_varies = get_switch(line, "mount_point_varies");
+	publisher->possible_qos = get_qos_set(line, "possible_qos", QOS_SET_ALL);
+	publisher->refused_qos = get_qos_set(line, "refused_qos", 0);
+	publisher->unasked_qos = get_qos_set(line, "unasked_qos", 0);
+}
+
+static bool
+says_the_same(const Publisher *publisher, JsonObject *line)
+{
+	return (publisher->refusal == NULL) == get_switch(line, "allowed") &&
+	       (publisher->login_refusal == NULL) == (get_text(line, "login_refused") == NULL) &&
+	       (publisher->unchecked == NULL) == (get_text(line, "unchecked") == NULL) &&
+	       publisher->needs_service == get_switch(line, "service_decides") &&
+	       publisher->mount_varies == get_switch(line, "mount_point_varies") &&
+	       publisher->refused_qos == get_qos_set(line, "refused_qos", 0) &&
+	       g_strcmp0(publisher->mount, get_text(line, "listener_mount_point")) == 0;
+}
+
+/* A client without a session may connect to any node. A stand-in, whose name has a "~", takes no clients. */
+static void
+on_line_of_names(JsonObject *line, void *data)
+{
+	Publisher *named = data;
+
+	if (g_strcmp0(get_text(line, "type"), "publisher") != 0 ||
+	    strchr(survey_get_text(line, "node"), '~') != NULL)
+		return;
+	if (named->state == PUBLISHER_UNKNOWN) {
+		named->state = PUBLISHER_NAMED;
+		take_prediction(named, line);
+		set_text(&named->mount, line, "listener_mount_point");
+	} else if (!says_the_same(named, line)) {
+		g_clear_pointer(&named->refusal, g_free);
+		g_clear_pointer(&named->login_refusal, g_free);
+		g_free(named->unchecked);
+		named->unchecked =
+			g_strdup("the nodes differ in their listeners, users, rights or limits");
+		named->possible_qos = QOS_SET_ALL;
+		named->mount_varies |=
+			g_strcmp0(named->mount, get_text(line, "listener_mount_point")) != 0;
+	}
+}
+
 /* Of several sessions, one with a connection counts. */
 static void
 take_publisher(Publisher *publisher, JsonObject *line)
 {
-	PublisherState state = json_object_get_boolean_member_with_default(line, "connected", FALSE)
-	                               ? PUBLISHER_CONNECTED
-	                               : PUBLISHER_AWAY;
+	PublisherState state = get_switch(line, "connected") ? PUBLISHER_CONNECTED : PUBLISHER_AWAY;
 
 	publisher->n_found++;
 	if (state <= publisher->state)
@@ -248,9 +284,8 @@ take_publisher(Publisher *publisher, JsonObject *line)
 	publisher->state = state;
 	set_text(&publisher->node, line, "node");
 	set_text(&publisher->mount, line, "mount_point");
-	set_text(&publisher->refusal, line, "why");
-	publisher->is_unasked =
-		json_object_get_boolean_member_with_default(line, "service_decides", FALSE);
+	set_text(&publisher->user, line, "session_user");
+	take_prediction(publisher, line);
 	set_text(&publisher->hold, line, "hold_text");
 	g_hash_table_remove_all(publisher->groups);
 }
@@ -270,20 +305,46 @@ on_line(JsonObject *line, void *data)
 }
 
 PublisherAsk *
-publisher_ask(const char *client_id, const char *topic)
+publisher_ask(const char *client_id, const char *user, const char *topic)
 {
 	PublisherAsk *asking = g_new0(PublisherAsk, 1);
 
 	asking->publisher.groups = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	asking->survey = survey_new(0, "may-publish", "client", client_id, "topic", topic, NULL);
 	survey_set_callbacks(asking->survey, on_line, NULL, &asking->publisher);
+	if (user == NULL)
+		return asking;
+	asking->survey_of_names = survey_new(0, "may-publish", "client", client_id, "topic", topic,
+	                                     "user", user, NULL);
+	survey_set_callbacks(asking->survey_of_names, on_line_of_names, NULL, &asking->named);
 	return asking;
 }
 
 const Publisher *
 publisher_get(const PublisherAsk *asking)
 {
-	return survey_get_lines(asking->survey) != NULL ? &asking->publisher : NULL;
+	if (survey_get_lines(asking->survey) == NULL ||
+	    (asking->survey_of_names != NULL && survey_get_lines(asking->survey_of_names) == NULL))
+		return NULL;
+	return asking->publisher.state == PUBLISHER_UNKNOWN && asking->publisher.trouble == NULL &&
+	                       asking->named.state == PUBLISHER_NAMED
+	               ? &asking->named
+	               : &asking->publisher;
+}
+
+static void
+clear_publisher(Publisher *publisher)
+{
+	g_free(publisher->node);
+	g_free(publisher->mount);
+	g_free(publisher->user);
+	g_free(publisher->refusal);
+	g_free(publisher->restriction);
+	g_free(publisher->login_refusal);
+	g_free(publisher->unchecked);
+	g_free(publisher->hold);
+	g_free(publisher->trouble);
+	g_clear_pointer(&publisher->groups, g_hash_table_unref);
 }
 
 void
@@ -292,11 +353,8 @@ publisher_ask_free(PublisherAsk *asking)
 	if (asking == NULL)
 		return;
 	survey_free(asking->survey);
-	g_free(asking->publisher.node);
-	g_free(asking->publisher.mount);
-	g_free(asking->publisher.refusal);
-	g_free(asking->publisher.hold);
-	g_free(asking->publisher.trouble);
-	g_hash_table_unref(asking->publisher.groups);
+	survey_free(asking->survey_of_names);
+	clear_publisher(&asking->publisher);
+	clear_publisher(&asking->named);
 	g_free(asking);
 }

@@ -8,13 +8,19 @@
  */
 #pragma once
 
+#include "net/prediction.h"
+
 #include <vibemq/control.h>
 
 extern const VmqCommand publisher_commands[];
 
+/* These add members to a line of "may-publish" or "may-subscribe". The remarks are its last ones. */
+void publisher_put_decision(VmqAnswer *answer, const Prediction *prediction);
+void publisher_put_remarks(VmqAnswer *answer, const Prediction *prediction);
+
 typedef enum {
-	/* No node has a session of this client, so `node` and `groups` are empty. */
-	PUBLISHER_UNKNOWN,
+	PUBLISHER_UNKNOWN, /* No node has a session of this client, and nothing was checked. */
+	PUBLISHER_NAMED,   /* The same, but the nodes have checked its identifier and user. */
 
 	PUBLISHER_AWAY,
 	PUBLISHER_CONNECTED,
@@ -24,10 +30,12 @@ typedef enum {
 typedef struct {
 	PublisherState state;
 	char          *node, *mount;
-	char          *refusal; /* Why the client may not publish to the topic. */
+	char          *user; /* Of its session. */
 
-	/* True if an external authorization service decides, and its answer is not cached. */
-	bool is_unasked;
+	/* The members of a Prediction. Without a session, they are those of all nodes together. */
+	char    *refusal, *restriction, *login_refusal, *unchecked;
+	bool     needs_service, mount_varies;
+	unsigned possible_qos, refused_qos, unasked_qos;
 
 	char *hold; /* Why the client's node currently acknowledges no messages. */
 
@@ -50,21 +58,13 @@ typedef struct {
  */
 typedef struct PublisherAsk PublisherAsk;
 
-PublisherAsk *publisher_ask(const char *client_id, const char *topic);
+/* A client without a session is checked as `user`, with "" for none; if that is NULL, it is not checked. */
+PublisherAsk *publisher_ask(const char *client_id, const char *user, const char *topic);
 
 /* Returns the result, or NULL until all nodes have answered. */
 const Publisher *publisher_get(const PublisherAsk *asking);
 
 void publisher_ask_free(PublisherAsk *asking); /* accepts NULL */
-
-/*
- * Returns why an offline client may not publish to `topic`, or NULL if it may. Any worker thread
- * may call it.
- */
-const char *publisher_refuse_absent(const char *client_id, const char *username, const char *topic);
-
-/* If it may: whether the rights service has to agree. */
-bool publisher_needs_service(const char *client_id, const char *username, const char *topic);
 
 /*
  * Returns the prefix that the mount point `mount` adds to a client's topics, or NULL if it adds

@@ -4,7 +4,8 @@
  *
  * The checks are those that a message goes through, in the same order. Each is a line of the answer, and
  * the last line is the result. It is "good" only if the client gets every such message, and "maybe"
- * if that depends on something that the operator has not said, or on the turns of a shared group.
+ * if that depends on something that the operator has not said, that the broker cannot check
+ * (net/prediction.h), or on the turns of a shared group.
  * A client may have any number of subscriptions, so they are compared with the topic in parts.
  * An export gets its messages from a tap (core/tap.h), so its filters take the place of subscriptions.
  */
@@ -19,7 +20,8 @@
 #include "core/hold.h"
 #include "core/hooks.h"
 #include "core/tap.h"
-#include "net/conn.h"
+#include "net/bans.h"
+#include "net/mount.h"
 #include "route/dispatch.h"
 #include "route/router.h"
 #include "session/inspect.h"
@@ -113,61 +115,145 @@ leave_to_service(Question *question, VmqAnswer *answer)
 	       service_name_insert("delivered only if ", " allows it"));
 }
 
+#define IF_IT_MAY_SEND "delivered only if the publisher may send it"
+
+static void
+put_unchecked(Question *question, VmqAnswer *answer, const char *what)
+{
+	if (what == NULL)
+		return;
+	put_check(answer, "publisher", GRADE_MAYBE, "not checked: %s", what);
+	worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
+}
+
+/* Returns a set of QoS levels. */
+static unsigned
+get_asked_qos(const Question *question)
+{
+	return question->published_qos == ANY_QOS ? QOS_SET_ALL : 1u << question->published_qos;
+}
+
+/* What every client's message meets, whoever publishes it. The broker's own messages do not. */
+static void
+check_any_publisher(Question *question, VmqAnswer *answer)
+{
+	const char *topic = get_argument(question, "topic");
+	const char *limit = prediction_check_topic(topic);
+
+	if (topic_is_sys(vmq_bytes(topic)))
+		return;
+	if (question->published_qos != ANY_QOS && question->published_qos > core_limits()->max_qos)
+		limit = "the QoS is above limits.max_qos";
+	if (limit != NULL) {
+		put_check(answer, "publisher", GRADE_MAYBE, "%s; name the publisher (--from)",
+		          limit);
+		worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
+	}
+	put_unchecked(question, answer, prediction_name_hooks(VMQ_ACCESS_PUBLISH));
+}
+
+static void
+refuse_login(Question *question, VmqAnswer *answer, const char *why)
+{
+	put_check(answer, "publisher", GRADE_BAD, "cannot connect: %s", why);
+	worsen(&question->arrival, GRADE_BAD, "refused: the publisher cannot connect");
+}
+
 /* Such as mosquitto_pub, which has gone when the operator asks. */
 static void
 check_unknown_publisher(Question *question, VmqAnswer *answer)
 {
-	const char *user = get_argument(question, "user"), *trouble = question->publisher->trouble;
-	const char *id = get_argument(question, "from");
-	const char *name = user != NULL && *user != '\0' ? user : NULL;
-	const char *refusal = publisher_refuse_absent(id, name, question->topic);
+	const char *trouble = question->publisher->trouble;
+	const char *ban = bans_check(
+		&(VmqClient){.id = get_argument(question, "from"), .address = "-"}, NULL);
 
-	if (trouble != NULL) {
+	if (ban != NULL) {
+		refuse_login(question, answer, ban);
+		return;
+	}
+	if (trouble != NULL)
 		put_check(answer, "publisher", GRADE_MAYBE,
 		          "not found, but one node may have it: %s", trouble);
-		worsen(&question->arrival, GRADE_MAYBE,
-		       "delivered only if the publisher may send it");
-	} else if (user == NULL && hooks_has_authorize()) {
+	else
 		put_check(answer, "publisher", GRADE_MAYBE,
 		          "not connected, and has no session; name its user (--user) to have its "
 		          "rights checked");
+	worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
+}
+
+/* For a publisher that may use the topic with some QoS. */
+static void
+check_qos(Question *question, VmqAnswer *answer)
+{
+	const Publisher *publisher = question->publisher;
+	unsigned         asked = get_asked_qos(question);
+	const char *why = publisher->restriction != NULL ? publisher->restriction : "its rights";
+
+	if ((publisher->possible_qos & asked) == 0) {
+		put_check(answer, "publisher", GRADE_BAD, "may not publish with QoS %u: %s",
+		          question->published_qos, why);
+		worsen(&question->arrival, GRADE_BAD,
+		       "refused: the publisher may not use that QoS");
+	} else if (publisher->refused_qos & asked) {
+		put_check(answer, "publisher", GRADE_MAYBE, "%s: %s",
+		          asked == QOS_SET_ALL ? "may not use every QoS"
+		                               : "may use that QoS only at some listeners",
+		          why);
 		worsen(&question->arrival, GRADE_MAYBE,
-		       "delivered only if the publisher may send it");
-	} else if (refusal != NULL) {
-		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
-		          question->topic, refusal);
-		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
-	} else if (publisher_needs_service(id, name, question->topic)) {
-		leave_to_service(question, answer);
-	} else {
-		put_check(answer, "publisher", GRADE_GOOD,
-		          "not connected, but may publish to %s at a listener without rules or a "
-		          "mount point of its own",
-		          question->topic);
+		       "delivered only if the publisher may use its QoS");
+	} else if (publisher->refused_qos == 0 && publisher->restriction != NULL) {
+		put_check(answer, "publisher", GRADE_GOOD, "the message must not be retained: %s",
+		          why);
 	}
+	if (asked == QOS_SET_ALL && publisher->unasked_qos != 0 && !publisher->needs_service)
+		put_check(answer, "publisher", GRADE_GOOD,
+		          "that holds for the QoS that it has used; another one needs a new "
+		          "decision");
 }
 
 static void
 check_publisher(Question *question, VmqAnswer *answer)
 {
 	const Publisher *publisher = question->publisher;
+	const char      *user = get_argument(question, "user");
+	bool             is_named = publisher->state == PUBLISHER_NAMED;
 
-	if (publisher->state == PUBLISHER_UNKNOWN) {
+	if (publisher->state == PUBLISHER_UNKNOWN ||
+	    (is_named && user == NULL && publisher->login_refusal != NULL)) {
 		check_unknown_publisher(question, answer);
 		return;
 	}
-	if (publisher->refusal != NULL) {
-		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
-		          question->topic, publisher->refusal);
-		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
-	} else if (publisher->is_unasked) {
+	if (publisher->needs_service || (get_asked_qos(question) & ~publisher->unasked_qos) == 0) {
 		leave_to_service(question, answer);
-	} else {
-		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, and may publish to %s",
-		          publisher->state == PUBLISHER_CONNECTED ? "connected" : "has a session",
+	} else if (publisher->refusal != NULL) {
+		Grade grade = publisher->unchecked != NULL ? GRADE_MAYBE : GRADE_BAD;
+
+		put_check(answer, "publisher", grade, "may not publish to %s: %s", question->topic,
+		          publisher->refusal);
+		worsen(&question->arrival, grade,
+		       grade == GRADE_BAD ? "refused: the publisher may not send it"
+		                          : IF_IT_MAY_SEND);
+	} else if (publisher->login_refusal == NULL) {
+		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, %s may publish to %s",
+		          is_named                                  ? "not connected"
+		          : publisher->state == PUBLISHER_CONNECTED ? "connected"
+		                                                    : "has a session",
 		          publisher->node != NULL ? " at " : "",
-		          publisher->node != NULL ? publisher->node : "", question->topic);
+		          publisher->node != NULL ? publisher->node : "", is_named ? "but" : "and",
+		          question->topic);
 	}
+	if (publisher->login_refusal != NULL)
+		refuse_login(question, answer, publisher->login_refusal);
+	else if (publisher->refusal == NULL)
+		check_qos(question, answer);
+	put_unchecked(question, answer, publisher->unchecked);
+	if (publisher->mount_varies)
+		put_unchecked(question, answer,
+		              "its listener, whose mount point changes the topic");
+	if (!is_named && user != NULL &&
+	    !g_str_equal(user, publisher->user != NULL ? publisher->user : ""))
+		put_unchecked(question, answer,
+		              "that user, as the client's session has another one");
 	if (publisher->n_found > 1) {
 		put_check(answer, "publisher", GRADE_MAYBE,
 		          "%u clients have this identifier, and only one of them was checked",
@@ -233,13 +319,14 @@ check_mount_point(Question *question, VmqAnswer *answer, const char *prefix)
 
 /* ---- subscriptions ---- */
 
-/* The order in which members are chosen is that of route/router.h. */
+/* The order in which members are chosen is that of route/choice.c. */
 static Outcome
 choose_member(const Question *question, const char *group, bool is_connected)
 {
 	const Publisher *publisher = question->publisher;
 	VmqMembers       here = router_count_members(core.router, group);
 	uint64_t         n_elsewhere = router_count_connected_elsewhere(core.router, group);
+	GroupStrategy    strategy = limits_get_group_strategy(core_limits(), group);
 	bool             is_placed = publisher != NULL && publisher->state == PUBLISHER_CONNECTED;
 	bool             is_remote = is_placed && g_strcmp0(publisher->node, core.node_id) != 0;
 
@@ -248,6 +335,14 @@ choose_member(const Question *question, const char *group, bool is_connected)
 	if (!is_connected)
 		return (Outcome){GRADE_MAYBE,
 		                 "kept for the group, and given to one of its members"};
+	if (strategy != GROUP_PREFER_LOCAL && here.n_connected + n_elsewhere > 1)
+		return (Outcome){
+			GRADE_MAYBE,
+			strategy == GROUP_BY_TOPIC
+				? "given to the member that the group has chosen for this topic"
+			: strategy == GROUP_BY_PUBLISHER
+				? "given to the member that the group has chosen for its publisher"
+				: "given to the members of the group in turn"};
 	if (is_remote && g_hash_table_contains(publisher->groups, group))
 		return (Outcome){GRADE_BAD,
 		                 "given to a member of the group on the publisher's node, "
@@ -344,28 +439,23 @@ check_filters(Question *question, VmqAnswer *answer, const Session *session)
 }
 
 static void
-check_access(VmqAnswer *answer, const SessionInfo *info, const char *topic)
+check_access(VmqAnswer *answer, const Session *session, const char *topic)
 {
-	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
-	                    .client = info->client,
-	                    .topic = topic,
-	                    .is_question = true};
+	SessionInfo info = session_inspect(session);
+	VmqBytes    seen = vmq_bytes(topic);
 
-	if (info->client == NULL)
+	if (info.client == NULL || !mount_strip(publisher_get_prefix(info.owner.mount), &seen) ||
+	    !vmq_filter_is_valid((const char *) seen.data))
 		return;
-	if (hooks_authorize(&access) == VMQ_DENY) {
-		put_check(answer, "access", GRADE_BAD,
-		          "the client is not allowed to subscribe to this topic%s%s",
-		          access.why != NULL ? ": " : "", access.why != NULL ? access.why : "");
-		return;
-	}
 
-	VmqRuling ruling = conn_peek_ruling(info->client, &access);
+	g_auto(Prediction) prediction =
+		prediction_for_session(session, VMQ_ACCESS_SUBSCRIBE, (const char *) seen.data);
 
-	if (ruling == VMQ_RULING_DENY)
+	if (prediction.refusal != NULL)
 		put_check(answer, "access", GRADE_BAD,
-		          "the client is not allowed to subscribe to this topic: %s", access.why);
-	else if (ruling == VMQ_RULING_UNKNOWN)
+		          "the client is not allowed to subscribe to this topic: %s",
+		          prediction.refusal);
+	else if (prediction.needs_service)
 		put_check(answer, "access", GRADE_MAYBE,
 		          "%s decides to which filters the client may subscribe",
 		          vmq_rights_service_get_name());
@@ -384,7 +474,6 @@ explain_no_match(const Question *question, VmqAnswer *answer, const SessionInfo 
 		          question->similar);
 	else
 		put_check(answer, "subscription", GRADE_BAD, "none of %u matches", info->n_filters);
-	check_access(answer, info, question->topic);
 }
 
 /* ---- the client ---- */
@@ -398,6 +487,23 @@ check_connection(VmqAnswer *answer, const SessionInfo *info)
 		put_check(answer, "connection", GRADE_BAD,
 		          "not connected since %" G_GINT64_FORMAT " s; its session is kept",
 		          info->away_ms / 1000);
+}
+
+/* A queued message reaches an offline client only after another login. */
+static void
+check_return(VmqAnswer *answer, const Session *session, Outcome *outcome)
+{
+	g_auto(Prediction) login = prediction_for_login(session);
+
+	if (login.login_refusal != NULL) {
+		put_check(answer, "login", GRADE_BAD, "the client cannot connect: %s",
+		          login.login_refusal);
+		worsen(outcome, GRADE_MAYBE, "queued, but the client cannot connect now");
+	} else if (login.unchecked != NULL) {
+		put_check(answer, "login", GRADE_MAYBE, "not checked: %s", login.unchecked);
+		worsen(outcome, GRADE_MAYBE,
+		       "queued until the client connects, and sent if it may read it then");
+	}
 }
 
 static void
@@ -458,6 +564,9 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 	                             : !info->is_reading && !session_can_defer(session);
 	bool    is_full = session_get_window_limit(session) != NULL;
 
+	if (!is_away && !prediction_fits(info->client, question->topic))
+		return (Outcome){GRADE_BAD,
+		                 "lost: its topic exceeds the client's Maximum Packet Size"};
 	if (qos == 0 && loses_qos0)
 		return (Outcome){
 			GRADE_BAD,
@@ -479,6 +588,8 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 		               : "queued until the client reads again, but lost if it is published "
 		                 "with "
 		                 "QoS 0");
+	if (is_away)
+		check_return(answer, session, &outcome);
 	return outcome;
 }
 
@@ -502,6 +613,7 @@ find_match(const char *topic, char **filters)
 	return NULL;
 }
 
+/* The outcome has no text if the export does not take the topic. */
 static Outcome
 check_export(const char *topic, VmqAnswer *answer, const Session *session, const SessionInfo *info)
 {
@@ -524,7 +636,7 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 	else
 		put_check(answer, "export", GRADE_GOOD, "%s takes %s", id, filter);
 	if (filter == NULL || excluded != NULL)
-		return (Outcome){GRADE_BAD, "of no interest to this export"};
+		return (Outcome){GRADE_BAD, NULL};
 
 	Outcome outcome = check_queue(answer, session, info);
 
@@ -541,6 +653,17 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 
 /* ---- the result ---- */
 
+/* For a topic that the receiver does not get. With another mount point, the topic is another one. */
+static void
+miss(const Question *question, Outcome *result, const char *text)
+{
+	if (question->publisher != NULL && question->publisher->mount_varies)
+		worsen(result, GRADE_MAYBE,
+		       "delivered only if the publisher's mount point makes it another topic");
+	else
+		worsen(result, GRADE_BAD, text);
+}
+
 static void
 conclude(Question *question, VmqAnswer *answer, Session *session)
 {
@@ -550,17 +673,23 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 	if (info.kind == SESSION_EXPORT) {
 		Outcome own = check_export(question->topic, answer, session, &info);
 
-		result = own.grade < result.grade || result.grade == GRADE_GOOD ? own : result;
+		if (own.text == NULL)
+			miss(question, &result, "of no interest to this export");
+		else if (own.grade < result.grade || result.grade == GRADE_GOOD)
+			result = own;
 	} else if (question->choice.text == NULL) {
 		explain_no_match(question, answer, &info);
-		worsen(&result, GRADE_BAD, "of no interest to this client");
+		check_access(answer, session, question->topic);
+		if (info.n_filters == 0)
+			worsen(&result, GRADE_BAD, "of no interest to this client");
+		miss(question, &result, "of no interest to this client");
 	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
 		if (rights_is_withdrawn(session, vmq_bytes(question->topic)))
 			put_check(answer, "access", GRADE_BAD,
 			          "%s has denied the subscription, and is asked "
 			          "again about once a minute",
 			          vmq_rights_service_get_name());
-		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
+		miss(question, &result, "lost: the client is not allowed to read this topic");
 	} else if (rights_awaits_service(session)) {
 		put_check(answer, "access", GRADE_MAYBE,
 		          "%s has not confirmed all subscriptions of the client yet",
@@ -606,6 +735,11 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 	const char *own = publisher_get_prefix(info.owner.mount);
 	const char *prefix = question->publisher != NULL ? question->publisher->mount : own;
 
+	/* If the publisher's mount point is not known, assume the one with which the client gets most. */
+	if (question->publisher != NULL && question->publisher->mount_varies)
+		prefix = own != NULL && !g_str_has_prefix(get_argument(question, "topic"), own)
+		                 ? own
+		                 : NULL;
 	free_texts(question);
 	question->session = session_addr(session);
 	question->topic =
@@ -614,6 +748,8 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 	question->choice = (Outcome){GRADE_BAD, NULL};
 	if (question->publisher != NULL)
 		check_publisher(question, answer);
+	else
+		check_any_publisher(question, answer);
 	if (question->publisher != NULL && g_strcmp0(question->publisher->node, core.node_id) != 0)
 		check_hold(question, answer, question->publisher->node, question->publisher->hold);
 	check_own_hold(question, answer);
@@ -655,7 +791,10 @@ find_publisher(Question *question)
 	if (request->carried == NULL) {
 		g_assert(vmq_worker_here() == 0);
 
-		PublisherAsk *asking = publisher_ask(from, get_argument(question, "topic"));
+		/* Without rights to check, a client whose user is not named is taken as anonymous. */
+		const char *user =
+			request_get_or(request, "user", hooks_has_authorize() ? NULL : "");
+		PublisherAsk *asking = publisher_ask(from, user, get_argument(question, "topic"));
 
 		request->carried = g_bytes_new_with_free_func(
 			asking, 1, (GDestroyNotify) publisher_ask_free, asking);

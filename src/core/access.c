@@ -63,6 +63,14 @@ access_count_listeners(const char *own)
 	return counts;
 }
 
+const RightsListener *
+access_get_listener(unsigned i)
+{
+	const GArray *all = atomic_load(&listeners);
+
+	return all != NULL && i < all->len ? &g_array_index(all, RightsListener, i) : NULL;
+}
+
 VmqClient
 access_describe_absent(const char *client_id, const char *username, const char *listener)
 {
@@ -96,15 +104,6 @@ access_ask(const VmqClient *client, bool is_absent, VmqAccess *access)
 
 	access->client = NULL;
 	return is_allowed;
-}
-
-bool
-access_needs_service(const VmqClient *absent, VmqAccessKind kind, const char *topic)
-{
-	VmqAccess access = {.kind = kind, .client = absent, .topic = topic};
-
-	access.is_review = access.is_question = access.is_absent = true;
-	return hooks_look_up(NULL, &access) != VMQ_RULING_ALLOW;
 }
 
 bool

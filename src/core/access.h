@@ -30,11 +30,15 @@ bool access_begin_epoch(bool is_reload); /* false: there is nothing to review ye
 /* Whether a later epoch than this one began with a reload, and not just with a change of a user or role. */
 bool access_has_reloaded_since(uint16_t epoch);
 
-/* What a listener says about the names of its clients. */
+/* What a listener says about the names and topics of its clients. */
 typedef struct {
 	const char *address;    /* as configured, interned */
 	bool        identifies; /* TLS can give the user name, which no plugin has to know */
 	bool        allows_anonymous;
+	bool        uses_name_as_id;
+	bool        mounts_user; /* `mount` has a placeholder for the user name */
+	const char *mount;       /* interned; NULL: none */
+	uint8_t     max_qos;
 } RightsListener;
 
 GArray *access_swap_listeners(GArray *all); /* returns the former ones, or NULL. Control */
@@ -46,6 +50,8 @@ typedef struct {
 
 ListenerCounts access_count_listeners(const char *own);
 
+const RightsListener *access_get_listener(unsigned i); /* NULL: there are no more */
+
 /* ---- questions ---- */
 
 /* What is known of a client while it is away. It borrows the names. */
@@ -53,9 +59,6 @@ VmqClient access_describe_absent(const char *client_id, const char *username, co
 
 bool access_is_user_gone(const VmqClient *client, bool is_absent);
 bool access_ask(const VmqClient *client, bool is_absent, VmqAccess *access);
-
-/* For operators: whether the rights service would have to be asked if this client were connected. */
-bool access_needs_service(const VmqClient *absent, VmqAccessKind kind, const char *topic);
 
 /* Whether subscriptions that were granted in that epoch need a revalidation. `client` may be NULL. */
 bool access_are_rulings_void(const VmqClient *client, uint16_t epoch);

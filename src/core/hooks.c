@@ -182,6 +182,21 @@ hooks_plugin(int asked)
 	return asked >= 0 && asked < (int) n_open() ? entries[asked].plugin : "-";
 }
 
+const char *
+hooks_find_foreign(size_t hook)
+{
+	static const char *const own[] = {"auth", "cluster", "sparkplug", NULL};
+
+	for (unsigned i = 0; i < n_open(); i++) {
+		void (*function)(void);
+
+		memcpy(&function, (const char *) &entries[i].hooks + hook, sizeof(function));
+		if (function != NULL && !g_strv_contains(own, entries[i].plugin))
+			return entries[i].plugin;
+	}
+	return NULL;
+}
+
 bool
 hooks_has_auth(void)
 {

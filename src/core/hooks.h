@@ -60,6 +60,12 @@ VmqVerdict hooks_review(const VmqClient *client, bool is_absent);
 VmqVerdict hooks_review_contested(const VmqClient *absent); /* VmqReview.is_contested */
 bool       hooks_has_review(void);
 
+/*
+ * The name of the first plugin that has the hook at this offset of VmqHooks, or NULL. Our own plugins
+ * do not count, as predictions know what their hooks do.
+ */
+const char *hooks_find_foreign(size_t hook);
+
 bool hooks_has_auth(void);  /* whether a plugin has this hook */
 bool hooks_has_claim(void); /* the same */
 

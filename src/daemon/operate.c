@@ -19,6 +19,7 @@
 #include "daemon/version.h"
 #include "net/conn.h"
 #include "net/listener.h"
+#include "net/mount.h"
 #include "session/events.h"
 #include "session/rights.h"
 
@@ -290,6 +291,11 @@ operate_apply(const Settings *settings)
 				 .identifies = one->layers.proxy_identifies ||
 		                               one->layers.tls.identity != TLS_IDENTITY_NONE,
 				 .allows_anonymous = one->options.allow_anonymous,
+				 .uses_name_as_id = one->options.username_as_client_id,
+				 .mounts_user = !one->options.literal_mount_point &&
+		                                mount_names_user(one->options.mount),
+				 .mount = one->options.mount,
+				 .max_qos = one->options.max_qos,
                 };
 
 		g_array_append_val(listeners, listener);

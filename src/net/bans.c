@@ -24,7 +24,15 @@ static const char *const prefixes[BAN_N_KINDS] = {BANS_PREFIX "client/", BANS_PR
 static atomic_bool has_kind[BAN_N_KINDS];
 static atomic_bool has_bits[2][SUBNET_MAX_BITS + 1]; /* for IPv4 and IPv6 */
 
+static atomic_uint n_of_kind[BAN_N_KINDS]; /* objects of the type Ban that parse() has made */
+
 /* ---- finding ---- */
+
+bool
+bans_have_addresses(void)
+{
+	return n_of_kind[BAN_ADDRESS] > 0;
+}
 
 const Ban *
 bans_get(const VmqEntry *entry)
@@ -169,6 +177,7 @@ ban_free(void *data)
 {
 	Ban *ban = data;
 
+	n_of_kind[ban->kind]--;
 	g_free(ban->name);
 	g_free(ban->mount);
 	g_free(ban->reason);
@@ -218,8 +227,10 @@ parse(const char *key, const char *value, GError **error)
 	g_autofree char *unmounted = vmq_registry_get_field(value, "unmounted");
 	gint64           until_ms = 0;
 	Ban             *ban = g_new0(Ban, 1);
+	bool             has_key = read_key(key, ban);
 
-	if (read_key(key, ban) &&
+	n_of_kind[ban->kind]++;
+	if (has_key &&
 	    (until == NULL || g_ascii_string_to_signed(until, 10, 0, INT64_MAX, &until_ms, NULL))) {
 		if (unmounted != NULL && ban->mount == NULL)
 			ban->mount = g_strdup("");

@@ -48,5 +48,8 @@ const VmqEntry *bans_find(BanKind kind, const char *name, const char *mount);
 /* The key of a client's ban at a mount point; with "", the prefix of all these. The caller frees it. */
 char *bans_key_at(const char *client_id, const char *mount);
 
+/* Whether an address is banned, or was until a moment ago. Threads: any worker. */
+bool bans_have_addresses(void);
+
 /* Why the client may not connect, a static string; NULL: no ban concerns it. Threads: any worker. */
 const char *bans_check(const VmqClient *client, const char *mount);

@@ -38,9 +38,6 @@ typedef struct {
 /* For the client of a session that is connected, on its worker. */
 ConnInfo conn_inspect(const VmqClient *client);
 
-/* The same: what the rights service has said about the topic and kind, if that is alike for each QoS and flag. */
-VmqRuling conn_peek_ruling(const VmqClient *client, VmqAccess *access);
-
 /*
  * For listeners_open(): takes over a stream that was accepted at `listener`, which is a Listener.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* conn_filters.c - the topic filters of SUBSCRIBE and UNSUBSCRIBE */
-#include "net/conn_priv.h"
+#include "net/conn_filters.h"
 
 #include "core/core.h"
 #include "core/denial_stats.h"
@@ -39,7 +39,7 @@ refuse_filter(const Conn *conn, VmqReason reason, const char *limit, const char 
 }
 
 /* A failure if CONNACK said that such filters are not available (MQTT 5.0, 3.2.2.3.11 to 13). */
-static VmqReason
+static inline VmqReason
 check_availability(const Conn *conn, VmqBytes filter)
 {
 	if (!conn->may_use_wildcards && mqtt_filter_has_wildcard(filter))
@@ -62,11 +62,49 @@ find_next_qos(const Conn *conn, VmqBytes filter, VmqBytes rest)
 }
 
 /* The shared subscription for which "$queue/..." stands; NULL: the filter means itself. */
-static char *
+static inline char *
 find_queue(const Conn *conn, VmqBytes filter)
 {
 	return core_limits()->queue_prefix_shared ? prefixes_share_queue(&conn->client, filter)
 	                                          : NULL;
+}
+
+/* `filter` is `asked` as the session would store it. Sets *why with a failure. */
+static inline VmqReason
+check_filter(const Conn *conn, VmqBytes asked, const char *filter, const char **why)
+{
+	if (tap_owns_filter(filter) && !client_is_inside(&conn->client)) {
+		*why = VMQ_TAP_PREFIX " is reserved for the queues of exports";
+		return VMQ_REASON_NOT_AUTHORIZED;
+	}
+	if (conn_has_too_many_levels(asked))
+		*why = "limits.max_topic_levels";
+	else if (!core_limits()->allow_control_characters && mqtt_utf8_has_control(asked))
+		*why = "its topic filter has a control character (limits.allow_control_characters)";
+	else
+		return VMQ_REASON_SUCCESS;
+	return VMQ_REASON_TOPIC_FILTER_INVALID;
+}
+
+const char *
+conn_predict_filter(const Conn *conn, const char *asked, char **filter)
+{
+	g_autofree char *queue = find_queue(conn, vmq_bytes(asked));
+	VmqBytes         meant = vmq_bytes(queue != NULL ? queue : asked);
+	VmqReason        reason = check_availability(conn, meant);
+	const char      *why = NULL;
+
+	*filter = mount_filter(conn->mount, meant);
+	if (vmq_reason_is_failure(reason))
+		return reason == VMQ_REASON_SHARED_SUBSCRIPTIONS_NOT_SUPPORTED
+		               ? "limits.shared_available is off"
+		               : "limits.wildcard_available is off";
+	if (*filter == NULL || strlen(asked) >= conn->max_packet_in)
+		return "the filter is too long";
+	if (!mqtt_filter_is_valid(meant))
+		return "$queue/ needs a valid topic filter";
+	check_filter(conn, vmq_bytes(asked), *filter, &why);
+	return why;
 }
 
 /* Of the next filter, with `ahead` 0. */
@@ -170,18 +208,10 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
 		                     "$queue/ needs a valid topic filter, and cannot have No Local",
 		                     why);
-	if (tap_owns_filter(filter) && !client_is_inside(&conn->client))
-		return refuse_filter(conn, VMQ_REASON_NOT_AUTHORIZED,
-		                     VMQ_TAP_PREFIX " is reserved for the queues of exports", why);
 	prefixes_warn(&conn->client, meant);
-	if (conn_has_too_many_levels(asked->filter))
-		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
-		                     "limits.max_topic_levels", why);
-	if (!core_limits()->allow_control_characters && mqtt_utf8_has_control(asked->filter))
-		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
-		                     "its topic filter has a control character "
-		                     "(limits.allow_control_characters)",
-		                     why);
+	reason = check_filter(conn, asked->filter, filter, why);
+	if (vmq_reason_is_failure(reason))
+		return refuse_filter(conn, reason, *why, why);
 	if (ruling_is_failure(get_ruling(work, 0)))
 		return refuse_without_ruling(conn, work);
 	if (get_ruling(work, 0) != VMQ_RULING_ALLOW) {

@@ -129,21 +129,3 @@ conn_rights_admit(Conn *conn, const MqttPacket *packet)
 	conn_pause(conn, PAUSE_RIGHTS);
 	return false;
 }
-
-VmqRuling
-conn_peek_ruling(const VmqClient *client, VmqAccess *access)
-{
-	const Inquiry *inquiry = container_of((VmqClient *) client, Conn, client)->rare->inquiry;
-	unsigned       seen = 0;
-
-	access->client = client;
-	for (unsigned i = 0; i < (access->kind == VMQ_ACCESS_PUBLISH ? 6 : 3); i++) {
-		access->qos = (uint8_t) (i % 3);
-		access->retain = i >= 3;
-		seen |= 1u << inquiry_peek(inquiry, access);
-	}
-	seen &= ~(1u << VMQ_RULING_UNKNOWN);
-	return seen == 1u << VMQ_RULING_ALLOW  ? VMQ_RULING_ALLOW
-	       : seen == 1u << VMQ_RULING_DENY ? VMQ_RULING_DENY
-	                                       : VMQ_RULING_UNKNOWN;
-}

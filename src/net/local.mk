@@ -15,6 +15,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
 	src/net/conn_large.c src/net/input.c src/net/input.h src/net/stream_in.c \
 	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
+	src/net/conn_filters.h src/net/prediction.c src/net/prediction.h \
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
 libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h src/net/recheck.c src/net/recheck.h

@@ -18,6 +18,7 @@ session_inspect(const Session *session)
 		.kind = session->kind,
 		.client = session->client,
 		.away_ms = is_connected ? 0 : steady_now_ms() - (int64_t) session->left_ms,
+		.listener = session->listener,
 		.expiry_s = session->expiry_s,
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,

@@ -15,6 +15,7 @@ typedef struct {
 	SessionKind      kind;
 	const VmqClient *client;  /* NULL: not connected */
 	int64_t          away_ms; /* since then */
+	const char      *listener; /* where it was connected last, interned; NULL: not known */
 	uint32_t         expiry_s;
 	uint32_t         n_filters, n_in_flight, n_queued;
 	uint64_t         queued_bytes;
@@ -45,6 +46,9 @@ bool session_can_defer(const Session *session);
 
 /* The option that forbids one more message in the queue; NULL: there is room. */
 const char *session_get_exceeded_limit(const Session *session);
+
+/* Whether the quotas let the client subscribe to this filter, which it may have already. */
+bool session_has_room_for_filter(const Session *session, const char *filter);
 
 /* The limit that forbids one more message in flight; NULL: there is room, or no connection. */
 const char *session_get_window_limit(const Session *session);

@@ -65,6 +65,36 @@ def a_member_on_another_node_than_the_publisher_gets_nothing_while_one_is_there(
 
 @test
 @within(120)
+@config(n=2)
+def with_another_strategy_no_member_is_sure_to_get_a_message_or_to_get_none(cluster):
+    one, two = cluster.nodes
+    publisher, far = one.client("publisher"), two.client("far")
+    far.subscribed("$share/g/jobs")
+    routed(cluster, publisher, "jobs")
+    one.client("near").subscribed("$share/g/jobs")
+    for strategy, text in ("round_robin", "in turn"), ("by_topic", "for this topic"), ("by_publisher", "for its publisher"):
+        for node in one, two:
+            node.reload(limits={"groups": [{"name": "g", "strategy": strategy}]})
+        for member in "near", "far":
+            wait_until(lambda: result(one, member, **{"from": "publisher"})[0] == "maybe", 30)
+            assert text in result(one, member, **{"from": "publisher"})[1]
+
+
+@test
+@within(120)
+@config(n=2)
+def the_limits_of_each_node_that_the_publisher_can_use_count(cluster):
+    one, two = cluster.nodes
+    one.client("c").subscribed("jobs")
+    assert result(one, "c", qos=1, **{"from": "gone"})[0] == "good"
+    two.reload(limits={"max_qos": 0})
+    two.client("publisher")
+    assert [result(one, "c", qos=1, **{"from": source})[0] for source in ("publisher", "gone")] == ["bad", "maybe"]
+    assert result(one, "c", qos=0, **{"from": "publisher"})[0] == "good"
+
+
+@test
+@within(120)
 def a_node_on_hold_is_a_bad_result_and_a_metric(cluster):
     one, *others = cluster.nodes
     one.client("c", clean=False, properties=LASTING).subscribed("jobs", qos=1)

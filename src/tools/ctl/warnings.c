@@ -3,6 +3,7 @@
 #include "tools/ctl/warnings.h"
 
 #include "tools/ctl/line.h"
+#include "tools/ctl/terminal.h"
 
 #include <stdio.h>
 
@@ -144,11 +145,58 @@ warnings_add_missing_auth(Warnings *warnings)
 			warnings->without_auth->str);
 }
 
+/* Several nodes may say the same. */
+static void
+add_once(Warnings *warnings, const char *before, const char *detail)
+{
+	g_autofree char *text = g_strconcat(before, detail, NULL);
+
+	if (*detail != '\0' && strstr(warnings->texts->str, text) == NULL)
+		append_line(warnings->texts, text);
+}
+
+/* The remarks in a line of "may publish" or "may subscribe" become warnings, so its columns stay the same. */
+static void
+take_remarks(Warnings *warnings, JsonObject *line)
+{
+	static const char *const members[] = {
+		"login_refused",     "unchecked",   "restriction",  "possible_qos",
+		"refused_qos",       "unasked_qos", "session_user", "listener_mount_point",
+		"mount_point_varies"};
+
+	const char      *refused_qos = line_text(line, "refused_qos");
+	bool             needs_service = line_switch(line, "service_decides");
+	g_autofree char *restricted =
+		*refused_qos != '\0'
+			? g_strdup_printf("it may be refused with QoS %s: ", refused_qos)
+			: g_strdup("a retained message may be refused: ");
+
+	add_once(warnings, "the client cannot connect: ", line_text(line, "login_refused"));
+	if (needs_service)
+		add_once(warnings, "not checked: the decision of ", line_text(line, "service"));
+	else
+		add_once(warnings, "not checked: the decision of the service or database for QoS ",
+		         line_text(line, "unasked_qos"));
+	add_once(warnings, "not checked: ", line_text(line, "unchecked"));
+	add_once(warnings, restricted, line_text(line, "restriction"));
+	/* Scripts read "yes" or "no" in a pipe. */
+	if (terminal_get_width() > 0) {
+		if (line_switch(line, "allowed") && json_object_has_member(line, "login_refused"))
+			json_object_set_string_member(line, "allowed", "cannot connect");
+		else if (needs_service || json_object_has_member(line, "unchecked"))
+			json_object_set_string_member(line, "allowed", "unknown");
+	}
+	for (size_t i = 0; i < G_N_ELEMENTS(members); i++)
+		json_object_remove_member(line, members[i]);
+}
+
 bool
 warnings_take(Warnings *warnings, JsonObject *line)
 {
 	if (line_is(line, "status"))
 		take_digests(warnings, line);
+	if (line_is(line, "publisher") || line_is(line, "subscriber"))
+		take_remarks(warnings, line);
 	if (g_str_equal(line_text(line, "cause"), "settings_differ"))
 		g_ptr_array_add(warnings->reasons, g_strdup(line_text(line, "reason")));
 	if (line_is(line, "export")) {

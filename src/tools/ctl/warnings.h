@@ -2,8 +2,8 @@
 /*
  * warnings.h - what is printed on standard error, below an answer
  *
- * These are its lines "warning", that the nodes in "status" have different password or ACL files, and that
- * exports have dead letters from earlier runs.
+ * These are its lines "warning", the remarks of "may", that the nodes in "status" have different password or
+ * ACL files, and that exports have dead letters from earlier runs.
  */
 #pragma once
 
