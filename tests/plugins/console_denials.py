@@ -48,6 +48,23 @@ def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
 
 @test
 @within(240)
+@config(limits={"max_qos": 1})
+def the_delivery_check_names_a_refused_login_a_limit_and_what_it_could_not_check(broker):
+    browser = open_page(broker, "Overview")
+
+    def check(client, title, remark, name):
+        browser.evaluate("location.hash = '#/why?topic=t&from=%s'" % client)
+        assert remark in browser.sees(".result", title)
+        look(browser, name)
+    check("a", "but not with every QoS", "QoS 2 may be refused: max_qos is 1", "why-limited")
+    change(broker, "ban", client="b")
+    check("b", "The client cannot connect", "its client identifier is banned", "why-banned")
+    change(broker, "ban", address="192.0.2.1")
+    check("c", "It depends", "Not checked: some addresses are banned", "why-unchecked")
+
+
+@test
+@within(240)
 @config(limits={"max_publish_rate": 1})
 def the_page_of_a_client_has_its_keep_alive_and_why_it_is_paused(broker):
     browser, client = open_page(broker, "Overview"), broker.client("c", keep_alive=900)

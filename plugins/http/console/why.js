@@ -49,6 +49,26 @@ async function draw_roles(user, action) {
 		role.deny ? ['and is denied ', filters(role.deny)] : null));
 }
 
+/* The level and the title for a line of may-publish or may-subscribe. */
+function judge_right(line, action) {
+	if (line.allowed && line.login_refused)
+		return ['bad', 'The client cannot connect'];
+	if (line.service_decides)
+		return ['warn', `T${(line.service ?? 'the HTTP service').slice(1)} decides`];
+	if (line.unchecked)
+		return ['warn', 'It depends'];
+	if (!line.allowed)
+		return ['bad', `The client may not ${action} there`];
+	return line.refused_qos ? ['warn', `The client may ${action} there, but not with every QoS`] : ['good', `The client may ${action} there`];
+}
+
+function list_remarks(line) {
+	return [line.login_refused && `Its login would be refused: ${line.login_refused}.`,
+		line.unchecked && `Not checked: ${line.unchecked}.`,
+		line.unasked_qos && !line.service_decides && `Not checked: the decision of the service or database for QoS ${line.unasked_qos}.`,
+		line.restriction && `${line.refused_qos ? 'QoS ' + line.refused_qos : 'A retained message'} may be refused: ${line.restriction}.`].filter(Boolean);
+}
+
 /* Checks only the right to 'publish' or 'subscribe'. Nodes that answer alike are shown once. */
 async function check_right(action, client, {topic, user}) {
 	const [type, key] = action === 'publish' ? ['publisher', 'topic'] : ['subscriber', 'filter'];
@@ -56,15 +76,14 @@ async function check_right(action, client, {topic, user}) {
 	const is_gone = !answer.of(type).length;
 	if (is_gone)
 		answer = await ask('may-' + action, {[key]: topic, client, user: user ?? ''});
-	const lines = [...new Map(answer.of(type).map((line) => [line[key] + line.why, line])).values()];
+	const lines = [...new Map(answer.of(type).map((line) => [[line[key], line.why, line.service_decides, list_remarks(line)].join(), line])).values()];
 	return [form_errors(answer), await Promise.all(lines.map(async (line) => {
-		const [level, title] = !line.allowed ? ['bad', `The client may not ${action} there`] :
-			line.service_decides ? ['warn', `T${(line.service ?? 'the HTTP service').slice(1)} decides`] :
-				['good', `The client may ${action} there`];
+		const [level, title] = judge_right(line, action);
 		return h('article.card.result', h('header.verdict', sign(level), h('div', h('h2', title),
 			h('p.soft.name', line.node && `At ${node_name(line.node)}: `, line[key], line.why && ': ' + line.why),
-			is_gone && h('p.soft.name', `It has no session, so it was checked as ${user ? 'the user ' + user : 'an anonymous client'}, ` +
-				'without a token or a listener’s own rules and mount point.'))), !line.allowed && await draw_roles(user, action));
+			list_remarks(line).map((text) => h('p.soft.name', text)),
+			is_gone && h('p.soft.name', `It has no session, so it was checked as ${user ? 'the user ' + user : 'an anonymous client'}.`))),
+		!line.allowed && await draw_roles(user, action));
 	}))];
 }
 
