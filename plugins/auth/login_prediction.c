@@ -38,7 +38,9 @@ predict(const VmqClient *absent)
 		if (asks_service && http_checks_certified(policy->service))
 			return leave_to_service(policy);
 		if (!is_listed && policy->accounts_at != 0 && accounts_find_former(user) != NULL)
-			return (LoginPrediction){LOGIN_REFUSED, "its user was removed"};
+			return (LoginPrediction){
+				LOGIN_UNKNOWN,
+				"its user was removed, so a certificate gives it fewer rights"};
 		return (LoginPrediction){LOGIN_ADMITTED, NULL};
 	}
 	if (!policy_may_know(policy, user, 0))

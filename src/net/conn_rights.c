@@ -7,7 +7,6 @@
  */
 #include "net/conn_priv.h"
 
-#include "base/container.h"
 #include "core/message.h"
 #include "net/pings.h"
 #include "session/inspect.h"

@@ -72,7 +72,7 @@ def with_another_strategy_no_member_is_sure_to_get_a_message_or_to_get_none(clus
     far.subscribed("$share/g/jobs")
     routed(cluster, publisher, "jobs")
     one.client("near").subscribed("$share/g/jobs")
-    for strategy, text in ("round_robin", "in turn"), ("by_topic", "for this topic"), ("by_publisher", "for its publisher"):
+    for strategy, text in ("round_robin", "in turn"), ("by_topic", "this topic"), ("by_publisher", "its publisher"):
         for node in one, two:
             node.reload(limits={"groups": [{"name": "g", "strategy": strategy}]})
         for member in "near", "far":

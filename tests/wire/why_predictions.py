@@ -36,6 +36,10 @@ def guarded(settings=None, **options):
     return with_control(Guarded(roles(admin=["#"], ann=["a/#"], bob=["b/#"]), settings, **options))
 
 
+def with_plugin(plugin):
+    return with_control(Daemon({"plugins": [plugin]}))
+
+
 def make_token(**claims):
     def encode(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")
@@ -44,8 +48,8 @@ def make_token(**claims):
 
 
 def may(broker, action, topic, **who):
-    line, = [line for line in ask(broker, "may-" + action, **{"topic" if action == "publish" else "filter": topic}, **who)
-             if line["type"] != "group"]
+    lines = ask(broker, "may-" + action, **{"topic" if action == "publish" else "filter": topic}, **who)
+    line, = [line for line in lines if line["type"] != "group"]
     return line
 
 
@@ -78,15 +82,18 @@ def on_terminal(broker, *words):
 
 @test
 def a_terminal_shows_unknown_and_a_pipe_keeps_its_columns():
-    with Deciding() as service, with_control(Daemon({"plugins": [{"name": "auth", "sources": [service.source()]}]})) as broker:
+    with Deciding() as service, with_plugin({"name": "auth", "sources": [service.source()]}) as broker:
         words = "may", "publish", "no", "--client", "c", "--user", "ann"
         shown = on_terminal(broker, *words)
-        assert shown.splitlines()[1].split()[3] == "unknown" and "not checked: the decision of the HTTP service" in shown, shown
+        assert shown.splitlines()[1].split()[3] == "unknown", shown
+        assert "not checked: the decision of the HTTP service" in shown, shown
         with start_vibemqctl(broker, *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             output, warnings = process.communicate()
         assert [row.split() for row in output.splitlines()] == [
-            "client user topic allowed service decides service".split(), "c ann no yes yes the HTTP service".split()], output
-        assert "was not asked about its login" in warnings and process.returncode == 0 and not service.questions, warnings
+            "client user topic allowed service decides service".split(),
+            "c ann no yes yes the HTTP service".split()], output
+        assert "was not asked about its login" in warnings, warnings
+        assert process.returncode == 0 and not service.questions, warnings
 
 
 @test
@@ -95,13 +102,15 @@ def a_client_that_cannot_connect_is_named_and_stays_allowed():
         watch(broker)
         resume(broker, "ann", 0, "gate").disconnect()
         broker.change_acl(roles(admin=["#"], ann=["a/#"], anne=["a/#"]))
-        assert "warning" not in on_terminal(broker, "may", "publish", "a/x", "--client", "p", "--user", "ann")
-        assert "cannot connect: no such user" in on_terminal(broker, "may", "publish", "a/x", "--client", "p", "--user", "anne")
+        words = "may", "publish", "a/x", "--client", "p", "--user"
+        assert "warning" not in on_terminal(broker, *words, "ann")
+        assert "cannot connect: no such user" in on_terminal(broker, *words, "anne")
         assert may(broker, "subscribe", "a/x", client="p", user="anne")["allowed"]
         expect(why(broker, "a/x", "p", user="anne"), "bad", "no such user")
         expect(why(broker, "a/x", "gate", user="bob"), "maybe", "session has another one")
-        for ban, result, text in ({"client": "gate"}, "bad", "identifier is banned"), ({"user": "ann"}, "bad", "user is banned"), (
-                {"address": "192.0.2.0/24"}, "maybe", "addresses are banned"):
+        for ban, result, text in (({"client": "gate"}, "bad", "identifier is banned"),
+                                  ({"user": "ann"}, "bad", "user is banned"),
+                                  ({"address": "192.0.2.0/24"}, "maybe", "addresses are banned")):
             change(broker, "ban", **ban)
             expect(why(broker, "a/x", "gate"), result, text)
             change(broker, "unban", **ban)
@@ -134,7 +143,8 @@ def a_connection_keeps_the_limits_of_its_connack():
     with guarded() as broker:
         watch(broker)
         login(broker, "ann", "early")
-        broker.reload(limits={"max_qos": 1, "wildcard_available": False, "retained_available": False, "max_topic_levels": 3})
+        broker.reload(limits={"max_qos": 1, "wildcard_available": False, "retained_available": False,
+                              "max_topic_levels": 3})
         login(broker, "ann", "late")
         assert [may(broker, "subscribe", "a/#", client=one)["allowed"] for one in ("early", "late")] == [True, False]
         expect(why(broker, "a/x", "early", qos=2), "good", "sent at once")
@@ -166,16 +176,17 @@ def plugins_are_named_but_not_run_and_nothing_is_counted():
         login(broker, "ann")
 
         def count():
-            return [line for line in ask(broker, "counters") if "denied" in line["counter"] or "refused" in line["counter"]]
+            return [line for line in ask(broker, "counters") if re.search("denied|refused", line["counter"])]
         before, log = count(), broker.log()
         for topic in "b/x", "$SYS/x", "$export/x", "a/\x01", "$delayed/x":
             for who in {"client": "ann"}, {"client": "p", "user": "ann"}, {"client": "p", "user": "nobody"}:
-                assert not may(broker, "publish", topic, **who)["allowed"] and not may(broker, "subscribe", topic, **who)["allowed"]
+                assert not may(broker, "publish", topic, **who)["allowed"]
+                assert not may(broker, "subscribe", topic, **who)["allowed"]
         assert (count(), broker.log()) == (before, log)
     # The plugin of on_subscribe has on_publish, too.
-    for hook, actions in (("on_publish", ["publish"]), ("on_rewrite", ["publish"]), ("on_subscribe", ["publish", "subscribe"]),
-                          ("on_connect", []), ("on_authorize", [])):
-        with with_control(Daemon({"plugins": [section(hook, "extra")]})) as broker:
+    for hook, actions in (("on_publish", ["publish"]), ("on_rewrite", ["publish"]), ("on_connect", []),
+                          ("on_subscribe", ["publish", "subscribe"]), ("on_authorize", [])):
+        with with_plugin(section(hook, "extra")) as broker:
             def count_calls():
                 return len([call for call in said(broker, hook) if "$SYS" not in call[2]])
             broker.client("watcher").subscribed("#")
@@ -202,16 +213,19 @@ class Site:
     def __init__(self, chance, service):
         self.chance, self.broker, self.tokens = chance, with_control(Daemon()), {}
         listeners = [{"address": address, **self.pick(0.2, max_qos=chance.randrange(2), allow_anonymous=False,
-                                                      mount_point=chance.choice(["t/", "%u/"]))} for address in ADDRESSES[:2]]
-        auth = {"name": "auth", "acl": self.write_acl("acl"), "sources": [{"users": self.write_users("users", "ann", "bob")}],
+                                                      mount_point=chance.choice(["t/", "%u/"]))}
+                     for address in ADDRESSES[:2]]
+        auth = {"name": "auth", "acl": self.write_acl("acl"),
+                "sources": [{"users": self.write_users("users", "ann", "bob")}],
                 "allow_anonymous": chance.random() < 0.5, "listeners": [
-                    {"address": ADDRESSES[1], **self.pick(0.5, acl=self.write_acl("own_acl"), users=self.write_users("own", "bob"))},
+                    {"address": ADDRESSES[1],
+                     **self.pick(0.5, acl=self.write_acl("own_acl"), users=self.write_users("own", "bob"))},
                     {"address": ADDRESSES[2], "users": self.write_users("admins", "admin"), "allow_anonymous": False,
                      "acl": write(self.broker, "all", roles(admin=["#"]))}]}
         self.add_source(auth["sources"], service)
-        self.plugins = [section(hook, "extra") for hook in [chance.choice(["on_authorize", "on_publish", "on_subscribe"] + [None] * 9)]
-                        if hook]
-        self.broker.settings.update(listeners=listeners + [{"address": ADDRESSES[2]}], plugins=self.plugins + [auth])
+        hook = chance.choice(["on_authorize", "on_publish", "on_subscribe"] + [None] * 9)
+        plugins = [section(hook, "extra")] if hook else []
+        self.broker.settings.update(listeners=listeners + [{"address": ADDRESSES[2]}], plugins=plugins + [auth])
 
     def pick(self, share, **options):
         return {key: value for key, value in options.items() if self.chance.random() < share}
@@ -227,8 +241,9 @@ class Site:
     def add_source(self, sources, service):
         """Each of these knows eve."""
         kind = self.chance.choice(["jwt", "service", "rules", None, None])
-        service.logins = {"eve": {"acl": [{"permission": "allow", "action": "all", "topic": "a/#", "qos": [self.chance.randrange(3)]},
-                                          {"permission": "deny", "action": "all", "topic": "#"}]}} if kind == "rules" else {}
+        rules = [{"permission": "allow", "action": "all", "topic": "a/#", "qos": [self.chance.randrange(3)]},
+                 {"permission": "deny", "action": "all", "topic": "#"}]
+        service.logins = {"eve": {"acl": rules}} if kind == "rules" else {}
         if kind == "jwt":
             sources.append({"jwt": {"secret": write(self.broker, "key", KEY), "acl_claim": "acl"}})
             self.tokens["eve"] = make_token(sub="eve", acl={"publish": ["b/#"], "subscribe": ["b/#"]})
@@ -236,11 +251,12 @@ class Site:
             sources.append(service.source())
 
     def begin(self):
-        self.broker.addresses = [(host, int(port)) for host, port in re.findall(r"listening on ([\d.]+):(\d+)", self.broker.log())]
+        found = re.findall(r"listening on ([\d.]+):(\d+)", self.broker.log())
+        self.broker.addresses = [(host, int(port)) for host, port in found]
         self.watcher = watch(self.broker, at=2)
         self.broker.reload(limits={"flapping_count": 0, **self.pick(
-            0.2, max_qos=1, max_topic_levels=3, wildcard_available=False, shared_available=False, retained_available=False,
-            max_subscriptions=1, queue_prefix_shared=True, allow_control_characters=True)})
+            0.2, max_qos=1, max_topic_levels=3, wildcard_available=False, shared_available=False,
+            retained_available=False, max_subscriptions=1, queue_prefix_shared=True, allow_control_characters=True)})
         if self.chance.random() < 0.2:
             change(self.broker, "ban", user="bob")
 
@@ -257,7 +273,8 @@ class Site:
             client.subscribe(topic, qos=qos)
             answer = client.next_but_no_message()
             return answer.type == p.SUBACK and answer.reasons[0] < 0x80
-        client.send(p.publish(5, topic, b"extra=deny" if "deny" in topic else b"", qos, 1 if qos else None) + p.PINGREQ_BYTES)
+        payload = b"extra=deny" if "deny" in topic else b""
+        client.send(p.publish(5, topic, payload, qos, 1 if qos else None) + p.PINGREQ_BYTES)
         with contextlib.suppress(Closed):
             while client.next_but_no_message().type not in (p.PINGRESP, p.DISCONNECT):
                 pass
