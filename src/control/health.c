@@ -17,16 +17,23 @@
 #include "net/certificates.h"
 #include "net/disk_wait.h"
 #include "queue/stuck.h"
+#include "segment/shelf.h"
 #include "segment/space.h"
 #include "segment/store.h"
 
 #include <internal/control.h>
+#include <internal/health.h>
+#include <internal/segment.h>
 #include <internal/survey.h>
 #include <vibemq/loop.h>
 
 /* The node examines itself so often, or ten times within a short health_max_wait or health_window. */
 #define WATCH_MS       5000
 #define WATCH_LEAST_MS 100
+
+/* A disk is nearly full if less than a tenth of its bytes or inodes is free, and less than these. */
+#define LOW_DISK_BYTES  (UINT64_C(5) << 30)
+#define LOW_DISK_INODES 10000
 
 typedef struct {
 	VmqHealthLevel level;
@@ -102,6 +109,12 @@ health_warn(VmqHealth *health, const char *code, const char *format, ...)
 	json_object_set_string_member(warning, "warning", text);
 	json_object_set_string_member(warning, "code", code);
 	g_ptr_array_add(health->warnings, warning);
+}
+
+void
+vmq_health_warn(VmqHealth *health, const char *code, const char *text)
+{
+	health_warn(health, code, "%s", text);
 }
 
 void
@@ -221,6 +234,26 @@ check_memory(VmqHealth *health)
 		                  "%s", reason);
 }
 
+static void
+warn_of_low_disk(VmqHealth *health)
+{
+	Space            space = shelf_get_space();
+	const char      *node = core.node_id != NULL ? core.node_id : "the broker";
+	g_autofree char *left = g_format_size_full(space.free, G_FORMAT_SIZE_IEC_UNITS);
+	g_autofree char *all = g_format_size_full(space.all, G_FORMAT_SIZE_IEC_UNITS);
+
+	if (space.free < MIN(space.all / 10, LOW_DISK_BYTES))
+		health_warn(health, "disk_low",
+		            "the disk of %s is nearly full, with %s of %s free: free some space "
+		            "for %s, or messages will be refused",
+		            node, left, all, vmq_shelf_get_parent());
+	else if (space.n_free_inodes < MIN(space.n_inodes / 10, LOW_DISK_INODES))
+		health_warn(health, "disk_low",
+		            "the disk of %s has only %" G_GUINT64_FORMAT " free inodes: remove "
+		            "files from the file system of %s, or messages will be refused",
+		            node, space.n_free_inodes, vmq_shelf_get_parent());
+}
+
 static bool
 is_of_listener(const CertificateInfo *owner)
 {
@@ -243,6 +276,8 @@ check_resources(VmqHealth *health)
 		vmq_health_report(health, VMQ_DEGRADED, "disk_full", SPACE_INODES_REMEDY,
 		                  "segments take nearly all inodes of the disk, so the queues with "
 		                  "the most small segments lose messages");
+	else
+		warn_of_low_disk(health);
 	check_memory(health);
 	if (acceptors_lack_descriptors())
 		vmq_health_report(

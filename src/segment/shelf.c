@@ -20,8 +20,9 @@
 #define DISK_BLOCK 4096
 
 /* Other programs take and free space, so a disk that has segments, or little room, is measured often. */
-#define MEASURE_MS  1000
-#define LITTLE_ROOM (16 * MIB)
+#define MEASURE_MS      1000
+#define IDLE_MEASURE_MS 5000
+#define LITTLE_ROOM     (16 * MIB)
 
 #define LOG_MS 60000
 
@@ -110,7 +111,7 @@ static struct {
 } scrub;
 
 static struct {
-	VmqCounter files, bytes, limit, written, full, errors, damaged;
+	VmqCounter files, bytes, limit, written, full, errors, damaged, disk_free, disk_size;
 } counters;
 
 /* ---- the budget ---- */
@@ -189,6 +190,8 @@ review_budget(void)
 	set_gauge(counters.files, g_hash_table_size(shelf.entries));
 	set_gauge(counters.bytes, shelf.file_bytes);
 	set_gauge(counters.limit, limit);
+	set_gauge(counters.disk_free, shelf.space.free);
+	set_gauge(counters.disk_size, shelf.space.all);
 	if (is_tight && !shelf.is_tight)
 		vmq_warn_limited(LOG_MS, "persist",
 		                 "%s: long queues take %" G_GUINT64_FORMAT
@@ -208,8 +211,15 @@ note_space(Space space)
 		shelf.disk_bytes = space.all;
 		shelf.space = space;
 	}
-	if (shelf.file_bytes > 0 || vmq_shelf_get_room() < LITTLE_ROOM)
-		vmq_timer_set(shelf.timer, MEASURE_MS);
+	vmq_timer_set(shelf.timer, shelf.file_bytes > 0 || vmq_shelf_get_room() < LITTLE_ROOM
+	                                   ? MEASURE_MS
+	                                   : IDLE_MEASURE_MS);
+}
+
+Space
+shelf_get_space(void)
+{
+	return shelf.entries != NULL ? shelf.space : (Space){0};
 }
 
 void
@@ -715,6 +725,10 @@ register_counters(void)
 	counters.damaged = vmq_counter_register(
 		"vibemq_persist_segments_damaged_total",
 		"Segments on this disk that the check in the background could not read");
+	counters.disk_free = vmq_counter_register("vibemq_persist_disk_free_bytes",
+	                                          "Free bytes on the disk of the journal");
+	counters.disk_size = vmq_counter_register("vibemq_persist_disk_size_bytes",
+	                                          "The size of the disk of the journal");
 }
 
 bool

@@ -13,9 +13,14 @@
  */
 #pragma once
 
+#include "segment/space.h"
+
 #include <vibemq/segment.h>
 
 VmqShelfKind shelf_get_kind(void);
+
+/* Returns the last measurement of the disk, which is a few seconds old at most. All 0: there is none. */
+Space shelf_get_space(void);
 
 /*
  * These four return the size of the disk, whether segments have nearly used up their bytes or their

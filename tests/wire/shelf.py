@@ -241,4 +241,30 @@ def a_backlog_is_delivered_from_a_disk_that_another_program_has_filled(broker):
         broker.stop()
 
 
+@test
+@within(120)
+def a_disk_that_another_program_nearly_fills_causes_a_warning(broker):
+    def await_warning(words):
+        def look():
+            lines = ask(broker, "health")
+            assert lines[0]["health"] == "healthy"
+            return " ".join(line["warning"] for line in lines if line.get("code") == "disk_low")
+        wait_until(lambda: re.fullmatch(words, look()), 30, look)
+
+    broker.stop()
+    with mounted(broker, broker.folder, "128m,nr_inodes=1000") as disk:
+        broker.start()
+        assert counter(broker, "persist_disk_size_bytes") == 128 << 20
+        await_warning("")
+        (disk / "other").write_bytes(bytes(counter(broker, "persist_disk_free_bytes") - (8 << 20)))
+        await_warning("the disk of the broker is nearly full, with .* of 128.0.MiB free.*")
+        assert 0 < counter(broker, "persist_disk_free_bytes") < 10 << 20
+        (disk / "other").unlink()
+        await_warning("")
+        for i in range(os.statvfs(disk).f_favail - 50):
+            (disk / ("other%d" % i)).touch()
+        await_warning(".* free inodes.*")
+        broker.stop()
+
+
 run(given=broker_with_shelf)
