@@ -4,6 +4,7 @@
 
 #include "choice.h"
 #include "commands.h"
+#include "departed.h"
 #include "entries.h"
 #include "failover/backlogs.h"
 #include "failover/drain.h"
@@ -619,6 +620,7 @@ cluster_exit(void *data)
 	vmq_acceptor_free(cluster->acceptor);
 	g_ptr_array_unref(cluster->pending_links);
 	g_hash_table_unref(cluster->peers);
+	departed_stop();
 	commands_free(cluster->commands);
 	entries_free(cluster->entries);
 	takeover_free(cluster->takeover);

@@ -109,6 +109,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/failover/stand_in.c plugins/cluster/failover/stand_in.h \
 	plugins/cluster/choice.c plugins/cluster/choice.h plugins/cluster/subscribers.c plugins/cluster/subscribers.h \
 	plugins/cluster/commands.c plugins/cluster/commands.h \
+	plugins/cluster/departed.c plugins/cluster/departed.h \
 	plugins/cluster/entries.c plugins/cluster/entries.h \
 	plugins/cluster/goodbye.c plugins/cluster/goodbye.h \
 	plugins/cluster/health.c plugins/cluster/health.h \
@@ -123,7 +124,8 @@ plugin_LTLIBRARIES += cluster.la
 cluster_la_SOURCES = plugins/cluster/cluster.c
 cluster_la_CFLAGS = $(CLUSTER_CFLAGS)
 cluster_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-cluster_la_LIBADD = libcluster.la libengines.la libreplicator.la libagent.la libremote.la $(GLIB_LIBS)
+cluster_la_LIBADD = libcluster.la libengines.la libreplicator.la libagent.la libremote.la libsurvey.la \
+	$(GLIB_LIBS) $(JSON_LIBS)
 
 if HAVE_CHECK
 ENGINE_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/cluster

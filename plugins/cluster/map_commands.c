@@ -2,6 +2,7 @@
 /* map_commands.c - operators look at the cluster map, and tell what only they know */
 #include "map_commands.h"
 
+#include "departed.h"
 #include "failover/member.h"
 #include "health.h"
 #include "store/voters.h"
@@ -197,6 +198,8 @@ map_commands_get_survives(const Cluster *cluster)
 	const Map       *map = agent != NULL ? agent_get_map(agent) : NULL;
 	g_autofree char *weakness = map != NULL ? find_weakness(cluster, agent, map) : NULL;
 
+	if (map != NULL)
+		departed_update(cluster, map, weakness == NULL);
 	return map != NULL && weakness == NULL;
 }
 
@@ -213,6 +216,7 @@ put_summary(VmqAnswer *answer, const Cluster *cluster, const Agent *agent, const
 		weakness != NULL ? g_strconcat(risk, weakness, NULL)
 				 : g_strdup("the cluster survives the loss of any one node");
 
+	departed_update(cluster, map, weakness == NULL);
 	vmq_answer_line(answer, "cluster");
 	put_id(answer, "cluster", map->cluster);
 	vmq_answer_number(answer, "version", (int64_t) map->version);
@@ -321,7 +325,8 @@ begin_removal(const Cluster *cluster, Agent *agent, char **names, bool force, Vm
 		return false;
 	}
 	for (char **name = names; *name != NULL; name++)
-		if (!may_remove(agent, *name, force, answer))
+		if (!departed_has(agent_get_map(agent), *name) &&
+		    !may_remove(agent, *name, force, answer))
 			return false;
 	if (!force && find_journal_only_at(agent_get_map(agent), names) != NULL) {
 		vmq_answer_error(answer, "these nodes have all listed copies of a journal, so "
@@ -337,7 +342,9 @@ begin_removal(const Cluster *cluster, Agent *agent, char **names, bool force, Vm
 		return false;
 	}
 	for (char **name = names; *name != NULL; name++)
-		agent_remove(agent, *name, force);
+		if (!departed_has(agent_get_map(agent), *name))
+			agent_remove(agent, *name, force);
+	departed_remove(names);
 	return true;
 }
 
@@ -361,7 +368,7 @@ run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;
 	for (char **name = names; *name != NULL; name++)
 		is_any_left |= map_find_known_disk(map, *name) != 0;
-	if (is_any_left && (uint64_t) vmq_now_ms() < *position)
+	if ((is_any_left || departed_is_removing()) && (uint64_t) vmq_now_ms() < *position)
 		return VMQ_ANSWER_LATER;
 	if (is_any_left) {
 		vmq_answer_error(answer,
@@ -546,4 +553,5 @@ map_commands_add(Cluster *cluster)
 {
 	vmq_commands_add(cluster->host, table, cluster);
 	health_add_check(cluster);
+	departed_start(cluster);
 }

@@ -10,5 +10,5 @@
 
 void map_commands_add(Cluster *cluster); /* in init() */
 
-/* What "cluster" answers as `survives`. The node must have a Member. */
+/* Returns what "cluster" answers as `survives`, and tells departed.h. The node must have a Member. */
 bool map_commands_get_survives(const Cluster *cluster);

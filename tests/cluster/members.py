@@ -260,4 +260,47 @@ def a_stopped_node_returns_and_serves_although_a_second_one_has_died(nodes):
     take(reader, b"1")
 
 
+def await_departed(nodes, names):
+    def look(node):
+        lines = node.answer("health")
+        warnings = [line["warning"] for line in lines if line.get("code") == "failover_lost"]
+        return lines[0].get("health"), [text.split()[-1] for text in warnings]
+
+    for node in nodes:
+        wait_until(lambda node=node: look(node) == ("healthy", [names + "`"] if names else []), 60,
+                   lambda node=node: node.answer("health"))
+
+
+@test
+@within(240)
+def a_node_that_has_left_is_missed_over_restarts_until_it_returns_or_is_removed(nodes):
+    rest = nodes.nodes[:2]
+    await_whole(nodes.nodes)
+    nodes[3].stop()
+    await_departed(rest, "node3")
+    nodes[3].start()
+    await_whole(nodes.nodes)
+    await_departed(nodes.nodes, None)
+    nodes[3].stop()
+    for node in rest:
+        await_departed(rest, "node3")
+        node.stop()
+        node.start()
+    await_departed(rest, "node3")
+    vibemqctl(nodes[1], "cluster", "remove", "node3")
+    assert not any("warning" in line for line in nodes[2].answer("health"))
+    assert "is no member" in vibemqctl(nodes[1], "cluster", "remove", "node3", status=1)
+    nodes[2].stop()
+    await_departed([nodes[1]], None)
+
+
+@test
+@within(120)
+@config(n=2)
+def a_cluster_that_never_had_failover_misses_no_node(nodes):
+    await_whole(nodes.nodes)
+    nodes[2].stop()
+    await_departed([nodes[1]], None)
+
+
 run(given=for_test)
