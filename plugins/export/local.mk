@@ -42,6 +42,7 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/senders.c plugins/export/senders.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/show.c plugins/export/show.h \
+	plugins/export/similar.c plugins/export/similar.h src/base/nearest.c \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/tally.c plugins/export/tally.h \
 	plugins/export/try.c plugins/export/try.h \

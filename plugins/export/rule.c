@@ -376,6 +376,7 @@ rule_list_results(const Rule *rule)
 void
 rule_read_members(Rule *rule, const Item *item, const Members *members)
 {
-	g_assert(item->fate == FATE_SKIPPED);
-	query_read_members(rule->query, item, members);
+	g_assert(item->rewrite == NULL);
+	if (rule->query != NULL)
+		query_read_members(rule->query, item, members);
 }

@@ -37,5 +37,5 @@ bool rule_apply(Rule *rule, Item *item, const atomic_bool *is_cancelled);
 /* Returns the names of the query's ordinary columns. Free only the array. */
 GPtrArray *rule_list_results(const Rule *rule);
 
-/* See query_read_members(). */
+/* See query_read_members(). `item` is the message as it was before rule_apply(). */
 void rule_read_members(Rule *rule, const Item *item, const Members *members);

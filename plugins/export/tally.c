@@ -2,11 +2,19 @@
 /* tally.c - counts what the rule of an export does */
 #include "tally.h"
 
+#include <internal/health.h>
+#include <internal/timeline.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
+#include <vibemq/tap.h>
 
 #define SUSPICIOUS_SKIPS 1000
+
+/* A query is reported if it has skipped its first so many messages, and all were suspicious. */
+#define MAX_MISSES 10
+
+#define TRY_ADVICE "`vibemqctl export try %s --topic TOPIC --payload PAYLOAD`"
 
 static VmqCounter skipped, expired, failed;
 
@@ -27,6 +35,10 @@ void
 tally_add_item(Tally *tally, Item *item)
 {
 	tally->n_suspicious += item->is_suspicious;
+	if (item->fate == FATE_SKIPPED && item->is_suspicious)
+		tally->n_misses++;
+	else if (item->fate == FATE_SKIPPED)
+		tally->fit = FIT_SOME;
 	if (item->suspicion != NULL) {
 		g_free(tally->suspicion);
 		g_free(tally->suspicious_topic);
@@ -48,6 +60,38 @@ tally_add_item(Tally *tally, Item *item)
 	}
 }
 
+static char *
+describe_misses(const char *name)
+{
+	return g_strdup_printf("the export %s has skipped every message so far, because none had "
+	                       "what its query reads: see why with " TRY_ADVICE,
+	                       name, name);
+}
+
+static void
+review_fit(Tally *tally, const char *name)
+{
+	if (tally->has_selected)
+		tally->fit = FIT_SOME;
+	if (tally->fit != FIT_UNKNOWN || tally->n_misses < MAX_MISSES)
+		return;
+
+	g_autofree char *queue = g_strconcat(VMQ_TAP_PREFIX, name, NULL);
+	g_autofree char *text = describe_misses(name);
+
+	tally->fit = FIT_NONE;
+	vmq_timeline_add(VMQ_EVENT_HEALTH, VMQ_LOG_WARN, queue, 0, "%s", text);
+}
+
+void
+tally_check_health(const Tally *tally, const char *name, VmqHealth *health)
+{
+	g_autofree char *text = tally->fit == FIT_NONE ? describe_misses(name) : NULL;
+
+	if (text != NULL)
+		vmq_health_warn(health, "rule_skips_all", text);
+}
+
 void
 tally_add_work(Tally *tally, const Report *report, const Settings *settings)
 {
@@ -58,10 +102,11 @@ tally_add_work(Tally *tally, const Report *report, const Settings *settings)
 		return;
 	tally->n_skipped_first += report->work.n_skipped_first;
 	tally->has_selected = report->work.has_selected;
+	review_fit(tally, settings->name);
 	if (!has_warned && tally->n_skipped_first >= SUSPICIOUS_SKIPS)
 		vmq_warn("export",
 		         "%s: the query has skipped all of its first %d messages; if that is not "
-		         "intended, look for a misspelt member with \"vibemqctl export try %s\"",
+		         "intended, look for a misspelt member with " TRY_ADVICE,
 		         settings->name, SUSPICIOUS_SKIPS, settings->name);
 }
 
@@ -72,6 +117,8 @@ tally_forget_query(Tally *tally)
 	g_clear_pointer(&tally->suspicious_topic, g_free);
 	tally->n_skipped_first = 0;
 	tally->has_selected = false;
+	tally->fit = FIT_UNKNOWN;
+	tally->n_misses = 0;
 }
 
 void

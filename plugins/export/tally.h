@@ -10,6 +10,12 @@
 
 #include <vibemq/control.h>
 
+typedef enum {
+	FIT_UNKNOWN, /* It has skipped only a few messages, which were all suspicious. */
+	FIT_NONE,    /* They have become too many, and that was reported. */
+	FIT_SOME,    /* A message was selected, or was skipped without suspicion. */
+} QueryFit;
+
 typedef struct {
 	int64_t n_skipped, n_expired, n_failed, query_us;
 
@@ -20,6 +26,10 @@ typedef struct {
 	/* How many messages the present query has skipped before it has selected its first one. */
 	uint64_t n_skipped_first;
 	bool     has_selected;
+
+	/* Whether the present query has found what it reads in a message, and how often it has not. */
+	QueryFit fit;
+	uint64_t n_misses;
 } Tally;
 
 void tally_register_counters(void);
@@ -29,6 +39,9 @@ void tally_add_item(Tally *tally, Item *item);
 
 /* `settings` are the export's present ones. */
 void tally_add_work(Tally *tally, const Report *report, const Settings *settings);
+
+/* Warns while the query of the export `name` has missed what it reads in every message. */
+void tally_check_health(const Tally *tally, const char *name, VmqHealth *health);
 
 /* Frees what is known about the present query. The totals stay. */
 void tally_forget_query(Tally *tally);

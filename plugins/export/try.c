@@ -9,6 +9,7 @@
 #include "rows.h"
 #include "rule.h"
 #include "settings.h"
+#include "similar.h"
 
 #include <internal/compose.h>
 #include <internal/control.h>
@@ -19,10 +20,14 @@ typedef struct {
 	Settings   *settings;
 	char       *select; /* NULL: there is no query. */
 	Item       *item;
-	char       *mistake;  /* Why the query does not compile. */
-	GStrv       warnings; /* What else may be wrong with it. */
-	Members     members;  /* Those of a skipped message. */
-	GString    *body;     /* What the target would get. */
+	Item       *input;   /* The same message, which the rule does not change. */
+	const char *refusal; /* Why the broker would not accept it, or NULL. */
+	GPtrArray
+		*hints; /* Texts about missing members that the message has under a similar name. */
+	char    *mistake;  /* Why the query does not compile. */
+	GStrv    warnings; /* What else may be wrong with it. */
+	Members  members;  /* Those that the query names. */
+	GString *body;     /* What the target would get. */
 	atomic_bool is_cancelled;
 	bool        is_done;
 } Trial;
@@ -34,6 +39,8 @@ trial_clear(void *data)
 
 	settings_unref(trial->settings);
 	item_free(trial->item);
+	item_free(trial->input);
+	g_ptr_array_unref(trial->hints);
 	g_string_free(trial->body, true);
 	g_free(trial->select);
 	g_free(trial->mistake);
@@ -76,6 +83,22 @@ format_body(Trial *trial)
 }
 
 static void
+find_hints(Trial *trial)
+{
+	for (guint i = 0; i < trial->members.names->len && !trial->is_cancelled; i++) {
+		const char      *name = trial->members.names->pdata[i];
+		g_autofree char *similar = trial->members.values->pdata[i] == NULL
+		                                   ? similar_find_member(trial->input, name)
+		                                   : NULL;
+
+		if (similar != NULL)
+			g_ptr_array_add(trial->hints,
+			                g_strdup_printf("instead of %s, the message has %s", name,
+			                                similar));
+	}
+}
+
+static void
 trial_run(void *data)
 {
 	Trial *trial = data;
@@ -85,8 +108,9 @@ trial_run(void *data)
 	if (rule != NULL && rule_apply(rule, trial->item, &trial->is_cancelled) &&
 	    trial->item->fate == FATE_OPEN)
 		format_body(trial);
-	if (trial->item->fate == FATE_SKIPPED)
-		rule_read_members(rule, trial->item, &trial->members);
+	if (rule != NULL)
+		rule_read_members(rule, trial->input, &trial->members);
+	find_hints(trial);
 }
 
 /* ---- the request ---- */
@@ -174,6 +198,11 @@ trial_new(const Trials *trials, const VmqRequest *request, VmqAnswer *answer)
 	                           g_ptr_array_new_with_free_func(g_free)};
 	trial->select = g_strdup(select);
 	trial->item = make_item(request, message);
+	trial->input = make_item(request, message);
+	trial->hints = g_ptr_array_new_with_free_func(g_free);
+	/* The broker's own messages are exported, too, and no limit applies to them. */
+	if (!g_str_has_prefix(message->topic, "$SYS/"))
+		trial->refusal = vmq_compose_check(&message->draft);
 	trial->body = g_string_new(NULL);
 	return trial;
 }
@@ -250,7 +279,6 @@ describe_output(const Trial *trial, VmqAnswer *answer)
 {
 	const Settings *settings = trial->settings;
 	const Item     *item = trial->item;
-	MqttProperty    one;
 
 	vmq_answer_bytes(answer, "topic", item->topic);
 	if (g_strv_contains(settings->driver->options, "partition_by"))
@@ -260,6 +288,13 @@ describe_output(const Trial *trial, VmqAnswer *answer)
 		vmq_answer_switch(answer, "retain", item->rewrite->output.retain);
 	}
 	put_binary(answer, "payload", text_of(trial->body));
+}
+
+static void
+describe_headers_and_columns(const Settings *settings, const Item *item, VmqAnswer *answer)
+{
+	MqttProperty one;
+
 	for (VmqBytes rest = item_get_headers(item); mqtt_property_next(&rest, &one);)
 		put_pair(answer, "header", one.name, one.value);
 	if (settings->driver == &postgresql_driver)
@@ -272,6 +307,35 @@ matches_any(char **filters, VmqBytes topic)
 	while (*filters != NULL && !mqtt_filter_matches(vmq_bytes(*filters), topic))
 		filters++;
 	return *filters != NULL;
+}
+
+static bool
+is_for_export(const Settings *settings, VmqBytes topic)
+{
+	return settings->is_draft ||
+	       (matches_any(settings->topics, topic) && !matches_any(settings->excluded, topic));
+}
+
+/* Returns the word for programs that says why the query's result may not be the outcome, or NULL. */
+static const char *
+find_obstacle(const Trial *trial)
+{
+	const Settings *settings = trial->settings;
+
+	if (!is_for_export(settings, trial->input->topic))
+		return "topic";
+	if (trial->refusal != NULL)
+		return "limit";
+	if (settings->driver != &postgresql_driver || trial->item->fate != FATE_OPEN)
+		return NULL;
+	for (guint i = 0; i < settings->picks->len; i++) {
+		const Pick      *pick = &g_array_index(settings->picks, Pick, i);
+		g_autofree char *value = NULL;
+
+		if (pick->has_type && rows_predict(trial->item, pick, &value) != CELL_FITS)
+			return "column";
+	}
+	return NULL;
 }
 
 static const char *
@@ -309,7 +373,7 @@ describe_skip(const Trial *trial, VmqAnswer *answer)
 }
 
 static void
-describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
+describe(const Trial *trial, VmqAnswer *answer)
 {
 	const Settings *settings = trial->settings;
 	Item           *item = trial->item;
@@ -334,17 +398,27 @@ describe(const Trial *trial, VmqBytes topic, VmqAnswer *answer)
 	vmq_answer_text(answer, "result", item->fate == FATE_SKIPPED ? "skipped" : "sent");
 	if (item->fate == FATE_OPEN)
 		describe_output(trial, answer);
+	vmq_answer_text(answer, "obstacle", find_obstacle(trial));
+	if (item->fate == FATE_OPEN)
+		describe_headers_and_columns(settings, item, answer);
 	for (char **warning = trial->warnings; *warning != NULL; warning++)
 		put_remark(answer, "warning", *warning);
-	if (!settings->is_draft &&
-	    (!matches_any(settings->topics, topic) || matches_any(settings->excluded, topic)))
+	if (!is_for_export(settings, trial->input->topic))
 		put_remark(answer, "warning",
 		           "the export does not get messages with this topic; see its "
 		           "options topics and exclude");
+	if (trial->refusal != NULL) {
+		g_autofree char *text =
+			g_strconcat("the broker would refuse this message: ", trial->refusal, NULL);
+
+		put_remark(answer, "warning", text);
+	}
 	if (item->fate == FATE_SKIPPED)
 		describe_skip(trial, answer);
 	if (item->suspicion != NULL)
 		put_remark(answer, "note", item->suspicion);
+	for (guint i = 0; i < trial->hints->len; i++)
+		put_remark(answer, "note", trial->hints->pdata[i]);
 }
 
 static VmqAnswerState
@@ -363,7 +437,7 @@ run_try(void *state, const VmqRequest *request, VmqAnswer *answer, G_GNUC_UNUSED
 	}
 	if (!trial->is_done)
 		return VMQ_ANSWER_LATER;
-	describe(trial, get_text(request, "topic"), answer);
+	describe(trial, answer);
 	return VMQ_ANSWER_DONE;
 }
 

@@ -13,6 +13,7 @@ import unicodedata
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import Nodes, connect
+from lib.exports import Exporter, Hook
 from lib.tap import config, run, test
 from lib.wait import wait_until
 
@@ -253,6 +254,28 @@ def errors_and_help_name_what_is_missing(nodes):
                               ("bridges", "bridge"), ("exports", "export"), ("help export try", "export"),
                               ("user add a", "auth")):
             assert "without the plugin %s;" % plugin in vibemqctl(alone, *words.split(), status=2), words
+
+
+@test
+def a_trial_says_sent_only_if_nothing_prevents_it(_):
+    def outcome(topic, *words):
+        words = "export", "try", "out", "--topic", topic, *words
+        assert re.search("(?m)^result +sent$", vibemqctl(broker, *words))
+        return re.search("(?m)^result +(.*)", shown(broker, *words))[1]
+
+    with Hook() as hook:
+        broker = Exporter(webhook=hook.url, topics=["in/#", "$SYS/own"], exclude=["in/test"])
+        broker.settings["limits"] = {"max_qos": 1}
+        with broker:
+            assert outcome("in/a") == outcome("$SYS/own") == "would be sent"
+            assert outcome("other") == outcome("in/test") == "not for this topic"
+            assert outcome("in/a", "--qos", "2") == "refused by the broker"
+            assert "not checked" in outcome("in/a", "--user", "ann")
+            hook.always(503)
+            broker.send(b"1", topic="in/a")
+            broker.await_line(state="retrying")
+            assert "the target fails" in outcome("in/a")
+            hook.always(200)
 
 
 run(for_test)

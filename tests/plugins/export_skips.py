@@ -35,11 +35,56 @@ def suspicious_skips_are_counted_and_a_rule_without_results_is_marked():
 
 
 @test
+def a_rule_that_misses_its_member_in_every_message_is_reported_once():
+    def reports():
+        health = ask(broker, "health")
+        assert health[0]["health"] == "healthy"
+        return ([line["code"] for line in health if line["type"] == "warning"],
+                [line["subject"] for line in ask(broker, "timeline", kind="problem") if line["type"] == "event"])
+
+    with republisher(select=HOT) as broker:
+        broker.send(b'{"room":1,"deg":4}', *[b"warm"] * 30, topic="in/a")
+        broker.await_line(skipped=31)
+        assert reports() == ([], [])
+        broker.change(select=HOT + " AND qos = 1")
+        for n in 41, 51:
+            broker.send(*[b'{"Deg":35}'] * 10, topic="in/a")
+            broker.await_line(skipped=n)
+            assert reports() == (["rule_skips_all"], ["$export/out"])
+        broker.send(b'{"deg":35}', topic="in/a")
+        broker.await_line(exported=1)
+        assert reports() == ([], ["$export/out"])
+
+
+@test
+def a_trial_names_the_member_that_the_query_may_have_meant():
+    def hints(member, payload, where=" WHERE %s", **more):
+        select = "SELECT %s AS x FROM message" % member + where.replace("%s", member)
+        notes = [line["note"] for line in tried(broker, "note", select=select, payload=payload, **more)]
+        return [note.partition("the message has ")[2] for note in notes if "the message has" in note]
+
+    with republisher() as broker:
+        for member, payload, meant in (
+                ("data->>'deg'", '{"Deg":35}', "$.Deg"), ("data->>'temperatur'", '{"temperature":1}', "$.temperature"),
+                ("data->>'deg'", '{"a":[{"deg":35}]}', "$.a[0].deg"),
+                ("data->>'$.a.deg'", '{"A":{"deg":1}}', "$.A.deg"),
+                ("data->'a'->>'deg'", '{"a":{"dge":1}}', "$.a.dge"), ("json_extract(data, '$.x')", '{"X":1}', "$.X"),
+                ("data->>'$.list[0]'", '{"List":[1]}', "$.List"), ("data->>'a.b'", '{"A.b":1}', None),
+                ("data->>'deg'", '{"room":1}', None), ("data->>'x'", '{"y":1}', None), ("data->>0", "[]", None),
+                ("data->>'deg'", "warm", None), ("data->>'deg'", "[" * 5000 + "]" * 5000, None)):
+            assert hints(member, payload) == (["data->'%s'" % meant] if meant else []), (member, payload[:50])
+        assert hints("data->'deg'", '{"Deg":35}', where="") == ["data->'$.Deg'"]
+        assert hints("properties->>'unit'", "", user_properties="Unit=C") == ["properties->'$.Unit'"]
+
+
+@test
 def a_trial_tells_what_the_table_would_get_and_lose():
     columns = [{"name": "a", "type": "bigint"}, {"name": "b", "type": "bigint"}, {"name": "c"}]
     with Exporter(postgresql="host=/nowhere", columns=columns) as broker:
         message = {"export": "out", "payload": '{"a":"35 C","b":2.0,"c":"x"}'}
         assert [one.get("value") for one in tried(broker, "column", **message)] == [None, "2", "x"]
+        assert tried(broker, "result", **message)[0]["obstacle"] == "column"
+        assert "obstacle" not in tried(broker, "result", export="out", payload='{"a":1}')[0]
         assert re.match("the table decides.*: c$", tried(broker, "note", **message)[0]["note"])
         for results, words in (("1 AS A", ".*write AS a"), ("1 AS d", ".*{ name: d }.*"),
                                ("1 AS time", ".*own value.*"), ("1 AS a, topic, clientid AS client_id", "")):

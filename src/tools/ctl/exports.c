@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exports.c - on a terminal, merges the lines of all nodes into one row for each export */
+/* exports.c - shows the answers of "exports" and "export try" on a terminal */
 #include "tools/ctl/exports.h"
 
 #include "tools/ctl/line.h"
+#include "tools/ctl/nodes.h"
 
 /* Of the lines of one export, that with the lowest rank supplies the node, state and errors. */
 static int
@@ -60,5 +61,54 @@ exports_add_tables(Table *table, GPtrArray *lines, bool is_record, GString *note
 		json_object_set_int_member(row, "skipped", line_number(row, "skipped"));
 		json_object_set_string_member(row, "type", TABLE_SORTED);
 		table_add(table, row, is_record);
+	}
+}
+
+static bool
+is_failing(Connection *connection, const char *name)
+{
+	g_autoptr(GPtrArray) lines = nodes_collect(connection, "exports", NULL, NULL);
+
+	for (guint i = 0; lines != NULL && i < lines->len; i++)
+		if (g_str_equal(line_text(lines->pdata[i], "export"), name) &&
+		    g_str_equal(line_text(lines->pdata[i], "state"), "retrying"))
+			return true;
+	return false;
+}
+
+static const char *
+name_outcome(Connection *connection, JsonObject *request, JsonObject *result)
+{
+	const char *obstacle = line_text(result, "obstacle");
+
+	if (g_str_equal(obstacle, "topic"))
+		return "not for this topic";
+	if (g_str_equal(obstacle, "limit"))
+		return "refused by the broker";
+	if (!g_str_equal(line_text(result, "result"), "sent"))
+		return line_text(result, "result");
+	if (*obstacle != '\0')
+		return "unknown: the target may refuse it";
+	if (is_failing(connection, line_text(result, "export")))
+		return "waits, because the target fails; \"vibemqctl exports\" shows the error";
+	if (json_object_has_member(request, "client") || json_object_has_member(request, "user"))
+		return "would be sent if the publisher may publish it, which was not checked";
+	return "would be sent";
+}
+
+void
+exports_add_trial(Table *table, Connection *connection, JsonObject *request, GPtrArray *lines)
+{
+	for (guint i = 0; i < lines->len; i++) {
+		JsonObject *line = lines->pdata[i];
+
+		if (line_is(line, "result")) {
+			g_autofree char *outcome =
+				g_strdup(name_outcome(connection, request, line));
+
+			json_object_set_string_member(line, "result", outcome);
+			json_object_remove_member(line, "obstacle");
+		}
+		table_add(table, line, line_is(line, "result"));
 	}
 }

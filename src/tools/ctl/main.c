@@ -324,8 +324,9 @@ is_gathered(const Command *command, JsonObject *line)
 {
 	return g_str_equal(command->name, "status") || g_str_equal(command->name, "groups") ||
 	       line_is(line, "denied") || line_is(line, "refused_login") ||
-	       (is_for_people() && (lists_is_paged(command->name) ||
-	                            line_is(line, "export_filter") || line_is(line, "export")));
+	       (is_for_people() &&
+	        (lists_is_paged(command->name) || g_str_equal(command->name, "export-try") ||
+	         line_is(line, "export_filter") || line_is(line, "export")));
 }
 
 static void
@@ -386,7 +387,10 @@ end_table(Table *table, Connection *connection, const Command *command, JsonObje
 {
 	g_autoptr(GString) notes = g_string_new(NULL);
 
-	add_gathered(table, command, request, gathered, notes);
+	if (g_str_equal(command->name, "export-try"))
+		exports_add_trial(table, connection, request, gathered);
+	else
+		add_gathered(table, command, request, gathered, notes);
 
 	unsigned n = table_end(table, error);
 

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* similar.h - finds the member of a message that a query may have meant by one that is missing */
+#pragma once
+
+#include "item.h"
+
+/*
+ * `member` is written as in a query, such as data->'deg'. Returns a new string with the member of
+ * the message whose name is the same or nearly so, at any depth, such as data->'$.cellar.Deg'.
+ * Returns NULL if there is none. Threads: any.
+ */
+char *similar_find_member(const Item *item, const char *member);
