@@ -201,6 +201,20 @@ groups:
           summary: "The export {{ $labels.export }} at {{ $labels.instance }} fails or falls behind"
           description: "Its messages wait in its queue. \"vibemqctl exports\" shows the last error."
 
+      # A query that has never found what it reads, or not for an hour. Skips for an ordinary condition are not suspicious.
+      - alert: VibemqRuleSkipsAll
+        expr: >
+          (vibemq_rule_suspicious_total >= 10 and vibemq_rule_suspicious_total >= vibemq_rule_skipped_total
+          and vibemq_export_sent_total == 0)
+          or (increase(vibemq_rule_suspicious_total[1h]) >= 10
+          and increase(vibemq_rule_suspicious_total[1h]) >= increase(vibemq_rule_skipped_total[1h])
+          and increase(vibemq_export_sent_total[1h]) == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The rule {{ $labels.export }} at {{ $labels.instance }} skips all messages"
+          description: "They lack what its query reads. \"vibemqctl exports {{ $labels.export }}\" shows the last topic and cause."
+
       - alert: VibemqMemoryNearLimit
         expr: vibemq_memory_bytes / vibemq_memory_limit_bytes > 0.9
         for: 5m
@@ -233,6 +247,14 @@ groups:
         annotations:
           summary: "The last complete backup of {{ $labels.instance }} was {{ $value | humanizeDuration }} ago"
           description: "Check the job that runs \"vibemqctl backup\", and its errors."
+
+      - alert: VibemqDiskNearlyFull
+        expr: vibemq_persist_disk_free_bytes < vibemq_persist_disk_size_bytes / 10 and vibemq_persist_disk_free_bytes < 5 * 1024 ^ 3
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk with the journal of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free"
+          description: "Free some space. When the disk is full, the broker refuses messages and sessions that it would have to keep."
 
       - alert: VibemqJournalDiskFull
         expr: increase(vibemq_persist_disk_full_total[15m]) > 0 or increase(vibemq_journal_refused_total[15m]) > 0
