@@ -69,8 +69,10 @@ report_summary(FILE *out, const char *verb, const char *type, const ArchiveSumma
 		        "{\"type\":\"%s\",\"began_ms\":%" G_GINT64_FORMAT
 		        ",\"ended_ms\":%" G_GINT64_FORMAT ",\"size_bytes\":%" G_GUINT64_FORMAT,
 		        type, summary->began_ms, summary->ended_ms, summary->size);
+	else if (g_str_equal(began, ended))
+		fprintf(out, "%s a backup of %s. It was made at %s.\n", verb, size, began);
 	else
-		fprintf(out, "%s a backup of %s. It shows the time from %s to %s.\n", verb, size,
+		fprintf(out, "%s a backup of %s. It was made between %s and %s.\n", verb, size,
 		        began, ended);
 	for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
 		if (is_json)
