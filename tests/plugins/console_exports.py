@@ -146,6 +146,35 @@ def a_query_is_tried_on_pasted_text_and_on_live_traffic_and_nothing_is_sent(brok
         assert not hook.requests and ask(broker, "export-queries")[0]["select"] == HOT
 
 
+IS_IN_VIEW = """((box) => box.top >= 0 && box.bottom <= innerHeight)(
+    document.querySelector('.results :is(.pill, .note.bad)').getBoundingClientRect())"""
+
+
+@test
+@within(240)
+def the_result_of_a_trial_comes_into_view_and_is_sent_only_if_nothing_prevents_it(broker):
+    with exporting(broker, select=HOT) as hook:
+        browser = open_export(broker)
+        for topic, payload, outcome in (("cold/a", '{"deg":31}', "would be sent"), ("cold/a", '{"Deg":31}', "skipped"),
+                                        ("cold/test/a", '{"deg":31}', "not for this topic")):
+            browser.evaluate("scrollTo(0, 0)")
+            browser.submit("form", source="text", topic=topic, payload=payload)
+            browser.lists(".output .pill", [outcome])
+            assert browser.evaluate(IS_IN_VIEW)
+            assert bool(browser.texts(".output .note", "the message has data->'$.Deg'")) == (outcome == "skipped")
+            look(browser, "try-" + outcome.replace(" ", "-"))
+        hook.always(503)
+        broker.client("d7").published("cold/a", b'{"deg":31}', 1)
+        browser.sees("article .pill", "retrying")
+        browser.submit("form", topic="cold/a")
+        browser.lists(".output .pill", ["would wait: the target fails"])
+        browser.evaluate("scrollTo(0, 0)")
+        browser.submit("form", select="SELEC")
+        browser.sees(".results .note.bad", "syntax error")
+        assert browser.evaluate(IS_IN_VIEW)
+        hook.always(200)
+
+
 @test
 @within(240)
 def samples_from_the_queue_and_the_dead_letters_are_the_original_messages(broker):
@@ -264,7 +293,8 @@ def the_overview_has_the_last_backup_and_one_banner_for_a_failing_database(_):
         cluster.await_whole(site.nodes)
         first, *others = site.nodes
         browser = open_page(first, "Overview")
-        assert "none is known" in browser.sees(".services", "no outage seen")
+        assert "none is known" in browser.sees(".services", "only means that it works now")
+        look(browser, "overview-database-quiet")
         vibemqctl(first, "backup", first.dir + "/backup")
 
         def both_fail():

@@ -36,7 +36,14 @@ function failover(name, {nodes, peers}, journals) {
 	return step && h('div.failover', h('small', `Failover, step ${step} of 3: ${text}.`), h('progress', {max: 3, value: step, 'aria-label': 'Failover'}));
 }
 
-function node_card(name, {nodes, peers, history}, member, journals) {
+/** @type {(counters: Record<string, any>[]) => any} A node without a journal, or of an earlier version, does not have them. */
+function disk(counters) {
+	const [free, size] = ['free', 'size'].map((name) => counters.find((line) => line.counter === `vibemq_persist_disk_${name}_bytes`)?.value);
+	return size > 0 && h('div.disk', h('small.soft', `Disk ${bytes(free)} free of ${bytes(size)}`),
+		h('meter', {max: size, high: .9 * size, value: size - free, 'aria-label': 'Disk'}));
+}
+
+function node_card(name, {nodes, peers, history, disks}, member, journals) {
 	const progress = failover(name, {nodes, peers}, journals);
 	const node = nodes.find((node) => (node.node || '') === name);
 	const trouble = peers.find((peer) => (node ? peer.peer : node_name(peer.peer)) === name && peer.state !== 'connected')?.state;
@@ -52,6 +59,7 @@ function node_card(name, {nodes, peers, history}, member, journals) {
 		facts({Clients: number(node.clients), Received: number(last.received_per_s) + '/s', Sent: number(last.sent_per_s) + '/s'}),
 		h('div.spread.soft', h('small', 'Memory ', bytes(node.memory_bytes), limit && ' of ' + bytes(limit)), h('small', 'up for ', duration(node.uptime_s))),
 		limit && h('meter', {max: limit, high: .9 * limit, value: node.memory_bytes, 'aria-label': 'Memory'}),
+		disk(disks.filter((line) => line.node === node.node)),
 		links.length > 0 && h('footer', h('small.soft', 'Links'), links.map((peer) => h('small', {title: peer.state},
 			h(peer.state === 'connected' ? 'i.dot.good' : 'i.dot.bad'), node_name(peer.peer),
 			peer.unacknowledged > 0 && h('span.soft', ` ${number(peer.unacknowledged)} waiting`)))));
@@ -102,7 +110,9 @@ function differing_limits(lines) {
 export function show(_, signal) {
 	const root = h('div.loads');
 	poll(signal, 3000, async () => {
-		const [state, map, limits] = await Promise.all([examine(), ask('cluster'), ask('limits')]);
+		const [found, map, limits, counters] =
+			await Promise.all([examine(), ask('cluster'), ask('limits'), ask('counters', {counter: 'vibemq_persist_disk_*_bytes'})]);
+		const state = {...found, disks: counters.of('counter')};
 		const members = map.of('member').sort(by('member'));
 		const names = [...new Set([...state.nodes.map((node) => node.node || ''), ...state.peers.map((peer) => peer.peer),
 			...members.map((member) => member.member)].map(node_name))].sort((a, b) => a.localeCompare(b, 'en', {numeric: true}));

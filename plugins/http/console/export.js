@@ -41,8 +41,15 @@ const draw_output = (answer, result) => [
 		...[...answer.of('header'), ...answer.of('column')].map((line) => [line.name, line.value ?? 'NULL'])]),
 	draw_payload('payload' in result ? {value: result.payload} : {value_base64: result.payload_base64})];
 
-/** @type {(sample: import('./trial.js').Sample) => HTMLElement} */
-function draw_sample({message, answer, error}) {
+/** @type {(result: Line, is_failing: boolean) => HTMLElement} The member `result` is that of the query alone. */
+function draw_outcome({result, obstacle}, is_failing) {
+	const refusal = {topic: 'not for this topic', limit: 'refused by the broker'}[obstacle];
+	const doubt = result !== 'sent' ? 'skipped' : obstacle ? 'the target may refuse it' : is_failing && 'would wait: the target fails';
+	return refusal || doubt ? pill('warn', refusal || doubt) : pill('good', 'would be sent');
+}
+
+/** @type {(sample: import('./trial.js').Sample, is_failing: boolean) => HTMLElement} */
+function draw_sample({message, answer, error}, is_failing) {
 	const [result] = answer?.of('result') ?? [], is_sent = result?.result === 'sent', members = answer?.of('member') ?? [];
 	const properties = message.user_properties?.split(',').map((pair) => pair.split('=').map(decodeURIComponent)) ?? [];
 	return h('article.card.sample',
@@ -50,20 +57,20 @@ function draw_sample({message, answer, error}) {
 			draw_pairs([['Client', message.client], ['User', message.user], ['QoS', message.qos], ['Retain', message.retain || undefined], ...properties]),
 			draw_payload(message)),
 		h('div.stack.output',
-			h('p', error ? pill('bad', 'failed') : is_sent ? pill('good', 'would be sent') : result ? pill('warn', 'skipped') : pill('idle', 'waiting')),
+			h('p', error ? pill('bad', 'failed') : result ? draw_outcome(result, is_failing) : pill('idle', 'waiting')),
 			error && note('bad', error), is_sent && draw_output(answer, result),
 			members.length > 0 && draw_pairs(members.map(({member, kind, value}) => [member, value === undefined ? kind : `${value} (${kind})`])),
 			answer?.of('note').map((line) => note('idle', line.note))));
 }
 
 /** @type {(trial: Trial) => any[]} */
-const draw_trial = ({samples, problems, mistake, is_watching, is_live}) => [
+const draw_trial = ({view, samples, problems, mistake, is_watching, is_live}) => [
 	mistake ? note('bad', mistake) : null,
 	problems.map((text) => note('bad', text)),
 	[...new Set(samples.flatMap(({answer}) => answer?.of('warning') ?? []).map((line) => line.warning))].map((text) => note('warn', text)),
 	is_watching ? note('idle', is_live ? `Waiting for messages: ${samples.length} of up to ${MAX_SAMPLES} have come.` : 'Connecting …') :
 		h('p.soft', samples.length ? count(samples.length, 'sample') : 'There are no such messages.'),
-	samples.map(draw_sample)];
+	samples.map((sample) => draw_sample(sample, view.is_failing))];
 
 /** @type {(view: {settings: import('./export_settings.js').Settings, node?: string}, query: string, signal: AbortSignal) => any[]} */
 function draw_editor(view, query, signal) {
@@ -77,6 +84,16 @@ function draw_editor(view, query, signal) {
 			field('Retain', 'retain', {type: 'checkbox', value: 'true'})));
 	/** @type {Trial | null} */
 	let trial = null;
+	/* After a press of the button, the results are scrolled into view, and again as they grow until the first has come. */
+	let is_awaited = false, height = 0;
+	function draw() {
+		patch(results, draw_trial(trial));
+		if (is_awaited && results.offsetHeight !== height)
+			results.scrollIntoView({block: results.offsetHeight < innerHeight ? 'nearest' : 'start'});
+		height = results.offsetHeight;
+		if (trial.samples.some(({answer, error}) => answer || error) || trial.mistake)
+			is_awaited = false;
+	}
 	function forget_samples() {
 		trial?.stop();
 		trial = null;
@@ -87,9 +104,11 @@ function draw_editor(view, query, signal) {
 	async function submit({select, source, filter, payload, ...message}) {
 		if (source === 'text' || !(trial?.samples.length || trial?.is_watching)) {
 			forget_samples();
-			const own = trial = new Trial(view, () => own === trial && patch(results, draw_trial(own)));
+			const own = trial = new Trial(view, () => own === trial && draw());
 			await own.collect(source === 'filter' ? 'live ' + filter : source, {...message, value: payload ?? ''});
 		}
+		is_awaited = true;
+		height = 0;
 		trial?.run(select ?? '');
 	}
 	const editor = form('card.stack', submit,
@@ -110,7 +129,7 @@ export function show({name = ''}, signal) {
 	const top = h('div.stack.loads'), rule = h('div.stack'), rates = new Map(), view = {settings: null, node: undefined};
 	const obstacle = !may('change') || !may('payloads') ? 'Seeing and trying the query needs the rights “change” and “payloads”.' :
 		!has('export-try') && 'Trying a query needs the export plugin, which is not loaded.';
-	const trying = section('Try a query', 'Nothing is sent or saved. To apply a query, put it into the configuration, and reload.', rule);
+	const trying = section('Try a query', 'Nothing is sent or saved, and the publisher’s rights are not checked. To apply a query, put it into the configuration, and reload.', rule);
 	const back = h('a.back', {href: link('exports')}, '← Rules and exports');
 	if (!name) {
 		view.settings = {topics: ['#'], exclude: []};
@@ -124,7 +143,7 @@ export function show({name = ''}, signal) {
 		trying.hidden = !one?.settings;
 		if (!one?.settings)
 			return;
-		Object.assign(view, {settings: one.settings, node: one.line.node});
+		Object.assign(view, {settings: one.settings, node: one.line.node, is_failing: one.line.state === 'retrying'});
 		if (obstacle) {
 			patch(rule, note('idle', obstacle));
 		} else if (!rule.querySelector('form')) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.js - the broker's verdict, and lesser things that need attention */
-import {ask, link} from './api.js';
+import {ask, has, link} from './api.js';
 import {merge_flapping} from './bans.js';
 import {h} from './dom.js';
 import {by, bytes, count, duration, group_by, node_name, sentence, sum} from './format.js';
@@ -11,6 +11,9 @@ import {explain, explain_remedy, explain_report, page_link, title_of} from './re
 const CERTIFICATE_WARNING_S = 14 * 86400;
 const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'queues', messages_lost: 'queues', dead_letters: 'letters',
 	export: 'exports', auth_service: 'users'};
+
+/* These warnings never begin with a name, so they can be capitalised. */
+const OWN_SENTENCES = ['disk_low', 'failover_lost', 'rule_skips_all'];
 
 export const is_held = (node) => Boolean(node.hold) && node.hold !== 'none';
 
@@ -55,7 +58,8 @@ function merge_reports(health) {
 export const service_states = (answer) => group_by(answer.of('auth_service'), (line) => line.service + line.host).map((lines) => {
 	const failing = lines.filter((line) => line.failing), nodes = [...new Set(failing.map(({node}) => node_name(node)))].sort().join(', ');
 	return h('span.service', `Users come from ${lines[0].service} at `, h('span.name', lines[0].host), ' ',
-		failing.length ? pill('bad', 'failing' + (nodes && ' on ' + nodes)) : pill('good', 'no outage seen'));
+		failing.length ? pill('bad', 'failing' + (nodes && ' on ' + nodes)) : [pill('good', 'no failure now'), ' ',
+			h('small', 'This only means that it works now, as far as logins show. ', page_link('history', {kind: 'health'}, 'Earlier outages\u00a0→'))]);
 });
 
 function find_problems({status, nodes, listeners, bridges, flapping, dropped}, health) {
@@ -65,7 +69,7 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 		add(level_of_health(line), '', explain_problem(line));
 	for (const line of health.of('warning'))
 		if (line.code && !health.lines.some(({reason}) => reason && line.warning.startsWith(reason)))
-			add('warn', '', explain(line.setting ? sentence(line.warning) : line.warning));
+			add('warn', '', explain(line.setting || OWN_SENTENCES.includes(line.code) ? sentence(line.warning) : line.warning));
 	for (const error of status.errors)
 		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
 	check_nodes(add, nodes, health.of('warning'));
@@ -86,10 +90,22 @@ export function bridge_level(bridge) {
 	return bridge.state === 'connected' ? 'good' : bridge.state === 'elsewhere' ? 'idle' : 'bad';
 }
 
+/**
+ * The broker counts its exports as clients, but the page Clients lists them apart. A node that drains leaves them out of `clients` itself.
+ * @type {(node: Record<string, any>, sessions: Record<string, any>[]) => Record<string, any>}
+ */
+function without_exports(node, sessions) {
+	const own = sessions.filter((line) => line.node === node.node && line.mount_point === '$inside');
+	const less = (key, n) => ({[key]: Math.max(0, node[key] - n)}), exports = node.state === 'draining' ? 0 : sum(own, 'connected');
+	return {...node, exports, ...less('clients', exports), ...less('sessions', own.length), ...less('subscriptions', sum(own, 'subscriptions'))};
+}
+
 export async function examine() {
-	const [health, status, history, peers, listeners, bridges, flapping] =
-		await Promise.all(['health', 'status', 'history', 'peers', 'listeners', 'bridges', 'flapping'].map((command) => ask(command)));
-	const state = {status, nodes: status.of('status').sort(by('node')), history: history.of('history'), peers: peers.of('peer').sort(by('peer')),
+	const [health, status, history, peers, listeners, bridges, flapping, exports] = await Promise.all([
+		...['health', 'status', 'history', 'peers', 'listeners', 'bridges', 'flapping'].map((command) => ask(command)),
+		has('exports') ? ask('clients', {client: '$export/*'}) : null]);
+	const nodes = status.of('status').sort(by('node')).map((node) => without_exports(node, exports?.of('client') ?? []));
+	const state = {status, nodes, history: history.of('history'), peers: peers.of('peer').sort(by('peer')),
 		listeners: listeners.of('listener').sort(by('node')), bridges: bridges.of('bridge'), flapping: merge_flapping(flapping),
 		dropped: sum(history.of('history'), 'dropped')};
 	return {...state, health: merge_reports(health)[0], problems: find_problems(state, health)};

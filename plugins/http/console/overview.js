@@ -59,21 +59,25 @@ function refused_logins(answer) {
 		], answer.of('refused_login').sort((a, b) => b.refusals - a.refusals).slice(0, MAX_DENIED)))];
 }
 
-function verdict({health, nodes, problems}, notes) {
+/** @type {(map: any, has_down_node: boolean) => string[]} While a node is down, the health status names it. This adds what follows from that. */
+const lost_failover = (map, has_down_node) => map.of('cluster')[0]?.survives === false && has_down_node ?
+	['There is no failover for now: the cluster may not survive the loss of another node.'] : [];
+
+function verdict({health, status, nodes, problems}, map, notes) {
 	const n = problems.length + notes.length, n_nodes = nodes.filter(({node}) => node === node_name(node)).length;
 	const summary = [n_nodes > 1 && count(n_nodes, 'node'), count(sum(nodes, 'clients'), 'client'),
 		count(sum(nodes, 'subscriptions'), 'subscription'),
 		'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ');
 	return [
-		health.health !== 'healthy' ? bad_verdict(health, summary) : n === 0 ? headline('good', 'All is well', summary) :
+		health.health !== 'healthy' ? bad_verdict(health, ...lost_failover(map, status.of('down').length > 0), summary) : n === 0 ? headline('good', 'All is well', summary) :
 			headline('warn', `Healthy, but ${n === 1 ? 'one thing needs' : n + ' things need'} attention`, summary),
 		h('div.problems', problems.map(({level, node, text, page}) =>
 			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)), notes)];
 }
 
 function figures({nodes, history, dropped}) {
-	const figure = (title, key, value, unit, colour) => {
-		const totals = add_up(history, key);
+	const figure = (title, key, value, unit, colour, less = 0) => {
+		const totals = add_up(history, key).map((n) => Math.max(0, n - less));
 		return h('div.card.figure', h('span.soft', title), h('strong', number(value ?? totals.at(-1) ?? 0)), h('small.soft', unit),
 			history_chart(totals, colour));
 	};
@@ -81,7 +85,7 @@ function figures({nodes, history, dropped}) {
 		figure('Messages received', 'received_per_s', null, 'per second', 'accent'),
 		figure('Messages sent', 'sent_per_s', null, 'per second', 'good'),
 		figure('Messages dropped', 'dropped', dropped, 'in five minutes', dropped ? 'bad' : 'idle'),
-		figure('Clients', 'clients', sum(nodes, 'clients'), 'of ' + count(sum(nodes, 'sessions'), 'session'), 'accent'));
+		figure('Clients', 'clients', sum(nodes, 'clients'), 'of ' + count(sum(nodes, 'sessions'), 'session'), 'accent', sum(nodes, 'exports')));
 }
 
 async function queues() {
@@ -113,9 +117,9 @@ async function backup_and_services() {
 export function show(_, signal) {
 	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops'), services = h('div.services.soft');
 	poll(signal, 5000, async () => {
-		const [state, letters, denials] = await Promise.all([examine(), ask('dead-letters'), ask('denials')]);
+		const [state, map, letters, denials] = await Promise.all([examine(), ask('cluster'), ask('dead-letters'), ask('denials')]);
 		const notes = [...waiting_letters(letters.of('dead_letters')), ...refused_logins(denials), ...recent_denials(denials)];
-		patch(top, verdict(state, notes), figures(state));
+		patch(top, verdict(state, map, notes), figures(state));
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));

@@ -11,7 +11,8 @@ export const MAX_SAMPLES = 10;
 
 export class Trial {
 	/**
-	 * @param {{settings: import('./export_settings.js').Settings, node?: string}} view The export, and the node that runs it.
+	 * @param {{settings: import('./export_settings.js').Settings, node?: string, is_failing?: boolean}} view
+	 *	The export, the node that runs it, and whether its target fails.
 	 * @param {() => void} on_change
 	 */
 	constructor(view, on_change) {
