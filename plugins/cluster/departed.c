@@ -10,23 +10,35 @@
 #define COMMAND "failover-members-here"
 
 static struct {
-	GList   *names;   /* the members with which there was failover, sorted */
+	GTree   *names;   /* its keys are the members with which there was failover */
 	uint64_t version; /* of the map that had them; 0: this process has seen no failover */
 	Survey  *question, *removal;
 } known;
 
-static GList *
-find_name(const char *name)
+static int
+compare_names(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer unused)
 {
-	return g_list_find_custom(known.names, name, (GCompareFunc) strcmp);
+	return strcmp(a, b);
+}
+
+static void
+clear_names(void)
+{
+	g_clear_pointer(&known.names, g_tree_unref);
+	known.names = g_tree_new_full(compare_names, NULL, g_free, NULL);
+}
+
+static bool
+has_name(const char *name)
+{
+	return g_tree_lookup_node(known.names, name) != NULL;
 }
 
 static void
 add_name(const char *name)
 {
-	if (*name != '\0' && find_name(name) == NULL)
-		known.names =
-			g_list_insert_sorted(known.names, g_strdup(name), (GCompareFunc) strcmp);
+	if (*name != '\0')
+		g_tree_insert(known.names, g_strdup(name), NULL);
 }
 
 static void
@@ -40,7 +52,7 @@ void
 departed_update(const Cluster *cluster, const Map *map, bool survives)
 {
 	if (survives && map->version != known.version) {
-		g_clear_list(&known.names, g_free);
+		clear_names();
 		for (unsigned i = 0; i < map->n_members; i++)
 			add_name(map->members[i].name);
 		known.version = map->version;
@@ -53,7 +65,7 @@ departed_update(const Cluster *cluster, const Map *map, bool survives)
 bool
 departed_has(const Map *map, const char *name)
 {
-	return find_name(name) != NULL && map_find_known_disk(map, name) == 0;
+	return has_name(name) && map_find_known_disk(map, name) == 0;
 }
 
 void
@@ -61,7 +73,7 @@ departed_remove(char **names)
 {
 	g_autofree char *list = g_strjoinv("\n", names);
 
-	while (*names != NULL && find_name(*names) == NULL)
+	while (*names != NULL && !has_name(*names))
 		names++;
 	g_clear_pointer(&known.removal, survey_free);
 	if (*names != NULL)
@@ -89,10 +101,11 @@ join_departed(const Cluster *cluster, const char *separator)
 	const Map *map = get_map(cluster);
 	GString   *text = g_string_new(NULL);
 
-	for (const GList *at = known.names; map != NULL && at != NULL; at = at->next)
-		if (departed_has(map, at->data) && !g_str_equal(at->data, cluster->node_id))
+	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL; at = g_tree_node_next(at))
+		if (map != NULL && departed_has(map, g_tree_node_key(at)) &&
+		    !g_str_equal(g_tree_node_key(at), cluster->node_id))
 			g_string_append_printf(text, "%s%s", text->len > 0 ? separator : "",
-			                       (char *) at->data);
+			                       (char *) g_tree_node_key(at));
 	return g_string_free(text, FALSE);
 }
 
@@ -115,16 +128,12 @@ check_health(void *cluster, VmqHealth *health)
 static void
 forget(const Map *map, const char *name)
 {
-	GList *link = find_name(name);
-
-	if (link == NULL)
+	if (map == NULL || !g_tree_remove(known.names, name))
 		return;
-	g_free(link->data);
-	known.names = g_list_delete_link(known.names, link);
-	for (const GList *at = known.names; map != NULL && at != NULL; at = at->next)
-		if (map_find_name(map, at->data) == NULL)
+	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL; at = g_tree_node_next(at))
+		if (map_find_name(map, g_tree_node_key(at)) == NULL)
 			return;
-	g_clear_list(&known.names, g_free);
+	clear_names();
 }
 
 static VmqAnswerState
@@ -136,9 +145,10 @@ run_here(void *cluster, const VmqRequest *request, VmqAnswer *answer,
 
 	for (char **name = removed; *name != NULL; name++)
 		forget(get_map(cluster), *name);
-	for (const GList *at = known.names; at != NULL; at = at->next) {
+	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL;
+	     at = g_tree_node_next(at)) {
 		vmq_answer_line(answer, "member");
-		vmq_answer_text(answer, "member", at->data);
+		vmq_answer_text(answer, "member", g_tree_node_key(at));
 	}
 	return VMQ_ANSWER_DONE;
 }
@@ -160,6 +170,7 @@ static const VmqCommand commands[] = {
 void
 departed_start(Cluster *cluster)
 {
+	clear_names();
 	vmq_commands_add(cluster->host, commands, cluster);
 	vmq_health_add_check(cluster->host, check_health, cluster);
 }
@@ -169,6 +180,6 @@ departed_stop(void)
 {
 	survey_free(known.question);
 	survey_free(known.removal);
-	g_list_free_full(known.names, g_free);
+	g_clear_pointer(&known.names, g_tree_unref);
 	memset(&known, 0, sizeof(known));
 }
