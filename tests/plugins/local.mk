@@ -5,7 +5,7 @@ EXTRA_DIST += tests/lib/tiny.py
 EXTRA_DIST += tests/plugins/tiny.h
 
 dist_check_SCRIPTS += tests/plugins/bridge.py
-dist_check_SCRIPTS += tests/plugins/console.py
+dist_check_SCRIPTS += tests/plugins/console.py tests/plugins/console_summaries.py
 dist_check_SCRIPTS += tests/plugins/hello.py
 dist_check_SCRIPTS += tests/plugins/hooks.py
 dist_check_SCRIPTS += tests/plugins/http_requests.py
