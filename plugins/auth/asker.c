@@ -255,8 +255,13 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 	bool      waits = query->is_patient && !is_bad_topic;
 	VmqRuling failure = is_bad_topic ? VMQ_RULING_BAD_TOPIC : VMQ_RULING_FAILED;
 
-	if (!query->text.was_granted && !waits)
+	if (!query->text.was_granted && !waits) {
+		vmq_warn_limited(10000, "auth",
+		                 "a packet of client=%s is refused, because a request to %s has "
+		                 "failed, and no earlier answer applies",
+		                 query->text.client_id, query->texts->name);
 		return failure;
+	}
 	if (query->answer != RIGHTS_UNCLEAR && is_in_grace(asker, access)) {
 		asker->down_until_ms = now_ms + choose_pause_ms(PAUSE_MOST_MS);
 		vmq_counter_add(counters.graced, 1);
@@ -273,8 +278,11 @@ handle_failure(VmqAsker *asker, const Query *query, const VmqAccess *access)
 	int64_t failing_ms = MAX(now_ms - asker->first_failed_ms, 0);
 	int64_t pause_ms = choose_pause_ms(failing_ms);
 
-	if (failing_ms < RETRY_MS)
+	if (failing_ms < RETRY_MS) {
+		vmq_warn_limited(10000, "auth", "packets of client=%s wait while %s is asked again",
+		                 query->text.client_id, query->texts->name);
 		return retry_later(asker, MIN(pause_ms, RETRY_MS - failing_ms));
+	}
 	vmq_warn_limited(10000, "auth",
 	                 "packets of client=%s %s, because %s has failed for %d s: "
 	                 "repair it, or see rights_grace in %s",

@@ -23,7 +23,7 @@ typedef struct {
 #define SERVICE_TEXTS(NAME, SHORT_NAME, MANUAL)                                                    \
 	{                                                                                          \
 		.name = (NAME), .short_name = (SHORT_NAME), .manual = (MANUAL),                    \
-		.no_answer = "no useful answer from " NAME, .says_no = NAME " says no",            \
+		.no_answer = "a request to " NAME " has failed", .says_no = NAME " says no",       \
 		.denies = NAME " denies it", .bad_topic = NAME " works, but fails for this topic", \
 		.is_down = NAME " is down", .is_crowded = "too many questions wait for " NAME,     \
 		.is_asked_again = NAME " is asked again",                                          \
@@ -39,7 +39,7 @@ typedef struct {
 	int64_t     took_us; /* as in Check */
 
 	/* With VERDICT_UNCLEAR. */
-	const char *error;    /* for the log, if the verdict has no `doubt` */
+	const char *error;    /* for operators, if the verdict has no `doubt`; without secrets */
 	bool        was_sent; /* false: the question did not reach the server */
 } Reply;
 

@@ -31,6 +31,12 @@ typedef struct Service {
 	Suspects   suspects[N_ASK_KINDS];
 	bool was_unclear; /* the last failure about publishing had a body that was not understood */
 
+	char   *last_error; /* NULL: no request has failed */
+	int64_t last_error_ms;
+
+	/* The identify_request() of the last logged failure, until the log has its end; 0: none. */
+	guint logged[N_ASK_KINDS];
+
 	/* The last two different questions about a topic that got a yes; all zero: none. */
 	Question controls[N_ASK_KINDS][2];
 	AskKind  last_yes; /* the kind of the newest one */
@@ -96,6 +102,69 @@ note_failure(const HttpAsk *ask, bool was_sent)
 	            vmq_now_ms());
 }
 
+static const char *const subjects[N_ASK_KINDS] = {"may connect", "is a superuser", "may publish",
+                                                  "may subscribe", "may read"};
+
+/* Returns a hash of the client and the topic, which is never 0. */
+static guint
+identify_request(const Question *question)
+{
+	const char *topic = question->about.topic != NULL ? question->about.topic : "";
+
+	return (vmq_str_hash(question->client_id) * 31 + vmq_str_hash(topic)) | 1;
+}
+
+/* What follows for a packet depends on rights_grace and on retries, so asker.c logs that. */
+static void
+log_failure(const HttpAsk *ask)
+{
+	Service    *service = ask->service;
+	AskKind     kind = ask->question.kind;
+	const char *effect = kind < ASK_PUBLISH ? ", so the client is refused"
+	                     : ask->is_recheck  ? ", so its subscription keeps delivering"
+	                                        : "";
+	unsigned    n_suppressed;
+	char        more[48] = "";
+
+	if (!vmq_log_limit_allows(&service->log_limit, 10000, &n_suppressed))
+		return;
+	if (n_suppressed > 0)
+		g_snprintf(more, sizeof(more), " (%u more since the last such line)", n_suppressed);
+	service->logged[kind] = identify_request(&ask->question);
+	vmq_warn("auth", "%s at %s does not say whether a client %s%s: %s%s", get_texts(ask)->name,
+	         service->backend->hosts[kind], subjects[kind], effect, service->last_error, more);
+}
+
+/*
+ * Logs an answer that ends a logged failure. If the server may have failed for only one client or
+ * topic, answers to other requests do not end it. Call it before note_success().
+ */
+static void
+log_recovery(const HttpAsk *ask)
+{
+	Service           *service = ask->service;
+	const char *const *servers = service->backend->servers;
+	AskKind            kind = ask->question.kind;
+	bool               has_ended = false;
+
+	for (AskKind failed = 0; failed < N_ASK_KINDS; failed++) {
+		const Outage *outage = &service->outages[failed];
+
+		if (service->logged[failed] == 0 || servers[failed] != servers[kind])
+			continue;
+		if (outage->was_unreachable ||
+		    (failed == kind &&
+		     (outage->is_general ||
+		      service->logged[kind] == identify_request(&ask->question)))) {
+			service->logged[failed] = 0;
+			has_ended = true;
+		}
+	}
+	if (has_ended)
+		vmq_info("auth", "%s at %s works again: it has answered whether a client %s",
+		         get_texts(ask)->name, service->backend->hosts[kind], subjects[kind]);
+}
+
 /* An answer also says something about the other kinds of questions to the same server. */
 static void
 note_success(Service *service, AskKind kind)
@@ -114,31 +183,24 @@ note_success(Service *service, AskKind kind)
 static Verdict
 read_answer(const HttpAsk *ask, const Reply *reply)
 {
-	static const char *const subjects[N_ASK_KINDS] = {
-		"may connect", "is a superuser", "may publish", "may subscribe", "may read"};
 	Service *service = ask->service;
 	AskKind  kind = ask->question.kind;
 	Verdict  verdict = reply->verdict;
 
 	if (verdict.kind != VERDICT_UNCLEAR) {
+		log_recovery(ask);
 		note_success(service, kind);
 		return verdict;
 	}
 	note_failure(ask, reply->was_sent);
 	service->outages[kind].was_unreachable = !reply->was_sent && verdict.doubt == NULL;
-
-	const char *effect =
-		kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet";
-
 	if (kind == ASK_PUBLISH)
 		service->was_unclear = verdict.doubt != NULL;
-	if (ask->is_recheck)
-		effect = "its subscription keeps delivering";
 	vmq_counter_add(*service->backend->type->failures, 1);
-	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
-	                "%s at %s does not say whether a client %s, so %s: %s",
-	                get_texts(ask)->name, service->backend->hosts[kind], subjects[kind], effect,
-	                verdict.doubt != NULL ? verdict.doubt : reply->error);
+	g_free(service->last_error);
+	service->last_error = g_strdup(verdict.doubt != NULL ? verdict.doubt : reply->error);
+	service->last_error_ms = vmq_now_ms();
+	log_failure(ask);
 	return verdict;
 }
 
@@ -616,6 +678,7 @@ clear_service(void *data)
 		question_clear(&service->controls[kind][1]);
 	}
 	question_clear(&service->blocking);
+	g_free(service->last_error);
 	service->backend->type->free(service->backend);
 }
 
@@ -654,6 +717,17 @@ http_find_outage(const Source *source)
 		if (outage_is_lasting(&service->outages[kind], vmq_now_ms()))
 			return service->backend->hosts[kind];
 	return NULL;
+}
+
+void
+service_put_last_error(const Source *source, VmqAnswer *answer)
+{
+	const Service *service = ((const ServiceSource *) source)->service;
+
+	if (service->last_error == NULL)
+		return;
+	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - service->last_error_ms) / 1000);
+	vmq_answer_text(answer, "last_error", service->last_error);
 }
 
 char *

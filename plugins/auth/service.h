@@ -10,6 +10,8 @@
 #include "checks.h"
 #include "http_rights.h"
 
+#include <vibemq/control.h>
+
 /* Takes the backend. Reads max_connections and the options that begin with rights_ from `conf`. */
 Source *service_new(Backend *backend, const VmqConf *conf, const CheckLimits *limits);
 
@@ -29,6 +31,9 @@ bool http_checks_passwordless(const Source *source);
 
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
+
+/* Adds "error_ago_s" and "last_error" to the answer's line, if a request has failed. Worker 0. */
+void service_put_last_error(const Source *source, VmqAnswer *answer);
 
 /* Names a client whose message has long waited for an answer, and the topic; NULL: none. Worker 0. Free it. */
 char *http_describe_blocked(const Source *source);
