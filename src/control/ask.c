@@ -5,9 +5,10 @@
  * Each node that is asked is a *source*. All work at the same time, and each waits with its next part
  * until vmq_ask_next() is called. The first source is this node, if it is asked, too.
  */
-#include "control/commands.h"
+#include "control/ask.h"
 
 #include "control/audit.h"
+#include "control/commands.h"
 #include "control/confirm.h"
 #include "core/core.h"
 #include "core/hooks.h"
@@ -429,6 +430,12 @@ ask_others(VmqAsk *ask, VmqBytes json, unsigned flags)
 	if (request->changes)
 		what.flags |= VMQ_ASK_IS_CHANGE;
 	others.ops->names(others.state, ask_other, &what);
+}
+
+const VmqRequest *
+ask_get_request(const VmqAsk *ask)
+{
+	return &ask->request;
 }
 
 bool

@@ -14,6 +14,8 @@ struct Audit {
 	GString *line;     /* who, and the command */
 	char    *subject;  /* for the timeline */
 	bool     is_step;  /* of an import or a restore, which have too many for the log */
+	bool     is_part;  /* of a restore, which has its own event in the timeline */
+	bool     is_whole; /* a backup or a restore, with all its steps */
 	bool     is_check; /* it changes nothing, so only its failure is logged */
 	bool     has_right;
 	bool     has_effect; /* some node may have changed something */
@@ -56,6 +58,19 @@ name_series(const char *who, const char *command)
 	return g_strdup_printf("%s by %s", command, user != NULL ? user : who);
 }
 
+/* Returns "backup" or "restore" if the request reads or loads data for one, or else NULL. */
+static const char *
+name_whole(const VmqRequest *request)
+{
+	const char *name = request->command->command->name;
+
+	if (g_str_equal(name, "backup-read"))
+		return g_str_equal(request_get_or(request, "what", ""), "keys") ? NULL : "backup";
+	if (g_str_equal(name, "restore-write"))
+		return vmq_request_get(request, "check") != NULL ? NULL : "restore";
+	return g_str_equal(name, "restore-sync") ? "restore" : NULL;
+}
+
 Audit *
 audit_new(const char *who, const VmqRequest *request, bool has_right)
 {
@@ -88,10 +103,59 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	return g_memdup2(&(Audit){.line = line,
 	                          .subject = name_series(who, command->name),
 	                          .is_step = is_step,
+	                          .is_part = name_whole(request) != NULL,
 	                          .is_check = is_check,
 	                          .has_right = has_right},
 	                 sizeof(Audit));
 }
+
+void
+audit_note_step(Audit **audit, const char *who, const VmqRequest *request)
+{
+	if (request->command == NULL)
+		return;
+
+	const char *whole = name_whole(request);
+
+	if (*audit == NULL && whole != NULL) {
+		*audit = g_new(Audit, 1);
+		**audit = (Audit){.line = g_string_new(NULL),
+		                  .subject = name_series(who, whole),
+		                  .is_whole = true,
+		                  .has_right = true,
+		                  .has_effect = true};
+		g_string_printf((*audit)->line, "%s: %s", who, whole);
+		audit_begin(*audit);
+	} else if (*audit != NULL && g_str_equal(request->command->command->name, "audit-end")) {
+		const char *error = vmq_request_get(request, "error");
+
+		/* A backup can succeed despite the errors of nodes that it leaves out. */
+		if ((*audit)->error != NULL)
+			g_string_free(g_steal_pointer(&(*audit)->error), TRUE);
+		if (error != NULL) {
+			(*audit)->error = g_string_new(":");
+			add_text((*audit)->error, error);
+		}
+		audit_end(g_steal_pointer(audit), true);
+	}
+}
+
+/* audit_note_step() has done the work. */
+static VmqAnswerState
+run_end(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
+        G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED uint64_t *position)
+{
+	return VMQ_ANSWER_DONE;
+}
+
+const VmqCommand audit_commands[] = {
+	{.name = "audit-end",
+         .help = "logs that a backup or a restore has reached its end",
+         .arguments = (const VmqArgument[]){{"error", "TEXT", .help = "what it has left out"}, {0}},
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_ONE_NODE,
+         .run = run_end},
+	{.name = NULL},
+};
 
 void
 audit_begin(const Audit *audit)
@@ -142,15 +206,18 @@ audit_end(Audit *audit, bool is_complete)
 {
 	if (audit == NULL)
 		return;
-	if (!is_complete)
+	if (!is_complete && !(audit->is_whole && audit->error != NULL))
 		g_string_append(audit->line, ": cancelled, and perhaps done");
 	else if (audit->error == NULL)
 		g_string_append(audit->line, ": done");
 	else
 		g_string_append_printf(audit->line, ": %s%s",
-		                       audit->has_effect ? "failed in part" : "refused",
+		                       audit->is_whole     ? "failed"
+		                       : audit->has_effect ? "failed in part"
+		                                           : "refused",
 		                       audit->error->str);
-	if (audit->has_right && !audit->is_check && (audit->has_effect || !is_complete))
+	if (audit->has_right && !audit->is_check && !audit->is_part &&
+	    (audit->has_effect || !is_complete))
 		vmq_timeline_add(VMQ_EVENT_CHANGE,
 		                 is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
 		                 audit->subject, 1, "%s", audit->line->str);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* socket.c - the socket at which operators give commands */
+#include "control/ask.h"
+#include "control/audit.h"
 #include "control/backup.h"
 #include "control/banning.h"
 #include "control/clients.h"
@@ -41,7 +43,8 @@
 /* Somebody who has connected. */
 typedef struct {
 	VmqStream *stream;
-	VmqAsk    *ask; /* NULL: no command is running */
+	VmqAsk    *ask;   /* NULL: no command is running */
+	Audit     *audit; /* of a backup or a restore; NULL: none is running */
 } Caller;
 
 static struct {
@@ -58,6 +61,7 @@ free_caller(void *data)
 	Caller *caller = data;
 
 	vmq_ask_free(caller->ask);
+	audit_end(caller->audit, false);
 	vmq_stream_free(caller->stream);
 	g_free(caller);
 }
@@ -77,6 +81,7 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 {
 	Caller *caller = data;
 
+	audit_take(caller->audit, lines, is_last);
 	vmq_stream_write(caller->stream, lines);
 	if (is_last) {
 		vmq_stream_write(caller->stream, vmq_bytes(VMQ_ANSWER_END));
@@ -124,6 +129,8 @@ on_bytes(void *data, VmqBytes bytes)
 	caller->ask = vmq_ask_new_by(
 		NULL, vmq_stream_get_address(caller->stream), (VmqBytes){bytes.data, size},
 		VMQ_ASK_MAY_CHANGE | VMQ_ASK_PAYLOADS | VMQ_ASK_INTERNAL, on_lines, caller);
+	audit_note_step(&caller->audit, vmq_stream_get_address(caller->stream),
+	                ask_get_request(caller->ask));
 	return size + 1;
 }
 
@@ -168,6 +175,7 @@ control_start(void)
 	vmq_commands_add(NULL, watch_commands, NULL);
 	backup_start();
 	vmq_commands_add(NULL, restore_commands, NULL);
+	vmq_commands_add(NULL, audit_commands, NULL);
 	vmq_commands_add(NULL, groups_commands, NULL);
 	vmq_commands_add(NULL, queues_commands, NULL);
 	vmq_commands_add(NULL, queue_commands, NULL);

@@ -225,4 +225,15 @@ def all_nodes_know_the_time_of_a_backup_that_has_them_all(path):
         wait_until(lambda: all(backups.last_time(node) == ended for node in cluster.nodes), 60)
 
 
+@test
+@within(120)
+def the_node_of_the_operator_audits_a_backup_and_a_restore_once(path):
+    with cluster_with_users(2) as cluster:
+        away(cluster[2], "c", b"x")
+        vibemqctl(cluster[1], "backup", path, "--node", "node2")
+        vibemqctl(cluster[2], "restore", path, "--merge")
+        for node, name in (cluster[1], "backup"), (cluster[2], "restore"):
+            assert backups.audited(node) == ([name + ": asked", name + ": done"], ["backup: done", "restore: done"])
+
+
 run(given=a_path)

@@ -6,6 +6,7 @@ tests/released has a backup of what fill() makes, so fill(), fill_users() and th
 import hashlib
 import json
 import os
+import re
 import struct
 
 from lib import packet as p
@@ -40,6 +41,13 @@ def summary(node, *words):
     line = json.loads(vibemqctl(node, "--json", *words))
     assert 0 < line["began_ms"] and 0 < line["ended_ms"] and 0 < line["size_bytes"]
     return line
+
+
+def audited(node):
+    """The node's audit lines and the cluster's events for backups and restores by this user, without the name."""
+    pattern = r"unix:pid=\d+,uid=%d\S*: ((?:backup|restore).*)" % os.getuid()
+    events = "\n".join(line.get("text", "") for line in ask(node, "timeline", kind="change"))
+    return re.findall("audit: " + pattern, node.log()), sorted(re.findall(pattern, events))
 
 
 def last_time(node):

@@ -392,4 +392,26 @@ def a_metric_has_the_time_of_the_last_complete_backup_also_after_a_crash(_):
         assert backups.last_time(broker) > first and backups.last_time(other) == 0
 
 
+@test
+def a_backup_and_a_restore_are_audited_once_with_who_ran_them(broker):
+    retain(broker, **{"t/%d" % i: b"x" * 30000 for i in range(5)})      # Several batches are needed for these.
+    path = saved(broker)
+    assert backups.audited(broker) == (["backup: asked", "backup: done"], ["backup: done"])
+    assert "not empty" in vibemqctl(broker, "restore", path, status=1)
+    vibemqctl(broker, "restore", path, "--merge")
+    assert backups.audited(broker) == (["backup: asked", "backup: done", "restore: asked", "restore: done"],
+                                       ["backup: done", "restore: done"])
+
+
+@test
+def a_backup_or_a_restore_that_fails_is_not_audited_as_done(broker):
+    with open("/dev/full", "wb") as full, start_vibemqctl(broker, "backup", "-", stdout=full, stderr=full) as ctl:
+        assert ctl.wait() == 1
+    ask(broker, "restore-write", data="AAAA")
+    wait_until(lambda: len(backups.audited(broker)[1]) == 2)
+    backup, restore = backups.audited(broker)[1]
+    assert backup == "backup: cancelled, and perhaps done" and restore.startswith("restore: failed: "), restore
+    assert "cut off" in restore
+
+
 run(given=lambda one: new_broker(**one.config))

@@ -439,11 +439,13 @@ backup_run(const BackupOptions *options, char **words)
 	signal(SIGPIPE, SIG_IGN); /* there is an error for that, and a file to remove */
 	status = take(&backup, options->socket, &error) ? EXIT_SUCCESS : EXIT_FAILURE;
 	report_end_progress();
-	if (status == EXIT_SUCCESS)
+	if (status == EXIT_SUCCESS) {
+		nodes_end_audit(&backup.nodes, NULL);
 		report_summary(g_str_equal(path, "-") ? stderr : stdout, "Saved", "backup",
 		               &backup.summary, 0, options->is_json);
-	else
+	} else {
 		fprintf(stderr, "vibemqctl: no backup was made: %s\n", error->message);
+	}
 	if (status == EXIT_SUCCESS && without == NULL && options->node == NULL)
 		record_time(&backup.nodes);
 	archive_close(backup.writer);

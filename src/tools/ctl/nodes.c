@@ -150,6 +150,20 @@ nodes_collect_answer(Connection *connection, JsonObject *request, GError **error
 	return NULL;
 }
 
+/* The answer is ignored, as a broker of 0.9.0 lacks the command. */
+void
+nodes_end_audit(const Nodes *nodes, const char *error)
+{
+	g_autoptr(JsonObject) request = nodes_request("audit-end", NULL);
+
+	if (error != NULL)
+		json_object_set_string_member(request, "error", error);
+
+	GPtrArray *lines = nodes_collect_answer(nodes->connection, request, NULL);
+
+	g_clear_pointer(&lines, g_ptr_array_unref);
+}
+
 /* ---- which nodes there are ---- */
 
 static void

@@ -66,6 +66,9 @@ GPtrArray *nodes_collect(Connection *connection, const char *command, const char
                          GError **error);
 GPtrArray *nodes_collect_answer(Connection *connection, JsonObject *request, GError **error);
 
+/* Has the broker log the end of a backup or a restore. `error` is NULL if all of it has succeeded. */
+void nodes_end_audit(const Nodes *nodes, const char *error);
+
 /* Sets the argument to a pattern that matches the name, and perhaps others. */
 void nodes_set_pattern(JsonObject *request, const char *argument, const char *name);
 

@@ -502,6 +502,8 @@ restore_file(Restore *restore, const BackupOptions *options)
 
 	report_end_progress();
 	if (is_loaded)
+		nodes_end_audit(&restore->nodes, is_whole ? NULL : "some sessions were left out");
+	if (is_loaded)
 		report(restore, options->is_json);
 	else if (restore->state == RESTORE_CHECKING)
 		fprintf(stderr, "vibemqctl: nothing was restored: %s\n", error->message);
