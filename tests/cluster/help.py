@@ -85,6 +85,15 @@ def only_a_terminal_gets_the_whole_help_for_the_flag(nodes):
 
 
 @test
+def the_help_of_a_command_without_arguments_is_on_the_standard_error_in_a_pipe(nodes):
+    for name, has_arguments in ("status", False), ("auth status", False), ("why", True):
+        with start_vibemqctl(nodes[1], *name.split(), "--help", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as ctl:
+            output, error = ctl.communicate()
+        assert ctl.returncode == 0 and bool(output) == has_arguments, (name, output)
+        assert error == ("" if has_arguments else vibemqctl(nodes[1], "help", *name.split())), (name, error)
+
+
+@test
 def mistakes_get_the_nearest_name_or_the_usage(nodes):
     for typed, meant in (("stauts", "status"), ("help pubish", "publish"), ("bakup f", "backup"), ("users", "user"),
                          ("user lsit", "user list"), ("help user lsit", "user list"),

@@ -246,12 +246,18 @@ help_print_usage(FILE *out, const char *name, JsonArray *arguments)
 }
 
 void
-help_print_command(const char *name, const char *description, JsonArray *arguments)
+help_print_purpose(FILE *out, const char *name, const char *description, JsonArray *arguments)
 {
 	g_autofree char *words = help_get_words(name);
 
-	printf("%s - %s\n\n", words, description);
-	help_print_usage(stdout, name, arguments);
+	fprintf(out, "%s - %s\n\n", words, description);
+	help_print_usage(out, name, arguments);
+}
+
+void
+help_print_command(const char *name, const char *description, JsonArray *arguments)
+{
+	help_print_purpose(stdout, name, description, arguments);
 	if (json_array_get_length(arguments) > 0)
 		puts("\nArguments:");
 	help_print_arguments(arguments);
