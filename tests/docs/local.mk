@@ -1,4 +1,5 @@
 # tests/docs: the documents say what the code does
+dist_check_SCRIPTS += tests/docs/advice.py
 dist_check_SCRIPTS += tests/docs/counters.py
 dist_check_SCRIPTS += tests/docs/examples.py
 dist_check_SCRIPTS += tests/docs/manual.py
