@@ -51,7 +51,8 @@ def find(*patterns):
 
 
 def without_comments(code):
-    return re.sub(r"""/\*.*?\*/|'\\?.'|(%s)""" % STRING, lambda found: found[1] or "", code, flags=re.S).replace("\\\n", "")
+    code = re.sub(r"""/\*.*?\*/|'\\?.'|(%s)""" % STRING, lambda found: found[1] or "", code, flags=re.S)
+    return code.replace("\\\n", "")
 
 
 def strings_of(code, macros):
@@ -104,10 +105,11 @@ def in_manual_page(text):
 def collect(names):
     macros = {found[1]: found[2] for path in find("include/**/*.h", "src/**/*.h", "plugins/**/*.h")
               for found in TEXT_MACRO.finditer(without_comments(read(path)))}
-    messages = [(path, text) for path in find("src/**/*.[ch]", "plugins/**/*.[ch]") for text in strings_of(read(path), macros)]
+    messages = [(path, text) for path in find("src/**/*.[ch]", "plugins/**/*.[ch]")
+                for text in strings_of(read(path), macros)]
     messages += [(path, text) for path in find("plugins/http/console/*.js")
                  for text in re.findall(r".*vibemqctl.*", re.sub(r"(?s)/\*.*?\*/", "", read(path)))]
-    messages += [(path, read(path).replace('\\"', '"'))
+    messages += [(path, re.sub("{{.*?}}", "VALUE", read(path)).replace('\\"', '"'))
                  for path in find("contrib/prometheus/*.yaml", "contrib/helm/*/files/*.yaml", "contrib/grafana/*.json")]
     for path, text in messages:
         yield from (Advice(path, command, False) for command in in_message(text, names))
@@ -154,9 +156,12 @@ class Checker(socketserver.ThreadingUnixStreamServer):
         if request.get("command") == "why" and "topic" in request:     # --to is optional if there are exports
             return None
         if process.returncode == 2 or "Usage:" in error:
-            return " ".join(error.replace("vibemqctl: the broker has closed the connection", "an argument is missing;").split())
-        return next(("it needs one of %s" % sorted(needed) for name, cause, needed in NEEDS
-                     if request.get("command") == name and cause in (None, *request) and not needed & set(request)), None)
+            error = error.replace("vibemqctl: the broker has closed the connection", "an argument is missing;")
+            return " ".join(error.split())
+        for name, cause, needed in NEEDS:
+            if request.get("command") == name and cause in (None, *request) and not needed & set(request):
+                return "it needs one of %s" % sorted(needed)
+        return None
 
 
 @contextlib.contextmanager
@@ -195,8 +200,9 @@ def a_wrong_name_a_wrong_flag_and_a_missing_argument_are_found(checker):
 
 @test
 def commands_are_found_across_literals_macros_and_lines(checker):
-    code = '#define RUN \\\n\t"run `vibemqctl "\n/* `vibemqctl no` */ warn(RUN "kick "\n\t"%s`; see vibemqctl why, too", id);'
-    assert [command for text in strings_of(code, {}) for command in in_message(text, checker.names)] == ["kick VALUE", "why"]
+    code = '#define RUN \\\n\t"run `vibemqctl "\n/* `vibemqctl no` */ f(RUN "kick "\n\t"%s`; see vibemqctl why, too");'
+    found = [command for text in strings_of(code, {}) for command in in_message(text, checker.names)]
+    assert found == ["kick VALUE", "why"], found
     assert list(in_markdown("`vibemqctl why` helps. Run `vibemqctl\nban`.\n\n    $ vibemqctl bans | grep a\n")) == \
         [("why", True), ("ban", False), ("bans ", False)]
     assert list(in_manual_page("Then run\n.Ql vibemqctl kick ID .\n")) == [("kick ID", False)]

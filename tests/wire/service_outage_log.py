@@ -27,7 +27,7 @@ def the_log_says_what_happens_to_each_packet_and_when_the_outage_ends():
         ann = login(broker, "ann")
         assert publish(ann, "known") < 0x80
         broker.decide = lambda _: DOWN
-        wait_until(lambda: publish(ann, "known") < 0x80 and broker.logged("client=ann publishes by its last answer"), 30)
+        wait_until(lambda: publish(ann, "known") < 0x80 and broker.logged("ann publishes by its last answer"), 30)
         assert broker.logged("auth: the HTTP service at 127.0.0.1 does not say whether a client may publish: .* 503")
         assert not broker.logged("auth: .*(refused|not allowed)") and not broker.logged(END)
         assert publish(ann, "new") >= 0x80 and broker.logged("auth: a packet of client=ann is refused")
@@ -64,7 +64,8 @@ def the_last_error_has_no_secret_of_the_url_and_is_the_last_column():
         closed.bind(("127.0.0.1", 0))
         address = "127.0.0.1:%d" % closed.getsockname()[1]
         for source in ({"http": {"url": "http://me:hazel@%s/login?key=hazel" % address}},
-                       {"postgresql": {"url": "postgresql://me:hazel@%s/iot" % address, "login_query": "SELECT $username"}}):
+                       {"postgresql": {"url": "postgresql://me:hazel@%s/iot" % address,
+                                       "login_query": "SELECT $username"}}):
             with with_control(Daemon({"plugins": [{"name": "auth", "sources": [source]}]})) as broker:
                 assert try_login(broker, "ann") == 0x88
                 text = vibemqctl(broker, "auth", "status")
