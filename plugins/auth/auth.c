@@ -559,6 +559,7 @@ run_status(void *state, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answ
 		vmq_answer_text(answer, "service", get_backend_type(policy)->texts.name);
 		vmq_answer_text(answer, "host", host);
 		vmq_answer_switch(answer, "failing", failing != NULL);
+		service_put_last_error(policy->service, answer);
 	}
 	return VMQ_ANSWER_DONE;
 }
