@@ -610,6 +610,10 @@ run(Connection *connection, Command *command, char **words, GError **error)
 		return refuse_unknown(command, verb, error);
 	if (g_strcmp0(*words, "--help") == 0 && !asks_for_whole_help(*words)) {
 		help_print_arguments(command->arguments);
+		if (json_array_get_length(command->arguments) == 0)
+			help_print_purpose(stderr, command->name,
+			                   line_text(command->known, command->name),
+			                   command->arguments);
 		return EXIT_SUCCESS;
 	}
 	if (g_str_equal(command->name, "reload") && g_strcmp0(*words, "--all") == 0)
