@@ -32,7 +32,7 @@ void
 http_start(void)
 {
 	failures = vmq_counter_register("vibemq_auth_http_failures_total",
-	                                "Requests to which the HTTP service gave no useful answer");
+	                                "Requests to the HTTP service that have failed");
 }
 
 /* ---- requests, on worker 0 ---- */

@@ -56,7 +56,7 @@ void
 postgresql_start(void)
 {
 	failures = vmq_counter_register("vibemq_auth_postgresql_failures_total",
-	                                "Queries to which the database gave no useful answer");
+	                                "Queries to the database that have failed");
 	pg_pools_start();
 }
 

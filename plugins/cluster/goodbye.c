@@ -152,7 +152,9 @@ say_goodbye(Cluster *cluster)
 			"no longer lists it",
 			n_owed);
 	else if (has_nothing_left(cluster))
-		vmq_info("cluster", "nothing is left on this node, so nobody waits for it");
+		vmq_info(
+			"cluster",
+			"this node holds no more data, so the others will not wait for its return");
 	if (has_nothing_left(cluster))
 		tell_that_nothing_is_left(cluster);
 	member_note_stop(cluster->member);

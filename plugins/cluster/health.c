@@ -175,10 +175,11 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	g_autofree char *names = join_names(down);
 	g_autofree char *remedy = g_strdup_printf(
 		"start or reconnect %s%s", names,
-		cluster->has_map && !is_unsure ? "; if it runs, ask it with `vibemqctl health`; "
-						 "replace a node that is gone for good, or run "
-						 "`vibemqctl cluster remove NODE`"
-					       : "");
+		cluster->has_map && !is_unsure
+			? "; if it is running, run `vibemqctl health` on that node; "
+			  "replace a node that is gone for good, or run "
+			  "`vibemqctl cluster remove NODE`"
+			: "");
 
 	if (down->len > 0 && is_unsure && !is_apart && !cluster->is_ready) {
 		g_autofree char *advice = advise_ports(
@@ -340,7 +341,7 @@ check_stalls(const Cluster *cluster, VmqHealth *health)
 		if (peer_has_links(peer) && outbox_get_stall_ms(peer->outbox) >= STALL_S * 1000)
 			vmq_health_report(
 				health, VMQ_DEGRADED, "peer_stalled",
-				"check that node's disk and verdict, and the network between the "
+				"check that node's disk and health, and the network between the "
 				"two: firewalls, bandwidth and MTU",
 				"%s has acknowledged none of the messages from %s for over %d s, "
 				"so they wait",

@@ -512,7 +512,7 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 		                  "the export %s fails, so its messages wait", name);
 	else if (engine->target == TARGET_REFUSES)
 		vmq_health_report(health, VMQ_DEGRADED, "export",
-		                  "\"vibemqctl exports\" shows why; mend the target, or raise "
+		                  "\"vibemqctl exports\" shows why; fix the target, or raise "
 		                  "max_refusals if the messages are to blame",
 		                  "the target of the export %s refuses all messages, so they wait",
 		                  name);

@@ -313,7 +313,8 @@ put_health(GString *out, JsonObject *status)
 	                       g_str_equal(health, "healthy")    ? VMQ_HEALTHY
 	                       : g_str_equal(health, "degraded") ? VMQ_DEGRADED
 	                                                         : VMQ_NOT_SERVING);
-	put_head(out, "vibemq_health_info", "The verdict, its reason and its remedy", "gauge");
+	put_head(out, "vibemq_health_info", "The health status, its reason and its remedy",
+	         "gauge");
 	g_string_append(out, "vibemq_health_info");
 	for (size_t i = 0; i < G_N_ELEMENTS(labels); i++)
 		put_label(out, labels[i],

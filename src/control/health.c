@@ -390,9 +390,10 @@ record_change(const VmqHealth *health)
 	VmqHealthLevel level = health->problems->len > 0 ? all->level : VMQ_HEALTHY;
 	VmqHealthLevel unplanned = VMQ_HEALTHY; /* the worst of the problems that the text names */
 	g_autoptr(GString) causes = g_string_new(NULL);
-	g_autoptr(GString) text = g_string_new("the verdict is ");
+	g_autoptr(GString) text = g_string_new("the health status is ");
 
-	g_string_append(text, level_names[level]);
+	g_string_append_printf(text, level == VMQ_NOT_SERVING ? "\"%s\"" : "%s",
+	                       level_names[level]);
 	for (unsigned i = 0; i < health->problems->len; i++) {
 		g_autofree char *key = g_strdup_printf("<%d %d %s>", all[i].level,
 		                                       all[i].is_planned, all[i].cause);
@@ -526,7 +527,7 @@ static void
 warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 {
 	if (json_object_has_member(line, "error"))
-		answer_warn(answer, "%s has not told its own verdict: %s",
+		answer_warn(answer, "%s has not reported its health status: %s",
 		            survey_get_text(line, "node"), survey_get_text(line, "error"));
 }
 

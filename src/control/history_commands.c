@@ -183,9 +183,10 @@ clear_query(void *data)
 static void
 put_missing_events(void *node, void *why, void *answer)
 {
-	const char *except = why != too_old ? ", except the losses, dead letters and verdicts that "
-	                                      "it has sent to other nodes"
-	                                    : "";
+	const char *except = why != too_old
+	                             ? ", except the losses, dead letters and health changes that "
+	                               "it has sent to other nodes"
+	                             : "";
 
 	answer_warn(answer, "the history of %s is missing%s: %s", (char *) node, except,
 	            (char *) why);

@@ -665,7 +665,7 @@ selection_set_blocked(MemberSelection *selection, uint64_t n_skipped)
 		return;
 	if (selection_count_postponed(selection).n > n_skipped / 2)
 		vmq_warn_limited(LOG_INTERVAL_MS, "session",
-		                 "members of group=%s wait behind %u postponed jobs. Mend the "
+		                 "members of group=%s wait behind %u postponed jobs. Fix the "
 		                 "workers, or set "
 		                 "max_deliveries in limits.groups",
 		                 selection->filter,

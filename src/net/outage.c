@@ -18,7 +18,7 @@ static const struct {
 	[OUTAGE_CUT_OFF] = {.text = "this node is cut off from the others"},
 	[OUTAGE_LOGIN] = {.text = "its login cannot be checked now"},
 	[OUTAGE_SESSION] = {.text = "its session cannot come from another node now"},
-	[OUTAGE_SERVICE] = {.text = " gives no useful answer"}, /* after its name */
+	[OUTAGE_SERVICE] = {.text = " is failing"}, /* after its name */
 	[OUTAGE_DISK] = {.text = "the disk is full"},
 	[OUTAGE_MEMORY] = {.text = "this node lacks memory"},
 };

@@ -112,7 +112,7 @@ fail(QueueReader *reader, VmqSegmentResult result, const char *why)
 		why != NULL ? why : "no disk gives it",
 		is_lost ? "Put a good copy of the file back, let the client take its other "
 			  "messages, or purge its queue"
-			: "Try again when that is mended");
+			: "Try again when that is fixed");
 }
 
 static void

@@ -58,7 +58,7 @@ def the_dead_letters_of_a_killed_node_are_in_the_timeline_once_while_it_is_down_
             for node in others:
                 await_events(node, text="failover of %s: complete" % victim.name)
                 assert letters_in_timeline(node, victim) == n
-            assert "except the losses, dead letters and verdicts" in ask(others[0], "timeline")[-1]["warning"]
+            assert "except the losses, dead letters and health changes" in ask(others[0], "timeline")[-1]["warning"]
             assert "in the charts is missing" in ask(others[0], "charts")[-1]["warning"]
             assert not events(others[0], node=others[0].name, kind="loss")
             wait_until(lambda: waiting(others[0], "exports") == n, 60, lambda: ask(others[0], "exports"))
@@ -76,8 +76,8 @@ def await_healthy(nodes):
     def last_verdicts():
         return [event["text"] for node in nodes for event in events(node, node=node.name, kind="health")[-1:]]
     cluster.await_whole(nodes)
-    wait_until(lambda: set(last_verdicts()) <= {"the verdict is healthy"} and ask(nodes[0], "health")[0]["health"]
-               == "healthy", 60, last_verdicts)
+    wait_until(lambda: set(last_verdicts()) <= {"the health status is healthy"} and
+               ask(nodes[0], "health")[0]["health"] == "healthy", 60, last_verdicts)
 
 
 @test

@@ -12,7 +12,7 @@ from lib.dead_nodes import UNLIMITED, Nodes, await_known, connect, find_session,
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
-LEFT = "peer node4 has stopped, and has left nothing"
+LEFT = "peer node4 has stopped and holds no more data"
 
 
 def for_test(_):

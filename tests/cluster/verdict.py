@@ -157,7 +157,7 @@ def a_coordinator_that_is_away_fires_an_alert():
 @within(180)
 def nodes_without_a_map_miss_a_dead_one_too():
     with Secured(n=2, gossip_interval="200ms") as nodes:
-        await_output(nodes[1], "health", "node2 has not told its own verdict", HEALTHY)
+        await_output(nodes[1], "health", "node2 has not reported its health status", HEALTHY)
         nodes[2].kill()
         await_output(nodes[1], "health", "node2 is down", DEGRADED)
 

@@ -91,7 +91,7 @@ def a_crowd_with_pictures_delays_no_quiet_client_of_a_cluster():
         story = Uploads(world, n_devices=90)
         assert story.upload(20, mb_per_s=4) > 1
         assert max(story.delays().values()) <= IN_TIME
-        assert not [node.name for node in world.nodes if "the verdict is not serving" in node.log()]
+        assert not [node.name for node in world.nodes if 'status is "not serving"' in node.log()]
         story.expect(lambda: not story.ledger.missing(), "the backend has all pictures")
 
 

@@ -118,7 +118,9 @@ check_left(Peer *peer)
 	if (gossip_has_later(peer->cluster->gossip, node, is_news))
 		return;
 	peer->fate->left_generation = node->id.generation;
-	vmq_info("cluster", "peer %s has stopped, and has left nothing: nobody waits for it",
+	vmq_info("cluster",
+	         "peer %s has stopped and holds no more data, so this node does not wait for its "
+	         "return",
 	         peer->name);
 	peer_set_kind(peer, peer->rules->is_extended, false);
 	outbox_write_note(peer->outbox, false);
