@@ -246,7 +246,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The last complete backup of {{ $labels.instance }} was {{ $value | humanizeDuration }} ago"
-          description: "Check the job that runs \"vibemqctl backup\", and its errors."
+          description: "Check the job that runs \"vibemqctl backup FILE\", and its errors."
 
       - alert: VibemqDiskNearlyFull
         expr: vibemq_persist_disk_free_bytes < vibemq_persist_disk_size_bytes / 10 and vibemq_persist_disk_free_bytes < 5 * 1024 ^ 3

@@ -14,10 +14,11 @@ find_obstacle(const char *user)
 	const Account  *account = accounts_find(user);
 
 	if (account == NULL)
-		return "no such user was made with \"vibemqctl user add\"; users of password files "
-		       "cannot log in here";
+		return "no such user was made with \"vibemqctl user add NAME\"; users of password "
+		       "files cannot log in here";
 	if (account->console == 0)
-		return "the user has no console rights, which \"vibemqctl user console\" gives";
+		return "the user has no console rights, which "
+		       "\"vibemqctl user console NAME --rights read\" gives";
 	if (vmq_user_is_banned(user))
 		return "the user is banned";
 	for (unsigned i = 0; i < settings->all->len; i++) {

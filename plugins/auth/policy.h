@@ -51,7 +51,7 @@ typedef struct {
 		{.key = "cluster_users",                                                         \
 	         .type = VMQ_OPTION_BOOL,                                                        \
 	         .fallback = "true",                                                             \
-	         .help = "accept the users of \"vibemqctl user add\"",                           \
+	         .help = "accept the users of \"vibemqctl user add NAME\"",                      \
 	         .reload = true},                                                                \
 		{.key = "acl",                                                                   \
 	         .type = VMQ_OPTION_STRING,                                                      \

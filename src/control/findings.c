@@ -18,17 +18,17 @@
 #define LASTING_REFUSALS    3
 #define LASTING_REFUSALS_MS 60000
 
-#define AWAY_REMEDY                                                                              \
-	"the client is away: start it, or mend its connection; `vibemqctl client ID` tells why " \
+#define AWAY_REMEDY                                                                             \
+	"the client is away: start it, or fix its connection; `vibemqctl client ID` tells why " \
 	"it left; if it is gone for good, run `vibemqctl kick ID --end-session`"
-#define DENIED_REMEDY                                                                             \
-	"restore the read rights, or drop the messages with `vibemqctl queue purge`; `vibemqctl " \
-	"kick ID --end-session` also drops those that a client has in flight"
+#define DENIED_REMEDY                                                                       \
+	"restore the read rights, or drop the messages with `vibemqctl queue purge NAME`; " \
+	"`vibemqctl kick ID --end-session` also drops those that a client has in flight"
 #define LOSS_REMEDY                                                                          \
 	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
 #define RESEND_REMEDY \
-	"`vibemqctl dead-letters` shows why; mend that, and run `vibemqctl dead-letters resend"
+	"`vibemqctl dead-letters` shows why; fix that, and run `vibemqctl dead-letters resend"
 #define FULL_REMEDY                                                                         \
 	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \
 	"`vibemqctl queues --by full`"
@@ -48,7 +48,7 @@ static const struct {
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY
                                  "; if its session has ended, let it connect without Clean Start, "
                                  "and with a longer Session Expiry Interval"},
-	[FINDING_DEAD_LETTERS] = {"dead_letters", RESEND_REMEDY "`"},
+	[FINDING_DEAD_LETTERS] = {"dead_letters", RESEND_REMEDY " NAME`"},
 	[FINDING_HELD_JOB] =
 		{"messages_late",
                  "if it hangs or is gone, `vibemqctl kick ID --end-session` returns its "

@@ -190,7 +190,7 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	if (progress->n_groups > most || progress->n_members > most)
 		answer_warn(
 			answer,
-			"some groups or members are left out; vibemqctl groups --all lists all");
+			"some groups or members are left out; `vibemqctl groups --all` lists all");
 	return VMQ_ANSWER_DONE;
 }
 

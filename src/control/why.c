@@ -644,7 +644,8 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 		outcome.text = "queued for the export";
 	if (tap->has_query) {
 		put_check(answer, "query", GRADE_MAYBE,
-		          "it may skip the message; `vibemqctl export try %s` shows what it does",
+		          "it may skip the message; `vibemqctl export try %s --topic TOPIC "
+		          "--payload PAYLOAD` shows what it does",
 		          id + strlen(VMQ_TAP_PREFIX));
 		worsen(&outcome, GRADE_MAYBE, "queued for the export, whose query may skip it");
 	}

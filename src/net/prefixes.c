@@ -48,8 +48,8 @@ prefixes_warn(const VmqClient *client, VmqBytes topic)
 	if (uses(client, topic, "$CONTROL/") && !atomic_exchange(&is_told_of_control, true))
 		vmq_warn("conn",
 		         "client=%s at %s uses $CONTROL/, which is an ordinary topic level here, "
-		         "unlike in mosquitto: commands for dynamic security have no effect; use "
-		         "`vibemqctl user` and `vibemqctl role`",
+		         "unlike in mosquitto: commands for dynamic security have no effect; see "
+		         "`vibemqctl help user` and `vibemqctl help role`",
 		         client->id, client->address);
 	for (unsigned i = 0; i < G_N_ELEMENTS(known); i++)
 		if (uses(client, topic, known[i].prefix) && !atomic_exchange(&is_told[i], true))

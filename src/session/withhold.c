@@ -65,7 +65,7 @@ count_loss(const Session *session)
 	vmq_counter_add(core.counters.dropped_denied, 1);
 	vmq_warn_limited(10000, "session",
 	                 "queued messages for client=%s are dropped, because it may no longer read "
-	                 "them: vibemqctl why says which right it lacks",
+	                 "them: `vibemqctl why TOPIC --to ID` says which right it lacks",
 	                 session->owner.client_id);
 }
 

@@ -47,6 +47,8 @@ REMEDIES = [
     ("many messages of the export a have become dead letters",
      "mend that, and run `vibemqctl dead-letters resend '$export/a'`",
      "Mend that, and use “Send again” on the page [Dead letters #/letters?of=$export/a]."),
+    ("the group $share/g/t has dead letters", "run `vibemqctl dead-letters resend NAME`",
+     "Use “Send again” on the page [Dead letters #/letters?of=$share/g/t]."),
     ("the export a fails", '"vibemqctl exports" shows why; raise max_refusals',
      "The page [Rules and exports #/exports?at=a] shows why; raise <max_refusals>. "
      "Options are set in the configuration file."),

@@ -84,15 +84,17 @@ def a_worker_that_pings_but_holds_its_jobs_is_named(broker):
     worker = Worker(broker, "hung", 20)
     publish(broker, 20)
     hold([worker], 20)
-    wait_until(lambda: worker.read() and broker.logged("warn +health: the verdict is degraded: the client hung"), 60)
+    wait_until(lambda: worker.read() and
+               broker.logged("warn +health: the health status is degraded: the client hung"), 60)
     await_problem(broker, "the client hung holds a job of " + GROUP, "VibemqMessagesLate")
     assert await_age(broker, "hung", 2)["in_flight"] == of_group(broker, "unacknowledged") == 20
     assert of_group(broker, "oldest_s") >= 2
     await_metrics(broker, "\nvibemq_ready 1", 'vibemq_group_unacknowledged_messages{group="%s"} 20' % POOL)
     worker.work()
     await_recovery(broker)
-    wait_until(lambda: sorted(line["text"][:22] for line in events(broker, "health")) ==
-               ["the verdict is degrade", "the verdict is healthy"], 60, lambda: events(broker, "health"))
+    wait_until(lambda: sorted(line["text"][:28] for line in events(broker, "health")) ==
+               ["the health status is degrade", "the health status is healthy"], 60,
+               lambda: events(broker, "health"))
 
 
 @test
@@ -415,8 +417,8 @@ def await_denial(broker, device, reason, *causes):
     wait_until(find, 60, lambda: ask(broker, "health"))
     for line in ask(broker, "health"):
         assert re.match(reason, line["reason"]) and "read rights" in line["remedy"], line
-        assert "`vibemqctl queue purge`" in line["remedy"] and "restart" not in line["remedy"], line
-    wait_until(lambda: broker.logged("the verdict is degraded: " + reason), 60)
+        assert "`vibemqctl queue purge NAME`" in line["remedy"] and "restart" not in line["remedy"], line
+    wait_until(lambda: broker.logged("the health status is degraded: " + reason), 60)
 
 
 @test

@@ -104,7 +104,7 @@ metrics:
 
 # A volume for each pod. Without one, the pods lack the plugin persist. They still fail over, but sessions and
 # messages are lost when all their copies stop at once.
-# Kubernetes refuses to change these values later: use `vibemqctl backup`, and restore into a new release.
+# Kubernetes refuses to change these values later: use `vibemqctl backup FILE`, and restore into a new release.
 persistence:
   enabled: true
   size: 2Gi

@@ -443,7 +443,7 @@ explain_majority(const Agent *agent, GString *text)
 		are_dead &= agent_guess(agent, member) == AGENT_MEMBER_DEAD;
 	}
 	g_string_append(text, are_dead ? "; start or reconnect them, or see `vibemqctl cluster "
-	                                 "remove` if they are gone for good"
+	                                 "remove NODE` if they are gone for good"
 	                               : "; if this lasts, start or reconnect them");
 }
 

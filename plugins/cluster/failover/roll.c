@@ -176,7 +176,7 @@ explain_stranded(const Map *map, const MapJournal *journal)
 		if (member != NULL)
 			g_string_append_printf(text, "start or reconnect %s, or ", member->name);
 	}
-	g_string_append(text, "see `vibemqctl cluster remove` if they are gone for good");
+	g_string_append(text, "see `vibemqctl cluster remove NODE` if they are gone for good");
 	return g_string_free(text, false);
 }
 

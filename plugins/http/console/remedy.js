@@ -82,10 +82,10 @@ const COMMANDS = new Map(Object.entries({
 }));
 
 /* With any other option, a command does more than its page. */
-const PAGE_OPTIONS = ['by', 'kind', 'end-session'];
+const PAGE_OPTIONS = ['by', 'kind', 'end-session', 'rights', 'publish', 'subscribe'];
 
 function show_command(verb, command, subject) {
-	const [words, ...rest] = command.replace(/ '\$export\/[\w-]+'$/, '').split(' --');
+	const [words, ...rest] = command.replace(/ '\$export\/[\w-]+'$| NAME(?= |$)/, '').split(' --');
 	const options = Object.fromEntries(rest.map((option) => option.split(' ')));
 	if (COMMANDS.has(words) && Object.keys(options).every((option) => PAGE_OPTIONS.includes(option)))
 		return [verb && (verb === 'Run ' ? 'Use ' : 'use '), COMMANDS.get(words)(subject, options)];

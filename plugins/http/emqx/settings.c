@@ -100,7 +100,8 @@ emqx_settings_new(const VmqConf *conf, const EmqxSettings *old)
 		vmq_warn("http",
 		         "emqx_api: users keep the former default_roles [%s] and superuser_roles "
 		         "[%s], and the API takes away only roles that are still listed: change "
-		         "the others with `vibemqctl role set`",
+		         "the others with `vibemqctl role set NAME --publish FILTER --subscribe "
+		         "FILTER`",
 		         old->default_roles, old->superuser_roles);
 	return g_rc_box_dup(sizeof(settings), &settings);
 }

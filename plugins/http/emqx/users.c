@@ -194,7 +194,8 @@ run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 	if (call->settings->is_all_mounted) {
 		call_fail(call, FAIL_BAD_REQUEST,
 		          "rules do not work with a mount point, and every listener has one: "
-		          "use `vibemqctl role set`; see vibemq-emqx-api(7)");
+		          "use `vibemqctl role set NAME --publish FILTER --subscribe FILTER`; see "
+		          "vibemq-emqx-api(7)");
 		return;
 	}
 	begin_with_roles(call, EMQX_ROLE_SET, rules->user);

@@ -31,7 +31,7 @@ static const Wording wordings[] = {
 	{"ban", NULL, "changed", NULL, "The ban is in force." UNDO, "unban" WHOM},
 	{"unban", NULL, "changed", NULL, "The ban is lifted.\nTo ban again, without a time limit:", "ban" WHOM},
 	{"kick", "end_session", "kicked", NULL, "Ended # session~, with all subscriptions and messages." FINAL, NULL},
-	{"kick", NULL, "kicked", "connection_closed", "Disconnected # client~. Clients may reconnect; \"vibemqctl ban\" keeps them out.", NULL},
+	{"kick", NULL, "kicked", "connection_closed", "Disconnected # client~. Clients may reconnect; \"vibemqctl ban ID\" keeps them out.", NULL},
 	{"kick", NULL, "group_ended", "purged", "Ended the shared subscription, and deleted # message~." FINAL, NULL},
 	{"drain", NULL, "draining", "clients", "The node is draining: it refuses new clients, and disconnects # client~." UNDO, "reload @node"},
 	{"reload", NULL, "reloaded", NULL, "Reloaded the configuration. This also ends a drain.\nTo undo a change of the files, put the old ones back and reload again.", NULL},

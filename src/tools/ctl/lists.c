@@ -200,8 +200,8 @@ lists_add_pages(Table *table, JsonObject *request, GPtrArray *lines, const char 
 	}
 	if (left_out > 0)
 		g_string_append(notes,
-		                "Some messages were not recorded; \"vibemqctl trace --values\" "
-		                "shows messages as they come.\n");
+		                "Some messages were not recorded; \"vibemqctl trace --topic FILTER "
+		                "--values\" shows messages as they come.\n");
 	for (unsigned i = 0; i < n; i++) {
 		json_object_remove_member(rows->pdata[i], "key");
 		json_object_remove_member(rows->pdata[i], "unretained_below");
@@ -260,11 +260,11 @@ lists_note_cut(Connection *connection, JsonObject *request, unsigned n, int64_t 
 	if (is_command(request, "denials") && n > FIXED_COUNT)
 		g_string_append(notes,
 		                "Each node lists at most ten clients of each kind; \"vibemqctl "
-		                "refused\" and \"vibemqctl trace\" show others.\n");
+		                "refused\" and \"vibemqctl trace --client ID\" show others.\n");
 	if (is_command(request, "recent") && n >= FIXED_COUNT)
 		g_string_append(notes,
 		                "Each worker thread keeps only the last ten; \"vibemqctl trace "
-		                "--values\" shows more.\n");
+		                "--topic FILTER --values\" shows more.\n");
 	if ((is_queue || has_letters) && n >= count)
 		all = count_messages(connection, request, is_queue);
 	if (is_command(request, "queues") && n > count) {
