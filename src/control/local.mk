@@ -1,6 +1,6 @@
 # src/control: commands for operators
 noinst_LTLIBRARIES += libcontrol.la
-libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/ask.c src/control/clients.c \
+libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/ask.c src/control/ask.h src/control/clients.c \
 	src/control/clients.h src/control/commands.c src/control/commands.h src/control/control.h \
 	src/control/history.c src/control/history.h src/control/messages.c src/control/messages.h src/control/socket.c src/control/top.c \
 	src/control/top.h src/control/watch.c src/control/watch.h \
