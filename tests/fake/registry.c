@@ -6,6 +6,7 @@
 
 #include <internal/digest.h>
 #include <internal/folding.h>
+#include <internal/login_prediction.h>
 #include <internal/rights_service.h>
 #include <internal/service_name.h>
 #include <internal/threads.h>
@@ -230,6 +231,11 @@ vmq_client_get_password(const VmqConnect *connect)
 
 void
 vmq_name_reader_set(G_GNUC_UNUSED const VmqNameReader *reader)
+{
+}
+
+void
+vmq_login_predictor_set(G_GNUC_UNUSED VmqLoginPredictor predictor)
 {
 }
 
