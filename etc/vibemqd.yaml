@@ -174,7 +174,7 @@
   # ended. It ends when its last member unsubscribes; in a cluster, each node decides that for itself.
 #  durable_groups: false
   # Another window, queue, drop_policy or rate for some clients. The first entry that matches applies.
-  # An important client counts for the verdict also while it is away.
+  # An important client counts for the health status also while it is offline.
 #  clients:
     #- { client_id: "$share/*", max_queued_messages: 1000000 }
     #- { user: telegraf, max_inflight: 1000, max_queued_messages: 100000, important: true }
@@ -208,7 +208,7 @@
 #  max_viewers: 16
   # Sessions that may move to or from one worker during a backup. With more, it fails. 0: no limit.
 #  max_backup_moves: 500000
-  # The verdict is degraded if a message for a group, an export, a bridge, or a client that is important or
+  # The health status is degraded if a message for a group, an export, a bridge, or a client that is important or
   # connected with a persistent session, has waited longer than this, or if its queue is so full. 0: never.
 #  health_max_wait: 5m
 #  health_queue_percent: 80

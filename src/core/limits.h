@@ -120,13 +120,13 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	NUMBER(uint32_t, max_backup_moves, INT, "500000", 0, 1000000000, \
 	       "sessions that may move to or from a worker during a backup; 0: no limit") \
 	TIME(uint32_t, health_max_wait, ms, "5m", 0, INT64_C(2592000000), \
-	     "the wait of a message from which the verdict is degraded; 0: no limit") \
+	     "the wait of a message from which health is degraded; 0: no limit") \
 	NUMBER(uint8_t, health_queue_percent, INT, "80", 0, 100, \
-	       "how full a consumer's queue is when the verdict is degraded; 0: no limit") \
+	       "how full a consumer's queue is when health is degraded; 0: no limit") \
 	NUMBER(uint32_t, health_dead_letters, INT, "10", 0, 1000000000, \
-	       "dead letters within health_window from which the verdict is degraded; 0: no limit") \
+	       "dead letters within health_window from which health is degraded; 0: no limit") \
 	TIME(uint32_t, health_window, ms, "5m", 0, 86400000, \
-	     "how long losses, dead letters and refusals keep the verdict degraded") \
+	     "how long losses, dead letters and refusals keep health degraded") \
 	TIME(uint32_t, session_expiry_max, s, "0s", 0, INT64_C(4294967294000), \
 	     "the longest time that a session lasts without a connection; 0: no limit") \
 	SWITCH(retained_available, "true", \

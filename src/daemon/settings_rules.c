@@ -25,7 +25,7 @@ const VmqOption settings_rules_client_options[] = {
 	{.key = "drop_policy", .type = VMQ_OPTION_ENUM, .choices = drop_policy_names, .reload = true,
 	 .help = "which message is dropped when the queue of such a client is full"},
 	{.key = "important", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
-	 .help = "whether such a client counts for the verdict also while it is away"},
+	 .help = "whether such a client counts for the health status also while it is offline"},
 	VMQ_OPTIONS_END,
 };
 
