@@ -6,55 +6,32 @@
 
 #include <internal/health.h>
 #include <internal/survey.h>
+#include <vibemq/hash.h>
 
 #define COMMAND "failover-members-here"
 
 static struct {
-	GTree   *names;   /* its keys are the members with which there was failover */
-	uint64_t version; /* of the map that had them; 0: this process has seen no failover */
-	Survey  *question, *removal;
+	GHashTable *names;   /* the set of members with which there was failover */
+	uint64_t    version; /* of the map that had them; 0: this process has seen no failover */
+	Survey     *question, *removal;
 } known;
-
-static int
-compare_names(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer unused)
-{
-	return strcmp(a, b);
-}
-
-static void
-clear_names(void)
-{
-	g_clear_pointer(&known.names, g_tree_unref);
-	known.names = g_tree_new_full(compare_names, NULL, g_free, NULL);
-}
-
-static bool
-has_name(const char *name)
-{
-	return g_tree_lookup_node(known.names, name) != NULL;
-}
-
-static void
-add_name(const char *name)
-{
-	if (*name != '\0')
-		g_tree_insert(known.names, g_strdup(name), NULL);
-}
 
 static void
 on_line(JsonObject *line, G_GNUC_UNUSED void *unused)
 {
-	if (known.version == 0)
-		add_name(survey_get_text(line, "member"));
+	const char *name = survey_get_text(line, "member");
+
+	if (known.version == 0 && *name != '\0')
+		g_hash_table_add(known.names, g_strdup(name));
 }
 
 void
 departed_update(const Cluster *cluster, const Map *map, bool survives)
 {
 	if (survives && map->version != known.version) {
-		clear_names();
+		g_hash_table_remove_all(known.names);
 		for (unsigned i = 0; i < map->n_members; i++)
-			add_name(map->members[i].name);
+			g_hash_table_add(known.names, g_strdup(map->members[i].name));
 		known.version = map->version;
 	} else if (known.version == 0 && known.question == NULL && cluster->is_ready) {
 		known.question = survey_new(VMQ_ASK_INTERNAL, COMMAND, NULL);
@@ -65,7 +42,7 @@ departed_update(const Cluster *cluster, const Map *map, bool survives)
 bool
 departed_has(const Map *map, const char *name)
 {
-	return has_name(name) && map_find_known_disk(map, name) == 0;
+	return g_hash_table_contains(known.names, name) && map_find_known_disk(map, name) == 0;
 }
 
 void
@@ -73,7 +50,7 @@ departed_remove(char **names)
 {
 	g_autofree char *list = g_strjoinv("\n", names);
 
-	while (*names != NULL && !has_name(*names))
+	while (*names != NULL && !g_hash_table_contains(known.names, *names))
 		names++;
 	g_clear_pointer(&known.removal, survey_free);
 	if (*names != NULL)
@@ -94,46 +71,34 @@ get_map(const Cluster *cluster)
 	return agent != NULL ? agent_get_map(agent) : NULL;
 }
 
-/* Returns the departed nodes as a new string, with `separator` between them. */
-static char *
-join_departed(const Cluster *cluster, const char *separator)
-{
-	const Map *map = get_map(cluster);
-	GString   *text = g_string_new(NULL);
-
-	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL; at = g_tree_node_next(at))
-		if (map != NULL && departed_has(map, g_tree_node_key(at)) &&
-		    !g_str_equal(g_tree_node_key(at), cluster->node_id))
-			g_string_append_printf(text, "%s%s", text->len > 0 ? separator : "",
-			                       (char *) g_tree_node_key(at));
-	return g_string_free(text, FALSE);
-}
-
 static void
-check_health(void *cluster, VmqHealth *health)
+check_health(void *data, VmqHealth *health)
 {
-	g_autofree char *names = join_departed(cluster, " and ");
-	g_autofree char *list = join_departed(cluster, ",");
+	const Cluster *cluster = data;
+	const Map     *map = get_map(cluster);
+	g_autoptr(GList) names =
+		g_list_sort(g_hash_table_get_keys(known.names), (GCompareFunc) strcmp);
+	g_autoptr(GString) list = g_string_new(NULL);
+
+	for (const GList *at = names; map != NULL && at != NULL; at = at->next)
+		if (departed_has(map, at->data) && !g_str_equal(at->data, cluster->node_id))
+			g_string_append_printf(list, "%s%s", list->len > 0 ? "," : "",
+			                       (char *) at->data);
+
 	g_autofree char *text = g_strdup_printf(
 		"the cluster has had no failover since %s left, so it may not survive the loss "
 		"of another node: start or replace what is missing, or accept the smaller cluster "
 		"with `vibemqctl cluster remove %s`",
-		names, list);
+		list->str, list->str);
 
-	if (*names != '\0')
+	if (list->len > 0)
 		vmq_health_warn(health, "failover_lost", text);
 }
 
-/* If all other nodes are members, the operator has accepted a cluster without failover. */
-static void
-forget(const Map *map, const char *name)
+static gboolean
+is_missing(void *name, G_GNUC_UNUSED void *unused, void *map)
 {
-	if (map == NULL || !g_tree_remove(known.names, name))
-		return;
-	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL; at = g_tree_node_next(at))
-		if (map_find_name(map, g_tree_node_key(at)) == NULL)
-			return;
-	clear_names();
+	return map_find_name(map, name) == NULL;
 }
 
 static VmqAnswerState
@@ -142,13 +107,19 @@ run_here(void *cluster, const VmqRequest *request, VmqAnswer *answer,
 {
 	const char *without = vmq_request_get(request, "without");
 	g_auto(GStrv) removed = g_strsplit(without != NULL ? without : "", "\n", -1);
+	const Map *map = get_map(cluster);
 
-	for (char **name = removed; *name != NULL; name++)
-		forget(get_map(cluster), *name);
-	for (GTreeNode *at = g_tree_node_first(known.names); at != NULL;
-	     at = g_tree_node_next(at)) {
+	/* If no other node is missing, the operator has accepted a cluster without failover. */
+	for (char **name = removed; map != NULL && *name != NULL; name++)
+		if (g_hash_table_remove(known.names, *name) &&
+		    g_hash_table_find(known.names, is_missing, (Map *) map) == NULL)
+			g_hash_table_remove_all(known.names);
+
+	g_autoptr(GList) names = g_hash_table_get_keys(known.names);
+
+	for (const GList *at = names; at != NULL; at = at->next) {
 		vmq_answer_line(answer, "member");
-		vmq_answer_text(answer, "member", g_tree_node_key(at));
+		vmq_answer_text(answer, "member", at->data);
 	}
 	return VMQ_ANSWER_DONE;
 }
@@ -170,7 +141,7 @@ static const VmqCommand commands[] = {
 void
 departed_start(Cluster *cluster)
 {
-	clear_names();
+	known.names = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	vmq_commands_add(cluster->host, commands, cluster);
 	vmq_health_add_check(cluster->host, check_health, cluster);
 }
@@ -180,6 +151,6 @@ departed_stop(void)
 {
 	survey_free(known.question);
 	survey_free(known.removal);
-	g_clear_pointer(&known.names, g_tree_unref);
+	g_clear_pointer(&known.names, g_hash_table_unref);
 	memset(&known, 0, sizeof(known));
 }
