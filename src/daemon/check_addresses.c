@@ -14,8 +14,8 @@
 #include <internal/stream.h>
 
 typedef struct {
-	const VmqConf *conf; /* the section with the option `key`; NULL: it is a default listener */
-	const char    *key;
+	const VmqConf *conf;    /* its section; NULL for a default listener */
+	const char    *key;     /* its option in that section; NULL for a listener */
 	const char    *address; /* interned; numeric, unless it does not resolve */
 	bool           is_udp, is_ipv6_only;
 } Socket;
@@ -47,7 +47,7 @@ takes_ipv4_of(const Socket *wildcard, const Socket *other)
 }
 
 static bool
-check_pair(const Socket *first, const char *owner, const Socket *second, GError **error)
+check_pair(const Socket *first, const Socket *second, GError **error)
 {
 	if (first->is_udp != second->is_udp ||
 	    !(address_overlaps(first->address, second->address) || takes_ipv4_of(first, second) ||
@@ -59,13 +59,16 @@ check_pair(const Socket *first, const char *owner, const Socket *second, GError 
 
 	vmq_conf_set_error(second->conf, error, second->key,
 	                   "%s is taken by the %s at %s, %s: give one of them another address",
-	                   second->address, owner, first->address, place);
+	                   second->address, first->key != NULL ? "plugin" : "listener",
+	                   first->address, place);
 	return false;
 }
 
-static bool
-check_against_listeners(const Settings *settings, const Socket *other, GError **error)
+bool
+check_addresses_compare(const Settings *settings, GError **error)
 {
+	g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(Socket));
+
 	for (unsigned i = 0; i < settings->n_listeners; i++) {
 		const SettingsListener *listener = &settings->listeners[i];
 		Socket one = {listener->conf, .address = resolve(listener->address)};
@@ -73,29 +76,22 @@ check_against_listeners(const Settings *settings, const Socket *other, GError **
 		for (unsigned k = 0; k < settings->n_listeners; k++)
 			one.is_ipv6_only |= address_needs_ipv6_only(one.address,
 			                                            settings->listeners[k].address);
-		if (!check_pair(&one, "listener", other, error))
-			return false;
+		g_array_append_val(all, one);
 	}
-	return true;
-}
+	for (const GSList *link = of_plugins; link != NULL; link = link->next)
+		g_array_append_vals(all, link->data, 1);
 
-bool
-check_addresses_compare(const Settings *settings, GError **error)
-{
-	for (const GSList *link = of_plugins; link != NULL; link = link->next) {
-		if (!check_against_listeners(settings, link->data, error))
-			return false;
-		for (const GSList *earlier = of_plugins; earlier != link; earlier = earlier->next)
-			if (!check_pair(earlier->data, "plugin", link->data, error))
+	g_autofree char *control = g_strconcat("unix:", settings->control_path, NULL);
+
+	if (settings->control != NULL && settings->control_path != NULL)
+		g_array_append_vals(all, &(Socket){settings->control, "path", control}, 1);
+	/* The listeners have already been compared with each other. */
+	for (guint i = settings->n_listeners; i < all->len; i++)
+		for (guint k = 0; k < i; k++)
+			if (!check_pair(&g_array_index(all, Socket, k),
+			                &g_array_index(all, Socket, i), error))
 				return false;
-	}
-	if (settings->control == NULL || settings->control_path == NULL)
-		return true;
-
-	g_autofree char *address = g_strconcat("unix:", settings->control_path, NULL);
-
-	return check_against_listeners(
-		settings, &(Socket){settings->control, "path", .address = address}, error);
+	return true;
 }
 
 void
