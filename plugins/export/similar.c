@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* similar.c - finds the member of a message that a query may have meant by one that is missing */
+/* similar.c - finds the member of a payload that a query may have meant by one that is missing */
 #include "similar.h"
 
 #include "payload.h"
@@ -7,96 +7,64 @@
 #include <internal/json_tree.h>
 #include <internal/text.h>
 
-/* The values of a payload are searched level by level, until so many were seen. */
-#define MAX_VALUES 1000
+/* The search ends at this depth, and after so many members. */
+#define MAX_DEPTH   8
+#define MAX_MEMBERS 1000
 
 /* The last name in a member: deg in data->'deg', in data->'$.a.deg' and in data->'$."deg"[0]'. */
 #define LAST_NAME "([^'\".$\\[\\]]+)\"?(?:\\[[^\\]]*\\])*'(?:\\s*->>?\\s*\\d+)*$"
 
-/* The arrays have an entry for each value. Array elements have the name "". */
-typedef struct {
-	GPtrArray  *nodes, *names, *paths;
-	const char *parent; /* the path of the value whose children are being added */
-} Values;
-
+/* Adds the name and the path of each member below `node`. Of an array, only the first element counts. */
 static void
-add_value(Values *values, JsonNode *node, const char *name, char *path)
+list_members(JsonNode *node, const char *path, unsigned depth, GPtrArray *names, GPtrArray *paths)
 {
-	g_ptr_array_add(values->nodes, node);
-	g_ptr_array_add(values->names, (char *) name);
-	g_ptr_array_add(values->paths, path);
-}
+	JsonObjectIter iter;
+	const char    *name;
 
-static void
-on_member(G_GNUC_UNUSED JsonObject *object, const char *name, JsonNode *node, void *data)
-{
-	Values     *values = data;
-	const char *quote = strpbrk(name, ".[") != NULL ? "\"" : "";
+	if (depth == MAX_DEPTH)
+		return;
+	if (JSON_NODE_HOLDS_ARRAY(node) && json_array_get_length(json_node_get_array(node)) > 0) {
+		g_autofree char *first = g_strconcat(path, "[0]", NULL);
 
-	if (values->nodes->len < MAX_VALUES && strlen(name) <= UINT8_MAX)
-		add_value(values, node, name,
-		          g_strconcat(values->parent, ".", quote, name, quote, NULL));
-}
-
-static void
-on_element(G_GNUC_UNUSED JsonArray *array, guint i, JsonNode *node, void *data)
-{
-	Values *values = data;
-
-	if (values->nodes->len < MAX_VALUES && !JSON_NODE_HOLDS_VALUE(node))
-		add_value(values, node, "", g_strdup_printf("%s[%u]", values->parent, i));
-}
-
-static JsonNode *
-read_properties(const Item *item)
-{
-	g_autoptr(JsonObject) object = json_object_new();
-	MqttProperty one;
-
-	for (VmqBytes rest = item->properties; mqtt_property_next(&rest, &one);) {
-		g_autofree char *name = g_strndup((const char *) one.name.data, one.name.size);
-
-		if (one.id == MQTT_PROP_USER && name != NULL)
-			json_object_set_null_member(object, name);
+		list_members(json_array_get_element(json_node_get_array(node), 0), first, depth + 1,
+		             names, paths);
 	}
-	return json_node_init_object(json_node_alloc(), object);
+	if (!JSON_NODE_HOLDS_OBJECT(node))
+		return;
+	json_object_iter_init_ordered(&iter, json_node_get_object(node));
+	while (names->len < MAX_MEMBERS && json_object_iter_next_ordered(&iter, &name, &node)) {
+		const char *quote = strpbrk(name, ".[") != NULL ? "\"" : "";
+
+		if (*name == '\0' || strlen(name) > UINT8_MAX)
+			continue;
+		g_ptr_array_add(names, (char *) name);
+		g_ptr_array_add(paths, g_strconcat(path, ".", quote, name, quote, NULL));
+		list_members(node, paths->pdata[paths->len - 1], depth + 1, names, paths);
+	}
 }
 
 char *
 similar_find_member(const Item *item, const char *member)
 {
-	bool is_property = g_ascii_strncasecmp(member, "properties", strlen("properties")) == 0;
 	g_auto(GStrv) parts = g_regex_split_simple(LAST_NAME, member, 0, 0);
 	g_auto(Payload) payload = payload_read(item->payload);
-	g_autoptr(JsonNode) root =
-		is_property ? read_properties(item) : json_tree_read(payload.json, NULL);
-	g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+	g_autoptr(JsonNode) root = json_tree_read(payload.json, NULL);
 	g_autoptr(GPtrArray) names = g_ptr_array_new();
 	g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
-	Values values = {nodes, names, paths};
-	guint  found;
+	guint found;
 
-	if (root == NULL || g_strv_length(parts) < 2)
+	if (root == NULL || g_strv_length(parts) < 2 ||
+	    g_ascii_strncasecmp(member, "properties", strlen("properties")) == 0)
 		return NULL;
-	add_value(&values, root, "", g_strdup("$"));
-	for (guint i = 0; i < nodes->len; i++) {
-		JsonNode *node = nodes->pdata[i];
-
-		values.parent = paths->pdata[i];
-		if (JSON_NODE_HOLDS_OBJECT(node))
-			json_object_foreach_member(json_node_get_object(node), on_member, &values);
-		else if (JSON_NODE_HOLDS_ARRAY(node))
-			json_array_foreach_element(json_node_get_array(node), on_element, &values);
-	}
+	list_members(root, "$", 0, names, paths);
 	g_ptr_array_add(names, NULL);
 
 	const char *nearest = text_find_nearest(parts[1], (const char *const *) names->pdata);
 
 	/* A name of one letter is near to any other one, but not similar. */
-	if (nearest == NULL || *nearest == '\0' ||
+	if (nearest == NULL ||
 	    (strlen(parts[1]) == 1 && g_ascii_strcasecmp(nearest, parts[1]) != 0) ||
 	    !g_ptr_array_find(names, nearest, &found))
 		return NULL;
-	return g_strdup_printf("%s->'%s'", is_property ? "properties" : "data",
-	                       (char *) paths->pdata[found]);
+	return g_strdup_printf("data->'%s'", (char *) paths->pdata[found]);
 }

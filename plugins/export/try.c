@@ -20,14 +20,13 @@ typedef struct {
 	Settings   *settings;
 	char       *select; /* NULL: there is no query. */
 	Item       *item;
-	Item       *input;   /* The same message, which the rule does not change. */
-	const char *refusal; /* Why the broker would not accept it, or NULL. */
-	GPtrArray
-		*hints; /* Texts about missing members that the message has under a similar name. */
-	char    *mistake;  /* Why the query does not compile. */
-	GStrv    warnings; /* What else may be wrong with it. */
-	Members  members;  /* Those that the query names. */
-	GString *body;     /* What the target would get. */
+	Item       *input;    /* The same message, which the rule does not change. */
+	const char *refusal;  /* Why the broker would not accept it, or NULL. */
+	GPtrArray  *hints;    /* Notes that name a similar member for a missing one. */
+	char       *mistake;  /* Why the query does not compile. */
+	GStrv       warnings; /* What else may be wrong with it. */
+	Members     members;  /* Those that the query names. */
+	GString    *body;     /* What the target would get. */
 	atomic_bool is_cancelled;
 	bool        is_done;
 } Trial;
@@ -316,16 +315,16 @@ is_for_export(const Settings *settings, VmqBytes topic)
 	       (matches_any(settings->topics, topic) && !matches_any(settings->excluded, topic));
 }
 
-/* Returns the word for programs that says why the query's result may not be the outcome, or NULL. */
+/* Returns why the message may not be sent even if the query selects it, or NULL. */
 static const char *
 find_obstacle(const Trial *trial)
 {
 	const Settings *settings = trial->settings;
 
 	if (!is_for_export(settings, trial->input->topic))
-		return "topic";
+		return "not for this topic";
 	if (trial->refusal != NULL)
-		return "limit";
+		return "refused by the broker";
 	if (settings->driver != &postgresql_driver || trial->item->fate != FATE_OPEN)
 		return NULL;
 	for (guint i = 0; i < settings->picks->len; i++) {
@@ -333,7 +332,7 @@ find_obstacle(const Trial *trial)
 		g_autofree char *value = NULL;
 
 		if (pick->has_type && rows_predict(trial->item, pick, &value) != CELL_FITS)
-			return "column";
+			return "unknown: the target may refuse it";
 	}
 	return NULL;
 }

@@ -74,7 +74,7 @@ def a_trial_names_the_member_that_the_query_may_have_meant():
                 ("data->>'deg'", "warm", None), ("data->>'deg'", "[" * 5000 + "]" * 5000, None)):
             assert hints(member, payload) == (["data->'%s'" % meant] if meant else []), (member, payload[:50])
         assert hints("data->'deg'", '{"Deg":35}', where="") == ["data->'$.Deg'"]
-        assert hints("properties->>'unit'", "", user_properties="Unit=C") == ["properties->'$.Unit'"]
+        assert hints("properties->>'unit'", '{"Unit":1}') == []
 
 
 @test
@@ -83,7 +83,7 @@ def a_trial_tells_what_the_table_would_get_and_lose():
     with Exporter(postgresql="host=/nowhere", columns=columns) as broker:
         message = {"export": "out", "payload": '{"a":"35 C","b":2.0,"c":"x"}'}
         assert [one.get("value") for one in tried(broker, "column", **message)] == [None, "2", "x"]
-        assert tried(broker, "result", **message)[0]["obstacle"] == "column"
+        assert tried(broker, "result", **message)[0]["obstacle"] == "unknown: the target may refuse it"
         assert "obstacle" not in tried(broker, "result", export="out", payload='{"a":1}')[0]
         assert re.match("the table decides.*: c$", tried(broker, "note", **message)[0]["note"])
         for results, words in (("1 AS A", ".*write AS a"), ("1 AS d", ".*{ name: d }.*"),

@@ -43,9 +43,8 @@ const draw_output = (answer, result) => [
 
 /** @type {(result: Line, is_failing: boolean) => HTMLElement} The member `result` is that of the query alone. */
 function draw_outcome({result, obstacle}, is_failing) {
-	const refusal = {topic: 'not for this topic', limit: 'refused by the broker'}[obstacle];
-	const doubt = result !== 'sent' ? 'skipped' : obstacle ? 'the target may refuse it' : is_failing && 'would wait: the target fails';
-	return refusal || doubt ? pill('warn', refusal || doubt) : pill('good', 'would be sent');
+	const problem = obstacle ?? (result !== 'sent' ? 'skipped' : is_failing && 'would wait: the target fails');
+	return problem ? pill('warn', problem) : pill('good', 'would be sent');
 }
 
 /** @type {(sample: import('./trial.js').Sample, is_failing: boolean) => HTMLElement} */

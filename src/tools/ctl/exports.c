@@ -79,16 +79,10 @@ is_failing(Connection *connection, const char *name)
 static const char *
 name_outcome(Connection *connection, JsonObject *request, JsonObject *result)
 {
-	const char *obstacle = line_text(result, "obstacle");
-
-	if (g_str_equal(obstacle, "topic"))
-		return "not for this topic";
-	if (g_str_equal(obstacle, "limit"))
-		return "refused by the broker";
+	if (json_object_has_member(result, "obstacle"))
+		return line_text(result, "obstacle");
 	if (!g_str_equal(line_text(result, "result"), "sent"))
 		return line_text(result, "result");
-	if (*obstacle != '\0')
-		return "unknown: the target may refuse it";
 	if (is_failing(connection, line_text(result, "export")))
 		return "waits, because the target fails; \"vibemqctl exports\" shows the error";
 	if (json_object_has_member(request, "client") || json_object_has_member(request, "user"))
