@@ -64,7 +64,7 @@ run_denials(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
 	return VMQ_ANSWER_DONE;
 }
 
-/* `prefix` is that of the client's mount point, or NULL. Clears the prediction. */
+/* `prefix` is that of the client's mount point, or NULL. */
 static void
 put_subscriber(const VmqRequest *request, VmqAnswer *answer, const char *prefix,
                Prediction prediction)
@@ -78,7 +78,6 @@ put_subscriber(const VmqRequest *request, VmqAnswer *answer, const char *prefix,
 	vmq_answer_text(answer, "filter", filter);
 	publisher_put_decision(answer, &prediction);
 	publisher_put_remarks(answer, &prediction);
-	prediction_clear(&prediction);
 }
 
 static VmqAnswerState

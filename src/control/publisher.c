@@ -32,26 +32,16 @@ publisher_put_decision(VmqAnswer *answer, const Prediction *prediction)
 	}
 }
 
-/* The index is a set of QoS levels. */
-static const char *const qos_lists[] = {"", "0", "1", "0,1", "2", "0,2", "1,2", "0,1,2"};
-
 void
 publisher_put_remarks(VmqAnswer *answer, const Prediction *prediction)
 {
 	vmq_answer_text(answer, "login_refused", prediction->login_refusal);
 	vmq_answer_text(answer, "unchecked", prediction->unchecked);
-	vmq_answer_text(answer, "listener_mount_point", prediction->mount);
-	if (prediction->mount_varies)
-		vmq_answer_switch(answer, "mount_point_varies", true);
-	if (prediction->unasked_qos != 0)
-		vmq_answer_text(answer, "unasked_qos", qos_lists[prediction->unasked_qos]);
-	if (prediction->refusal != NULL)
-		return;
 	vmq_answer_text(answer, "restriction", prediction->restriction);
-	if (prediction->refused_qos != 0) {
-		vmq_answer_text(answer, "possible_qos", qos_lists[prediction->possible_qos]);
-		vmq_answer_text(answer, "refused_qos", qos_lists[prediction->refused_qos]);
-	}
+	vmq_answer_text(answer, "refused_qos", prediction->refused_qos);
+	vmq_answer_text(answer, "unasked_qos", prediction->unasked_qos);
+	if (prediction->may_be_mounted)
+		vmq_answer_switch(answer, "may_be_mounted", true);
 }
 
 /* `topic` is `given` with the mount point. */
@@ -59,7 +49,7 @@ static void
 put_publisher(VmqAnswer *answer, const Session *session, const char *given, const char *topic)
 {
 	SessionInfo info = session_inspect(session);
-	g_auto(Prediction) prediction = prediction_for_session(session, VMQ_ACCESS_PUBLISH, given);
+	Prediction  prediction = prediction_for_session(session, VMQ_ACCESS_PUBLISH, given);
 
 	vmq_answer_line(answer, "publisher");
 	vmq_answer_text(answer, "client", info.owner.client_id);
@@ -80,7 +70,7 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 {
 	const char *id = vmq_request_get(request, "client"),
 		   *topic = vmq_request_get(request, "topic");
-	g_auto(Prediction) prediction =
+	Prediction prediction =
 		prediction_for_names(id, *user != '\0' ? user : NULL, VMQ_ACCESS_PUBLISH, topic);
 
 	vmq_answer_line(answer, "publisher");
@@ -188,9 +178,9 @@ const VmqCommand publisher_commands[] = {
 /* ---- asking all nodes ---- */
 
 struct PublisherAsk {
-	/* The second survey asks about the names, for a client without a session; it may be NULL. */
-	Survey   *survey, *survey_of_names;
-	Publisher publisher, named;
+	Survey   *survey;
+	Survey   *survey_of_names; /* asks with a user, in case there is no session; may be NULL */
+	Publisher publisher;
 };
 
 static const char *
@@ -199,95 +189,53 @@ get_text(JsonObject *line, const char *key)
 	return json_object_get_string_member_with_default(line, key, NULL);
 }
 
-static void
-set_text(char **text, JsonObject *line, const char *key)
-{
-	g_free(*text);
-	*text = g_strdup(get_text(line, key));
-}
-
 static bool
 get_switch(JsonObject *line, const char *key)
 {
 	return json_object_get_boolean_member_with_default(line, key, FALSE);
 }
 
-static unsigned
-get_qos_set(JsonObject *line, const char *key, unsigned fallback)
-{
-	for (unsigned set = 0; set < G_N_ELEMENTS(qos_lists); set++)
-		if (g_strcmp0(get_text(line, key), qos_lists[set]) == 0)
-			return set;
-	return fallback;
-}
-
+/* Of several sessions, one with a connection counts. */
 static void
-take_prediction(Publisher *publisher, JsonObject *line)
+take_publisher(Publisher *publisher, PublisherState state, JsonObject *line)
 {
-	set_text(&publisher->refusal, line, "why");
-	set_text(&publisher->restriction, line, "restriction");
-	set_text(&publisher->login_refusal, line, "login_refused");
-	set_text(&publisher->unchecked, line, "unchecked");
-	publisher->needs_service = get_switch(line, "service_decides");
-	publisher->mount_varies = get_switch(line, "mount_point_varies");
-	publisher->possible_qos = get_qos_set(line, "possible_qos", QOS_SET_ALL);
-	publisher->refused_qos = get_qos_set(line, "refused_qos", 0);
-	publisher->unasked_qos = get_qos_set(line, "unasked_qos", 0);
+	if (state <= publisher->state)
+		return;
+	g_clear_pointer(&publisher->line, json_object_unref);
+	publisher->line = json_object_ref(line);
+	publisher->state = state;
+	publisher->node = get_text(line, "node");
+	publisher->mount = get_text(line, "mount_point");
+	publisher->user = get_text(line, "session_user");
+	publisher->hold = get_text(line, "hold_text");
+	publisher->prediction = (Prediction){.refusal = get_text(line, "why"),
+	                                     .restriction = get_text(line, "restriction"),
+	                                     .login_refusal = get_text(line, "login_refused"),
+	                                     .unchecked = get_text(line, "unchecked"),
+	                                     .refused_qos = get_text(line, "refused_qos"),
+	                                     .unasked_qos = get_text(line, "unasked_qos"),
+	                                     .needs_service = get_switch(line, "service_decides"),
+	                                     .may_be_mounted = get_switch(line, "may_be_mounted")};
+	g_hash_table_remove_all(publisher->groups);
 }
 
-static bool
-says_the_same(const Publisher *publisher, JsonObject *line)
-{
-	return (publisher->refusal == NULL) == get_switch(line, "allowed") &&
-	       (publisher->login_refusal == NULL) == (get_text(line, "login_refused") == NULL) &&
-	       (publisher->unchecked == NULL) == (get_text(line, "unchecked") == NULL) &&
-	       publisher->needs_service == get_switch(line, "service_decides") &&
-	       publisher->mount_varies == get_switch(line, "mount_point_varies") &&
-	       publisher->refused_qos == get_qos_set(line, "refused_qos", 0) &&
-	       g_strcmp0(publisher->mount, get_text(line, "listener_mount_point")) == 0;
-}
-
-/* A client without a session may connect to any node. A stand-in, whose name has a "~", takes no clients. */
+/* A client without a session may connect to any node, except to a stand-in, whose name has a "~". */
 static void
 on_line_of_names(JsonObject *line, void *data)
 {
-	Publisher *named = data;
+	Publisher *publisher = data;
 
 	if (g_strcmp0(get_text(line, "type"), "publisher") != 0 ||
 	    strchr(survey_get_text(line, "node"), '~') != NULL)
 		return;
-	if (named->state == PUBLISHER_UNKNOWN) {
-		named->state = PUBLISHER_NAMED;
-		take_prediction(named, line);
-		set_text(&named->mount, line, "listener_mount_point");
-	} else if (!says_the_same(named, line)) {
-		g_clear_pointer(&named->refusal, g_free);
-		g_clear_pointer(&named->login_refusal, g_free);
-		g_free(named->unchecked);
-		named->unchecked =
-			g_strdup("the nodes differ in their listeners, users, rights or limits");
-		named->possible_qos = QOS_SET_ALL;
-		named->mount_varies |=
-			g_strcmp0(named->mount, get_text(line, "listener_mount_point")) != 0;
-	}
-}
-
-/* Of several sessions, one with a connection counts. */
-static void
-take_publisher(Publisher *publisher, JsonObject *line)
-{
-	PublisherState state = get_switch(line, "connected") ? PUBLISHER_CONNECTED : PUBLISHER_AWAY;
-
-	publisher->n_found++;
-	if (state <= publisher->state)
-		return;
-	publisher->state = state;
-	set_text(&publisher->node, line, "node");
-	set_text(&publisher->mount, line, "mount_point");
-	set_text(&publisher->user, line, "session_user");
-	take_prediction(publisher, line);
-	set_text(&publisher->hold, line, "hold_text");
-	g_hash_table_remove_all(publisher->groups);
+	json_object_remove_member(line, "node");
+	take_publisher(publisher, PUBLISHER_NAMED, line);
+	if (publisher->state == PUBLISHER_NAMED && !json_object_equal(line, publisher->line))
+		publisher->prediction =
+			(Prediction){.unchecked = "which node it uses, as their listeners, users, "
+		                                  "rights or limits differ",
+		                     .may_be_mounted = publisher->prediction.may_be_mounted ||
+		                                       get_switch(line, "may_be_mounted")};
 }
 
 static void
@@ -296,12 +244,16 @@ on_line(JsonObject *line, void *data)
 	Publisher  *publisher = data;
 	const char *name = get_text(line, "node"), *error = get_text(line, "error");
 
-	if (g_strcmp0(get_text(line, "type"), "publisher") == 0)
-		take_publisher(publisher, line);
-	else if (get_text(line, "group") != NULL && g_strcmp0(name, publisher->node) == 0)
+	if (g_strcmp0(get_text(line, "type"), "publisher") == 0) {
+		publisher->n_found++;
+		take_publisher(publisher,
+		               get_switch(line, "connected") ? PUBLISHER_CONNECTED : PUBLISHER_AWAY,
+		               line);
+	} else if (get_text(line, "group") != NULL && g_strcmp0(name, publisher->node) == 0) {
 		g_hash_table_add(publisher->groups, g_strdup(get_text(line, "group")));
-	else if (error != NULL && publisher->trouble == NULL)
+	} else if (error != NULL && publisher->trouble == NULL) {
 		publisher->trouble = g_strdup_printf("%s: %s", name != NULL ? name : "-", error);
+	}
 }
 
 PublisherAsk *
@@ -316,7 +268,7 @@ publisher_ask(const char *client_id, const char *user, const char *topic)
 		return asking;
 	asking->survey_of_names = survey_new(0, "may-publish", "client", client_id, "topic", topic,
 	                                     "user", user, NULL);
-	survey_set_callbacks(asking->survey_of_names, on_line_of_names, NULL, &asking->named);
+	survey_set_callbacks(asking->survey_of_names, on_line_of_names, NULL, &asking->publisher);
 	return asking;
 }
 
@@ -326,25 +278,7 @@ publisher_get(const PublisherAsk *asking)
 	if (survey_get_lines(asking->survey) == NULL ||
 	    (asking->survey_of_names != NULL && survey_get_lines(asking->survey_of_names) == NULL))
 		return NULL;
-	return asking->publisher.state == PUBLISHER_UNKNOWN && asking->publisher.trouble == NULL &&
-	                       asking->named.state == PUBLISHER_NAMED
-	               ? &asking->named
-	               : &asking->publisher;
-}
-
-static void
-clear_publisher(Publisher *publisher)
-{
-	g_free(publisher->node);
-	g_free(publisher->mount);
-	g_free(publisher->user);
-	g_free(publisher->refusal);
-	g_free(publisher->restriction);
-	g_free(publisher->login_refusal);
-	g_free(publisher->unchecked);
-	g_free(publisher->hold);
-	g_free(publisher->trouble);
-	g_clear_pointer(&publisher->groups, g_hash_table_unref);
+	return &asking->publisher;
 }
 
 void
@@ -354,7 +288,8 @@ publisher_ask_free(PublisherAsk *asking)
 		return;
 	survey_free(asking->survey);
 	survey_free(asking->survey_of_names);
-	clear_publisher(&asking->publisher);
-	clear_publisher(&asking->named);
+	g_clear_pointer(&asking->publisher.line, json_object_unref);
+	g_free(asking->publisher.trouble);
+	g_hash_table_unref(asking->publisher.groups);
 	g_free(asking);
 }

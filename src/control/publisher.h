@@ -10,6 +10,7 @@
 
 #include "net/prediction.h"
 
+#include <json-glib/json-glib.h>
 #include <vibemq/control.h>
 
 extern const VmqCommand publisher_commands[];
@@ -29,15 +30,14 @@ typedef enum {
 /* What the nodes have answered about the publishing client. Strings that do not apply are NULL. */
 typedef struct {
 	PublisherState state;
-	char          *node, *mount;
-	char          *user; /* Of its session. */
+	const char    *node, *mount;
+	const char    *user; /* Of its session. */
+	const char    *hold; /* Why the client's node currently acknowledges no messages. */
 
-	/* The members of a Prediction. Without a session, they are those of all nodes together. */
-	char    *refusal, *restriction, *login_refusal, *unchecked;
-	bool     needs_service, mount_varies;
-	unsigned possible_qos, refused_qos, unasked_qos;
+	/* Without a session, it is certain only if all nodes agree. */
+	Prediction prediction;
 
-	char *hold; /* Why the client's node currently acknowledges no messages. */
+	JsonObject *line; /* It owns the strings above. */
 
 	/* The name and the error of the first node that failed to answer. */
 	char *trouble;

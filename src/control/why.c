@@ -15,6 +15,7 @@
 #include "control/messages.h"
 #include "control/publisher.h"
 #include "control/similar.h"
+#include "core/access.h"
 #include "core/client.h"
 #include "core/core.h"
 #include "core/hold.h"
@@ -28,6 +29,7 @@
 #include "session/rights.h"
 #include "session/waiting.h"
 
+#include <internal/compose.h>
 #include <internal/control.h>
 #include <internal/service_name.h>
 #include <vibemq/loop.h>
@@ -53,6 +55,7 @@ typedef struct {
 	const VmqRequest *request;
 	const Publisher  *publisher; /* NULL: the operator has named none */
 	uint8_t           published_qos;
+	bool              may_be_mounted; /* the publisher's listener may change the topic */
 	uint64_t          position;      /* of this session, as for sessions_next_of() */
 	bool              has_receivers; /* a session was found */
 	Grade             best;          /* of their results */
@@ -115,48 +118,32 @@ leave_to_service(Question *question, VmqAnswer *answer)
 	       service_name_insert("delivered only if ", " allows it"));
 }
 
-#define IF_IT_MAY_SEND "delivered only if the publisher may send it"
-
+/* Reports that the publisher's message is refused, or may be. Does nothing if `why` is NULL. */
 static void
-put_unchecked(Question *question, VmqAnswer *answer, const char *what)
+put_obstacle(Question *question, VmqAnswer *answer, Grade grade, const char *what, const char *why)
 {
-	if (what == NULL)
+	if (why == NULL)
 		return;
-	put_check(answer, "publisher", GRADE_MAYBE, "not checked: %s", what);
-	worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
+	put_check(answer, "publisher", grade, "%s: %s", what, why);
+	worsen(&question->arrival, grade,
+	       grade == GRADE_BAD ? "refused: the publisher may not send it"
+	                          : "delivered only if the publisher may send it");
 }
 
-/* Returns a set of QoS levels. */
-static unsigned
-get_asked_qos(const Question *question)
-{
-	return question->published_qos == ANY_QOS ? QOS_SET_ALL : 1u << question->published_qos;
-}
-
-/* What every client's message meets, whoever publishes it. The broker's own messages do not. */
+/* Checks the limits and plugins that apply to every client. They do not apply to the broker itself. */
 static void
 check_any_publisher(Question *question, VmqAnswer *answer)
 {
-	const char *topic = get_argument(question, "topic");
-	const char *limit = prediction_check_topic(topic);
+	VmqDraft    draft = {.topic = vmq_bytes(get_argument(question, "topic")),
+	                     .qos = question->published_qos != ANY_QOS ? question->published_qos : 0};
+	const char *limit = vmq_compose_check(&draft);
 
-	if (topic_is_sys(vmq_bytes(topic)))
+	if (topic_is_sys(draft.topic))
 		return;
-	if (question->published_qos != ANY_QOS && question->published_qos > core_limits()->max_qos)
-		limit = "the QoS is above limits.max_qos";
-	if (limit != NULL) {
-		put_check(answer, "publisher", GRADE_MAYBE, "%s; name the publisher (--from)",
-		          limit);
-		worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
-	}
-	put_unchecked(question, answer, prediction_name_hooks(VMQ_ACCESS_PUBLISH));
-}
-
-static void
-refuse_login(Question *question, VmqAnswer *answer, const char *why)
-{
-	put_check(answer, "publisher", GRADE_BAD, "cannot connect: %s", why);
-	worsen(&question->arrival, GRADE_BAD, "refused: the publisher cannot connect");
+	if (limit != NULL)
+		put_obstacle(question, answer, GRADE_MAYBE, limit, "name the publisher (--from)");
+	put_obstacle(question, answer, GRADE_MAYBE, "not checked",
+	             prediction_name_hooks(VMQ_ACCESS_PUBLISH));
 }
 
 /* Such as mosquitto_pub, which has gone when the operator asks. */
@@ -164,96 +151,90 @@ static void
 check_unknown_publisher(Question *question, VmqAnswer *answer)
 {
 	const char *trouble = question->publisher->trouble;
-	const char *ban = bans_check(
-		&(VmqClient){.id = get_argument(question, "from"), .address = "-"}, NULL);
+	const Ban  *ban = bans_get(bans_find(BAN_CLIENT, get_argument(question, "from"), NULL));
 
-	if (ban != NULL) {
-		refuse_login(question, answer, ban);
+	if (ban != NULL && ban->mount == NULL) {
+		put_obstacle(question, answer, GRADE_BAD, "cannot connect",
+		             "its client identifier is banned");
 		return;
 	}
+	for (unsigned i = 0; access_get_listener(i) != NULL; i++)
+		question->may_be_mounted |= access_get_listener(i)->mount != NULL;
 	if (trouble != NULL)
-		put_check(answer, "publisher", GRADE_MAYBE,
-		          "not found, but one node may have it: %s", trouble);
+		put_obstacle(question, answer, GRADE_MAYBE, "not found, but one node may have it",
+		             trouble);
 	else
-		put_check(answer, "publisher", GRADE_MAYBE,
-		          "not connected, and has no session; name its user (--user) to have its "
-		          "rights checked");
-	worsen(&question->arrival, GRADE_MAYBE, IF_IT_MAY_SEND);
+		put_obstacle(question, answer, GRADE_MAYBE, "not connected, and has no session",
+		             "name its user (--user) to have its rights checked");
 }
 
-/* For a publisher that may use the topic with some QoS. */
-static void
-check_qos(Question *question, VmqAnswer *answer)
+/* Whether a list of a Prediction has the QoS in question, or all three if the operator has named none. */
+static bool
+covers_qos(const Question *question, const char *list)
 {
-	const Publisher *publisher = question->publisher;
-	unsigned         asked = get_asked_qos(question);
-	const char *why = publisher->restriction != NULL ? publisher->restriction : "its rights";
+	static const char *const asked[] = {"0", "1", "2", [ANY_QOS] = "0,1,2"};
 
-	if ((publisher->possible_qos & asked) == 0) {
-		put_check(answer, "publisher", GRADE_BAD, "may not publish with QoS %u: %s",
-		          question->published_qos, why);
-		worsen(&question->arrival, GRADE_BAD,
-		       "refused: the publisher may not use that QoS");
-	} else if (publisher->refused_qos & asked) {
-		put_check(answer, "publisher", GRADE_MAYBE, "%s: %s",
-		          asked == QOS_SET_ALL ? "may not use every QoS"
-		                               : "may use that QoS only at some listeners",
-		          why);
-		worsen(&question->arrival, GRADE_MAYBE,
-		       "delivered only if the publisher may use its QoS");
-	} else if (publisher->refused_qos == 0 && publisher->restriction != NULL) {
-		put_check(answer, "publisher", GRADE_GOOD, "the message must not be retained: %s",
-		          why);
-	}
-	if (asked == QOS_SET_ALL && publisher->unasked_qos != 0 && !publisher->needs_service)
-		put_check(answer, "publisher", GRADE_GOOD,
-		          "that holds for the QoS that it has used; another one needs a new "
-		          "decision");
+	return list != NULL && strstr(list, asked[question->published_qos]) != NULL;
 }
 
 static void
-check_publisher(Question *question, VmqAnswer *answer)
+check_rights(Question *question, VmqAnswer *answer)
 {
-	const Publisher *publisher = question->publisher;
-	const char      *user = get_argument(question, "user");
-	bool             is_named = publisher->state == PUBLISHER_NAMED;
+	const Publisher  *publisher = question->publisher;
+	const Prediction *prediction = &publisher->prediction;
+	Grade             of_refusal = prediction->unchecked != NULL ? GRADE_MAYBE : GRADE_BAD;
+	bool              is_named = publisher->state == PUBLISHER_NAMED;
+	bool              is_any_qos = question->published_qos == ANY_QOS;
+	g_autofree char  *may_not = g_strconcat("may not publish to ", question->topic, NULL);
 
-	if (publisher->state == PUBLISHER_UNKNOWN ||
-	    (is_named && user == NULL && publisher->login_refusal != NULL)) {
-		check_unknown_publisher(question, answer);
-		return;
-	}
-	if (publisher->needs_service || (get_asked_qos(question) & ~publisher->unasked_qos) == 0) {
+	if (covers_qos(question, prediction->refused_qos))
+		put_obstacle(question, answer, of_refusal, "may not use that QoS",
+		             prediction->restriction);
+	else if (prediction->needs_service || covers_qos(question, prediction->unasked_qos))
 		leave_to_service(question, answer);
-	} else if (publisher->refusal != NULL) {
-		Grade grade = publisher->unchecked != NULL ? GRADE_MAYBE : GRADE_BAD;
-
-		put_check(answer, "publisher", grade, "may not publish to %s: %s", question->topic,
-		          publisher->refusal);
-		worsen(&question->arrival, grade,
-		       grade == GRADE_BAD ? "refused: the publisher may not send it"
-		                          : IF_IT_MAY_SEND);
-	} else if (publisher->login_refusal == NULL) {
-		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, %s may publish to %s",
+	else if (prediction->refusal != NULL)
+		put_obstacle(question, answer, of_refusal, may_not, prediction->refusal);
+	else if (is_any_qos && prediction->refused_qos != NULL)
+		put_obstacle(question, answer, GRADE_MAYBE, "may not use every QoS",
+		             prediction->restriction);
+	else if (prediction->login_refusal == NULL)
+		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, %s may publish to %s%s",
 		          is_named                                  ? "not connected"
 		          : publisher->state == PUBLISHER_CONNECTED ? "connected"
 		                                                    : "has a session",
 		          publisher->node != NULL ? " at " : "",
 		          publisher->node != NULL ? publisher->node : "", is_named ? "but" : "and",
-		          question->topic);
+		          question->topic,
+		          is_any_qos && prediction->unasked_qos != NULL
+		                  ? " with the QoS that it has used"
+		                  : "");
+	if (prediction->refused_qos == NULL)
+		put_obstacle(question, answer, GRADE_GOOD, "the message must not be retained",
+		             prediction->restriction);
+}
+
+static void
+check_publisher(Question *question, VmqAnswer *answer)
+{
+	const Publisher  *publisher = question->publisher;
+	const Prediction *prediction = &publisher->prediction;
+	const char       *user = get_argument(question, "user");
+	bool              has_session = publisher->state >= PUBLISHER_AWAY;
+
+	/* If it was only assumed to be anonymous, a refused login says nothing about the real client. */
+	if (!has_session && (publisher->state == PUBLISHER_UNKNOWN || publisher->trouble != NULL ||
+	                     (user == NULL && prediction->login_refusal != NULL))) {
+		check_unknown_publisher(question, answer);
+		return;
 	}
-	if (publisher->login_refusal != NULL)
-		refuse_login(question, answer, publisher->login_refusal);
-	else if (publisher->refusal == NULL)
-		check_qos(question, answer);
-	put_unchecked(question, answer, publisher->unchecked);
-	if (publisher->mount_varies)
-		put_unchecked(question, answer,
-		              "its listener, whose mount point changes the topic");
-	if (!is_named && user != NULL &&
+	put_obstacle(question, answer, GRADE_BAD, "cannot connect", prediction->login_refusal);
+	check_rights(question, answer);
+	question->may_be_mounted = prediction->may_be_mounted;
+	put_obstacle(question, answer, GRADE_MAYBE, "not checked", prediction->unchecked);
+	if (has_session && user != NULL &&
 	    !g_str_equal(user, publisher->user != NULL ? publisher->user : ""))
-		put_unchecked(question, answer,
-		              "that user, as the client's session has another one");
+		put_obstacle(question, answer, GRADE_MAYBE, "not checked",
+		             "that user, as the client's session has another one");
 	if (publisher->n_found > 1) {
 		put_check(answer, "publisher", GRADE_MAYBE,
 		          "%u clients have this identifier, and only one of them was checked",
@@ -448,7 +429,7 @@ check_access(VmqAnswer *answer, const Session *session, const char *topic)
 	    !vmq_filter_is_valid((const char *) seen.data))
 		return;
 
-	g_auto(Prediction) prediction =
+	Prediction prediction =
 		prediction_for_session(session, VMQ_ACCESS_SUBSCRIBE, (const char *) seen.data);
 
 	if (prediction.refusal != NULL)
@@ -493,7 +474,7 @@ check_connection(VmqAnswer *answer, const SessionInfo *info)
 static void
 check_return(VmqAnswer *answer, const Session *session, Outcome *outcome)
 {
-	g_auto(Prediction) login = prediction_for_login(session);
+	Prediction login = prediction_for_session(session, VMQ_ACCESS_SUBSCRIBE, NULL);
 
 	if (login.login_refusal != NULL) {
 		put_check(answer, "login", GRADE_BAD, "the client cannot connect: %s",
@@ -613,7 +594,6 @@ find_match(const char *topic, char **filters)
 	return NULL;
 }
 
-/* The outcome has no text if the export does not take the topic. */
 static Outcome
 check_export(const char *topic, VmqAnswer *answer, const Session *session, const SessionInfo *info)
 {
@@ -636,7 +616,7 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 	else
 		put_check(answer, "export", GRADE_GOOD, "%s takes %s", id, filter);
 	if (filter == NULL || excluded != NULL)
-		return (Outcome){GRADE_BAD, NULL};
+		return (Outcome){GRADE_BAD, "of no interest to this export"};
 
 	Outcome outcome = check_queue(answer, session, info);
 
@@ -654,17 +634,6 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 
 /* ---- the result ---- */
 
-/* For a topic that the receiver does not get. With another mount point, the topic is another one. */
-static void
-miss(const Question *question, Outcome *result, const char *text)
-{
-	if (question->publisher != NULL && question->publisher->mount_varies)
-		worsen(result, GRADE_MAYBE,
-		       "delivered only if the publisher's mount point makes it another topic");
-	else
-		worsen(result, GRADE_BAD, text);
-}
-
 static void
 conclude(Question *question, VmqAnswer *answer, Session *session)
 {
@@ -674,23 +643,18 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 	if (info.kind == SESSION_EXPORT) {
 		Outcome own = check_export(question->topic, answer, session, &info);
 
-		if (own.text == NULL)
-			miss(question, &result, "of no interest to this export");
-		else if (own.grade < result.grade || result.grade == GRADE_GOOD)
-			result = own;
+		result = own.grade < result.grade || result.grade == GRADE_GOOD ? own : result;
 	} else if (question->choice.text == NULL) {
 		explain_no_match(question, answer, &info);
 		check_access(answer, session, question->topic);
-		if (info.n_filters == 0)
-			worsen(&result, GRADE_BAD, "of no interest to this client");
-		miss(question, &result, "of no interest to this client");
+		worsen(&result, GRADE_BAD, "of no interest to this client");
 	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
 		if (rights_is_withdrawn(session, vmq_bytes(question->topic)))
 			put_check(answer, "access", GRADE_BAD,
 			          "%s has denied the subscription, and is asked "
 			          "again about once a minute",
 			          vmq_rights_service_get_name());
-		miss(question, &result, "lost: the client is not allowed to read this topic");
+		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
 	} else if (rights_awaits_service(session)) {
 		put_check(answer, "access", GRADE_MAYBE,
 		          "%s has not confirmed all subscriptions of the client yet",
@@ -710,7 +674,14 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 		          "the client may read none of its subscriptions, so the messages that are "
 		          "already queued wait until it may read one again");
 	check_drops(question, answer, session);
-	put_check(answer, "result", result.grade, "a message would be %s", result.text);
+
+	/* The topic makes no difference to a client without subscriptions. */
+	bool depends =
+		question->may_be_mounted && (info.kind == SESSION_EXPORT || info.n_filters > 0);
+
+	result.grade = depends ? GRADE_MAYBE : result.grade;
+	put_check(answer, "result", result.grade, "%sa message would be %s",
+	          depends ? "if its publisher has no mount point, " : "", result.text);
 	question->has_receivers = true;
 	question->best = MAX(question->best, result.grade);
 }
@@ -736,11 +707,6 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 	const char *own = publisher_get_prefix(info.owner.mount);
 	const char *prefix = question->publisher != NULL ? question->publisher->mount : own;
 
-	/* If the publisher's mount point is not known, assume the one with which the client gets most. */
-	if (question->publisher != NULL && question->publisher->mount_varies)
-		prefix = own != NULL && !g_str_has_prefix(get_argument(question, "topic"), own)
-		                 ? own
-		                 : NULL;
 	free_texts(question);
 	question->session = session_addr(session);
 	question->topic =

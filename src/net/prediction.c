@@ -23,11 +23,11 @@ typedef struct {
 	const char    *topic;   /* NULL: only the login is in question */
 	const Session *session; /* NULL: there is none */
 	const char    *client_id, *user;
-	bool           ignores_mounts; /* of listeners */
 } Question;
 
-const char *
-prediction_join(const char *texts, const char *more)
+/* Returns both texts as one interned text. Either may be NULL. */
+static const char *
+join(const char *texts, const char *more)
 {
 	if (texts == NULL || more == NULL || strstr(texts, more) != NULL)
 		return texts != NULL ? texts : g_intern_string(more);
@@ -40,13 +40,7 @@ prediction_join(const char *texts, const char *more)
 static void
 add_unchecked(Prediction *prediction, const char *what)
 {
-	prediction->unchecked = prediction_join(prediction->unchecked, what);
-}
-
-void
-prediction_clear(Prediction *prediction)
-{
-	g_clear_pointer(&prediction->mount, g_free);
+	prediction->unchecked = join(prediction->unchecked, what);
 }
 
 /* ---- plugins ---- */
@@ -69,21 +63,11 @@ prediction_name_hooks(VmqAccessKind kind)
 {
 	if (kind == VMQ_ACCESS_SUBSCRIBE)
 		return NAME_PLUGIN(on_subscribe, "refuse the subscription");
-	return prediction_join(NAME_PLUGIN(on_publish, "refuse or change the message"),
-	                       NAME_PLUGIN(on_rewrite, "change the message"));
+	return join(NAME_PLUGIN(on_publish, "refuse or change the message"),
+	            NAME_PLUGIN(on_rewrite, "change the message"));
 }
 
 /* ---- one connection ---- */
-
-const char *
-prediction_check_topic(const char *topic)
-{
-	if (conn_find_control(vmq_bytes(topic), false, &(MqttProperties){0}) != NULL)
-		return "the topic has a control character (limits.allow_control_characters)";
-	if (conn_has_too_many_levels(vmq_bytes(topic)))
-		return "the topic has more levels than limits.max_topic_levels";
-	return NULL;
-}
 
 /* Like conn_predict_filter(). The checks are those of conn_publish.c and session/receive.c. */
 static const char *
@@ -99,7 +83,11 @@ check_topic(const Conn *conn, const char *asked, char **topic)
 		return "only the broker publishes below $SYS";
 	if (tap_owns(vmq_bytes(*topic)))
 		return VMQ_TAP_PREFIX " is reserved for the queues of exports";
-	return prediction_check_topic(asked);
+	if (conn_find_control(vmq_bytes(asked), false, &(MqttProperties){0}) != NULL)
+		return "the topic has a control character (limits.allow_control_characters)";
+	if (conn_has_too_many_levels(vmq_bytes(asked)))
+		return "the topic has more levels than limits.max_topic_levels";
+	return NULL;
 }
 
 bool
@@ -130,18 +118,21 @@ check_rights(const Conn *conn, VmqAccess access)
 static Prediction
 predict_rights(const Conn *conn, VmqAccessKind kind, const char *topic)
 {
-	Prediction  result = {0};
-	const char *of_service = NULL, *of_retained = NULL;
+	/* The index is a set in which QoS n is the bit 1 << n. */
+	static const char *const lists[] = {NULL, "0", "1", "0,1", "2", "0,2", "1,2", "0,1,2"};
+	const unsigned           all_levels = 7;
+
+	const char *restriction = NULL, *of_service = NULL;
+	unsigned    refused = 0, unasked = 0; /* a bit for each try */
 	bool        is_absent = conn->session == NULL, has_yes = false;
 
 	for (unsigned i = 0; i < (kind == VMQ_ACCESS_PUBLISH ? 6 : 3); i++) {
-		unsigned    qos = i % 3;
+		/* A subscription with too high a QoS is granted with a lower one. */
+		unsigned    qos = kind == VMQ_ACCESS_PUBLISH ? i % 3 : MIN(i, conn->max_qos);
 		VmqAccess   access = {.kind = kind,
 		                      .client = &conn->client,
 		                      .topic = topic,
-		                      .qos = (uint8_t) (kind == VMQ_ACCESS_PUBLISH
-		                                                ? qos
-		                                                : MIN(qos, conn->max_qos)),
+		                      .qos = (uint8_t) qos,
 		                      .retain = i >= 3,
 		                      .is_question = true,
 		                      .is_review = is_absent,
@@ -153,25 +144,22 @@ predict_rights(const Conn *conn, VmqAccessKind kind, const char *topic)
 
 		if (why == NULL && ruling == VMQ_RULING_DENY)
 			why = of_service = access.why;
-		has_yes |= ruling == VMQ_RULING_ALLOW;
-		if (access.retain) {
-			of_retained =
-				why != NULL && result.possible_qos & 1u << qos ? why : of_retained;
-		} else if (why != NULL) {
-			result.refused_qos |= 1u << qos;
-			result.restriction = result.restriction != NULL ? result.restriction : why;
-		} else {
-			result.possible_qos |= 1u << qos;
-			result.unasked_qos |= (unsigned) (ruling != VMQ_RULING_ALLOW) << qos;
-		}
+		if (why != NULL)
+			refused |= 1u << i;
+		else if (ruling != VMQ_RULING_ALLOW)
+			unasked |= 1u << i;
+		else
+			has_yes = true;
+		restriction = restriction != NULL ? restriction : why;
 	}
-	/* The service hardly ever hears of all six combinations, so its answers count for the others. */
-	if (result.possible_qos == 0 || (of_service != NULL && !has_yes))
-		result.refusal = of_service != NULL ? of_service : result.restriction;
-	result.needs_service = result.refusal == NULL && !has_yes;
-	if (result.restriction == NULL)
-		result.restriction = of_retained;
-	return result;
+	/* The service is hardly ever asked about all six, so its answers count for the others. */
+	if ((refused & all_levels) == all_levels || (of_service != NULL && !has_yes))
+		return (Prediction){.refusal = of_service != NULL ? of_service : restriction,
+		                    .unasked_qos = lists[unasked & all_levels]};
+	return (Prediction){.restriction = restriction,
+	                    .refused_qos = lists[refused & all_levels],
+	                    .unasked_qos = lists[unasked & all_levels],
+	                    .needs_service = !has_yes};
 }
 
 static Prediction
@@ -181,15 +169,17 @@ predict_packet(const Conn *conn, const Question *question)
 	bool             is_publish = question->kind == VMQ_ACCESS_PUBLISH;
 	const char      *refusal = is_publish ? check_topic(conn, question->topic, &topic)
 	                                      : conn_predict_filter(conn, question->topic, &topic);
-	Prediction       result = refusal == NULL ? predict_rights(conn, question->kind, topic)
-	                                          : (Prediction){.refused_qos = QOS_SET_ALL};
 
-	if (refusal == NULL && result.refusal == NULL && !is_publish && question->session != NULL &&
-	    !session_has_room_for_filter(question->session, topic))
-		refusal = "it may have no further subscription: see limits.max_subscriptions, "
-			  "limits.memory_limit and the free space of the disk";
 	if (refusal != NULL)
-		return (Prediction){.refusal = refusal, .refused_qos = QOS_SET_ALL};
+		return (Prediction){.refusal = refusal};
+
+	Prediction result = predict_rights(conn, question->kind, topic);
+
+	if (result.refusal == NULL && !is_publish && question->session != NULL &&
+	    !session_has_room_for_filter(question->session, topic))
+		return (Prediction){.refusal = "it may have no further subscription: see "
+		                               "limits.max_subscriptions, limits.memory_limit and "
+		                               "the free space of the disk"};
 	if (conn->session == NULL)
 		add_unchecked(
 			&result,
@@ -221,8 +211,8 @@ ask_plugins(VmqClient client, const RightsListener *listener)
 {
 	VmqLoginPredictor predict = login_predictor;
 	LoginPrediction   login = predict != NULL ? predict(&client) : (LoginPrediction){0};
-	const char       *plugin = prediction_join(NAME_PLUGIN(on_connect, "decide on its login"),
-	                                           NAME_PLUGIN(on_claim, "decide on its login"));
+	const char       *plugin = join(NAME_PLUGIN(on_connect, "decide on its login"),
+	                                NAME_PLUGIN(on_claim, "decide on its login"));
 
 	if (plugin != NULL)
 		return (LoginPrediction){LOGIN_UNKNOWN, plugin};
@@ -243,8 +233,11 @@ ask_plugins(VmqClient client, const RightsListener *listener)
 static LoginPrediction
 predict_login(const VmqClient *client, const RightsListener *listener)
 {
-	const char *user = client->username, *why = bans_check(client, client->mount);
-	uint32_t    most = core_limits()->max_name_size;
+	const char      *user = client->username;
+	g_autofree char *mount = listener->mounts_user ? mount_for_claim(listener->mount, user)
+	                                               : g_strdup(listener->mount);
+	const char      *why = bans_check(client, client->mount != NULL ? client->mount : mount);
+	uint32_t         most = core_limits()->max_name_size;
 
 	if (most != 0 && MAX(strlen(client->id), user != NULL ? strlen(user) : 0) > most)
 		why = "its name is longer than limits.max_name_size";
@@ -260,14 +253,8 @@ static Prediction
 predict_at(const Question *question, const RightsListener *listener, LoginPrediction *login)
 {
 	const Limits *limits = core_limits();
-	char         *mount = NULL;
-
-	if (question->session != NULL)
-		mount = g_strdup(session_inspect(question->session).owner.mount);
-	else if (!question->ignores_mounts)
-		mount = listener->mounts_user ? mount_for_claim(listener->mount, question->user)
-		                              : g_strdup(listener->mount);
-
+	const char   *mount =
+                question->session != NULL ? session_inspect(question->session).owner.mount : NULL;
 	bool is_renamed = listener->uses_name_as_id && question->user != NULL;
 	Conn conn = {.client = {.id = is_renamed ? question->user : question->client_id,
 	                        .username = question->user,
@@ -291,25 +278,24 @@ predict_at(const Question *question, const RightsListener *listener, LoginPredic
 		add_unchecked(&result, login->why);
 	if (!is_inside && result.refusal == NULL && bans_have_addresses())
 		add_unchecked(&result, "some addresses are banned, and the client's is not known");
-	result.mount = mount;
+	result.may_be_mounted = question->session == NULL && listener->mount != NULL &&
+	                        login->outcome != LOGIN_REFUSED;
+	if (result.may_be_mounted)
+		add_unchecked(&result, "the mount point that a listener adds to its topics");
 	return result;
 }
 
-/* Adds the result at another listener, and clears that. */
+/* Adds the result at another listener. The packet counts as refused only if both refuse it. */
 static void
-merge(Prediction *all, Prediction *one)
+merge(Prediction *all, Prediction one)
 {
-	if ((all->refusal == NULL) != (one->refusal == NULL))
-		add_unchecked(all, "it is allowed at some listeners, and refused at others");
-	add_unchecked(all, one->unchecked);
-	all->refusal = one->refusal != NULL ? all->refusal : NULL;
-	all->restriction = all->restriction != NULL ? all->restriction : one->restriction;
-	all->needs_service |= one->needs_service;
-	all->possible_qos |= one->possible_qos;
-	all->refused_qos |= one->refused_qos;
-	all->unasked_qos |= one->unasked_qos;
-	all->mount_varies |= g_strcmp0(all->mount, one->mount) != 0;
-	prediction_clear(one);
+	if ((all->refusal == NULL) != (one.refusal == NULL) ||
+	    all->refused_qos != one.refused_qos || all->unasked_qos != one.unasked_qos)
+		add_unchecked(all, "which listener it uses, as their rights or limits differ");
+	add_unchecked(all, one.unchecked);
+	all->refusal = one.refusal != NULL ? all->refusal : NULL;
+	all->needs_service |= one.needs_service;
+	all->may_be_mounted |= one.may_be_mounted;
 }
 
 /* `address` is that of the only listener to try, or NULL. */
@@ -338,19 +324,15 @@ predict_absent(const Question *question, const char *address)
 			continue;
 
 		Prediction one = predict_at(question, listener, &login);
-		bool       admits = login.outcome != LOGIN_REFUSED,
-		     has_way = best.outcome != LOGIN_REFUSED;
 
-		/* Listeners that refuse the login count only if all do. */
-		if (is_first || (admits && !has_way)) {
-			prediction_clear(&result);
+		/* If all listeners refuse the login, the first one gives the answer. */
+		if (login.outcome == LOGIN_REFUSED && !is_first)
+			continue;
+		if (best.outcome == LOGIN_REFUSED)
 			result = one;
-		} else if (admits == has_way) {
-			merge(&result, &one);
-		} else {
-			prediction_clear(&one);
-		}
-		if (is_first || login.outcome < best.outcome)
+		else
+			merge(&result, one);
+		if (login.outcome <= best.outcome)
 			best = login;
 		is_first = false;
 	}
@@ -367,42 +349,17 @@ Prediction
 prediction_for_session(const Session *session, VmqAccessKind kind, const char *topic)
 {
 	SessionInfo info = session_inspect(session);
-	Question    question = {kind, topic, session, info.owner.client_id, info.owner.username,
-	                        false};
+	Question    question = {kind, topic, session, info.owner.client_id, info.owner.username};
 
 	if (info.client != NULL)
 		return predict_packet(container_of((VmqClient *) info.client, Conn, client),
 		                      &question);
-
-	bool       has_user = session_kind_rules[info.kind].has_user;
-	Prediction result = predict_absent(&question, has_user ? info.listener : CLIENT_INSIDE);
-
-	prediction_clear(&result);
-	return result;
-}
-
-Prediction
-prediction_for_login(const Session *session)
-{
-	g_assert(session_inspect(session).client == NULL);
-	return prediction_for_session(session, VMQ_ACCESS_SUBSCRIBE, NULL);
+	return predict_absent(&question, session_kind_rules[info.kind].has_user ? info.listener
+	                                                                        : CLIENT_INSIDE);
 }
 
 Prediction
 prediction_for_names(const char *client_id, const char *user, VmqAccessKind kind, const char *topic)
 {
-	Question   question = {kind, topic, NULL, client_id, user, false};
-	Prediction result = predict_absent(&question, NULL);
-
-	question.ignores_mounts = true;
-
-	Prediction unmounted = predict_absent(&question, NULL); /* It has no `mount` to free. */
-
-	if ((result.refusal == NULL) == (unmounted.refusal == NULL))
-		return result;
-	unmounted.mount = result.mount;
-	unmounted.mount_varies = result.mount_varies;
-	unmounted.login_refusal = result.login_refusal;
-	add_unchecked(&unmounted, "the mount point of its listener changes the answer");
-	return unmounted;
+	return predict_absent(&(Question){kind, topic, NULL, client_id, user}, NULL);
 }

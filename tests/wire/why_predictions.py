@@ -139,6 +139,18 @@ def a_certificate_can_give_a_user_that_no_file_has():
 
 
 @test
+def without_a_session_the_answer_depends_on_listeners_that_differ():
+    for option, text in ({"mount_point": "a/"}, "mount point"), ({"max_qos": 0}, "which listener"):
+        with guarded({"listeners": [{"address": ADDRESSES[0]}, {"address": ADDRESSES[1], **option}]}) as broker:
+            login(broker, "ann").subscribed("a/#")
+            line = may(broker, "publish", "a/x", client="p", user="ann")
+            assert line["allowed"] and text in line["unchecked"], line
+            expect(why(broker, "a/x", "p", to="ann", user="ann", qos=1), "maybe", text)
+            for who in {}, {"user": "admin"}:
+                assert why(broker, "x", "p", to="ann", **who)[0] == ("maybe" if "mount_point" in option else "bad")
+
+
+@test
 def a_connection_keeps_the_limits_of_its_connack():
     with guarded() as broker:
         watch(broker)
@@ -292,9 +304,7 @@ def judge(line, qos):
         return False
     if "unchecked" in line or str(qos) in line.get("unasked_qos", "") or line.get("service_decides"):
         return None
-    if not line["allowed"] or str(qos) not in line.get("possible_qos", "012"):
-        return False
-    return None if str(qos) in line.get("refused_qos", "") else True
+    return line["allowed"] and str(qos) not in line.get("refused_qos", "")
 
 
 def compare(site, client_id):
@@ -338,7 +348,7 @@ def a_certain_prediction_is_what_happens_with_random_rights_limits_and_clients()
                 site.begin()
                 answers.update(compare(site, "c%d" % i) for i in range(30))
     diagnose("yes: %d, no: %d, not certain: %d" % (answers[True], answers[False], answers[None]))
-    assert answers[True] > 0 and answers[False] > 0, answers
+    assert answers[True] > 0 and answers[False] > 0 and answers[None] < 0.6 * sum(answers.values()), answers
 
 
 run()

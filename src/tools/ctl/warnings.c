@@ -159,10 +159,9 @@ add_once(Warnings *warnings, const char *before, const char *detail)
 static void
 take_remarks(Warnings *warnings, JsonObject *line)
 {
-	static const char *const members[] = {
-		"login_refused",     "unchecked",   "restriction",  "possible_qos",
-		"refused_qos",       "unasked_qos", "session_user", "listener_mount_point",
-		"mount_point_varies"};
+	static const char *const members[] = {"login_refused", "unchecked",   "restriction",
+	                                      "refused_qos",   "unasked_qos", "session_user",
+	                                      "may_be_mounted"};
 
 	const char      *refused_qos = line_text(line, "refused_qos");
 	bool             needs_service = line_switch(line, "service_decides");
