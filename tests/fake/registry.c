@@ -203,6 +203,12 @@ vmq_answer_text(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *key,
 }
 
 void
+vmq_answer_number(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *key,
+                  G_GNUC_UNUSED int64_t value)
+{
+}
+
+void
 vmq_answer_switch(G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED const char *key,
                   G_GNUC_UNUSED bool value)
 {
