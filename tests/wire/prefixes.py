@@ -94,7 +94,7 @@ def each_prefix_without_effect_is_an_ordinary_topic_with_one_warning(broker):
         broker.client().published(prefix + "b", b"x", 1)
         client.taken(prefix + "b", b"x")
         assert broker.log().count("uses " + prefix) == 1
-    assert "vibemqctl user" in broker.log()
+    assert "vibemqctl help user" in broker.log()
     broker.reload(limits=SHARED)
     client.unsubscribed("$queue/b")
     broker.client().published("$queue/b", b"x", 1)
