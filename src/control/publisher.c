@@ -42,6 +42,8 @@ publisher_put_remarks(VmqAnswer *answer, const Prediction *prediction)
 	vmq_answer_text(answer, "unasked_qos", prediction->unasked_qos);
 	if (prediction->may_be_mounted)
 		vmq_answer_switch(answer, "may_be_mounted", true);
+	if (prediction->may_be_banned)
+		vmq_answer_switch(answer, "may_be_banned", true);
 }
 
 /* `topic` is `given` with the mount point. */
@@ -215,7 +217,8 @@ take_publisher(Publisher *publisher, PublisherState state, JsonObject *line)
 	                                     .refused_qos = get_text(line, "refused_qos"),
 	                                     .unasked_qos = get_text(line, "unasked_qos"),
 	                                     .needs_service = get_switch(line, "service_decides"),
-	                                     .may_be_mounted = get_switch(line, "may_be_mounted")};
+	                                     .may_be_mounted = get_switch(line, "may_be_mounted"),
+	                                     .may_be_banned = get_switch(line, "may_be_banned")};
 	g_hash_table_remove_all(publisher->groups);
 }
 

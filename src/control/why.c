@@ -144,6 +144,9 @@ check_any_publisher(Question *question, VmqAnswer *answer)
 		put_obstacle(question, answer, GRADE_MAYBE, limit, "name the publisher (--from)");
 	put_obstacle(question, answer, GRADE_MAYBE, "not checked",
 	             prediction_name_hooks(VMQ_ACCESS_PUBLISH));
+	if (question->published_qos != 0)
+		put_obstacle(question, answer, GRADE_MAYBE, "not checked",
+		             prediction_name_shortage());
 }
 
 /* Such as mosquitto_pub, which has gone when the operator asks. */
@@ -231,6 +234,9 @@ check_publisher(Question *question, VmqAnswer *answer)
 	check_rights(question, answer);
 	question->may_be_mounted = prediction->may_be_mounted;
 	put_obstacle(question, answer, GRADE_MAYBE, "not checked", prediction->unchecked);
+	if (prediction->may_be_banned)
+		put_obstacle(question, answer, GRADE_MAYBE, "not checked",
+		             "its address, although some addresses are banned");
 	if (has_session && user != NULL &&
 	    !g_str_equal(user, publisher->user != NULL ? publisher->user : ""))
 		put_obstacle(question, answer, GRADE_MAYBE, "not checked",
@@ -576,6 +582,9 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 
 /* ---- exports ---- */
 
+/* Only the export plugin knows the state of a target. Here it shows as messages that wait so long. */
+#define SLOW_TARGET_S 3
+
 static const Tap *
 get_tap(uint64_t index)
 {
@@ -622,6 +631,17 @@ check_export(const char *topic, VmqAnswer *answer, const Session *session, const
 
 	if (outcome.grade == GRADE_GOOD && session_get_exceeded_limit(session) == NULL)
 		outcome.text = "queued for the export";
+
+	int64_t waited_s = waiting_inspect(session).oldest_s;
+
+	if (waited_s >= SLOW_TARGET_S) {
+		put_check(answer, "target", GRADE_MAYBE,
+		          "a message has waited %d s for it; `vibemqctl exports %s` shows whether "
+		          "it fails",
+		          (int) waited_s, id + strlen(VMQ_TAP_PREFIX));
+		worsen(&outcome, GRADE_MAYBE,
+		       "queued for the export, whose target is slow or fails");
+	}
 	if (tap->has_query) {
 		put_check(answer, "query", GRADE_MAYBE,
 		          "it may skip the message; `vibemqctl export try %s --topic TOPIC "

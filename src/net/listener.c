@@ -28,7 +28,7 @@ typedef enum {
 } ListenerState;
 
 struct Listener {
-	Listener                  *next;
+	_Atomic(Listener *)        next;
 	ListenerState              state;
 	int                        fd;
 	struct stat                file;    /* of a Unix socket */
@@ -51,8 +51,8 @@ struct Listener {
 	bool      is_wanted; /* such a socket stays; set during listeners_apply() */
 };
 
-/* In the order of the configuration, also those that are closed. */
-static Listener     *first, **end = &first;
+/* In the order of the configuration, also those that are closed. It only grows, so any worker may read it. */
+static _Atomic(Listener *) first, *end = &first;
 static VmqAcceptFunc on_stream;
 
 /* ---- preparing a change ---- */
@@ -508,6 +508,19 @@ listener_count(Listener *listener, int step)
 	return atomic_fetch_add_explicit(&listener->n_conns, (unsigned) step,
 	                                 memory_order_relaxed) +
 	       (unsigned) step;
+}
+
+bool
+listeners_is_full(const char *address)
+{
+	for (Listener *listener = first; listener != NULL; listener = listener->next) {
+		const ListenerOptions *options = listener->options;
+
+		if (listener->address == address && options != NULL &&
+		    options->max_connections != 0 && listener->n_conns >= options->max_connections)
+			return true;
+	}
+	return false;
 }
 
 bool

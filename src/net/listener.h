@@ -93,6 +93,9 @@ typedef struct {
 /* The open listener with the number `i`, counted from 0. False: there are no more. */
 bool listeners_get(unsigned i, ListenerInfo *info);
 
+/* Whether the listener with this interned address has reached its max_connections. Any worker. */
+bool listeners_is_full(const char *address);
+
 /* Whether a listener or a plugin has had mount points since the start. Control thread. */
 bool listeners_use_mounts(void);
 

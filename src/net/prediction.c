@@ -5,12 +5,15 @@
 #include "base/container.h"
 #include "core/access.h"
 #include "core/hooks.h"
+#include "core/memory.h"
 #include "core/reserve.h"
 #include "core/tap.h"
+#include "net/admission.h"
 #include "net/bans.h"
 #include "net/conn_filters.h"
 #include "net/mount.h"
 #include "net/prefixes.h"
+#include "net/recent.h"
 
 #include <internal/login_prediction.h>
 #include <internal/service_name.h>
@@ -65,6 +68,16 @@ prediction_name_hooks(VmqAccessKind kind)
 		return NAME_PLUGIN(on_subscribe, "refuse the subscription");
 	return join(NAME_PLUGIN(on_publish, "refuse or change the message"),
 	            NAME_PLUGIN(on_rewrite, "change the message"));
+}
+
+const char *
+prediction_name_shortage(void)
+{
+	if (journal_is_full())
+		return "the disk is full, so QoS 1 and 2 may be refused";
+	if (reserve_level >= RESERVE_FULL && reserve_closes_queues())
+		return "memory is short, so messages for offline clients may be refused";
+	return NULL;
 }
 
 /* ---- one connection ---- */
@@ -188,11 +201,8 @@ predict_packet(const Conn *conn, const Question *question)
 		return result;
 	if (is_publish ? !conn_is_export(conn) : !client_is_inside(&conn->client))
 		add_unchecked(&result, prediction_name_hooks(question->kind));
-	if (is_publish && journal_is_full())
-		add_unchecked(&result, "the disk is full, so QoS 1 and 2 may be refused");
-	if (is_publish && reserve_level >= RESERVE_FULL && reserve_closes_queues())
-		add_unchecked(&result,
-		              "memory is short, so messages for offline clients may be refused");
+	if (is_publish)
+		add_unchecked(&result, prediction_name_shortage());
 	return result;
 }
 
@@ -248,6 +258,34 @@ predict_login(const VmqClient *client, const RightsListener *listener)
 	return why != NULL ? (LoginPrediction){LOGIN_REFUSED, why} : ask_plugins(*client, listener);
 }
 
+/* The checks are those of admission.c. The client may still get in, because connections end. */
+static const char *
+name_connection_limit(const RightsListener *listener)
+{
+	uint32_t most = core_limits()->max_connections;
+
+	if ((most != 0 && admission_count() >= most) || listeners_is_full(listener->address))
+		return "whether it can connect, as max_connections is reached now";
+	return memory_is_short() ? "whether it can connect, as memory is short" : NULL;
+}
+
+/* Returns the address of the session's last connection, or NULL if that is not remembered. */
+static const char *
+find_last_address(const Session *session)
+{
+	SessionOwner owner = session_inspect(session).owner;
+	g_autoptr(GPtrArray) ends = g_ptr_array_new();
+
+	recent_collect(owner.client_id, ends);
+	for (guint i = 0; i < ends->len; i++) {
+		const RecentEnd *end = ends->pdata[i];
+
+		if (end->lasted_ms >= 0 && g_strcmp0(end->mount, owner.mount) == 0)
+			return end->address;
+	}
+	return NULL;
+}
+
 /* Sets *login, too. The connection exists only here, and has what connect.c would give it. */
 static Prediction
 predict_at(const Question *question, const RightsListener *listener, LoginPrediction *login)
@@ -255,10 +293,12 @@ predict_at(const Question *question, const RightsListener *listener, LoginPredic
 	const Limits *limits = core_limits();
 	const char   *mount =
                 question->session != NULL ? session_inspect(question->session).owner.mount : NULL;
+	const char *address =
+		question->session != NULL ? find_last_address(question->session) : NULL;
 	bool is_renamed = listener->uses_name_as_id && question->user != NULL;
 	Conn conn = {.client = {.id = is_renamed ? question->user : question->client_id,
 	                        .username = question->user,
-	                        .address = "-",
+	                        .address = address != NULL ? address : "-",
 	                        .listener = listener->address,
 	                        .mount = mount},
 	             .max_packet_in = limits->max_packet_size,
@@ -276,8 +316,10 @@ predict_at(const Question *question, const RightsListener *listener, LoginPredic
 
 	if (login->outcome == LOGIN_UNKNOWN && result.refusal == NULL)
 		add_unchecked(&result, login->why);
-	if (!is_inside && result.refusal == NULL && bans_have_addresses())
-		add_unchecked(&result, "some addresses are banned, and the client's is not known");
+	if (!is_inside && result.refusal == NULL && login->outcome != LOGIN_REFUSED) {
+		add_unchecked(&result, name_connection_limit(listener));
+		result.may_be_banned = address == NULL && bans_have_addresses();
+	}
 	result.may_be_mounted = question->session == NULL && listener->mount != NULL &&
 	                        login->outcome != LOGIN_REFUSED;
 	if (result.may_be_mounted)
@@ -296,6 +338,7 @@ merge(Prediction *all, Prediction one)
 	all->refusal = one.refusal != NULL ? all->refusal : NULL;
 	all->needs_service |= one.needs_service;
 	all->may_be_mounted |= one.may_be_mounted;
+	all->may_be_banned |= one.may_be_banned;
 }
 
 /* `address` is that of the only listener to try, or NULL. */

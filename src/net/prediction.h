@@ -30,6 +30,7 @@ typedef struct {
 
 	bool needs_service;  /* the rights service decides, and none of its answers is known */
 	bool may_be_mounted; /* there is no session, and a listener would add a mount point */
+	bool may_be_banned;  /* some addresses are banned, and the client's is not known */
 } Prediction;
 
 /*
@@ -44,6 +45,9 @@ Prediction prediction_for_names(const char *client_id, const char *user, VmqAcce
 
 /* Which plugins may refuse or change any client's packet, or NULL. */
 const char *prediction_name_hooks(VmqAccessKind kind);
+
+/* What the node lacks now, so that it may refuse any client's message; or NULL. */
+const char *prediction_name_shortage(void);
 
 /* Whether the Maximum Packet Size of a connected client has room for a message with this topic. */
 bool prediction_fits(const VmqClient *client, const char *topic);

@@ -34,6 +34,12 @@ listeners_get(G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED ListenerInfo *info)
 }
 
 bool
+listeners_is_full(G_GNUC_UNUSED const char *address)
+{
+	return false;
+}
+
+bool
 listeners_use_mounts(void)
 {
 	return false;

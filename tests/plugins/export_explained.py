@@ -43,6 +43,16 @@ def why_compares_a_topic_with_the_filters_of_an_export(hook):
 
 
 @test
+def why_says_that_the_messages_of_an_export_wait_for_its_target(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url) as broker:
+        broker.await_line(queueing=True)
+        broker.client().published("a", b"1", 1)
+        wait_until(lambda: why(broker, "a")["result"][0] == "maybe", 25, lambda: why(broker, "a"))
+        assert "vibemqctl exports out" in why(broker, "a")["target"][1]
+
+
+@test
 def why_says_that_a_query_may_skip_a_message_and_that_a_full_queue_loses_it(hook):
     hook.always(503)
     broker = Exporter(webhook=hook.url, batch_size=1, select="SELECT topic FROM message")

@@ -113,6 +113,17 @@ def acknowledgements_that_waited_become_refusals_unless_they_promise_nothing(bro
 
 
 @test
+def why_names_the_full_disk_also_without_a_publisher(broker):
+    broker.stop()
+    with_control(broker).start()
+    leave_session(broker, "app", "a")
+    assert ask(broker, "why", topic="a", to="app", qos=1)[-1]["result"] == "good"
+    stall(broker)
+    lines = ask(broker, "why", topic="a", to="app", qos=1)
+    assert lines[-1]["result"] == "maybe" and any("disk is full" in line["detail"] for line in lines), lines
+
+
+@test
 def a_retained_message_is_not_cleared_with_an_acknowledgement(broker):
     writer = broker.client("writer")
     for topic in "ab":

@@ -110,11 +110,34 @@ def a_client_that_cannot_connect_is_named_and_stays_allowed():
         expect(why(broker, "a/x", "gate", user="bob"), "maybe", "session has another one")
         for ban, result, text in (({"client": "gate"}, "bad", "identifier is banned"),
                                   ({"user": "ann"}, "bad", "user is banned"),
-                                  ({"address": "192.0.2.0/24"}, "maybe", "addresses are banned")):
+                                  ({"address": "192.0.2.0/24"}, "good", "may publish")):
             change(broker, "ban", **ban)
             expect(why(broker, "a/x", "gate"), result, text)
             change(broker, "unban", **ban)
             wait_until(lambda: why(broker, "a/x", "gate")[0] == "good", 10)
+
+
+@test
+def a_ban_of_addresses_is_checked_against_the_last_one_or_else_named():
+    with guarded() as broker:
+        watch(broker)
+        resume(broker, "ann", 0, "gate").disconnect()
+        change(broker, "ban", address="192.0.2.0/24")
+        said = on_terminal(broker, "may", "publish", "a/x", "--client", "p", "--user", "ann")
+        assert "yes" in said and "unknown" not in said and "addresses are banned" in said, said
+        expect(why(broker, "a/x", "p", user="ann"), "maybe", "addresses are banned")
+        change(broker, "ban", address="127.0.0.0/8")
+        assert "address is banned" in may(broker, "publish", "a/x", client="gate")["login_refused"]
+
+
+@test
+def a_limit_on_connections_is_named_while_it_is_reached():
+    for settings in ({"limits": {"max_connections": 1}},
+                     {"listeners": [{"address": ADDRESSES[0], "max_connections": 1}]}):
+        with guarded(settings) as broker:
+            assert "unchecked" not in may(broker, "publish", "a/x", client="p", user="ann")
+            watch(broker)
+            expect(why(broker, "a/x", "p", user="ann"), "maybe", "max_connections")
 
 
 @test

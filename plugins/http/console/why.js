@@ -65,6 +65,7 @@ function judge_right(line, action) {
 function list_remarks(line) {
 	return [line.login_refused && `Its login would be refused: ${line.login_refused}.`,
 		line.unchecked && `Not checked: ${line.unchecked}.`,
+		line.may_be_banned && 'Not checked: its address, although some addresses are banned.',
 		line.unasked_qos && !line.service_decides && `Not checked: the decision of the service or database for QoS ${line.unasked_qos}.`,
 		line.restriction && `${line.refused_qos ? 'QoS ' + line.refused_qos : 'A retained message'} may be refused: ${line.restriction}.`].filter(Boolean);
 }

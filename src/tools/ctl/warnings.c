@@ -159,9 +159,9 @@ add_once(Warnings *warnings, const char *before, const char *detail)
 static void
 take_remarks(Warnings *warnings, JsonObject *line)
 {
-	static const char *const members[] = {"login_refused", "unchecked",   "restriction",
-	                                      "refused_qos",   "unasked_qos", "session_user",
-	                                      "may_be_mounted"};
+	static const char *const members[] = {"login_refused",  "unchecked",    "restriction",
+	                                      "refused_qos",    "unasked_qos",  "session_user",
+	                                      "may_be_mounted", "may_be_banned"};
 
 	const char      *refused_qos = line_text(line, "refused_qos");
 	bool             needs_service = line_switch(line, "service_decides");
@@ -177,6 +177,9 @@ take_remarks(Warnings *warnings, JsonObject *line)
 		add_once(warnings, "not checked: the decision of the service or database for QoS ",
 		         line_text(line, "unasked_qos"));
 	add_once(warnings, "not checked: ", line_text(line, "unchecked"));
+	if (line_switch(line, "may_be_banned"))
+		add_once(warnings,
+		         "not checked: ", "its address, although some addresses are banned");
 	add_once(warnings, restricted, line_text(line, "restriction"));
 	/* Scripts read "yes" or "no" in a pipe. */
 	if (terminal_get_width() > 0) {
