@@ -213,7 +213,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The rule {{ $labels.export }} at {{ $labels.instance }} skips all messages"
-          description: "They lack what its query reads. \"vibemqctl exports {{ $labels.export }}\" shows the last topic and cause."
+          description: >-
+            They lack what its query reads. "vibemqctl exports {{ $labels.export }}" shows the last topic and cause.
+            If that member is rare, test it with IS NOT NULL in the query.
 
       - alert: VibemqMemoryNearLimit
         expr: vibemq_memory_bytes / vibemq_memory_limit_bytes > 0.9

@@ -516,7 +516,6 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 		                  "max_refusals if the messages are to blame",
 		                  "the target of the export %s refuses all messages, so they wait",
 		                  name);
-	tally_check_health(&engine->tally, name, health);
 }
 
 void

@@ -399,17 +399,29 @@ run_once(Query *query, const Item *item, Attempt *attempt, int *code)
 	return result;
 }
 
-/* Returns a new string that names a missing member, or NULL. Those of WHERE are the last ones. */
+/*
+ * Returns a new string that names a missing member, or NULL. Those of WHERE are the last ones.
+ * A message that fails a test IS NOT NULL is skipped on purpose, whatever else it lacks.
+ */
 static char *
 find_missing_member(Query *query)
 {
+	const char *missing = NULL;
+
 	for (guint i = query->members->len; i-- > 0 && !on_progress(query);) {
 		const SqlMember *member = &g_array_index(query->members, SqlMember, i);
 		g_autofree char *json = NULL;
 
-		if (sql_member_read(member, &json) && json == NULL)
-			return g_strconcat(member->name, " is missing", NULL);
+		if (member->test == SQL_IS_NULL ||
+		    (member->test == SQL_UNTESTED && missing != NULL) ||
+		    !sql_member_read(member, &json) || json != NULL)
+			continue;
+		if (member->test == SQL_IS_NOT_NULL)
+			return NULL;
+		missing = member->name;
 	}
+	if (missing != NULL)
+		return g_strconcat(missing, " is missing", NULL);
 	return query->notes.has_null_number ? g_strdup("number() got NULL") : NULL;
 }
 

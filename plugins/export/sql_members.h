@@ -10,9 +10,13 @@
 
 #include <sqlite3.h>
 
+/* Whether the query tests a member for NULL, and so expects messages without it. */
+typedef enum { SQL_UNTESTED, SQL_IS_NULL, SQL_IS_NOT_NULL } SqlNullTest;
+
 typedef struct {
 	char         *name; /* As the query writes it, such as data->'deg'. */
 	sqlite3_stmt *statement;
+	SqlNullTest   test;
 } SqlMember;
 
 /* Returns an array of SqlMember. Paths that the query computes are left out. */

@@ -2,7 +2,6 @@
 /* tally.c - counts what the rule of an export does */
 #include "tally.h"
 
-#include <internal/health.h>
 #include <internal/timeline.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -60,14 +59,6 @@ tally_add_item(Tally *tally, Item *item)
 	}
 }
 
-static char *
-describe_misses(const char *name)
-{
-	return g_strdup_printf("the export %s has skipped every message so far, because none had "
-	                       "what its query reads: see why with " TRY_ADVICE,
-	                       name, name);
-}
-
 static void
 review_fit(Tally *tally, const char *name)
 {
@@ -77,19 +68,12 @@ review_fit(Tally *tally, const char *name)
 		return;
 
 	g_autofree char *queue = g_strconcat(VMQ_TAP_PREFIX, name, NULL);
-	g_autofree char *text = describe_misses(name);
 
 	tally->fit = FIT_NONE;
-	vmq_timeline_add(VMQ_EVENT_HEALTH, VMQ_LOG_WARN, queue, 0, "%s", text);
-}
-
-void
-tally_check_health(const Tally *tally, const char *name, VmqHealth *health)
-{
-	g_autofree char *text = tally->fit == FIT_NONE ? describe_misses(name) : NULL;
-
-	if (text != NULL)
-		vmq_health_warn(health, "rule_skips_all", text);
+	vmq_timeline_add(VMQ_EVENT_HEALTH, VMQ_LOG_WARN, queue, 0,
+	                 "the export %s has skipped its first messages, because none had what its "
+	                 "query reads; unless that member is rare, see why with " TRY_ADVICE,
+	                 name, name);
 }
 
 void

@@ -40,9 +40,6 @@ void tally_add_item(Tally *tally, Item *item);
 /* `settings` are the export's present ones. */
 void tally_add_work(Tally *tally, const Report *report, const Settings *settings);
 
-/* Warns while the query of the export `name` has missed what it reads in every message. */
-void tally_check_health(const Tally *tally, const char *name, VmqHealth *health);
-
 /* Frees what is known about the present query. The totals stay. */
 void tally_forget_query(Tally *tally);
 

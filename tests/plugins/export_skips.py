@@ -50,10 +50,24 @@ def a_rule_that_misses_its_member_in_every_message_is_reported_once():
         for n in 41, 51:
             broker.send(*[b'{"Deg":35}'] * 10, topic="in/a")
             broker.await_line(skipped=n)
-            assert reports() == (["rule_skips_all"], ["$export/out"])
+            assert reports() == ([], ["$export/out"])
         broker.send(b'{"deg":35}', topic="in/a")
         broker.await_line(exported=1)
         assert reports() == ([], ["$export/out"])
+
+
+@test
+def a_member_that_the_query_tests_for_null_may_be_missing():
+    for where, n_suspicious in (
+            ("data->>'error' IS NOT NULL", 0), ("json_extract(data, '$.error') is not null", 0),
+            ("data->>'error' IS NOT NULL AND data->>'error' = 'hot' AND number(data->>'code') > 1", 0),
+            ("data->>'error' = 'hot' AND data->>'error' IS NOT NULL", 0),
+            ("data->>'error' IS NULL AND data->>'t' > 30", 0), ("data->>'error' = 'hot'", 12),
+            ("data->>'error' IS NULL AND data->>'T' > 30", 12), ("data->>'t' IS NOT NULL AND data->>'T' > 30", 12)):
+        with republisher(select="SELECT data->'t' AS t FROM message WHERE " + where) as broker:
+            broker.send(*[b'{"t":20}'] * 12, topic="in/a")
+            broker.await_line(skipped=12)
+            assert broker.line()["suspicious"] == n_suspicious, where
 
 
 @test
