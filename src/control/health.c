@@ -25,6 +25,7 @@
 #include <internal/health.h>
 #include <internal/segment.h>
 #include <internal/survey.h>
+#include <vibemq/log.h>
 #include <vibemq/loop.h>
 
 /* The node examines itself so often, or ten times within a short health_max_wait or health_window. */
@@ -61,6 +62,11 @@ static struct {
 	VmqTimer *timer;
 	char     *causes; /* of the last verdict that was recorded; NULL: the node is starting */
 } watch;
+
+static struct {
+	bool    was_low;
+	int64_t n_refused, degraded_until_ms;
+} disk;
 
 void
 vmq_health_add_check(G_GNUC_UNUSED VmqHost *host, VmqHealthCheck check, void *state)
@@ -234,8 +240,9 @@ check_memory(VmqHealth *health)
 		                  "%s", reason);
 }
 
-static void
-warn_of_low_disk(VmqHealth *health)
+/* Returns a new string, or NULL if the disk has enough room. */
+static char *
+describe_low_disk(void)
 {
 	Space            space = shelf_get_space();
 	const char      *node = core.node_id != NULL ? core.node_id : "the broker";
@@ -243,15 +250,38 @@ warn_of_low_disk(VmqHealth *health)
 	g_autofree char *all = g_format_size_full(space.all, G_FORMAT_SIZE_IEC_UNITS);
 
 	if (space.free < MIN(space.all / 10, LOW_DISK_BYTES))
-		health_warn(health, "disk_low",
-		            "the disk of %s is nearly full, with %s of %s free: free some space "
-		            "for %s, or messages will be refused",
-		            node, left, all, vmq_shelf_get_parent());
-	else if (space.n_free_inodes < MIN(space.n_inodes / 10, LOW_DISK_INODES))
-		health_warn(health, "disk_low",
-		            "the disk of %s has only %" G_GUINT64_FORMAT " free inodes: remove "
-		            "files from the file system of %s, or messages will be refused",
-		            node, space.n_free_inodes, vmq_shelf_get_parent());
+		return g_strdup_printf(
+			"the disk of %s is nearly full, with %s of %s free: free some "
+			"space for %s, as messages that do not fit are refused",
+			node, left, all, vmq_shelf_get_parent());
+	if (space.n_free_inodes < MIN(space.n_inodes / 10, LOW_DISK_INODES))
+		return g_strdup_printf(
+			"the disk of %s has only %" G_GUINT64_FORMAT " free inodes: remove "
+			"files from the file system of %s, or messages will be refused",
+			node, space.n_free_inodes, vmq_shelf_get_parent());
+	return NULL;
+}
+
+/* A disk refuses large messages before the journal counts as full. */
+static void
+check_low_disk(VmqHealth *health)
+{
+	g_autofree char *text = describe_low_disk();
+	int64_t          n_refused = vmq_counter_read(core.counters.journal_refused);
+
+	if (n_refused > disk.n_refused)
+		disk.degraded_until_ms = vmq_now_ms() + core_limits()->health_window_ms;
+	disk.n_refused = n_refused;
+	if (text != NULL && !disk.was_low)
+		vmq_warn_limited(60000, "health", "%s", text);
+	disk.was_low = text != NULL;
+	if (text == NULL)
+		return;
+	health_warn(health, "disk_low", "%s", text);
+	if (vmq_now_ms() < disk.degraded_until_ms)
+		vmq_health_report(
+			health, VMQ_DEGRADED, "no_room", "free some space",
+			"the node has lately refused messages, as its disk is nearly full");
 }
 
 static bool
@@ -277,7 +307,7 @@ check_resources(VmqHealth *health)
 		                  "segments take nearly all inodes of the disk, so the queues with "
 		                  "the most small segments lose messages");
 	else
-		warn_of_low_disk(health);
+		check_low_disk(health);
 	check_memory(health);
 	if (acceptors_lack_descriptors())
 		vmq_health_report(

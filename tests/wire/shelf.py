@@ -261,9 +261,26 @@ def a_disk_that_another_program_nearly_fills_causes_a_warning(broker):
         assert 0 < counter(broker, "persist_disk_free_bytes") < 10 << 20
         (disk / "other").unlink()
         await_warning("")
+        assert broker.log().count("health: the disk of the broker is nearly full") == 1
         for i in range(os.statvfs(disk).f_favail - 50):
             (disk / ("other%d" % i)).touch()
         await_warning(".* free inodes.*")
+        broker.stop()
+
+
+@test
+@within(120)
+def a_disk_that_refuses_only_large_messages_degrades_the_node_until_it_has_room(broker):
+    broker.stop()
+    with mounted(broker, broker.folder, "100m") as disk:
+        broker.start()
+        writer = broker.client("writer")
+        fill(disk)
+        large = random.Random(1).randbytes(900000)
+        wait_until(lambda: writer.expect(p.PUBACK, id=writer.publish("a", large, 1, retain=True)).reason == 0x97, 30)
+        wait_until(lambda: ask(broker, "health")[0].get("cause") == "no_room", 30, lambda: ask(broker, "health"))
+        (disk / "other").unlink()
+        wait_until(lambda: ask(broker, "health")[0]["health"] == "healthy", 30, lambda: ask(broker, "health"))
         broker.stop()
 
 
