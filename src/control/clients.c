@@ -8,7 +8,9 @@
 #include "control/paging.h"
 #include "control/queue.h"
 #include "core/client.h"
+#include "core/client_workers.h"
 #include "core/core.h"
+#include "core/memory.h"
 #include "net/conn.h"
 #include "net/listener.h"
 #include "net/recent.h"
@@ -606,6 +608,11 @@ static VmqAnswerState
 run_refused(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
             G_GNUC_UNUSED uint64_t *position)
 {
+	if (memory_is_short() && vmq_worker_here() == client_workers_first())
+		answer_warn(answer,
+		            "%s refuses clients without listing them, because limits.memory_limit "
+		            "is reached",
+		            core.node_id != NULL ? core.node_id : "the broker");
 	recent_foreach_refused(put_refusal,
 	                       &(Refusals){answer, vmq_request_get(request, "text"), 0});
 	return VMQ_ANSWER_DONE;

@@ -173,7 +173,7 @@ conn_close_if_cut_off(Conn *conn)
 	conn_deny(conn,
 	          conn->state == CONN_ACTIVE ? VMQ_REASON_USE_ANOTHER_SERVER
 	                                     : VMQ_REASON_SERVER_UNAVAILABLE,
-	          "this node is cut off from the others, which go on with its sessions");
+	          "this node is cut off from the others, which may go on with its sessions");
 	return true;
 }
 

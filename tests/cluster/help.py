@@ -110,6 +110,26 @@ def mistakes_get_the_nearest_name_or_the_usage(nodes):
 
 
 @test
+def an_empty_answer_says_that_only_the_nodes_that_answered_were_searched(nodes):
+    for typed in "client nobody", "why a --to nobody", "may publish a --client nobody":
+        assert "has no session on the nodes that answered" in vibemqctl(nodes[1], *typed.split(), status=1), typed
+
+
+@test
+@config(n=2)
+def why_without_a_client_does_not_speak_of_one(nodes):
+    def answers():
+        return {node.name: ask(nodes[1], "why", topic="a", node=node.name) for node in nodes.nodes}
+
+    for node in nodes.nodes:
+        node.settings["plugins"][-1]["to"] = [{"name": "out", "topics": ["a"], "republish": "b"}]
+        node.reload()
+    wait_until(lambda: sum(map(bool, answers().values())) == 1, 30, answers)
+    (name,) = (name for name, lines in answers().items() if not lines)
+    assert "no export has a queue on the nodes" in vibemqctl(nodes[1], "--node", name, "why", "a", status=1)
+
+
+@test
 @config(n=3)
 def each_example_does_what_it_says(nodes):
     node = nodes[1]

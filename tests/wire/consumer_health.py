@@ -154,6 +154,8 @@ def a_session_that_was_refused_counts_even_if_there_is_memory_again(broker):
     for is_clean in False, True:
         broker.open().send(p.connect(5, "new", clean=is_clean))
     wait_until(lambda: ask(broker, "counters", counter="*refused_memory*")[0]["value"] == 2, 60)
+    assert vibemqctl(broker, "refused", status=1).count("refuses clients without listing them") == 1
+    vibemqctl(broker, "--json", "refused", status=1)
     set_limits(broker, memory_limit=0)
     await_problem(broker, r"^reason +the node has lately refused new sessions \(limits.memory_limit", "VibemqNoRoom")
     await_recovery(broker)

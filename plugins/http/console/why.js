@@ -36,7 +36,8 @@ function draw(answer, to) {
 					h('p.soft', detail(line), line.node && ` Its session is on ${node_name(line.node)}.`))),
 				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check === 'group' ? 'shared subscription' : check.check), h('span.name', detail(check)))))));
 	}
-	return [form_errors(answer), cards, !answer.lines.length && note('bad', to ? `${to} is not connected, and has no session. So it gets nothing.` : 'No export has a queue yet.')];
+	return [form_errors(answer), cards, !answer.lines.length && note('bad', (to ? `${to} is not connected, and has no session. So it gets nothing.` : 'No export has a queue yet.') +
+		(has('cluster') ? ' Only the nodes that answered were searched.' : ''))];
 }
 
 /* The filters of a user's roles, in which a typing error can be seen. Those of an ACL file are not known here. */

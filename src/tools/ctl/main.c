@@ -355,11 +355,19 @@ print_error(JsonObject *line)
 }
 
 static void
-explain_empty_answer(const Command *command)
+explain_empty_answer(const Command *command, JsonObject *request)
 {
-	fprintf(stderr, "vibemqctl: %s\n",
-	        asks_for_client(command) ? "this client is not connected, and has no session"
-	                                 : "nothing found");
+	const char *scope = json_object_has_member(command->known, "cluster")
+	                            ? " on the nodes that answered; \"vibemqctl cluster\" lists all"
+	                            : "";
+
+	if (g_str_equal(command->name, "why") && !json_object_has_member(request, "to"))
+		fprintf(stderr, "vibemqctl: no export has a queue%s\n", scope);
+	else if (asks_for_client(command))
+		fprintf(stderr, "vibemqctl: this client is not connected, and has no session%s\n",
+		        scope);
+	else
+		fputs("vibemqctl: nothing found\n", stderr);
 	if (g_str_equal(command->name, "kick"))
 		fputs("vibemqctl: a pattern needs --away, and matches only clients that "
 		      "have been away for so long\n",
@@ -429,8 +437,9 @@ print_answer(Connection *connection, Command *command, JsonObject *request, GErr
 
 		if (command->hides_defaults && is_default(line))
 			continue;
-		if (options.is_json)
-			n += fputs(text, stdout) > 0;
+		/* A warning of "refused" does not make its empty list a success. */
+		if (options.is_json && fputs(text, stdout) > 0)
+			n += !g_str_equal(command->name, "refused") || !line_is(line, "warning");
 		if (command->change != NULL)
 			change_see(command->change, line);
 		if (g_str_equal(type, "all_queues"))
@@ -468,7 +477,7 @@ print_answer(Connection *connection, Command *command, JsonObject *request, GErr
 		return EXIT_FAILURE;
 	}
 	if (n == 0 && status == EXIT_SUCCESS) {
-		explain_empty_answer(command);
+		explain_empty_answer(command, request);
 		return EXIT_FAILURE;
 	}
 	return status;
