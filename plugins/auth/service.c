@@ -33,6 +33,7 @@ typedef struct Service {
 
 	char   *last_error; /* NULL: no request has failed */
 	int64_t last_error_ms;
+	bool    has_last_failed; /* No useful answer has come since then. */
 
 	/* The identify_request() of the last logged failure, until the log has its end; 0: none. */
 	guint logged[N_ASK_KINDS];
@@ -187,6 +188,7 @@ read_answer(const HttpAsk *ask, const Reply *reply)
 	AskKind  kind = ask->question.kind;
 	Verdict  verdict = reply->verdict;
 
+	service->has_last_failed = verdict.kind == VERDICT_UNCLEAR;
 	if (verdict.kind != VERDICT_UNCLEAR) {
 		log_recovery(ask);
 		note_success(service, kind);
@@ -728,6 +730,8 @@ service_put_last_error(const Source *source, VmqAnswer *answer)
 		return;
 	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - service->last_error_ms) / 1000);
 	vmq_answer_text(answer, "last_error", service->last_error);
+	if (service->has_last_failed)
+		vmq_answer_switch(answer, "last_request_failed", true);
 }
 
 char *

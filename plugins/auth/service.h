@@ -32,7 +32,7 @@ bool http_checks_passwordless(const Source *source);
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
 
-/* Adds "error_ago_s" and "last_error" to the answer's line, if a request has failed. Worker 0. */
+/* If a request has failed, adds "error_ago_s", "last_error" and perhaps "last_request_failed". Worker 0. */
 void service_put_last_error(const Source *source, VmqAnswer *answer);
 
 /* Names a client whose message has long waited for an answer, and the topic; NULL: none. Worker 0. Free it. */

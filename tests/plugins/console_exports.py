@@ -297,6 +297,11 @@ def the_overview_has_the_last_backup_and_one_banner_for_a_failing_database(_):
         look(browser, "overview-database-quiet")
         vibemqctl(first, "backup", first.dir + "/backup")
 
+        with contextlib.suppress(AssertionError):
+            others[0].client(username="ann", password=b"secret")
+        browser.sees(".services", "the last request failed")
+        look(browser, "overview-database-failed-once")
+
         def both_fail():
             for node in others:
                 with contextlib.suppress(AssertionError):

@@ -2,9 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """service_outage_log.py - the log and "auth status" tell the error, the effect and the end of an outage"""
 import socket
+import subprocess
 
 from lib import packet as p
-from lib.control import ask, vibemqctl, with_control
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.habits import DOWN, answer_topic, publish, started
 from lib.tap import run, test, within
@@ -56,6 +57,21 @@ def any_login_ends_an_outage_and_the_status_keeps_the_error():
         (line,) = ask(broker, "auth-status")
         assert (line["failing"], line["last_error"]) == (False, "it answered with status 503"), line
         assert line["error_ago_s"] >= 0
+
+
+@test
+def the_status_warns_while_the_last_request_has_failed():
+    def remarks():
+        with start_vibemqctl(broker, "auth", "status", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            return process.communicate(timeout=60)[1]
+
+    with started("vibemq") as broker:
+        broker.decide = lambda _: DOWN
+        assert try_login(broker, "ann") == 0x88
+        assert "warning: the last request has failed: it answered with status 503" in remarks()
+        assert not ask(broker, "auth-status")[0]["failing"] and ask(broker, "health")[0]["health"] == "healthy"
+        broker.decide = lambda _: None
+        assert try_login(broker, "ann") == 0 and remarks() == ""
 
 
 @test

@@ -13,7 +13,7 @@ const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'q
 	export: 'exports', auth_service: 'users'};
 
 /* These warnings never begin with a name, so they can be capitalised. */
-const OWN_SENTENCES = ['disk_low', 'failover_lost', 'rule_skips_all'];
+const OWN_SENTENCES = ['disk_low', 'failover_lost'];
 
 export const is_held = (node) => Boolean(node.hold) && node.hold !== 'none';
 
@@ -57,8 +57,10 @@ function merge_reports(health) {
 /* The state of each user database or service, from the answer of "auth-status". */
 export const service_states = (answer) => group_by(answer.of('auth_service'), (line) => line.service + line.host).map((lines) => {
 	const failing = lines.filter((line) => line.failing), nodes = [...new Set(failing.map(({node}) => node_name(node)))].sort().join(', ');
+	const failed = lines.find((line) => line.last_request_failed);
 	return h('span.service', `Users come from ${lines[0].service} at `, h('span.name', lines[0].host), ' ',
-		failing.length ? pill('bad', 'failing' + (nodes && ' on ' + nodes)) : [pill('good', 'no failure now'), ' ',
+		failing.length ? pill('bad', 'failing' + (nodes && ' on ' + nodes)) :
+		failed ? [pill('warn', 'the last request failed'), ' ', h('small', failed.last_error)] : [pill('good', 'no failure now'), ' ',
 			h('small', 'This only means that it works now, as far as logins show. ', page_link('history', {kind: 'health'}, 'Earlier outages\u00a0→'))]);
 });
 

@@ -199,6 +199,10 @@ warnings_take(Warnings *warnings, JsonObject *line)
 		take_digests(warnings, line);
 	if (line_is(line, "publisher") || line_is(line, "subscriber"))
 		take_remarks(warnings, line);
+	if (line_is(line, "auth_service") && line_switch(line, "last_request_failed")) {
+		add_once(warnings, "the last request has failed: ", line_text(line, "last_error"));
+		json_object_remove_member(line, "last_request_failed");
+	}
 	if (g_str_equal(line_text(line, "cause"), "settings_differ"))
 		g_ptr_array_add(warnings->reasons, g_strdup(line_text(line, "reason")));
 	if (line_is(line, "export")) {
