@@ -608,6 +608,7 @@ cluster_exit(void *data)
 	Cluster *cluster = data;
 
 	cluster->stopping = true;
+	departed_stop(); /* cancelling its questions needs the peers */
 	drain_free(cluster->drain);
 	handover_free(cluster->handover);
 	restart_clear(cluster);
@@ -620,7 +621,6 @@ cluster_exit(void *data)
 	vmq_acceptor_free(cluster->acceptor);
 	g_ptr_array_unref(cluster->pending_links);
 	g_hash_table_unref(cluster->peers);
-	departed_stop();
 	commands_free(cluster->commands);
 	entries_free(cluster->entries);
 	takeover_free(cluster->takeover);
