@@ -10,10 +10,14 @@
 
 #define COMMAND "failover-members-here"
 
+/* Right after a start, a link may not be up yet, so the question is repeated. Nodes of 0.9.0 always fail. */
+#define MAX_FAILURES 10
+
 static struct {
 	GHashTable *names;   /* the set of members with which there was failover */
 	uint64_t    version; /* of the map that had them; 0: this process has seen no failover */
 	Survey     *question, *removal;
+	unsigned    n_failures; /* of nodes to answer, and of questions to find a name */
 } known;
 
 static void
@@ -23,6 +27,15 @@ on_line(JsonObject *line, G_GNUC_UNUSED void *unused)
 
 	if (known.version == 0 && *name != '\0')
 		g_hash_table_add(known.names, g_strdup(name));
+	known.n_failures += json_object_has_member(line, "error");
+}
+
+static void
+on_end(G_GNUC_UNUSED void *unused)
+{
+	if (g_hash_table_size(known.names) == 0 && known.n_failures > 0 &&
+	    ++known.n_failures < MAX_FAILURES)
+		g_clear_pointer(&known.question, survey_free);
 }
 
 void
@@ -35,7 +48,7 @@ departed_update(const Cluster *cluster, const Map *map, bool survives)
 		known.version = map->version;
 	} else if (known.version == 0 && known.question == NULL && cluster->is_ready) {
 		known.question = survey_new(VMQ_ASK_INTERNAL, COMMAND, NULL);
-		survey_set_callbacks(known.question, on_line, NULL, NULL);
+		survey_set_callbacks(known.question, on_line, on_end, NULL);
 	}
 }
 

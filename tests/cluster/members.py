@@ -297,14 +297,14 @@ def a_node_that_has_left_is_missed_over_restarts_until_it_returns_or_is_removed(
 @test
 @within(180)
 @config(on_disk=True)
-def a_node_stops_cleanly_while_it_asks_a_stopped_peer_for_the_former_members(nodes):
+def a_node_stops_cleanly_while_it_asks_a_peer_without_a_link_for_the_former_members(nodes):
     await_whole(nodes.nodes)
     vibemqctl(nodes[1], "cluster", "freeze")
     nodes[3].stop()
-    for _ in range(5):      # the question is open only for the first second
+    for _ in range(8):      # only some starts ask before the link is up
         nodes[1].stop()
         nodes[1].start()
-        vibemqctl(nodes[1], "cluster", "freeze")
+        nodes[1].answer("cluster-freeze")       # it fails at nodes without a link
     nodes[1].stop()
 
 
