@@ -267,6 +267,22 @@ def a_capability_opens_port_443_and_the_audit_names_an_operator(stack):
     host.await_success("vibemqctl timeline | grep uid=1234")
 
 
+@test
+@within(300)
+def systemctl_fails_if_the_broker_refuses_a_reload(stack):
+    host = new_host(stack)
+    install(host)
+    host.run("systemctl reload vibemqd")
+    host.run("systemd-run --unit other systemd-socket-activate -l 127.0.0.1:1884 true")
+    host.await_success("grep -q :075C /proc/net/tcp")
+    host.write("/etc/vibemq/conf.d/more.yaml", "listeners: [{address: 127.0.0.1:1884}]\n")
+    assert host.attempt("systemctl reload vibemqd").returncode != 0
+    host.await_success("journalctl -u vibemqd | grep 'vibemqctl: .*1884'")
+    host.run("systemctl is-active vibemqd; systemctl stop other")
+    host.run("rm /run/vibemq/control.sock; systemctl reload vibemqd")      # it sends the signal instead
+    host.await_success("mosquitto_pub -h 127.0.0.1 -p 1884 -q 1 -t lamp -m on")
+
+
 # ---- tests with the packages of an earlier release ----
 
 @within(300)
