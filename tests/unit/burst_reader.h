@@ -217,7 +217,7 @@ submit_expiring(int topic, uint8_t qos, size_t size, bool retain, uint32_t expir
 }
 
 /* The reader has read the whole packet. Each test program defines this. */
-static void receive(Reader *reader, const Packet *packet);
+void receive(Reader *reader, const Packet *packet);
 
 static void
 read_some(Reader *reader)

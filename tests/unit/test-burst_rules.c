@@ -111,7 +111,7 @@ check_order(Reader *reader, int number)
 	newest[message->qos] = MAX(newest[message->qos], number);
 }
 
-static void
+void
 receive(Reader *reader, const Packet *packet)
 {
 	Message     *message = &messages[packet->number];
