@@ -48,7 +48,7 @@ def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
 
 @test
 @within(240)
-@config(limits={"max_qos": 1})
+@config(limits={"max_qos": 1, "max_connections": 1})
 def the_delivery_check_names_a_refused_login_a_limit_and_what_it_could_not_check(broker):
     browser = open_page(broker, "Overview")
 
@@ -60,7 +60,10 @@ def the_delivery_check_names_a_refused_login_a_limit_and_what_it_could_not_check
     change(broker, "ban", client="b")
     check("b", "The client cannot connect", "its client identifier is banned", "why-banned")
     change(broker, "ban", address="192.0.2.1")
-    check("c", "It depends", "Not checked: some addresses are banned", "why-unchecked")
+    check("c", "but not with every QoS", "Not checked: its address", "why-address-banned")
+    client = broker.client("only")
+    check("d", "It depends", "Not checked: whether it can connect", "why-unchecked")
+    client.disconnect()
 
 
 @test
