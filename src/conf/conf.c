@@ -99,8 +99,12 @@ check_number(const VmqConf *node, const VmqOption *option, GError **error)
 	const char *advice;
 
 	if (!value_parse(option->type, node->text, &value, &advice)) {
-		node_set_error(node->place, error, "%s: \"%s\" is not valid: %s", option->key,
-		               node->text, advice);
+		g_autofree char *meanings =
+			option->type == VMQ_OPTION_SIZE ? value_offer_sizes(node->text) : NULL;
+
+		node_set_error(node->place, error, "%s: \"%s\" is %s: %s", option->key, node->text,
+		               meanings != NULL ? "ambiguous" : "not valid",
+		               meanings != NULL ? meanings : advice);
 		return false;
 	}
 	if ((option->min != 0 || option->max != 0) &&

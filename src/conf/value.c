@@ -150,6 +150,39 @@ parse_size(const char *at, int64_t *value)
 	       *at == '\0' && add_product(value, &number, unit->factor);
 }
 
+char *
+value_offer_sizes(const char *text)
+{
+	g_auto(GStrv) parts = g_regex_split_simple("^([\\d_]+)[.]?(\\d*) *([kmgt])(i?b?)$", text,
+	                                           G_REGEX_CASELESS | G_REGEX_RAW, 0);
+	g_autofree char *one = NULL, *other = NULL;
+	int64_t          of_one, of_other;
+
+	if (g_strv_length(parts) < 5)
+		return NULL;
+
+	const char *whole = parts[1], *fraction = parts[2];
+	const char *point = *fraction != '\0' ? "." : "";
+	char        letter = g_ascii_toupper(*parts[3]);
+
+	if (strlen(fraction) == 3 && g_ascii_strtoull(whole, NULL, 10) > 0) {
+		int digits = fraction[2] == '0' ? 2 : 4; /* any number but three is clear */
+
+		one = g_strdup_printf("%s.%.*s%s%s%s", whole, digits, fraction,
+		                      digits == 4 ? "0" : "", parts[3], parts[4]);
+		other = g_strconcat(whole, fraction, parts[3], parts[4], NULL);
+	} else if (g_ascii_tolower(*parts[4]) != 'i') {
+		one = g_strdup_printf("%s%s%s%ciB", whole, point, fraction, letter);
+		other = g_strdup_printf("%s%s%s%cB", whole, point, fraction,
+		                        letter == 'K' ? 'k' : letter);
+	}
+	if (one == NULL || !parse_size(one, &of_one) || !parse_size(other, &of_other))
+		return NULL;
+	return g_strdup_printf("write %s for %" G_GINT64_FORMAT
+	                       " bytes, or %s for %" G_GINT64_FORMAT,
+	                       one, of_one, other, of_other);
+}
+
 /* Each unit is smaller than the one before it: 1h30m. */
 static bool
 parse_duration(const char *at, int64_t *value)

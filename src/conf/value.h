@@ -10,6 +10,9 @@
  */
 bool value_parse(VmqOptionType type, const char *text, int64_t *value, const char **advice);
 
+/* For a size with two meanings, such as 10KB or 1.500MB: advice with both, to be freed; else NULL. */
+char *value_offer_sizes(const char *text);
+
 /* Whether this is "host:port", "192.0.2.1:1883" or "[2001:db8::1]:1883". */
 bool value_is_address(const char *text);
 

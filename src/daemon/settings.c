@@ -243,7 +243,16 @@ read_memory_limit(const VmqConf *conf, Limits *limits, GError **error)
 		limits->memory_limit = SETTINGS_AUTO;
 		return true;
 	}
-	if (!value_parse(VMQ_OPTION_SIZE, text, &bytes, &complaint) || bytes > 1024 * GIB) {
+
+	bool             is_size = value_parse(VMQ_OPTION_SIZE, text, &bytes, &complaint);
+	g_autofree char *meanings = is_size ? NULL : value_offer_sizes(text);
+
+	if (meanings != NULL) {
+		vmq_conf_set_error(conf, error, "memory_limit", "\"%s\" is ambiguous: %s", text,
+		                   meanings);
+		return false;
+	}
+	if (!is_size || bytes > 1024 * GIB) {
 		vmq_conf_set_error(
 			conf, error, "memory_limit",
 			"\"%s\" is not valid: write auto, 0 for no limit, or a size up to "

@@ -151,9 +151,17 @@ static const struct {
          "5m, 24h, 7d"},
 	{"wait: 2m\n", "f.yaml:1:7: wait: 2m is out of range, which is 100ms to 1m"},
 	{"wait: 99ms\n", "f.yaml:1:7: wait: 99ms is out of range, which is 100ms to 1m"},
-	{"size: 1Mb\n",
-         "f.yaml:1:7: size: \"1Mb\" is not valid: write a number of bytes, or one with a "
+	{"size: 1Mx\n",
+         "f.yaml:1:7: size: \"1Mx\" is not valid: write a number of bytes, or one with a "
          "unit: 512, 64KiB, 1MiB, 2GiB"},
+	{"size: 10KB\n", "f.yaml:1:7: size: \"10KB\" is ambiguous: write 10KiB for 10240 bytes, or "
+                         "10kB for 10000"},
+	{"size: 1.5 mb\n", "f.yaml:1:7: size: \"1.5 mb\" is ambiguous: write 1.5MiB for 1572864 "
+                           "bytes, or 1.5MB for 1500000"},
+	{"size: 1g\n", "f.yaml:1:7: size: \"1g\" is ambiguous: write 1GiB for 1073741824 bytes, or "
+                       "1GB for 1000000000"},
+	{"size: 1.500MB\n", "f.yaml:1:7: size: \"1.500MB\" is ambiguous: write 1.50MB for "
+                            "1500000 bytes, or 1500MB for 1500000000"},
 	{"size: 1000\n", "f.yaml:1:7: size: 1000 is out of range, which is 1KiB to 1GiB"},
 	{"address: 1883\n", "f.yaml:1:10: address: \"1883\" is not an address: write host:port, "
                             "192.0.2.1:1883 or, with the quotes, \"[2001:db8::1]:1883\""},

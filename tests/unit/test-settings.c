@@ -311,6 +311,9 @@ static const struct {
 	{"limits: {memory_limit: 1025GiB}\n",
          "f.yaml:1:24: memory_limit: \"1025GiB\" is not valid: write auto, 0 for no limit, or a "
          "size up to 1024GiB, such as 512MiB"},
+	{"limits: {memory_limit: 512M}\n",
+         "f.yaml:1:24: memory_limit: \"512M\" is ambiguous: write 512MiB for 536870912 bytes, or "
+         "512MB for 512000000"},
 	{"limits: {max_inflight: 0}\n",
          "f.yaml:1:24: max_inflight: 0 is out of range, which is 1 to 65535"},
 	{"limits: {connect_timeout: 10}\n", "f.yaml:1:27: connect_timeout: \"10\" is not valid: "
