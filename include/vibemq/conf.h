@@ -5,7 +5,8 @@
  * A plugin declares its options in a table. The broker checks the plugin's section of the
  * configuration against this table before it calls init(): every key is known, and every value has
  * its type and is in its range. So the functions that read values cannot fail. An option that is
- * not in the configuration has the default of the table.
+ * not in the configuration has the default of the table. That `fallback` is the value itself, such
+ * as 30s, and not YAML: quotes in it are part of the value. A list or a section cannot have one.
  *
  * Threads: the tree does not change after it was loaded. Any thread may read it until the function
  *          that was called with it returns.
@@ -37,7 +38,7 @@ typedef struct VmqOption VmqOption;
 struct VmqOption {
 	const char        *key;
 	VmqOptionType      type;
-	const char        *fallback; /* the default, as in YAML; NULL: read as NULL or 0 */
+	const char        *fallback; /* the default; NULL: read as NULL or 0 */
 	int64_t            min, max; /* of a number; both 0: no limit. max of a STRING: its bytes */
 	const char *const *choices;  /* of an ENUM, terminated by NULL */
 	const VmqOption   *section;  /* of a SECTION or SECTIONS */

@@ -3,6 +3,7 @@
 #include "conf/conf.h"
 
 #include "conf/doubt.h"
+#include "conf/table.h"
 #include "conf/value.h"
 #include "conf/yaml.h"
 
@@ -344,15 +345,6 @@ check_entry(NodeEntry *entry, const VmqOption *option, GError **error)
 	g_assert_not_reached();
 }
 
-static bool
-has_required(const VmqOption *options)
-{
-	for (; options->key != NULL; options++)
-		if (options->required)
-			return true;
-	return false;
-}
-
 /*
  * Checks that a required option is there. Adds a section that was left out, so that its options
  * have their defaults, unless the section has a required option.
@@ -362,13 +354,13 @@ complete(VmqConf *mapping, const VmqOption *option, GError **error)
 {
 	NodeEntry *entry = node_find(mapping, option->key);
 
-	g_assert(option->fallback == NULL || option->type < VMQ_OPTION_LIST);
 	if (option->required && (entry == NULL || !node_has_value(entry->value))) {
 		node_set_error(mapping->place, error, "\"%s\" is missing: %s", option->key,
 		               option->help);
 		return false;
 	}
-	if (entry == NULL && option->type == VMQ_OPTION_SECTION && !has_required(option->section)) {
+	if (entry == NULL && option->type == VMQ_OPTION_SECTION &&
+	    table_has_no_required(option->section)) {
 		VmqConf *empty = node_new(NODE_MAPPING, mapping->place);
 
 		empty->is_added = true;
@@ -381,6 +373,9 @@ complete(VmqConf *mapping, const VmqOption *option, GError **error)
 static bool
 check_mapping(VmqConf *mapping, const VmqOption *options, bool is_plugin, GError **error)
 {
+	for (const VmqOption *option = options; option != NULL && option->key != NULL; option++)
+		if (!table_check_option(mapping, option, error))
+			return false;
 	for (unsigned i = 0; i < node_length(mapping); i++) {
 		NodeEntry       *entry = node_entry(mapping, i);
 		const VmqOption *option = find_option(options, entry->key);
@@ -414,7 +409,10 @@ conf_check(VmqConf *mapping, const VmqOption *options, GError **error)
 bool
 conf_check_section(VmqConf *section, const VmqOption *options, GError **error)
 {
-	return check_mapping(section, options, true, error);
+	if (check_mapping(section, options, true, error))
+		return true;
+	table_name_plugin(error, conf_text(section, "name"));
+	return false;
 }
 
 /* ---- reading ---- */
@@ -445,9 +443,10 @@ vmq_conf_get_int(const VmqConf *conf, const char *key)
 	const char      *text = find_text(conf, key, &option), *advice;
 	int64_t          value = 0;
 
-	if (text != NULL && !value_parse(option->type, text, &value, &advice))
-		g_error("the default of %s is not valid: %s", key, advice);
-	return value;
+	if (text == NULL || value_parse(option->type, text, &value, &advice))
+		return value;
+	table_note_bad_read(conf, option, advice);
+	return 0;
 }
 
 bool
@@ -486,7 +485,7 @@ conf_is_same(const VmqConf *a, const VmqConf *b, const char *key)
 
 	const char *of_a = vmq_conf_get_string(a, key), *of_b = vmq_conf_get_string(b, key);
 
-	if (of_a != NULL && of_b != NULL && option->type >= VMQ_OPTION_BOOL &&
+	if (of_a != NULL && of_b != NULL && of_a != of_b && option->type >= VMQ_OPTION_BOOL &&
 	    option->type <= VMQ_OPTION_SIZE)
 		return vmq_conf_get_int(a, key) == vmq_conf_get_int(b, key);
 	return g_strcmp0(of_a, of_b) == 0;

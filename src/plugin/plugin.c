@@ -4,6 +4,7 @@
 
 #include "base/metrics.h"
 #include "conf/conf.h"
+#include "conf/table.h"
 #include "control/commands.h"
 #include "core/hooks.h"
 #include "plugin/abi3.h"
@@ -369,10 +370,12 @@ call_on_check(const VmqHost *host, const VmqConf *conf, const VmqConf *section, 
 	    hooks->on_check == NULL)
 		return true;
 	whole_conf = conf;
+	table_take_bad_read(NULL);
 
-	bool is_valid = hooks->on_check(section, error);
+	bool is_valid = hooks->on_check(section, error) && !table_take_bad_read(error);
 
 	whole_conf = NULL;
+	table_name_plugin(error, host->name);
 	return is_valid;
 }
 
@@ -453,7 +456,8 @@ plugins_init(void (*on_change_)(void), GError **error)
 		host->state = plugin->init(host, host->section, error);
 		metrics_set_plugin(NULL);
 		commands_set_plugin(NULL);
-		if (host->state == NULL) {
+		if (host->state == NULL || table_take_bad_read(error)) {
+			table_name_plugin(error, host->name);
 			if (*error == NULL)
 				g_set_error(error, G_IO_ERROR, G_IO_ERROR_FAILED,
 				            "plugin \"%s\" did not start and gave no reason",

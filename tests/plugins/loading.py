@@ -105,6 +105,34 @@ def a_missing_function_is_named():
         broker.refuses('cannot load plugin "u"', "vmq_of_nobody")
 
 
+def odd_table(**options):
+    return {"name": "odd", "file": path("odd_table"), **options}
+
+
+@test
+def a_mistake_in_a_table_of_options_is_named_with_its_plugin():
+    for options, words in (({"list": [{"name": "a"}]}, "filters: a list or section cannot have a fallback"),
+                           ({"list": [{"filters": "a"}]}, "filters: a list or section cannot have a fallback"),
+                           ({"section": [{"name": "a"}]}, "inner: a list or section cannot have a fallback"),
+                           ({"endless": [{"name": "a"}]}, "again: this section contains itself"),
+                           ({"no_choices": "a"}, "no_choices: it has no choices"),
+                           ({"no_type": "a"}, "no_type: its type is unknown"),
+                           ({"reads_in": "on_check"}, 'wait: its fallback "\\"30s\\"" is not valid')):
+        with refused(odd_table(**options)) as broker:
+            broker.refuses(words, 'the plugin "odd" must correct its table of options')
+    with refused(odd_table(reads_in="init")) as broker:
+        log = broker.ends(EX_CONFIG)
+        assert "wait: its fallback" in log and 'the plugin "odd" must correct' in log, log
+
+
+@test
+def a_mistake_in_a_table_of_options_that_has_no_effect_does_not_stop_the_broker():
+    for options, is_warned in ({"no_table": [{"name": "a"}]}, True), ({"reads_in": "init", "wait": "1s"}, False):
+        with Daemon(plugins(odd_table(**options))) as broker:
+            broker.reload()
+            assert broker.logged("reloaded") and bool(broker.logged("wait: its fallback")) == is_warned, broker.log()
+
+
 @test
 def options_are_checked_before_any_plugin_starts():
     with refused(section("on_reload", "a", wrod="x")) as broker:
