@@ -17,9 +17,9 @@ typedef unsigned VmqCounter;
 
 /*
  * Control thread, in init(). The same name always gives the same counter. It may have labels, as in
- * name{site="north",line="2"}. A name that Prometheus would reject is left out of /metrics. Plugins
- * can have at least 500 counters in all; those that find no room are not shown anywhere, and share
- * one value. Both cases log an error.
+ * name{site="north",line="2"}. A name that Prometheus would reject, or that another series there
+ * has, is left out of /metrics. Plugins can have at least 500 counters in all; those that find no
+ * room are not shown anywhere, and share one value. Each of these cases logs an error.
  */
 VMQ_EXPORT VmqCounter vmq_counter_register(const char *name, const char *help);
 

@@ -5,6 +5,7 @@
 #include <internal/metrics.h>
 #include <vibemq/control.h>
 #include <vibemq/hash.h>
+#include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
@@ -381,6 +382,65 @@ put_cpu_time(GString *out)
 	g_string_append_printf(out, "%s %ld.%09ld\n", name, (long) used.tv_sec, used.tv_nsec);
 }
 
+/* Prometheus rejects a page that has a name twice, so a counter yields to any other series. */
+typedef struct {
+	GString    *out;
+	GHashTable *names; /* those that `out` has */
+	GString    *left_out;
+	bool        is_name_free; /* of the latest counter */
+} Counters;
+
+static void
+note_names(GHashTable *names, const char *text)
+{
+	static const char head[] = "\n# TYPE ";
+
+	for (const char *at = text; (at = strstr(at, head)) != NULL;) {
+		at += strlen(head);
+
+		size_t size = strcspn(at, " ");
+		char  *name = g_strndup(at, size);
+
+		if (g_str_has_prefix(at + size, " histogram")) {
+			g_hash_table_add(names, g_strconcat(name, "_bucket", NULL));
+			g_hash_table_add(names, g_strconcat(name, "_sum", NULL));
+			g_hash_table_add(names, g_strconcat(name, "_count", NULL));
+		}
+		g_hash_table_add(names, name);
+	}
+}
+
+static void
+put_counter_if_free(const char *name, const char *help, int64_t value, void *data)
+{
+	Counters *counters = data;
+	int       size = (int) strcspn(name, "{");
+
+	if (help != NULL) {
+		counters->is_name_free = g_hash_table_add(counters->names, g_strndup(name, size));
+		if (!counters->is_name_free)
+			g_string_append_printf(counters->left_out, ", %.*s", size, name);
+	}
+	if (counters->is_name_free)
+		put_counter(name, help, value, counters->out);
+}
+
+static void
+put_counters(GString *out)
+{
+	g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	g_autoptr(GString) left_out = g_string_new(NULL);
+
+	note_names(names, out->str);
+	vmq_counter_foreach_valid(put_counter_if_free, &(Counters){out, names, left_out});
+	if (left_out->len > 0)
+		vmq_error_limited(
+			3600000, "http",
+			"counters of a plugin are left out of /metrics, because the broker "
+			"has series with their names; rename them: %s",
+			left_out->str + strlen(", "));
+}
+
 char *
 metrics_print(JsonArray *lines)
 {
@@ -398,7 +458,7 @@ metrics_print(JsonArray *lines)
 	put_hold(out, lines);
 	put_health(out, json_array_get_object_element(lines, 0));
 	put_problems(out, lines);
-	vmq_counter_foreach_valid(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);
+	put_counters(out);
 	return g_string_free(out, FALSE);
 }

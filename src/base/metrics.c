@@ -19,7 +19,7 @@ _Thread_local MetricsRow *metrics_row;
 
 static struct {
 	const char *name, *help;
-	const char *family; /* the interned name without labels; NULL: the name is invalid */
+	const char *family; /* the interned name without labels; NULL: invalid, or a histogram */
 	bool is_histogram; /* this counter is the first one of a histogram; the others have no name */
 } counters[METRICS_MAX_COUNTERS];
 
@@ -82,7 +82,7 @@ add(const char *name, const char *help, unsigned n)
 	unsigned first = n_counters;
 
 	for (unsigned i = 0; i < n_counters; i++)
-		if (g_strcmp0(counters[i].name, name) == 0)
+		if (g_strcmp0(counters[i].name, name) == 0 && counters[i].is_histogram == (n > 1))
 			return i;
 	if (n_counters + n > SPARE_CELLS - (plugin != NULL ? RESERVED_CELLS : 0)) {
 		vmq_error_limited(10000, "plugin",
@@ -91,7 +91,7 @@ add(const char *name, const char *help, unsigned n)
 		                  plugin != NULL ? plugin : "a plugin", n_counters, name);
 		return SPARE_CELLS;
 	}
-	counters[first].family = find_family(name);
+	counters[first].family = n == 1 ? find_family(name) : NULL;
 	counters[first].name = g_intern_string(name);
 	counters[first].help = g_intern_string(help);
 	n_counters += n;
@@ -151,6 +151,8 @@ vmq_counter_foreach_valid(VmqCounterEach each, void *data)
 {
 	bool is_listed[METRICS_MAX_COUNTERS] = {false};
 
+	for (unsigned i = 0; i < n_aliases; i++)
+		each(aliases[i].name, aliases[i].help, vmq_counter_read(aliases[i].counter), data);
 	for (unsigned first = 0; first < n_counters; first++) {
 		if (is_listed[first] || counters[first].family == NULL)
 			continue;
@@ -158,13 +160,10 @@ vmq_counter_foreach_valid(VmqCounterEach each, void *data)
 			if (counters[i].family != counters[first].family)
 				continue;
 			is_listed[i] = true;
-			if (!counters[first].is_histogram)
-				each(counters[i].name, i == first ? counters[i].help : NULL,
-				     vmq_counter_read(i), data);
+			each(counters[i].name, i == first ? counters[i].help : NULL,
+			     vmq_counter_read(i), data);
 		}
 	}
-	for (unsigned i = 0; i < n_aliases; i++)
-		each(aliases[i].name, aliases[i].help, vmq_counter_read(aliases[i].counter), data);
 }
 
 /* ---- histograms ---- */

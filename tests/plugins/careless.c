@@ -18,6 +18,17 @@ on_load(void)
 	was_hangup_blocked = sigismember(&mask, SIGHUP) == 1;
 }
 
+/* The broker has series with these names. */
+static const char *const taken[] = {"vibemq_clients",
+                                    "vibemq_clients{a=\"1\"}",
+                                    "vibemq_health",
+                                    "vibemq_queue_bytes{a=\"1\"}",
+                                    "vibemq_held_back_total{a=\"1\"}",
+                                    "vibemq_journal_commit_seconds",
+                                    "vibemq_journal_commit_seconds_count",
+                                    "vibemq_delivery_seconds",
+                                    "vibemq_delivery_seconds_bucket{le=\"1\"}"};
+
 static void *
 careless_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
@@ -34,6 +45,8 @@ careless_init(VmqHost *host, const VmqConf *conf, GError **error)
 
 	for (size_t i = 0; i < G_N_ELEMENTS(names); i++)
 		vmq_counter_register(names[i], "one\ntwo\\");
+	for (size_t i = 0; i < G_N_ELEMENTS(taken); i++)
+		vmq_counter_add(vmq_counter_register(taken[i], "of the plugin"), 777);
 	for (unsigned i = 0; i < 2000; i++) {
 		g_autofree char *name = g_strdup_printf("many_%u", i);
 

@@ -32,6 +32,21 @@ def odd_counters_leave_the_metrics_valid():
 
 
 @test
+def a_counter_with_the_name_of_a_built_in_series_is_left_out():
+    broker = with_control(Daemon({"plugins": [section("careless", "a")]}))
+    broker.settings["plugins"].append({"name": "persist", "path": os.path.join(broker.dir, "data")})
+    add_http(broker)
+    with broker:
+        text = fetch(broker, "/metrics")[1]
+        families = [line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")]
+        assert len(families) == len(set(families)) and "of the plugin" not in text, text
+        assert "\nvibemq_clients 0\n" in text and "\nvibemq_delivery_seconds_count 0\n" in text, text
+        assert {"vibemq_journal_commit_seconds", "vibemq_held_back_total", "odd_total"} <= set(families)
+        assert ask(broker, "counters", counter="vibemq_health")[0]["value"] == 777
+        assert broker.logged("are left out of /metrics.*vibemq_clients, vibemq_health, "), broker.log()
+
+
+@test
 def signals_are_blocked_before_a_plugin_is_loaded():
     with Daemon({"plugins": [section("careless", "a")]}) as broker:
         assert said(broker, "blocked") == [("a", 0, "1")]
