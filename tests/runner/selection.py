@@ -32,6 +32,8 @@ PROMISES = {
     "unit/test-ordering": "src/{group/ordering,group/merge,queue/sorted}.c",
     "plugins/export_{receipts,republish,postgresql}.py": "plugins/export/{engine,republish,postgresql}.c",
     "wire/database_rows.py": "plugins/auth/{pg_rows,postgresql}.c",
+    "plugins/{subscribe_hook,hooks,examples}.py":
+        "src/net/{conn_filters,conn_in,conn_subacks,connect}.c src/session/{subscriptions.c,for_plugins.h}",
     "plugins/publish_guards.py": "src/{core/publish_hook,session/receive}.c",
 }
 
