@@ -20,6 +20,9 @@
 /* Answers with a line that has the role's lists `publish`, `subscribe` and `deny`, or with none. */
 #define EMQX_ROLE_GET "emqx-role-get"
 
+/* The role with the rules of a user is named by this prefix and the user name, with URI escapes. */
+#define RULES_ROLE_PREFIX "rules:"
+
 /* For VMQ_ERROR_CODE: the user has console rights. */
 #define EMQX_ERROR_FORBIDDEN "forbidden"
 

@@ -4,6 +4,8 @@
 #include "hash.h"
 #include "passwd.h"
 
+#include <internal/emqx_users.h>
+#include <vibemq/hash.h>
 #include <vibemq/loop.h>
 
 /* A new user hardly concerns sessions that exist, so many of them share one review. */
@@ -13,6 +15,9 @@ static struct {
 	Decoys    decoys;
 	VmqTimer *timer; /* NULL: it was never needed */
 	bool      is_timer_set, is_review_invoked;
+
+	/* The names of the roles with EMQX rules that another user has had since the start. */
+	GHashTable *shared_roles;
 } accounts;
 
 /* ---- reading ---- */
@@ -36,6 +41,23 @@ accounts_find_former(const char *username)
 	if (username == NULL || vmq_registry_find(ACCOUNTS_USER, username) == NULL)
 		return NULL;
 	return &former;
+}
+
+static bool
+has_rules_of(const char *role, const char *username)
+{
+	g_autofree char *owner =
+		g_str_has_prefix(role, RULES_ROLE_PREFIX)
+			? g_uri_unescape_string(role + strlen(RULES_ROLE_PREFIX), NULL)
+			: NULL;
+
+	return g_strcmp0(owner, username) == 0;
+}
+
+bool
+accounts_is_private_role(const char *role, const char *username)
+{
+	return has_rules_of(role, username) && !g_hash_table_contains(accounts.shared_roles, role);
 }
 
 unsigned
@@ -230,12 +252,22 @@ on_role_changed(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqEntry *entry,
 }
 
 static void
+note_shared_roles(const char *username, const Account *account)
+{
+	for (char **role = account->roles; *role != NULL; role++)
+		if (g_str_has_prefix(*role, RULES_ROLE_PREFIX) && !has_rules_of(*role, username))
+			g_hash_table_add(accounts.shared_roles, g_strdup(*role));
+}
+
+static void
 on_user_changed(void *unused, const VmqEntry *entry, bool is_first)
 {
 	const Account *account = entry->object;
 
-	if (account != NULL)
+	if (account != NULL) {
 		decoys_add(&accounts.decoys, account->hash);
+		note_shared_roles(entry->key + strlen(ACCOUNTS_USER), account);
+	}
 	if (!is_first) {
 		on_role_changed(unused, entry, is_first);
 		return;
@@ -255,6 +287,7 @@ static const VmqRegistryKind kinds[] = {
 void
 accounts_start(void)
 {
+	accounts.shared_roles = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++)
 		vmq_registry_add_kind(&kinds[i], NULL);
 }
@@ -265,5 +298,6 @@ accounts_stop(void)
 	for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++)
 		vmq_registry_remove_kind(&kinds[i]);
 	g_clear_pointer(&accounts.timer, vmq_timer_free);
+	g_clear_pointer(&accounts.shared_roles, g_hash_table_unref);
 	decoys_clear(&accounts.decoys);
 }

@@ -46,6 +46,9 @@ const Account *accounts_find(const char *username);
  */
 const Account *accounts_find_former(const char *username);
 
+/* Whether this is the role with that user's EMQX rules, and no other user has had it. Worker 0. */
+bool accounts_is_private_role(const char *role, const char *username);
+
 /* Counts the users one by one, and stops at `at_most`. Worker 0. */
 unsigned accounts_count(unsigned at_most);
 

@@ -216,9 +216,11 @@ static bool
 remove_rules(Change *change, const VmqRequest *request, GError **error)
 {
 	g_autofree char *roles = plan_roles(request, NULL);
+	bool             is_unused = find_role(request) != NULL &&
+	                 accounts_is_private_role(change->name, vmq_request_get(request, "user"));
 
 	if (!check_no_operator(request, error) ||
-	    !manage_check_unused(change, find_user(request), error))
+	    (!is_unused && !manage_check_unused(change, find_user(request), error)))
 		return false;
 	if (change->after != NULL)
 		return true;

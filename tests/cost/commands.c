@@ -3,9 +3,11 @@
 #include "cost/cost.h"
 
 #include "auth/accounts.h"
+#include "auth/emqx_users.h"
 #include "auth/manage.h"
 #include "control/control.h"
 #include "core/core.h"
+#include "core/hooks.h"
 #include "core/registry.h"
 #include "core/traffic.h"
 #include "journal/backup.h"
@@ -325,6 +327,13 @@ policy_has_user(G_GNUC_UNUSED const Policy *policy, G_GNUC_UNUSED unsigned n_sou
 	return false;
 }
 
+bool
+policy_may_know(G_GNUC_UNUSED const Policy *policy, G_GNUC_UNUSED const char *username,
+                G_GNUC_UNUSED CheckedBy kind)
+{
+	return false;
+}
+
 static void
 start_with_users(unsigned n)
 {
@@ -335,6 +344,7 @@ start_with_users(unsigned n)
 	control_start();
 	accounts_start();
 	manage_start(NULL, &present);
+	emqx_users_start(NULL, &present);
 	cost_add_users(n);
 }
 
@@ -352,6 +362,32 @@ remove_role(unsigned n)
 	start_with_users(n);
 	g_free(ask("{'command':'role-set','role':'unused'}"));
 	measure("{'command':'role-remove','role':'unused'}", 1);
+	accounts_stop();
+}
+
+static void
+ask_about_rules(const char *command, unsigned guest, const char *more)
+{
+	g_autofree char *request = g_strdup_printf(
+		"{'command':'%s','user':'guest%u','role':'rules:guest%u','default_roles':''%s}",
+		command, guest, guest, more);
+	g_autofree char *text = ask(request);
+
+	g_assert_cmpuint(count_lines(text), >, 0);
+}
+
+static void
+remove_rules(unsigned n)
+{
+	start_with_users(n);
+	hooks_ready();
+	for (unsigned i = 0; i < n / 10; i++)
+		ask_about_rules("emqx-role-set", i, ",'publish':'a','subscribe':'','deny':''");
+	cost_start();
+	for (unsigned i = 0; i < n / 10; i++)
+		ask_about_rules("emqx-role-remove", i, "");
+	cost_stop();
+	stop();
 	accounts_stop();
 }
 
@@ -457,6 +493,7 @@ const Cost cost_commands[] = {
 	{"command-traffic", 2500, list_traffic, "traffic, for a branch with n children"},
 	{"command-users", 2500, list_users, "user list, with n users"},
 	{"command-role", 2500, remove_role, "role remove, with n users"},
+	{"command-rules", 500, remove_rules, "emqx-role-remove for n / 10 names, with n users"},
 	{"command-bans", 2500, ban_users, "n users are banned among n sessions, and listed"},
 	{"command-nodes", 100, ask_nodes, "n other nodes answer in parts"},
 	{"backup-sessions", 2500, back_up_sessions, "a backup of n sessions"},

@@ -9,7 +9,7 @@
 
 #include "input.h"
 
-#define RULES_ROLE_PREFIX "rules:"
+#include <internal/emqx_users.h>
 
 /* The filters are separated by commas, as the command role-set takes them. */
 typedef struct {
