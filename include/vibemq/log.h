@@ -12,8 +12,8 @@
  * The area is the part of the program that writes the line, such as "cluster". The log never
  * contains payloads or passwords.
  *
- * Write text that a client has chosen as client=%s, user=%s, topic=%s, filter=%s, group=%s or
- * subject=%s in the format, or with %.*s. Such values are escaped and shortened, so they cannot
+ * Write text that a client has chosen as client=%s, user=%s, role=%s, topic=%s, filter=%s, group=%s
+ * or subject=%s in the format, or with %.*s. Such values are escaped and shortened, so they cannot
  * imitate other fields.
  *
  * Threads: any.

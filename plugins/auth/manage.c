@@ -145,7 +145,7 @@ go_on(Change *change, const Action *action, const VmqRequest *request, GError **
 		vmq_info("auth", "user=%s was %s by %s", change->name, change->result,
 		         change->version != 0 ? "itself" : "an operator");
 	else
-		vmq_info("auth", "role \"%s\" was %s by an operator", change->name, change->result);
+		vmq_info("auth", "role=%s was %s by an operator", change->name, change->result);
 	return true;
 }
 

@@ -129,8 +129,8 @@ write_start(char *line, size_t room, VmqLogLevel level)
 static const char *
 find_value(const char *format)
 {
-	static const char *const fields[] = {"client", "user",    "topic",      "filter",
-	                                     "group",  "subject", "mount_point"};
+	static const char *const fields[] = {"client", "user",    "topic",       "filter",
+	                                     "group",  "subject", "mount_point", "role"};
 
 	for (const char *at = format; (at = strstr(at, "=%")) != NULL; at++) {
 		if (!g_str_has_prefix(at, "=%s") && !g_str_has_prefix(at, "=%.*s"))

@@ -27,7 +27,7 @@ def a_user_and_its_rules_hold_at_other_nodes_and_after_a_failover(nodes):
     for name in "ann", "bob":
         add_user(three, name)
         gives(204, two, "PUT", RULES + "/" + name, rules(name, "allow all a", "deny all #"))
-    assert one.logged("user=ann was added") and one.logged('role "rules:ann" was added')
+    assert one.logged("user=ann was added") and one.logged("role=rules:ann was added")
     wait_until(lambda: try_login(two, "ann") == LET_IN and granted(two, "ann", "a", "b") == ["a"], 30)
 
     nodes.crash(one)
