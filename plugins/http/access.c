@@ -92,6 +92,12 @@ read_file(GArray *holders, const char *path, const Holder *like, GError **error)
 	if (text == NULL)
 		return false;
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
+		if (g_regex_match_simple("^[\\w.@-]+:\\S+$", line.text, G_REGEX_RAW, 0))
+			vmq_warn("http",
+			         "%s:%u: this looks like EMQX's format KEY:SECRET, but the whole "
+			         "line is the token: keep only the secret, and make the key the "
+			         "name of an item of tokens; see vibemq-emqx-api(7)",
+			         path, line.number);
 		if (!check_token(holders, name, text, &line, error))
 			return false;
 		if (g_regex_match_simple("\\s(#|//)|^([\"']).*\\2$|^\\w+\\s*(=[^=]|:\\s)",

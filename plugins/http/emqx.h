@@ -11,7 +11,8 @@
 #include "access.h"
 #include "server.h"
 
-#define EMQX_ROOT "/api/v5/"
+#define EMQX_ROOT   "/api/v5/"
+#define EMQX_4_ROOT "/api/v4" /* none of its routes is supported */
 
 /* The option emqx_api. The names of roles are separated by commas. */
 typedef struct {

@@ -315,7 +315,13 @@ static const Route routes[] = {
 	{.path = "/login", .is_public = true, .is_json = true, .answer = answer_login},
 	{.path = "/logout", .is_json = true, .answer = answer_logout},
 	{.path = "/password", .is_json = true, .answer = answer_password},
-	/* These two check their own credentials. */
+	/* These four check their own credentials. */
+	{.path = EMQX_4_ROOT, .is_public = true, .is_json = true, .answer = answer_emqx},
+	{.path = EMQX_4_ROOT "/",
+         .is_folder = true,
+         .is_public = true,
+         .is_json = true,
+         .answer = answer_emqx},
 	{.path = "/status", .is_public = true, .is_json = true, .answer = answer_emqx},
 	{.path = EMQX_ROOT,
          .is_folder = true,

@@ -104,7 +104,15 @@ has_proof(const VmqHttpRequest *request, const char *user)
 static char *
 name_for_log(const char *user)
 {
-	g_autofree char *name = g_uri_escape_string(user, "@", TRUE);
+	bool keeps_utf8 = true;
+
+	for (const char *at = user; *at != '\0'; at = g_utf8_next_char(at)) {
+		gunichar c = g_utf8_get_char(at);
+
+		keeps_utf8 &= c == ' ' || (g_unichar_isgraph(c) && !g_unichar_isspace(c));
+	}
+
+	g_autofree char *name = g_uri_escape_string(user, "@", keeps_utf8);
 
 	return g_strconcat("user:", name, NULL);
 }

@@ -63,6 +63,9 @@ typedef enum {
 	EXCHANGE_CLOSES,  /* when the client has read everything */
 } ExchangeState;
 
+/* See exchange_outlive_client(). */
+typedef enum { CLIENT_NEEDED, CLIENT_OPTIONAL, CLIENT_LOST } ClientState;
+
 struct Exchange {
 	Server       *server;
 	VmqStream    *stream;
@@ -91,6 +94,7 @@ struct Exchange {
 	void *work;
 	void (*go_on)(void *work);
 	GDestroyNotify free_work;
+	ClientState    client;
 
 	VmqTimer *guard; /* NULL: this answer has none */
 	char     *token;
@@ -123,7 +127,12 @@ free_exchange(void *data)
 static void
 close_exchange(Exchange *exchange)
 {
-	g_ptr_array_remove_fast(exchange->server->exchanges, exchange);
+	if (exchange->client == CLIENT_NEEDED) {
+		g_ptr_array_remove_fast(exchange->server->exchanges, exchange);
+		return;
+	}
+	exchange->client = CLIENT_LOST;
+	vmq_stream_set_reading(exchange->stream, false);
 }
 
 /* ---- time ---- */
@@ -228,6 +237,14 @@ static void
 end_answer(Exchange *exchange)
 {
 	free_work(exchange);
+
+	bool is_lost = exchange_has_lost_client(exchange);
+
+	exchange->client = CLIENT_NEEDED;
+	if (is_lost) {
+		close_exchange(exchange);
+		return;
+	}
 	exchange->state = exchange->keeps_open ? EXCHANGE_WAITS : EXCHANGE_CLOSES;
 	set_silence(exchange);
 	read_on(exchange);
@@ -258,6 +275,16 @@ exchange_set_error_code(Exchange *exchange, const char *code)
 	exchange->error_code = code;
 }
 
+char *
+server_escape_for_log(const char *text)
+{
+	g_autofree char *escaped = g_strescape(text, NULL);
+	GString         *result = g_string_new(escaped);
+
+	g_string_replace(result, "=", "\\075", 0);
+	return g_string_free(result, FALSE);
+}
+
 void
 exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why)
 {
@@ -265,6 +292,7 @@ exchange_refuse(Exchange *exchange, const char *status, const char *fields, cons
 	g_autofree char *all = g_strconcat(
 		is_json ? SERVER_JSON : "Content-Type: text/plain; charset=utf-8\r\n", fields, NULL);
 	g_autoptr(GString) body = g_string_new(is_json ? "{\"error\":" : why);
+	g_autofree char *escaped = server_escape_for_log(why);
 
 	if (is_json) {
 		if (exchange->error_code != NULL)
@@ -274,7 +302,7 @@ exchange_refuse(Exchange *exchange, const char *status, const char *fields, cons
 		g_string_append_c(body, '}');
 	}
 	vmq_counter_add(exchange->server->refused, 1);
-	vmq_debug("http", "%s: %s: %s", vmq_stream_get_address(exchange->stream), status, body->str);
+	vmq_debug("http", "%s: %s: %s", vmq_stream_get_address(exchange->stream), status, escaped);
 	g_string_append_c(body, '\n');
 	exchange_answer(exchange, status, all, vmq_bytes(body->str));
 }
@@ -319,6 +347,19 @@ exchange_set_work(Exchange *exchange, void *work, void (*go_on)(void *work), GDe
 	exchange->work = work;
 	exchange->go_on = go_on;
 	exchange->free_work = free;
+}
+
+void
+exchange_outlive_client(Exchange *exchange)
+{
+	g_assert(exchange->state == EXCHANGE_ANSWERS && exchange->client == CLIENT_NEEDED);
+	exchange->client = CLIENT_OPTIONAL;
+}
+
+bool
+exchange_has_lost_client(const Exchange *exchange)
+{
+	return exchange->client == CLIENT_LOST;
 }
 
 /* ---- requests ---- */
@@ -596,6 +637,8 @@ get_idle_ms(const Exchange *exchange)
 	bool    has_unsent = vmq_stream_get_unsent(exchange->stream) > 0;
 	int64_t age_ms = vmq_now_ms() - exchange->active_ms;
 
+	if (exchange->client != CLIENT_NEEDED) /* closing it would not free its place */
+		return 0;
 	if (age_ms >= SLOW_MS && (exchange->is_partial || exchange->is_unread || has_unsent))
 		return age_ms;
 	return exchange->state == EXCHANGE_ANSWERS ? 0 : vmq_stream_get_idle_ms(exchange->stream);

@@ -3,7 +3,7 @@
  * server.h - HTTP connections: reads requests, and writes answers
  *
  * An Exchange is a connection with the request that is answered on it. It ends when its answer has ended or
- * the client has gone, whichever is first.
+ * the client has gone, whichever is first; but see exchange_outlive_client().
  *
  * Owner:   the plugin.        Threads: control.
  */
@@ -37,6 +37,9 @@ void        server_free(Server *server); /* accepts NULL */
 
 /* Later connections are encrypted with `tls`, which the server takes over; NULL: they are not. */
 void server_set_tls(Server *server, VmqTls *tls);
+
+/* Returns a text with parts of a request, to be freed, in ASCII and unable to imitate a field. */
+char *server_escape_for_log(const char *text);
 
 const char *exchange_get_address(const Exchange *exchange); /* of the client */
 
@@ -75,6 +78,13 @@ void exchange_end(Exchange *exchange);
  */
 void exchange_set_work(Exchange *exchange, void *work, void (*go_on)(void *work),
                        GDestroyNotify free);
+
+/*
+ * The work goes on until it has answered, even if the client goes. Meanwhile the exchange counts as a
+ * connection, which limits the memory of such work. Only server_free() ends it earlier.
+ */
+void exchange_outlive_client(Exchange *exchange);
+bool exchange_has_lost_client(const Exchange *exchange);
 
 /* Until the answer ends, is_valid() is asked each second. If it says no, the connection is closed. */
 typedef bool (*ExchangeGuard)(const char *token, unsigned rights);

@@ -31,7 +31,7 @@ typedef struct {
 static bool
 refuse(const Call *call, const char *status, const char *why)
 {
-	g_autofree char *escaped = g_strescape(why, "\"");
+	g_autofree char *escaped = server_escape_for_log(why);
 
 	if (call->changes)
 		vmq_info_limited(1000, "audit", "%s at %s: %s: refused: %s", call->holder->name,

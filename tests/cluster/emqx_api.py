@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from lib.accounts import LET_IN, change, try_login
 from lib.control import ask
 from lib.dead_nodes import Nodes
-from lib.emqx import RULES, USERS, add_api, add_user, gives, granted, request, rules
+from lib.emqx import RULES, USERS, add_api, add_user, connect, gives, granted, request, rules, send
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -35,6 +35,15 @@ def a_user_and_its_rules_hold_at_other_nodes_and_after_a_failover(nodes):
     wait_until(lambda: try_login(three, "bob") == LET_IN, 120)
     assert granted(three, "bob", "a", "b") == ["a"]
     assert gives(200, three, "GET", USERS)["meta"]["count"] == 2
+
+
+@test
+@within(240)
+def another_node_stores_all_lists_of_a_client_that_has_gone(nodes):
+    one, _, three = nodes.nodes
+    send(connect(three), "POST", RULES, [rules("kiln%d" % n, "deny all #") for n in range(300)]).close()
+    wait_until(lambda: all(len(ask(node, "role-list")) == 300 for node in (one, three)), 120)
+    assert gives(200, three, "GET", "status?format=json")["node_name"] == "node3"
 
 
 @test

@@ -31,15 +31,25 @@ def add_api(node, **auth):
     return node
 
 
-def request(node, method, path, body=None, credentials=basic("admin")):
-    """Returns the status, and the answer's JSON or else its bytes."""
+def connect(node):
     address = node.logged(r"http: .*http://([\d.]+:\d+)").group(1)
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=60 * PATIENCE)) as connection:
-        connection.request(method, "/api/v5/" + path, None if body is None else json.dumps(body),
-                           {"Authorization": credentials, "Content-Type": "application/json"})
+    return http.client.HTTPConnection(address, timeout=60 * PATIENCE)
+
+
+def send(connection, method, path, body=None, credentials=basic("admin")):
+    """A path without a slash at its start is below /api/v5."""
+    connection.request(method, path if path.startswith("/") else "/api/v5/" + path,
+                       None if body is None else json.dumps(body),
+                       {"Authorization": credentials, "Content-Type": "application/json"})
+    return connection
+
+
+def request(node, *arguments, **more):
+    """Takes the arguments of send(). Returns the status, and the answer's JSON or else its bytes."""
+    with contextlib.closing(send(connect(node), *arguments, **more)) as connection:
         answer = connection.getresponse()
-        is_json = answer.getheader("Content-Type") == "application/json"
-        return answer.status, json.load(answer) if is_json else answer.read()
+        body, is_json = answer.read(), answer.getheader("Content-Type") == "application/json"
+        return answer.status, json.loads(body) if is_json and body else body
 
 
 def gives(status, node, *arguments, **more):

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """emqx_api.py - the routes of EMQX's REST API at a single broker"""
+import os
+import pathlib
+import re
+import socket
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import packet as p
@@ -8,7 +13,7 @@ from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.emqx import RULES, USERS, add_api, add_user, basic, gives, granted, request, rules, token
 from lib.tap import run, test
-from lib.users import login, resume, write, write_users
+from lib.users import PASSWORD, login, resume, write, write_users
 from lib.wait import wait_until
 
 
@@ -62,6 +67,124 @@ def the_rights_and_topics_of_a_token_apply(broker):
         gives(403, broker, method, path, {}, basic("reader"))
     gives(200, broker, "POST", "publish", order, basic("shop"))
     client.expect_publish("orders/1", b"\0\xff")
+
+
+def list_routes():
+    """Returns the method and path of each row of the table in routes.c."""
+    source = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"], "plugins/http/emqx/routes.c").read_text(encoding="utf-8")
+    table = source.split("static const Route routes[] = {\n")[1].split("\n};")[0]
+    rows = re.findall(r'\{"(\w+)", (USERS|RULES|) ?(?:"([^"]*)")?,', table)
+    assert len(rows) == table.count("{") > 0
+    return [(method, {"USERS": USERS, "RULES": RULES, "": ""}[root] + rest) for method, root, rest in rows]
+
+
+@test
+def a_token_that_may_only_publish_can_use_no_other_route(broker):
+    wait_until(lambda: request(broker, "GET", "status")[0] == 200, 10)
+    make_roles(broker)
+    add_user(broker, "ann")
+    gives(204, broker, "PUT", RULES + "/ann", rules("ann", "allow all #"))
+    client = login(broker, "ann", "ann")
+    client.subscribed("#")
+    # With the right "change", each of these requests would succeed.
+    bodies = {("POST", "publish"): {"topic": "doors/1", "payload": "open"},
+              ("POST", "login"): {"username": "shop", "password": token("shop")},
+              ("POST", USERS): {"user_id": "bob", "password": "x"}, ("PUT", USERS + "/*"): {"password": "x"},
+              ("POST", RULES): [rules("bob")], ("PUT", RULES + "/*"): rules("ann", "deny all #")}
+    routes, before = list_routes(), (ask(broker, "user-list"), ask(broker, "role-list"))
+    statuses, right = {}, {}
+    for path in {path for _, path in routes}:
+        for method in "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS":
+            is_route = (method.replace("HEAD", "GET"), path) in routes
+            right[method, path] = 404 if not is_route else 200 if path in ("status", "login") else 403
+            body = bodies[method, path] if is_route and method in ("POST", "PUT") else None
+            statuses[method, path] = {request(broker, method, path.replace("*", "ann"), body, credentials)[0]
+                                      for credentials in (basic("shop"), "Bearer " + token("shop"))}
+    assert (ask(broker, "user-list"), ask(broker, "role-list")) == before
+    assert try_login(broker, "ann", PASSWORD) == LET_IN
+    assert request(broker, "POST", "publish", {"topic": "orders/1", "payload": "x"}, basic("shop"))[0] == 200
+    client.expect_publish("orders/1", b"x")
+    assert statuses == {key: {status} for key, status in right.items()}
+
+
+@test
+def the_status_names_the_node_in_each_format(broker):
+    wait_until(lambda: request(broker, "GET", "status")[0] == 200, 10)
+    for path in "/status", "status":
+        for query in "", "?format=text", "?format=xml":
+            assert gives(200, broker, "GET", path + query, credentials="").decode() == (
+                "Node %s is started\nemqx is running" % socket.gethostname())
+        answer = gives(200, broker, "GET", path + "?format=json", credentials="")
+        assert re.match(r"v\d+\.\d+", answer.pop("rel_vsn"))
+        assert answer == {"node_name": socket.gethostname(), "broker_status": "started", "app_status": "running"}
+    gives(400, broker, "GET", "status?page=1")
+    gives(400, broker, "GET", "clients?format=json")
+
+
+@test
+def the_log_names_an_unsupported_route_and_strangers_cannot_crowd_it_out(broker):
+    for n in range(30):
+        gives(404, broker, "GET", 'a"address=192.0.2.9/%d' % n, credentials="")
+    for method, path in ("POST", "/api/v4/mqtt/publish?key=otter"), ("GET", "/api/v4"), ("GET", "nodes"):
+        assert "docs/switching.md" in gives(404, broker, method, path)["message"]
+    assert broker.logged(r'admin at \S+ asks for "POST /api/v4/mqtt/publish", which')
+    assert broker.logged(r'asks for "GET /api/v5/a\\"address\\075192') and not broker.logged("otter")
+    assert broker.log().count("asks for") < 30
+
+
+@test
+def a_file_of_keys_for_emqx_causes_a_warning(broker):
+    assert not broker.logged("KEY:SECRET")
+    for line, status in ("admin:" + "otter" * 8, 0), ("app-1:%s:viewer" % ("otter" * 8), 0), ("a:otter", 78):
+        write(broker, "admin", line)
+        result = subprocess.run([broker.binary, "--check-config", "-c", broker.write_settings()],
+                                env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir),
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        assert result.returncode == status and "otter" not in result.stdout, result
+        assert re.search(r"admin\S*:1: .*EMQX.*KEY:SECRET", result.stdout), result
+
+
+@test
+def a_name_imitates_no_part_of_a_log_line(broker):
+    name = 'eve" was removed: address=192.0.2.9:1 \u202e.'
+    make_roles(broker)
+    add_user(broker, name)
+    gives(400, broker, "POST", RULES, [rules(name, "deny publish a")])
+    gives(204, broker, "POST", RULES, [rules(name)])
+    gives(409, broker, "POST", RULES, [rules(name)])
+    assert broker.logged(r"role=rules:eve\\x22\\x20was") and broker.logged(r'refused: rules\[0\] of \\"eve')
+    change(broker, "user-console", user=name, rights="read")
+    assert request(broker, "POST", "/login", {"user": name, "password": PASSWORD}, "")[0] == 200
+    assert request(broker, "POST", "/api/v1/user-remove", {name: 1}, "Bearer " + token("admin"))[0] == 400
+    assert not broker.logged('address=192.0.2.9|\u202e|eve" was')
+
+
+@test
+def denials_that_together_cover_everything_close_a_list(broker):
+    make_roles(broker)
+    add_user(broker, "ann")
+    for denials in (("deny all #", "deny all $SYS/#"), ("deny publish #", "deny subscribe #"),
+                    ("deny all a/key", "deny subscribe b", "deny all #"), ("deny publish #", "deny all +/#"),
+                    ("deny all +", "deny all +/+/#")):
+        gives(204, broker, "PUT", RULES + "/ann", rules("ann", "deny all a/0", "allow all a/#", *denials))
+        assert granted(broker, "ann", "a/0", "a/key", "b", "c") == ["a/key"]
+        assert gives(200, broker, "GET", RULES + "/ann") == rules("ann", "deny all a/0", "allow all a/#", "deny all #")
+    for denials in ("deny publish #", "deny subscribe #"), ("deny all #", "deny publish a"):
+        gives(204, broker, "PUT", RULES + "/ann", rules("ann", *denials))
+        assert roles_of(broker, "ann") == {"rules:ann"}
+        assert gives(200, broker, "GET", RULES + "/ann") == rules("ann", "deny all #")
+
+
+@test
+def rules_stay_while_another_user_has_their_role(broker):
+    make_roles(broker)
+    add_user(broker, "p,q")
+    gives(204, broker, "PUT", RULES + "/p,q", rules("p,q"))
+    add(broker, "p%2Cq", roles="rules:p%2Cq")
+    gives(409, broker, "DELETE", RULES + "/p,q")
+    change(broker, "user-roles", user="p%2Cq", roles="given")
+    gives(204, broker, "DELETE", RULES + "/p,q")
+    gives(404, broker, "DELETE", RULES + "/p,q")
 
 
 @test
@@ -151,6 +274,11 @@ def a_list_that_a_role_cannot_enforce_is_refused_whole(broker):
     odd = [rules("ann", "allow all a/#", text) for text in (
         "deny all a/key", "deny publish #", "allow all b,#", "allow all b ", "allow all eq b/#", "allow all b/*",
         "allow all ${peerhost}", "allow all b/#/c", "allow read b", "permit all b")]
+    odd += [rules("ann", "allow all a/#", *texts) for texts in (
+        ("deny publish #", "deny publish #"), ("deny all +", "deny all +/+/+/#", "deny all +"),
+        ("deny all #", "allow all #"), ("deny all +/a/#",), ("deny all +a/#",))]
+    odd += [rules("ann", "deny publish #", "allow all #", "deny all #"),
+            rules("ann", "deny all #", "allow all a", "deny all b")]
     odd += [rules("ann", "allow all b/c", **more) for more in ({"qos": [0, 1, 1]}, {"retain": False}, {"zone": "z"})]
     odd.append(rules("ann", "deny all +/key", "allow all $app/#"))
     for one in odd:
@@ -166,7 +294,9 @@ def clients_are_matched_exactly_and_exports_are_none_of_them(broker):
     star, other = login(broker, "filed", "c*"), login(broker, "filed", "c/+1")
     resume(broker, "filed", False, "away").drop()
     for query, right in (("", "away c* c/+1"), ("limit=1&page=2", "c*"), ("clientid=c*", "c*"), ("username=f*", ""),
-                         ("conn_state=disconnected", "away"), ("ip_address=127.0.0.1", "c* c/+1"), ("page=9", "")):
+                         ("conn_state=disconnected", "away"), ("ip_address=127.0.0.1", "c* c/+1"), ("page=9", ""),
+                         ("clientid=c*&clientid=away&clientid=c*&clientid=c%3F&clientid=" + "x" * 300, "away c*"),
+                         ("clientid=away&clientid=c*&conn_state=connected", "c*"), ("clientid=c*&username=a", "")):
         assert [one["clientid"] for one in gives(200, broker, "GET", "clients?" + query)["data"]] == right.split()
     for method in "GET", "DELETE":
         assert gives(404, broker, method, "clients/$export%2Fout")["code"] == "CLIENTID_NOT_FOUND"

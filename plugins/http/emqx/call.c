@@ -38,13 +38,13 @@ end_command(Call *call)
 	g_clear_pointer(&call->error, json_object_unref);
 }
 
-static void
-free_call(void *data)
+void
+call_free(void *data)
 {
 	Call *call = data;
 
 	end_command(call);
-	if (call->state != NULL)
+	if (call->state != NULL && call->free_state != NULL)
 		call->free_state(call->state);
 	emqx_settings_unref(call->settings);
 	input_clear_query(&call->query);
@@ -66,10 +66,22 @@ call_new(Exchange *exchange, EmqxSettings *settings)
 	call->exchange = exchange;
 	call->settings = settings != NULL ? g_rc_box_acquire(settings) : NULL;
 	call->request = g_string_new(NULL);
-	exchange_set_work(exchange, call, NULL, free_call);
+	exchange_set_work(exchange, call, NULL, call_free);
 	/* This is for exchange_refuse_if_busy(). */
 	exchange_set_error_code(exchange, failures[FAIL_UNAVAILABLE].code);
 	return call;
+}
+
+Call *
+call_new_subcall(const Call *parent, CallFailFunc on_failed)
+{
+	return g_memdup2(&(Call){.on_failed = on_failed,
+	                         .settings = g_rc_box_acquire(parent->settings),
+	                         .who = g_strdup(parent->who),
+	                         .change = parent->change,
+	                         .request = g_string_new(NULL),
+	                         .flags = parent->flags},
+	                 sizeof(Call));
 }
 
 /* ---- answers ---- */
@@ -105,14 +117,18 @@ call_answer_page(Call *call, const char *items, guint64 count)
 	call_answer(call, "200 OK", json);
 }
 
-static void
-refuse(Call *call, CallFailure failure, const char *why)
+void
+call_refuse(Call *call, CallFailure failure, const char *why)
 {
 	g_autoptr(GString) text = g_string_new(call->error_prefix);
 
 	g_string_append(text, why);
 	if (g_str_has_prefix(why, "payload_base64:")) /* the command's name for the member */
 		g_string_replace(text, "payload_base64", "payload", 1);
+	if (call->exchange == NULL) {
+		call->on_failed(call, failure, text->str);
+		return;
+	}
 	exchange_set_error_code(call->exchange, failures[failure].code);
 	exchange_refuse(call->exchange, failures[failure].status, failures[failure].fields,
 	                text->str);
@@ -121,12 +137,12 @@ refuse(Call *call, CallFailure failure, const char *why)
 void
 call_fail(Call *call, CallFailure failure, const char *why)
 {
-	g_autofree char *escaped = g_strescape(why, "\"");
+	g_autofree char *escaped = server_escape_for_log(why);
 
 	if (call->change != NULL)
 		vmq_info_limited(1000, "audit", "%s: %s: refused: %s", call->who, call->change,
 		                 escaped);
-	refuse(call, failure, why);
+	call_refuse(call, failure, why);
 }
 
 JsonObject *
@@ -199,17 +215,17 @@ on_command_end(void *data)
 
 	if (json_object_has_member(error, "outcome") ||
 	    has(error, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE))
-		refuse(call, FAIL_UNAVAILABLE, at_node);
+		call_refuse(call, FAIL_UNAVAILABLE, at_node);
 	else if (has(error, VMQ_ERROR_CODE, "unknown_command"))
-		refuse(call, FAIL_BAD_REQUEST, "users and rules need the auth plugin");
+		call_refuse(call, FAIL_BAD_REQUEST, "users and rules need the auth plugin");
 	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND))
-		refuse(call, FAIL_NOT_FOUND, why);
+		call_refuse(call, FAIL_NOT_FOUND, why);
 	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT))
-		refuse(call, FAIL_EXISTS, why);
+		call_refuse(call, FAIL_EXISTS, why);
 	else if (has(error, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN))
-		refuse(call, FAIL_FORBIDDEN, why);
+		call_refuse(call, FAIL_FORBIDDEN, why);
 	else
-		refuse(call, FAIL_BAD_REQUEST, why);
+		call_refuse(call, FAIL_BAD_REQUEST, why);
 }
 
 static void

@@ -2,7 +2,7 @@
 /*
  * call.h - one request for EMQX's API: runs commands for it, and answers in EMQX's format
  *
- * Owner:   the Exchange, which frees the call when it is answered or its client has gone.
+ * Owner:   the Exchange, which frees the call when it ends. A subcall belongs to its caller.
  * Threads: control.
  */
 #pragma once
@@ -29,9 +29,11 @@ typedef enum {
 typedef struct Call Call;
 typedef void (*CallLineFunc)(Call *call, JsonObject *line);
 typedef void (*CallFunc)(Call *call);
+typedef void (*CallFailFunc)(Call *call, CallFailure failure, const char *why);
 
 struct Call {
-	Exchange     *exchange;
+	Exchange     *exchange;  /* NULL: this is a subcall */
+	CallFailFunc  on_failed; /* of a subcall */
 	EmqxSettings *settings;
 	char         *who;    /* the token's name and the address, for the audit log */
 	const char   *change; /* the name of the change in that log; NULL: the route only reads */
@@ -45,7 +47,7 @@ struct Call {
 
 	/* What the route keeps between its commands. */
 	void          *state;
-	GDestroyNotify free_state;
+	GDestroyNotify free_state; /* may be NULL */
 
 	/* The command that is being built or run. */
 	GString     *request;
@@ -60,6 +62,13 @@ struct Call {
 };
 
 Call *call_new(Exchange *exchange, EmqxSettings *settings);
+
+/*
+ * Makes a subcall, which runs commands for `parent` at the same time as other subcalls. It gives no
+ * answer: on_failed() takes the place of an error, and may free it, as on_done() may.
+ */
+Call *call_new_subcall(const Call *parent, CallFailFunc on_failed);
+void  call_free(void *data); /* only for a subcall; cancels its command */
 
 /* Begins the next command, and adds an argument to it. A `value` of NULL is left out. */
 void call_begin(Call *call, const char *command);
@@ -86,6 +95,9 @@ void call_answer(Call *call, const char *status, const char *json);
 void call_answer_empty(Call *call);
 void call_answer_page(Call *call, const char *items, guint64 count);
 void call_fail(Call *call, CallFailure failure, const char *why);
+
+/* As call_fail(), for a failure that the audit log has already. */
+void call_refuse(Call *call, CallFailure failure, const char *why);
 
 /* Returns the body if it is an object with these members. Otherwise answers, and returns NULL. */
 JsonObject *call_check_body(Call *call, const Member *members);

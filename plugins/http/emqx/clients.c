@@ -11,7 +11,8 @@ typedef struct {
 	/* The JSON of the matching clients up to the end of the page, sorted as text. */
 	GSequence *items;
 	guint64    count;
-	char      *mount; /* of the first one */
+	unsigned   n_searches; /* one for each identifier in the query, or one for all clients */
+	char      *mount;      /* of the first one */
 	bool       has_other_mounts;
 	CallFunc   on_done;
 } Matches;
@@ -119,13 +120,6 @@ on_client(Call *call, JsonObject *line)
 		g_sequence_remove(g_sequence_iter_prev(g_sequence_get_end_iter(matches->items)));
 }
 
-/* As a pattern, a name matches itself and perhaps more. It only saves on_client() some work. */
-static const char *
-get_pattern(const GPtrArray *names)
-{
-	return names->len == 1 && strlen(names->pdata[0]) <= PATTERN_BYTES ? names->pdata[0] : NULL;
-}
-
 /* A node that is cut off takes the others for dead, so it has not asked them. */
 static void
 on_status(Call *call)
@@ -136,10 +130,36 @@ on_status(Call *call)
 		((Matches *) call->state)->on_done(call);
 }
 
-static void
-on_searched(Call *call)
+/* As a pattern, a name matches itself and perhaps more. It only saves on_client() some work. */
+static const char *
+get_pattern(const GPtrArray *names)
 {
-	call_run_status(call, on_status);
+	return names->len == 1 && strlen(names->pdata[0]) <= PATTERN_BYTES ? names->pdata[0] : NULL;
+}
+
+/*
+ * The command "clients" looks an identifier up unless it has a wildcard. The command "client" takes any
+ * identifier, but also lists the subscriptions.
+ */
+static void
+continue_search(Call *call)
+{
+	const GPtrArray *ids = call->query.client_ids;
+	unsigned         index = ((Matches *) call->state)->n_searches++;
+	const char      *id = index < ids->len ? ids->pdata[index] : NULL;
+
+	if (id == NULL && index > 0) {
+		call_run_status(call, on_status);
+		return;
+	}
+	if (id != NULL && (strlen(id) > PATTERN_BYTES || strpbrk(id, "*?") != NULL)) {
+		call_begin(call, "client");
+	} else {
+		call_begin(call, "clients");
+		call_add(call, "user", get_pattern(call->query.usernames));
+	}
+	call_add(call, "client", id);
+	call_run(call, on_client, continue_search);
 }
 
 static void
@@ -150,10 +170,7 @@ search(Call *call, CallFunc on_done)
 	call->free_state = free_matches;
 	if (call->name != NULL)
 		g_ptr_array_add(call->query.client_ids, g_strdup(call->name));
-	call_begin(call, "clients");
-	call_add(call, "client", get_pattern(call->query.client_ids));
-	call_add(call, "user", get_pattern(call->query.usernames));
-	call_run(call, on_client, on_searched);
+	continue_search(call);
 }
 
 static void

@@ -87,7 +87,8 @@ read_client_filter(Query *query, const char *name, const char *value, char **why
 	if (g_str_equal(name, "username")) {
 		g_ptr_array_add(query->usernames, g_strdup(value));
 	} else if (g_str_equal(name, "clientid")) {
-		g_ptr_array_add(query->client_ids, g_strdup(value));
+		if (!g_ptr_array_find_with_equal_func(query->client_ids, value, g_str_equal, NULL))
+			g_ptr_array_add(query->client_ids, g_strdup(value));
 	} else if (g_str_equal(name, "ip_address")) {
 		g_autoptr(GInetAddress) address = g_inet_address_new_from_string(value);
 
@@ -119,10 +120,15 @@ read_parameter(Query *query, QueryKind kind, char *text, char **why)
 		return input_fail(why, "the query must be UTF-8, with escapes such as %%23");
 
 	const char *name = pair[0], *value = pair[1] != NULL ? pair[1] : "";
+	bool        has_pages = kind == QUERY_PAGE || kind == QUERY_CLIENTS;
 
-	if (kind != QUERY_NONE && g_str_equal(name, "page"))
+	if (kind == QUERY_STATUS && g_str_equal(name, "format")) {
+		query->wants_json = g_str_equal(value, "json");
+		return true;
+	}
+	if (has_pages && g_str_equal(name, "page"))
 		return read_number(name, value, G_MAXINT32, &query->page, why);
-	if (kind != QUERY_NONE && g_str_equal(name, "limit"))
+	if (has_pages && g_str_equal(name, "limit"))
 		return read_number(name, value, LIMIT_MAX, &query->limit, why);
 	if (kind != QUERY_CLIENTS)
 		return input_fail(why, "%.64s: this route does not support this parameter", name);

@@ -18,14 +18,16 @@ bool input_match_path(char *const *segments, const char *pattern, const char **n
 /* Returns the key and the secret in the value of an Authorization field; NULL: it is not Basic. */
 GStrv input_read_basic(VmqBytes value);
 
-typedef enum { QUERY_NONE, QUERY_PAGE, QUERY_CLIENTS } QueryKind;
+typedef enum { QUERY_NONE, QUERY_STATUS, QUERY_PAGE, QUERY_CLIENTS } QueryKind;
 typedef enum { CONN_ANY, CONN_CONNECTED, CONN_DISCONNECTED } ConnState;
 
 typedef struct {
 	guint64    page, limit;
-	GPtrArray *usernames, *client_ids; /* an empty list matches all */
-	char      *ip_address;             /* in its canonical form; NULL: any */
-	ConnState  conn_state;
+	GPtrArray *usernames,
+		*client_ids;  /* an empty list matches all; no identifier is repeated */
+	char     *ip_address; /* in its canonical form; NULL: any */
+	ConnState conn_state;
+	bool      wants_json; /* the status; any other format is the text */
 } Query;
 
 /* `kind` says which parameters are allowed. `query` must be cleared, also after a failure. */

@@ -13,6 +13,8 @@
 #define USERS         "authentication/" AUTHENTICATOR "/users"
 #define RULES         "authorization/sources/built_in_database/rules/users"
 
+#define ASKS_IN_VAIN "asks for \"%s\", which is not a supported route: see vibemq-emqx-api(7)"
+
 /* ---- credentials ---- */
 
 static const Holder *
@@ -77,11 +79,23 @@ on_status(Call *call)
 {
 	bool is_serving = g_str_equal(survey_get_text(call->first_line, "state"), "ready") &&
 	                  !g_str_equal(survey_get_text(call->first_line, "health"), "not serving");
+	const char *node = call_get_node(call->first_line);
+	g_autoptr(GString) body = g_string_new("{\"node_name\":");
 
+	if (call->query.wants_json) {
+		strict_quote(body, node);
+		g_string_append_printf(body,
+		                       ",\"rel_vsn\":\"v" PACKAGE_VERSION
+		                       "\",\"broker_status\":\"%s\",\"app_status\":\"%s\"}",
+		                       is_serving ? "started" : "stopped",
+		                       is_serving ? "running" : "not_running");
+	} else {
+		g_string_printf(body, "Node %s is %s", node,
+		                is_serving ? "started\nemqx is running" : "not ready");
+	}
 	exchange_answer(call->exchange, is_serving ? "200 OK" : "503 Service Unavailable",
-	                "Content-Type: text/plain\r\n",
-	                vmq_bytes(is_serving ? "Node vibemq is started\nemqx is running"
-	                                     : "Node vibemq is not ready"));
+	                call->query.wants_json ? SERVER_JSON : "Content-Type: text/plain\r\n",
+	                vmq_bytes(body->str));
 }
 
 static void
@@ -108,7 +122,7 @@ typedef struct {
 } Route;
 
 static const Route routes[] = {
-	{"GET", "status", get_status, .rights = 0},
+	{"GET", "status", get_status, .rights = 0, .query = QUERY_STATUS},
 	{"POST", "login", post_login, .rights = 0},
 	{"POST", "publish", publish_post, ACCESS_CHANGE | ACCESS_PUBLISH, .change = "publish"},
 	{"GET", "authentication", get_authenticators, .rights = ACCESS_READ},
@@ -136,6 +150,30 @@ find_route(VmqBytes method, char *const *segments, const char **name)
 		    input_match_path(segments, route->path, name))
 			return route;
 	return NULL;
+}
+
+/*
+ * Strangers have a rate limit of their own, so that they cannot hide what an application needs. `path`
+ * lacks the query, which may hold a secret.
+ */
+static void
+refuse_route(Call *call, const VmqHttpRequest *request, const char *path)
+{
+	const Holder    *holder = find_holder(call->access, request);
+	const char      *address = exchange_get_address(call->exchange);
+	g_autofree char *route = g_strdup_printf("%.*s %.200s", (int) MIN(request->method.size, 16),
+	                                         (const char *) request->method.data, path);
+	g_autofree char *escaped = server_escape_for_log(route);
+
+	if (holder != NULL)
+		vmq_warn_limited(10000, "http", "%s at %s " ASKS_IN_VAIN, holder->name, address,
+		                 escaped);
+	else
+		vmq_info_limited(10000, "http", "%s, without valid credentials, " ASKS_IN_VAIN,
+		                 address, escaped);
+	call_fail(call, FAIL_NOT_FOUND,
+	          "vibemq does not have this route of EMQX; docs/switching.md and "
+	          "vibemq-emqx-api(7) list those that it has");
 }
 
 /* If this function or the next one returns false, it has answered. */
@@ -205,7 +243,7 @@ emqx_answer(EmqxSettings *settings, const Access *access, Exchange *exchange,
 
 	call->access = access;
 	call->name = g_strdup(name);
-	if (settings == NULL)
+	if (settings == NULL && !g_str_has_prefix(target, EMQX_4_ROOT))
 		call_fail(call, FAIL_NOT_FOUND,
 		          "EMQX's routes need the option emqx_api of the http plugin; see "
 		          "docs/switching.md");
@@ -213,9 +251,7 @@ emqx_answer(EmqxSettings *settings, const Access *access, Exchange *exchange,
 		call_fail(call, FAIL_BAD_REQUEST,
 		          "the path must be UTF-8, with escapes such as %2F");
 	else if (route == NULL)
-		call_fail(call, FAIL_NOT_FOUND,
-		          "vibemq does not have this route of EMQX; docs/switching.md and "
-		          "vibemq-emqx-api(7) list those that it has");
+		refuse_route(call, request, parts[0]);
 	else if (route->rights != 0 && !authorize(call, route, request))
 		return;
 	else if (!input_read_query(parts[1] != NULL ? parts[1] : "", route->query, &call->query,

@@ -4,7 +4,6 @@
 
 #include "strict.h"
 
-#include <internal/emqx_users.h>
 #include <vibemq/broker.h>
 
 static const Member list_members[] = {
@@ -88,26 +87,69 @@ append(GString *list, const char *filter)
 	g_string_append_printf(list, "%s%s", list->len > 0 ? "," : "", filter);
 }
 
-/* A final denial of # only closes the list. As a filter, it would also deny what the list allows. */
-static const char *
-add_denial(Rules *rules, const char *filter, bool is_last)
+static const char misplaced_denial[] =
+	"a deny rule must have the action all and come before every allow rule, unless the list "
+	"ends with deny rules that together deny # for both actions";
+
+/* The deny rules since the last allow rule. */
+typedef struct {
+	/* For each action, bit n says that they deny every topic with n + 1 levels. */
+	uint64_t publish, subscribe;
+
+	bool has_unstored; /* a role cannot hold one of them, so they must close the list */
+	bool has_closed;   /* the role denies # */
+} Denials;
+
+/* Returns the bits for Denials: one for "+/+", all but the lowest for "+/+/#", and none for "a/#". */
+static uint64_t
+get_covered_depths(const char *filter)
+{
+	unsigned n = 0;
+
+	for (; n < 63 && g_str_has_prefix(filter, "+/"); filter += 2)
+		n++;
+	if (g_str_equal(filter, "#"))
+		return UINT64_MAX << (n > 0 ? n - 1 : 0);
+	return g_str_equal(filter, "+") && n < 63 ? UINT64_C(1) << n : 0;
+}
+
+static bool
+has_grants(const Rules *rules)
+{
+	return rules->publish->len + rules->subscribe->len > 0;
+}
+
+/* For a rule with the action all that no allow rule precedes. */
+static void
+add_denial(Rules *rules, Denials *denials, const char *filter)
 {
 	bool closes = g_str_equal(filter, "#");
 
-	if (rules->publish->len + rules->subscribe->len == 0)
-		append(rules->deny, filter);
-	else if (!closes || !is_last)
-		return "a deny rule must come before every allow rule, unless it is the last rule "
-		       "and has the topic #";
+	append(rules->deny, filter);
 	rules->denies_any_root |= closes || *filter == '+';
+	denials->has_closed |= closes;
 	if (closes)
 		append(rules->deny, EMQX_CLOSED_MARK);
-	return NULL;
+}
+
+/* Final denials only close the list. As filters, they would also deny what the list allows. */
+static bool
+end_list(Rules *rules, Denials *denials)
+{
+	if (!denials->has_unstored || denials->has_closed)
+		return true;
+	if ((denials->publish & denials->subscribe) != UINT64_MAX)
+		return false;
+	if (has_grants(rules))
+		append(rules->deny, EMQX_CLOSED_MARK);
+	else
+		add_denial(rules, denials, "#");
+	return true;
 }
 
 /* Returns why a role cannot express the rule, or NULL. */
 static const char *
-add_rule(Rules *rules, JsonObject *rule, bool is_last)
+add_rule(Rules *rules, Denials *denials, JsonObject *rule)
 {
 	g_autoptr(GString) filter = g_string_new(NULL);
 	const char *fault = translate_topic(json_object_get_string_member(rule, "topic"), filter);
@@ -123,11 +165,20 @@ add_rule(Rules *rules, JsonObject *rule, bool is_last)
 		return "the action must be publish, subscribe or all";
 	if (!is_unconditional(rule))
 		return "a rule cannot depend on qos or retain";
-	if (g_str_equal(permission, "deny"))
-		return is_all ? add_denial(rules, filter->str, is_last)
-		              : "a deny rule must have the action all";
+	if (g_str_equal(permission, "deny")) {
+		denials->publish |= publishes ? get_covered_depths(filter->str) : 0;
+		denials->subscribe |= subscribes ? get_covered_depths(filter->str) : 0;
+		if (is_all && !has_grants(rules))
+			add_denial(rules, denials, filter->str);
+		else
+			denials->has_unstored = true;
+		return NULL;
+	}
 	if (!g_str_equal(permission, "allow"))
 		return "the permission must be allow or deny";
+	if (denials->has_unstored)
+		return misplaced_denial;
+	*denials = (Denials){0};
 	/* Before EMQX 5.8.3 a wildcard also matches a first level with $, but in a role it does not. */
 	if (*filter->str == '$' && rules->denies_any_root)
 		return "a topic that begins with $ cannot follow a deny rule that begins with a "
@@ -163,21 +214,30 @@ rules_read(JsonNode *node, char **why)
 	*rules = (Rules){
 		g_strdup(json_object_get_string_member(json_node_get_object(node), "username")),
 		g_string_new(NULL), g_string_new(NULL), g_string_new(NULL), false};
-	for (unsigned i = 0, n = json_array_get_length(list); i < n; i++) {
-		JsonNode        *rule = json_array_get_element(list, i);
-		g_autofree char *malformed = NULL;
-		const char      *fault =
-                        input_check_object(rule, rule_members, &malformed)
-				     ? add_rule(rules, json_node_get_object(rule), i + 1 == n)
-				     : malformed;
 
-		if (fault != NULL) {
-			input_fail(why, "rules[%u] of \"%.200s\", for the topic \"%.500s\": %s", i,
-			           rules->user, get_topic(rule), fault);
-			return NULL;
-		}
+	g_autofree char *malformed = NULL;
+	const char      *fault = NULL;
+	Denials          denials = {0};
+	unsigned         at = 0, first_unstored = 0;
+
+	for (unsigned i = 0; i < json_array_get_length(list) && fault == NULL; i++) {
+		JsonNode *rule = json_array_get_element(list, i);
+
+		at = i;
+		first_unstored = denials.has_unstored ? first_unstored : i;
+		fault = input_check_object(rule, rule_members, &malformed)
+		                ? add_rule(rules, &denials, json_node_get_object(rule))
+		                : malformed;
 	}
-	return g_steal_pointer(&rules);
+	if (fault == NULL && end_list(rules, &denials))
+		return g_steal_pointer(&rules);
+	if (fault == NULL || fault == misplaced_denial) {
+		at = first_unstored;
+		fault = misplaced_denial;
+	}
+	input_fail(why, "rules[%u] of \"%.200s\", for the topic \"%.500s\": %s", at, rules->user,
+	           get_topic(json_array_get_element(list, at)), fault);
+	return NULL;
 }
 
 void

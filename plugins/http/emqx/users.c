@@ -7,6 +7,7 @@
 
 #include <internal/emqx_users.h>
 #include <vibemq/hash.h>
+#include <vibemq/log.h>
 
 /* PUT has the name in its path, and takes all members but the first. */
 static const Member user_members[] = {{"user_id", IS_STRING, true},
@@ -189,7 +190,6 @@ users_get_rules(Call *call)
 static void
 run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 {
-	g_free(call->error_prefix);
 	call->error_prefix = g_strdup_printf("rules of \"%.200s\": ", rules->user);
 	if (call->settings->is_all_mounted) {
 		call_fail(call, FAIL_BAD_REQUEST,
@@ -208,31 +208,121 @@ run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 	call_run_at_primary(call, NULL, on_done);
 }
 
-/* The lists of a POST. All of them are checked before the first one is stored. */
+/*
+ * The lists of a POST. All of them are checked before the first one is stored. Both steps go in rounds,
+ * with a subcall for each list, so that the lists of a round share one write to the disk.
+ */
+#define LISTS_PER_ROUND 64
+
+typedef enum { BATCH_CHECKS, BATCH_STORES, BATCH_HAS_ENDED } BatchStep;
+
 typedef struct {
-	GPtrArray *lists; /* of Rules */
-	unsigned   n_checked, n_stored;
+	Call       *call;
+	BatchStep   step;
+	GPtrArray  *lists;    /* of Rules */
+	GPtrArray  *subcalls; /* of this round */
+	unsigned    n_begun;  /* in this step */
+	unsigned    n_running, n_stored;
+	CallFailure failure;
+	char       *why; /* NULL: nothing has failed */
 } Batch;
 
 static void
-free_batch(void *batch)
+log_unfinished(const Batch *batch, const char *why)
 {
-	g_ptr_array_unref(((Batch *) batch)->lists);
+	g_autofree char *escaped = server_escape_for_log(why);
+
+	vmq_warn("http",
+	         "%s: only %u of %u lists of rules are known to be stored, so the other users may "
+	         "keep their former rights; set their rules with PUT. The reason: %s",
+	         batch->call->who, batch->n_stored, batch->lists->len, escaped);
+}
+
+static void
+free_batch(void *data)
+{
+	Batch *batch = data;
+
+	if (batch->step != BATCH_HAS_ENDED)
+		log_unfinished(batch, "the broker stops");
+	g_ptr_array_unref(batch->subcalls);
+	g_ptr_array_unref(batch->lists);
+	g_free(batch->why);
 	g_free(batch);
 }
 
 static void
-continue_batch(Call *call)
+end_batch(Batch *batch)
 {
-	Batch *batch = call->state;
-	bool   checks = batch->lists->len > 1 && batch->n_checked < batch->lists->len;
-
-	if (batch->n_stored == batch->lists->len) {
-		call_answer_empty(call);
+	batch->step = BATCH_HAS_ENDED;
+	if (batch->why == NULL) {
+		call_answer_empty(batch->call);
 		return;
 	}
-	run_rules(call, batch->lists->pdata[checks ? batch->n_checked++ : batch->n_stored++],
-	          checks, continue_batch);
+	if (batch->n_stored > 0 || exchange_has_lost_client(batch->call->exchange))
+		log_unfinished(batch, batch->why);
+	call_refuse(batch->call, batch->failure, batch->why);
+}
+
+static void run_round(Batch *batch);
+
+static void
+count_down(Batch *batch)
+{
+	if (--batch->n_running == 0)
+		run_round(batch);
+}
+
+static void
+on_list_done(Call *subcall)
+{
+	Batch *batch = subcall->state;
+
+	batch->n_stored += batch->step == BATCH_STORES;
+	count_down(batch);
+}
+
+/* The answer has the first failure, unless a later one ends the batch. */
+static void
+on_list_failed(Call *subcall, CallFailure failure, const char *why)
+{
+	Batch *batch = subcall->state;
+
+	if (batch->why == NULL || (failure == FAIL_UNAVAILABLE && batch->failure != failure)) {
+		g_free(batch->why);
+		batch->why = g_strdup(why);
+		batch->failure = failure;
+	}
+	count_down(batch);
+}
+
+/* After the checks, a failure that concerns only one user must not leave the others unlimited. */
+static void
+run_round(Batch *batch)
+{
+	g_ptr_array_set_size(batch->subcalls, 0);
+	if (batch->step == BATCH_CHECKS && batch->why == NULL &&
+	    batch->n_begun == batch->lists->len) {
+		batch->step = BATCH_STORES;
+		batch->n_begun = 0;
+	}
+	if (batch->n_begun == batch->lists->len ||
+	    (batch->why != NULL &&
+	     (batch->step == BATCH_CHECKS || batch->failure == FAIL_UNAVAILABLE))) {
+		end_batch(batch);
+		return;
+	}
+	batch->n_running = 1; /* for this function, because a subcall may fail at once */
+	while (batch->subcalls->len < LISTS_PER_ROUND && batch->n_begun < batch->lists->len) {
+		Call *subcall = call_new_subcall(batch->call, on_list_failed);
+
+		subcall->state = batch;
+		g_ptr_array_add(batch->subcalls, subcall);
+		batch->n_running++;
+		run_rules(subcall, batch->lists->pdata[batch->n_begun++],
+		          batch->step == BATCH_CHECKS, on_list_done);
+	}
+	count_down(batch);
 }
 
 static bool
@@ -259,15 +349,21 @@ void
 users_post_rules(Call *call)
 {
 	g_autofree char *why = NULL;
-	Batch           *batch = g_new0(Batch, 1);
+	g_autoptr(GPtrArray) lists = g_ptr_array_new_with_free_func(rules_free);
 
-	batch->lists = g_ptr_array_new_with_free_func(rules_free);
-	call->state = batch;
-	call->free_state = free_batch;
-	if (read_batch(call->body, batch->lists, &why))
-		continue_batch(call);
-	else
+	if (!read_batch(call->body, lists, &why)) {
 		call_fail(call, FAIL_BAD_REQUEST, why);
+		return;
+	}
+	call->state = g_memdup2(&(Batch){.call = call,
+	                                 .step = lists->len > 1 ? BATCH_CHECKS : BATCH_STORES,
+	                                 .lists = g_ptr_array_ref(lists),
+	                                 .subcalls = g_ptr_array_new_with_free_func(call_free)},
+	                        sizeof(Batch));
+	call->free_state = free_batch;
+	g_clear_pointer(&call->body, json_node_unref);
+	exchange_outlive_client(call->exchange);
+	run_round(call->state);
 }
 
 void
