@@ -32,8 +32,9 @@ VMQ_EXPORT bool vmq_client_is_certified(const VmqClient *client);
 VMQ_EXPORT uint16_t vmq_client_get_checked_by(const VmqClient *client);
 
 /*
- * The mount point of a connected client, with which its topics begin; "" if it has none, or has gone. Until
- * the login ends it may have "%u". The string is never freed.
+ * The mount point of a connected client, with which its topics begin; "" if it has none. It is also "" once
+ * the client has gone, except in on_authorize for its will. Until the login ends it may have "%u". The string
+ * is never freed.
  */
 VMQ_EXPORT const char *vmq_client_get_mount(const VmqClient *client);
 

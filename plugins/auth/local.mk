@@ -88,6 +88,7 @@ dist_check_SCRIPTS += tests/wire/wrong_denials.py tests/wire/service_outage_log.
 dist_check_SCRIPTS += tests/wire/database_users.py tests/wire/database_rows.py
 EXTRA_DIST += tests/lib/foreign_services.py tests/lib/habits.py
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py tests/wire/token_names.py
+dist_check_SCRIPTS += tests/wire/denied_wills.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
 dist_check_SCRIPTS += tests/wire/password_change.py tests/wire/user_prefixes.py

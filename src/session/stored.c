@@ -98,6 +98,7 @@ stored_set_will(Session *session, const ImageRecord *stored, VmqStamp stamp)
 	VmqClient        client = {.id = session->owner.client_id,
 	                           .protocol = (uint8_t) record.protocol,
 	                           .listener = g_intern_string(listener),
+	                           .mount = session->owner.mount,
 	                           .has_lost_data = record.flags & RECORD_LOST_DATA};
 	VmqDraft         draft = {.topic = record.topic,
 	                          .properties = record.properties,

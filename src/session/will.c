@@ -59,6 +59,7 @@ void
 will_set_client(Will *will, const VmqClient *client)
 {
 	will->client.listener = client->listener;
+	will->client.mount = client->mount;
 	will->client.has_lost_data = client_has_own_grants(client);
 	if (will->draft.retain && will->draft.stamp == 0)
 		will->draft.stamp = clock_stamp_new();
