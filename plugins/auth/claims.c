@@ -113,8 +113,8 @@ read_acl_claim(JsonNode *node, const ClaimRules *rules, const char **why)
 	if (!JSON_NODE_HOLDS_ARRAY(node))
 		*why = "the rights in the token are not valid (acl_claim)";
 	else if (rules->allows_emqx_acl)
-		*why = "the rights in the token are not valid (acl_claim), or have qos, retain, eq, "
-		       "or a deny after an allow";
+		*why = "the rights in the token are not valid (acl_claim), or have qos, retain, "
+		       "eq, or a misplaced deny: vibemq-auth(7)";
 	else
 		*why = "the rights in the token are not valid (acl_claim): a list needs "
 		       "allow_emqx_acl";

@@ -317,17 +317,40 @@ login_rights_find_fault(JsonNode *item, bool is_vernemq)
 }
 
 static void
-copy_rule(Rights *rights, const Rule *rule, VmqAccessKind kind)
+append_filter(GPtrArray **list, const Rule *rule)
 {
-	GPtrArray **list = rule->denies                 ? &rights->deny_only[kind]
-	                   : kind == VMQ_ACCESS_PUBLISH ? &rights->publish
-	                                                : &rights->subscribe;
-
-	if (!(rule->kinds & 1u << kind))
-		return;
 	if (*list == NULL)
 		*list = g_ptr_array_new_with_free_func(g_free);
 	g_ptr_array_add(*list, g_strdup(rule->filter));
+}
+
+/*
+ * Copies the rules for one action. In EMQX the first rule that matches decides, but in Rights a denial
+ * always wins. So denials that follow a grant of this action can be kept only if one of them denies
+ * "#": together they then deny whatever was not granted. False: that is not the case.
+ */
+static bool
+copy_rules(Rights *rights, const GArray *rules, VmqAccessKind kind)
+{
+	GPtrArray *grants = kind == VMQ_ACCESS_PUBLISH ? rights->publish : rights->subscribe;
+	bool       follows_grant = false, needs_closing = false;
+
+	for (unsigned i = 0; i < rules->len; i++) {
+		const Rule *rule = &g_array_index(rules, Rule, i);
+
+		follows_grant |= !rule->denies; /* of either action */
+		if (!(rule->kinds & 1u << kind))
+			continue;
+		if (!rule->denies)
+			append_filter(&grants, rule);
+		else if (follows_grant && filter_covers(rule->filter, "#", &(FilterNames){0}))
+			rights->is_closed[kind] = true;
+		else if (grants->len == 0)
+			append_filter(&rights->deny_only[kind], rule);
+		else
+			needs_closing = true;
+	}
+	return rights->is_closed[kind] || !needs_closing;
 }
 
 Rights *
@@ -335,7 +358,7 @@ login_rights_read_for_token(JsonNode *acl)
 {
 	g_autoptr(GArray) rules = g_array_new(FALSE, FALSE, sizeof(Rule));
 	g_autoptr(Rights) rights = rights_new();
-	bool has_grant = false;
+	bool has_grant = false, has_late_denial = false;
 
 	g_array_set_clear_func(rules, clear_rule);
 	if (!read_emqx(rules, (Rule){.qos = ANY, .retains = ANY}, acl))
@@ -344,12 +367,14 @@ login_rights_read_for_token(JsonNode *acl)
 		const Rule *rule = &g_array_index(rules, Rule, i);
 
 		if (rule->qos != ANY || rule->retains != ANY || rule->is_exact ||
-		    (rule->denies && has_grant))
+		    (!rule->denies && has_late_denial))
 			return NULL;
+		has_late_denial |= rule->denies && has_grant;
 		has_grant |= !rule->denies;
-		copy_rule(rights, rule, VMQ_ACCESS_PUBLISH);
-		copy_rule(rights, rule, VMQ_ACCESS_SUBSCRIBE);
 	}
+	if (!copy_rules(rights, rules, VMQ_ACCESS_PUBLISH) ||
+	    !copy_rules(rights, rules, VMQ_ACCESS_SUBSCRIBE))
+		return NULL;
 	return g_steal_pointer(&rights);
 }
 

@@ -50,7 +50,7 @@ const char *login_rights_find_fault(JsonNode *item, bool is_vernemq);
 
 /*
  * Reads an "acl" of EMQX in a token. NULL if it is not valid, or if Rights cannot say the same: they know
- * neither QoS, RETAIN nor "eq", and their denials come before all grants.
+ * neither QoS, RETAIN nor "eq", and their denials come before all grants, unless they deny all the rest.
  */
 Rights *login_rights_read_for_token(JsonNode *acl);
 

@@ -45,6 +45,8 @@ rights_deny_kind(const Rights *rights, VmqAccessKind kind, const char *topic,
 {
 	const Rights only = {.deny = rights->deny_only[kind]};
 
+	if (rights->is_closed[kind] && !rights_grant(rights, kind, topic, names))
+		return true;
 	if (only.deny == NULL)
 		return rights_deny(rights, topic, names);
 	return rights_deny(rights, topic, names) || rights_deny(&only, topic, names) ||

@@ -20,6 +20,9 @@ typedef struct {
 	/* EMQX's denials in a token, by VmqAccessKind, with or without the mount point. NULL: none. */
 	GPtrArray *deny_only[2];
 
+	/* By VmqAccessKind: a token denies all that it does not grant, whoever else grants it. */
+	bool is_closed[2];
+
 	bool is_from_emqx_api; /* a role whose filters were written without a mount point */
 } Rights;
 
@@ -28,7 +31,7 @@ void    rights_free(void *rights); /* a GDestroyNotify; accepts NULL */
 
 bool rights_deny(const Rights *rights, const char *topic, const FilterNames *names);
 bool rights_deny_kind(const Rights *rights, VmqAccessKind kind, const char *topic,
-                      const FilterNames *names); /* also by `deny_only` */
+                      const FilterNames *names); /* also by `deny_only` and `is_closed` */
 bool rights_grant(const Rights *rights, VmqAccessKind kind, const char *topic,
                   const FilterNames *names);
 

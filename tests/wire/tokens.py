@@ -9,6 +9,7 @@ import os
 import time
 
 from lib import packet as p
+from lib.accounts import try_login
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
 from lib.tap import run, test, versions, within
@@ -192,6 +193,49 @@ def a_rule_of_emqx_that_cannot_be_applied_refuses_the_token(broker):
         assert try_token(broker, acl=acl) == 0x86, acl
 
 
+def rules(*texts):
+    """A rule is written as "allow publish a/b"."""
+    return [rule(*text.split()) for text in texts]
+
+
+def find_rights(broker, acl, *topics):
+    """Those of the topics to which a client with these rules may publish, and those to which it may subscribe."""
+    client = broker.client("c", password=make_token(acl=acl))
+    written = [topic for topic in topics if client.expect(p.PUBACK, id=client.publish(topic, b"", 1)).reason < 0x80]
+    read = [topic for topic in topics if client.expect(p.SUBACK, id=client.subscribe(topic)).reasons == [0]]
+    client.disconnect()
+    return " ".join(written), " ".join(read)
+
+
+@test
+def final_denials_also_hold_against_the_acl_file(broker):
+    broker.settings["plugins"][0]["acl"] = broker.write_secret(
+        "acl", b"{roles: [{name: r, publish: [role, $role], subscribe: [role, $role]}], authenticated: [r]}")
+    set_jwt(broker, allow_emqx_acl=True)
+    for texts, written, read in (
+            (["allow all own"], "own role $role", "own role $role"),
+            (["allow all own", "deny all #"], "own", "own"),
+            (["allow all own", "deny publish #", "deny subscribe +/#"], "own", "own"),
+            (["allow all own", "deny all own", "deny all #", "deny all $SYS/#"], "own", "own"),
+            (["deny publish own", "allow all own", "deny all #"], "", "own"),
+            (["allow all own", "deny publish #"], "own", "own role $role"),
+            (["allow subscribe own", "deny publish #"], "", "own role $role"),
+            (["allow subscribe own", "deny publish role"], "$role", "own role $role"),
+            (["deny publish #", "allow subscribe own"], "$role", "own role $role")):
+        assert find_rights(broker, rules(*texts), "own", "role", "$role", "other") == (written, read), texts
+
+
+@test
+def denials_whose_meaning_cannot_be_kept_refuse_the_token(broker):
+    set_jwt(broker, allow_emqx_acl=True)
+    for acl in (rules("allow publish a/#", "deny all a/b"), rules("allow all a/#", "deny all a/b", "deny publish #"),
+                rules("allow all a", "deny all #", "allow all b"), rules("allow all a", "deny all +"),
+                rules("allow subscribe a", "deny publish #", "allow publish $b"),
+                rules("allow all a") + [rule("deny", "all", "#", qos=1)],
+                rules("allow all a") + [rule("deny", "all", "eq #")]):
+        assert try_token(broker, acl=acl) == 0x86, acl
+
+
 @contextlib.contextmanager
 def mounted(combination=None):
     """A broker with the mount point north/. With a value for combine_rights, it has a service that grants all."""
@@ -206,6 +250,38 @@ def mounted(combination=None):
         broker.settings["plugins"].append({"name": "persist", "path": broker.dir + "/journal", "file_size": "64KiB"})
         with broker:
             yield broker
+
+
+@test
+def a_service_grants_nothing_after_final_denials(_):
+    for combination, of_open_list in (None, "own"), ("both", "own"), ("either", "own other"):
+        with mounted(combination) as broker:
+            assert find_rights(broker, rules("allow all north/own"), "own", "other") == (of_open_list, of_open_list)
+            closed = rules("allow all north/own", "deny all #")
+            assert find_rights(broker, closed, "own", "other", "north/own") == ("own", "own")
+            reader = tenant(broker, "reader")
+            reader.subscribed("#", qos=1)
+            broker.client("c", password=make_token(acl=closed), will=p.Will("own", b"1", 1)).drop()
+            reader.taken("own", b"1")
+            conversation = broker.open(5)
+            conversation.connect("c", password=make_token(acl=closed), will=p.Will("other", b"1"))
+            conversation.expect_refused(0x87, 5)
+
+
+@test
+def a_service_for_topics_admits_nobody_if_its_url_refuses(_):
+    """With the address of the topics as url, its yes admits a client without a token."""
+    answers = {"/rights": (200, {"result": "allow"}), "/403": (403, ""), "/404": (404, "")}
+    with ForeignService(lambda path, *_: answers[path]) as service:
+        for form, path, reason in (("emqx", "/rights", 0), ("emqx", "/404", 0x86), ("vibemq", "/403", 0x86),
+                                   ("vibemq", "/404", 0x88)):
+            broker = Guarded()
+            broker.settings["plugins"][0]["sources"].append(
+                {"http": {"form": form, "url": service.url + path, "rights_url": service.url + "/rights"}})
+            with broker:
+                assert try_login(broker, "eve") == reason
+                assert find_rights(broker, {"publish": ["a"]}, "a") == ("a", "")
+                assert service.questions[-1][1]["topic"] == "a"
 
 
 def tenant(broker, client_id, *denied, allowed="north/#", **how):
