@@ -28,14 +28,21 @@ VMQ_EXPORT char *vmq_client_format_common_name(const VmqClient *client);
  * first, on the client's worker, when the client has no names yet. For a token it returns the name
  * that the token claims, or an empty string, which the broker frees. Otherwise it returns NULL.
  * The broker goes on as if CONNECT had that name, so on_connect must still verify the token.
+ *
+ * find_mixup() is called when a plugin has refused a CONNECT. If the client has sent a token in the
+ * wrong field, it returns a static text that says so, which is put before the reason. Else NULL.
  */
 typedef struct {
 	void *state;
 	char *(*read)(void *state, const VmqClient *client, VmqBytes username);
+	const char *(*find_mixup)(void *state, const VmqClient *client, VmqBytes password);
 } VmqNameReader;
 
 /* In init(), and with NULL in exit(). The reader must stay valid in between. */
 VMQ_EXPORT void vmq_name_reader_set(const VmqNameReader *reader);
+
+/* Until the process ends, the log and the lists of refused logins hide the signatures of tokens. */
+VMQ_EXPORT void vmq_expect_tokens(void);
 
 /* The token that the reader has found, or NULL. Only for the client of a connection, on its worker. */
 VMQ_EXPORT const char *vmq_client_get_name_token(const VmqClient *client);

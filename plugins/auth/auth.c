@@ -131,6 +131,35 @@ read_name(void *state, const VmqClient *client, VmqBytes username)
 	return tokens_read_name(policy->sources, username);
 }
 
+static const char *
+find_mixup(void *state, const VmqClient *client, VmqBytes password)
+{
+	const Policy *policy = settings_get_policy(get_settings(state), client);
+	const char   *username = vmq_client_get_username(client);
+
+	if (policy == NULL || policy->takes_name_tokens == policy->takes_password_tokens)
+		return NULL;
+	if (policy->takes_password_tokens)
+		return username != NULL && tokens_resembles_one(vmq_bytes(username))
+		               ? "a JWT as the user name needs from: username"
+		               : NULL;
+	return vmq_client_get_name_token(client) == NULL && tokens_resembles_one(password)
+	               ? "a JWT as the password needs from: password"
+	               : NULL;
+}
+
+/* A token that is refused at one listener may be valid at another. */
+static void
+announce_tokens(const Settings *settings)
+{
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->takes_name_tokens || policy->takes_password_tokens)
+			vmq_expect_tokens();
+	}
+}
+
 /* Both on_connect and on_auth. */
 static VmqVerdict
 auth_on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
@@ -661,6 +690,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 		          error->message);
 		return;
 	}
+	announce_tokens(settings);
 	key_url_start_all();
 	checks_set_limits(settings->passwords, &settings->limits);
 	settings_close_removed(settings, atomic_load(&auth->settings));
@@ -711,8 +741,10 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                   .get_terms = get_terms,
 	                                   .note_denial = denials_log_access};
 	offer_service(auth);
-	auth->name_reader = (VmqNameReader){.state = auth, .read = read_name};
+	auth->name_reader =
+		(VmqNameReader){.state = auth, .read = read_name, .find_mixup = find_mixup};
 	vmq_name_reader_set(&auth->name_reader);
+	announce_tokens(settings);
 	vmq_health_add_check(host, check_health, auth);
 	vmq_commands_add(host, commands, auth);
 	key_url_start_all();

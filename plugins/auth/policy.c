@@ -35,6 +35,7 @@ append(Policy *policy, Source *source, CheckedBy kind)
 {
 	source->kind = kind;
 	policy->takes_name_tokens |= source->takes_name_tokens;
+	policy->takes_password_tokens |= kind == CHECKED_BY_TOKEN && !source->takes_name_tokens;
 	g_ptr_array_add(policy->sources, source);
 }
 

@@ -32,7 +32,7 @@ typedef struct {
 	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
 	uint64_t      users_digest;              /* of the users and hashes in these files */
 
-	bool takes_name_tokens; /* one of its sources does */
+	bool takes_name_tokens, takes_password_tokens; /* one of its sources does */
 
 	Decoys decoys; /* of its password files */
 } Policy;

@@ -253,8 +253,8 @@ tokens_note_later(Source *source, const Source *later)
 }
 
 /* Encoded claims begin with "eyJ". So a token stays secret behind "Bearer ", or with a bad header. */
-static bool
-resembles_token(VmqBytes text)
+bool
+tokens_resembles_one(VmqBytes text)
 {
 	const char *claims = text.size > 0 ? memmem(text.data, text.size, ".eyJ", 4) : NULL;
 	g_autoptr(JsonObject) object = claims != NULL ? jwt_peek(text) : NULL;
@@ -266,7 +266,7 @@ resembles_token(VmqBytes text)
 char *
 tokens_read_name(const GPtrArray *sources, VmqBytes username)
 {
-	if (!resembles_token(username))
+	if (!tokens_resembles_one(username))
 		return NULL;
 
 	g_autoptr(JsonObject) object = jwt_peek(username);

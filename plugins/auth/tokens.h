@@ -26,5 +26,8 @@ bool tokens_warn(const VmqConf *conf);
 /* Both are of tokens_new(), and `later` is asked after `source`. */
 void tokens_note_later(Source *source, const Source *later);
 
+/* Whether the text is a token, also a damaged one, or one behind "Bearer ". */
+bool tokens_resembles_one(VmqBytes text);
+
 /* VmqNameReader.read() for a policy with these sources. It verifies nothing. */
 char *tokens_read_name(const GPtrArray *sources, VmqBytes username);

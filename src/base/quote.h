@@ -8,6 +8,16 @@
 
 #include <glib.h>
 
+/* From now on, JSON Web Tokens count as secrets, because they may log a client in. */
+void quote_expect_tokens(void);
+
+/*
+ * Returns a copy of the text in which "(hidden)" replaces the signature of each token; the caller frees
+ * it. NULL: there is nothing to hide, or `text` is NULL. Call it before the text is shortened.
+ * quote_value() and quote_command() hide signatures by themselves.
+ */
+char *quote_hide_tokens(const char *text);
+
 /* Appends the value of a field of the log, escaped and shortened: vibemqd(8), "Names in the log". */
 void quote_value(GString *line, const char *value, size_t size);
 

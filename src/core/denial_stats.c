@@ -171,6 +171,15 @@ copy_text(char *zeroed, VmqBytes text)
 	memcpy(zeroed, text.data, mqtt_utf8_cut(text, DENIED_TEXT_BYTES).size);
 }
 
+/* The same for a name, which may be a misplaced token. */
+static void
+copy_name(char *zeroed, const char *name)
+{
+	g_autofree char *shown = quote_hide_tokens(name);
+
+	copy_text(zeroed, vmq_bytes(shown != NULL ? shown : name));
+}
+
 void
 denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes detail)
 {
@@ -178,8 +187,8 @@ denial_stats_add(DeniedAction action, const VmqClient *client, VmqBytes detail)
 	DeniedClient denied = {.action = action, .last_ms = now_ms, .mount = client->mount};
 	ActionStats *stats = &actions[action];
 
-	copy_text(denied.id, vmq_bytes(client->id));
-	copy_text(denied.user, vmq_bytes(client->username != NULL ? client->username : ""));
+	copy_name(denied.id, client->id);
+	copy_name(denied.user, client->username != NULL ? client->username : "");
 	copy_text(denied.detail, detail);
 	vmq_counter_add(*kinds[action].counter, 1);
 	lock_take(&lock);

@@ -11,6 +11,7 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
+#include "base/quote.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/sink.h"
@@ -21,6 +22,8 @@
 
 /* The Slot.kind of a connection with an Exchange. */
 static const VmqSinkOps exchange_kind = {.deliver = sink_refuse_message};
+
+static _Atomic(const VmqNameReader *) name_reader;
 
 typedef struct {
 	VmqVerdict  verdict;
@@ -82,18 +85,37 @@ succeed(Conn *conn, GBytes *reply)
 		conn_allow(conn, reply != NULL ? g_bytes_ref(reply) : NULL);
 }
 
+/* Returns `why` behind a hint if the client has sent a token in the wrong field; else NULL. */
+static char *
+explain_mixup(const Conn *conn, const char *why)
+{
+	const VmqNameReader *reader = name_reader;
+
+	if (reader == NULL || conn->request == NULL)
+		return NULL;
+
+	const char *mixup =
+		reader->find_mixup(reader->state, &conn->client, bytes_of(conn->request->password));
+
+	return mixup != NULL ? g_strjoin("; ", mixup, why, NULL) : NULL;
+}
+
 /* Many clients give up for good when they are told that their password is wrong. */
 static void
 deny(Conn *conn, const Answer *answer)
 {
-	if (conn->exchange->is_early && (answer->reason == VMQ_REASON_BAD_USER_NAME_OR_PASSWORD ||
-	                                 answer->reason == VMQ_REASON_NOT_AUTHORIZED)) {
+	bool is_wrong = answer->reason == VMQ_REASON_BAD_USER_NAME_OR_PASSWORD ||
+	                answer->reason == VMQ_REASON_NOT_AUTHORIZED;
+
+	if (conn->exchange->is_early && is_wrong) {
 		conn_set_outage(conn, OUTAGE_LOGIN);
 		conn_deny(conn, VMQ_REASON_SERVER_UNAVAILABLE,
 		          "its login has failed, but this node is not ready and may lack users");
 	} else {
+		g_autofree char *explained = is_wrong ? explain_mixup(conn, answer->why) : NULL;
+
 		conn_set_outage(conn, outage_from_plugin(answer->reason, OUTAGE_LOGIN));
-		conn_deny(conn, answer->reason, answer->why);
+		conn_deny(conn, answer->reason, explained != NULL ? explained : answer->why);
 	}
 }
 
@@ -136,12 +158,16 @@ handle_answer(Conn *conn, Answer *answer)
 
 /* ---- a token as the user name ---- */
 
-static _Atomic(const VmqNameReader *) name_reader;
-
 void
 vmq_name_reader_set(const VmqNameReader *reader)
 {
 	name_reader = reader;
+}
+
+void
+vmq_expect_tokens(void)
+{
+	quote_expect_tokens();
 }
 
 const char *

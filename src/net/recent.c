@@ -150,14 +150,16 @@ append(char **at, const char *text)
 static RecentEnd *
 end_new(const VmqClient *client, int64_t lasted_ms, const char *why)
 {
+	g_autofree char *shown = lasted_ms < 0 ? quote_hide_tokens(client->username) : NULL;
+	const char      *username = shown != NULL ? shown : client->username;
 	RecentEnd *end = g_malloc(sizeof(RecentEnd) + measure(client->address) + measure(why) +
-	                          measure(client->username));
+	                          measure(username));
 	char      *at = (char *) (end + 1);
 
 	*end = (RecentEnd){.at_ms = vmq_now_ms(), .lasted_ms = lasted_ms};
 	end->address = append(&at, client->address);
 	end->why = append(&at, why);
-	end->username = append(&at, client->username);
+	end->username = append(&at, username);
 	return end;
 }
 
@@ -338,10 +340,14 @@ recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, co
 void
 recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 {
+	/* A listener may make the identifier and the mount point from the user name. */
 	g_autofree char *own = mount_for_claim(mount, client->username);
+	g_autofree char *shown_mount = quote_hide_tokens(own);
+	g_autofree char *shown_id = quote_hide_tokens(client->id);
 
 	if (is_remembered(client))
-		add(&refused[vmq_worker_here()], client->id, own, end_new(client, -1, why),
+		add(&refused[vmq_worker_here()], shown_id != NULL ? shown_id : client->id,
+		    shown_mount != NULL ? shown_mount : own, end_new(client, -1, why),
 		    core_limits()->max_recent_clients / 4 / client_workers_count());
 }
 

@@ -283,6 +283,11 @@ vmq_client_add_mount(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED const char
 }
 
 void
+vmq_expect_tokens(void)
+{
+}
+
+void
 vmq_expect_mounts(void)
 {
 }

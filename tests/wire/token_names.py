@@ -5,14 +5,18 @@ import contextlib
 import hmac
 import json
 import pathlib
+import socket
 import time
 
 from lib import packet as p
-from lib.control import vibemqctl, with_control
+from lib.accounts import BAD_PASSWORD, LET_IN, try_login
+from lib.cluster import free_port
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
 from lib.habits import publish
 from lib.tap import run, test
+from lib.users import write, write_users
 
 KEYS = "a" * 32, "b" * 32
 
@@ -105,6 +109,85 @@ def the_user_of_a_token_can_be_banned():
         vibemqctl(broker, "ban", "--user", "ann")
         expect_refused(broker, make_token(), 0x8A)
         expect_refused(broker, make_token(KEYS[1], sub="bob", name="ann"), 0x8A)
+
+
+def with_source(field, *later, **listener):
+    """The first listener has the user ann, and tokens in this field. The second one admits every other name."""
+    second = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    listeners = [{"address": "127.0.0.1:0", **listener}, {"address": second, **listener}]
+    broker = with_control(Daemon({"listeners": listeners, "workers": 1, "log": {"level": "debug"}}))
+    users = write_users(broker, "ann")
+    tokens = [{"jwt": {"secret": write(broker, "key", KEYS[0]), "from": field}}] if field else []
+    broker.settings["plugins"] = [{"name": "auth", "sources": [{"users": users}, *tokens, *later], "listeners": [
+        {"address": second, "users": users, "allow_unknown_users": True}]}]
+    return broker
+
+
+def show_refusals(broker):
+    return str(ask(broker, "client", client="c")) + "".join(vibemqctl(broker, "--json", *words) for words in (
+        ["refused"], ["denials"], ["timeline"], ["find", "eyJ"]))
+
+
+def reason_for(broker, username, password):
+    assert try_login(broker, username, password, "c") == BAD_PASSWORD
+    return ask(broker, "refused")[0]["why"]
+
+
+@test
+def the_signature_of_a_misplaced_token_is_shown_nowhere():
+    token = make_token(exp=4000000000)      # so short that nothing cuts it off
+    signed, signature = token.rsplit(".", 1)
+    for listener in {}, {"username_as_client_id": True, "mount_point": "%u/"}:
+        with with_source("password", **listener) as broker:
+            for name in token, "Bearer " + token, token[1:], "a." + token, token + "?a=1":
+                for password in "x", token:
+                    assert try_login(broker, name, password, "c") == BAD_PASSWORD
+                    assert signature[:12] not in show_refusals(broker)
+            assert try_login(broker, token, "x", "c", at=1) == LET_IN
+            assert broker.logged("connected: .*user=" + signed + r"\.\(hidden\)")
+            assert signed + ".(hidden)" in show_refusals(broker) and signature[:12] not in broker.log()
+
+
+@test
+def other_names_with_dots_stay_readable():
+    with with_source("password") as broker:
+        for name in "mqtt.example.org", "b.eyJones.example", "node.e30.example.org", "a..b", "a.=.b", "10.0.0.1":
+            assert reason_for(broker, name, "x") == "no such user"
+            assert ask(broker, "refused")[0]["user"] == name and "user=" + name.replace("=", r"\x3d") in broker.log()
+
+
+@test
+def signatures_are_hidden_once_a_reload_adds_a_source_of_tokens():
+    token = make_token(exp=4000000000)
+    with with_source(None) as broker:
+        assert reason_for(broker, token, "x") == "no such user" and ask(broker, "refused")[0]["user"] == token
+        broker.settings["plugins"][0]["sources"].append({"jwt": {"secret": write(broker, "key", KEYS[0])}})
+        broker.reload()
+        reason_for(broker, token, "x")
+        assert ask(broker, "refused")[0]["user"].endswith(".(hidden)")
+
+
+@test
+def the_reason_for_a_misplaced_token_names_the_option():
+    token = make_token(sub="bob")
+    with ForeignService(lambda *_: (403, "")) as service:
+        for later in [], [{"http": {"url": service.url, "timeout": "30s"}}]:
+            with with_source("password", *later) as broker:
+                assert reason_for(broker, token, "x").startswith("a JWT as the user name needs from: username; ")
+                assert broker.logged("client=c .*from: username")
+                assert "from" not in reason_for(broker, "eve", token)
+            with with_source("username", *later) as broker:
+                for name in "ann", "bob":
+                    assert reason_for(broker, name, token).startswith("a JWT as the password needs from: password; ")
+                assert "from" not in reason_for(broker, make_token("wrong"), token) + reason_for(broker, "ann", "x")
+
+
+@test
+def a_service_can_still_admit_a_token_as_the_user_name():
+    token = make_token()
+    with ForeignService(lambda _, members, __: (200 if members["username"] == token else 403, "")) as service:
+        with with_source("password", {"http": {"url": service.url, "timeout": "30s"}}) as broker:
+            assert try_login(broker, token, "x") == LET_IN
 
 
 run()
