@@ -65,6 +65,23 @@ warn_of_artifacts(VmqBytes content, const char *path)
 	}
 }
 
+/* A line of EMQX's acl.conf begins with "%%", "{allow," or "{deny,". */
+static Acl *
+load_roles(const char *content, const char *path, GError **error)
+{
+	Acl *acl = roles_load(path, error);
+
+	if (acl == NULL && g_regex_match_simple("^[ \t]*(%%|\\{\\s*(allow|deny)\\s*,)", content,
+	                                        G_REGEX_RAW | G_REGEX_MULTILINE, 0)) {
+		g_clear_error(error);
+		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
+		            "%s: this looks like EMQX's acl.conf, which vibemqd cannot read: write "
+		            "its rules as roles; see \"The ACL file\" in vibemq-auth(7)",
+		            path);
+	}
+	return acl;
+}
+
 Acl *
 acl_load(const char *path, GError **error)
 {
@@ -73,7 +90,7 @@ acl_load(const char *path, GError **error)
 	if (text == NULL)
 		return NULL;
 	if (!mosquitto_is_acl((const char *) vmq_text_get(text).data))
-		return roles_load(path, error);
+		return load_roles((const char *) vmq_text_get(text).data, path, error);
 
 	Acl *acl = mosquitto_parse_acl(vmq_text_get(text), path, error);
 

@@ -65,12 +65,13 @@ find_hash_fault(const char *hash)
 		return g_strdup("there is more text after the hash; a comment needs its own line");
 	if (g_str_has_prefix(hash, ARGON2_HASH_PREFIX))
 		return g_strdup(argon2_hash_find_fault(hash));
-	return g_strconcat("the text after the colon is not a hash of a known kind; ",
-	                   hash_may_be_foreign(hash)
-	                           ? "if it is one of another program, or damaged, set the "
-	                             "password again with vibemq-passwd"
-	                           : "if it is a password, convert the file with vibemq-passwd -U",
-	                   NULL);
+	return g_strconcat(
+		"the text after the colon is not a hash of a known kind; ",
+		hash_may_be_foreign(hash)
+			? "if it is one of another program, see \"Converting hashes\" in "
+			  "vibemq-auth(7); else set the password again with vibemq-passwd"
+			: "if it is a password, convert the file with vibemq-passwd -U",
+		NULL);
 }
 
 /* Splits a line at its colon. Returns what is wrong with it, to be freed; or NULL. */

@@ -173,6 +173,29 @@ def an_invalid_password_file_is_refused(broker):
 
 
 @test
+def a_hash_of_another_broker_points_to_the_manual(broker):
+    """The second one is converted, but its key has 32 bytes."""
+    for start, key in ("PBKDF2$sha512$", "A" * 86 + "=="), ("$7$", "A" * 43 + "="):
+        broker.write("foreign", "ann:%s100000$c2FsdA==$%s\n" % (start, key))
+        broker.refuses(LISTENER + AUTH + "HERE/foreign\n",
+                       "foreign:1: the text after the colon is not a hash of a known kind; if it is one of another "
+                       'program, see "Converting hashes" in vibemq-auth(7); else set the password again with '
+                       "vibemq-passwd")
+
+
+@test
+def the_acl_file_of_emqx_is_named(broker):
+    config = LISTENER + AUTH + "HERE/good\n    acl: HERE/acl.conf\n"
+    for text in ('%% rules\n{allow, {user, "ann"}, all, ["a"]}.\n', "{deny,all}.", "%% none yet\n",
+                 "% rules\r\n  { allow,\r\n all}.\r\n"):
+        broker.write("acl.conf", text)
+        broker.refuses(config, "acl.conf: this looks like EMQX's acl.conf, which vibemqd cannot read: write its "
+                               'rules as roles; see "The ACL file" in vibemq-auth(7)')
+    broker.write("acl.conf", "roles:\n  - {deny: [a], nam: b}\n")
+    assert broker.run(config, "--check-config")[0] == EX_CONFIG and "EMQX" not in broker.output
+
+
+@test
 def a_pipe_a_device_and_a_file_that_is_too_large_are_refused(broker):
     os.mkfifo(os.path.join(broker.folder.name, "pipe"))
     broker.write("large", "")

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""password_change.py - the option disconnect_on_password_change of the plugin auth"""
+"""password_change.py - replacing a user's hash, and the option disconnect_on_password_change of the plugin auth"""
 import base64
 import hashlib
 import signal
 
 from lib import packet as p
-from lib.accounts import NOT_AUTHORIZED, add, change
+from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, try_login
 from lib.control import with_control
 from lib.tap import run, test
 from lib.users import HASH, PASSWORD, Guarded, login, resume, roles, take, write
@@ -91,6 +91,22 @@ def the_session_keeps_the_messages_that_arrive_while_its_connection_ends(broker)
         admin.expect(p.PUBACK)
     assert ann.next_but_no_message().reason == NOT_AUTHORIZED
     take(resume(broker, "ann", 1), *"a" * 20)
+
+
+def go_auth_hash(salt):
+    key = hashlib.pbkdf2_hmac("sha512", b"otter-otter", salt, 100000, 64)
+    return "PBKDF2$sha512$100000$%s$%s" % (base64.b64encode(salt).decode(), base64.b64encode(key).decode())
+
+
+@test
+def hashes_that_are_converted_as_the_manual_says_accept_their_password(broker):
+    # Written by "mosquitto_ctrl dynsec init" of mosquitto 2.0.11.
+    dynamic = {"password": "zvZbrVQoWqhAXtlYvYy0r822egS0Me0G8mWHKyWKNmTe2Aq9kAMCCtOsc/AcOg7PCYHt1K+/vPMdR6Bv2Au8yQ==",
+               "salt": "+zzBPVoObKpv88qv", "iterations": 101}
+    hashes = [go_auth_hash(salt).replace("PBKDF2$sha512$", "$7$") for salt in (bytes(range(240, 256)), b"as text")]
+    for hashed in hashes + ["$7$%(iterations)d$%(salt)s$%(password)s" % dynamic]:
+        give_ann(broker, hashed)
+        assert [try_login(broker, "ann", one) for one in ("otter-otter", "otter")] == [LET_IN, BAD_PASSWORD], hashed
 
 
 run(given=for_test)
