@@ -8,11 +8,12 @@ import json
 import os
 import time
 
-from lib import packet as p
+from lib import emqx, packet as p
 from lib.accounts import add, change
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
+from lib.foreign_services import ForeignService
 from lib.tap import config, run, test
 from lib.users import login, resume, take, write, write_users
 from lib.wait import wait_until
@@ -355,6 +356,18 @@ def a_client_of_the_service_does_not_gain_the_grants_of_a_new_local_user(broker)
     broker.reload()
     broker.await_idle()
     bob.pinged()
+
+
+@test
+def the_service_can_grant_a_topic_after_a_closed_list_of_the_rest_api(_):
+    with ForeignService(lambda *_: (200, {"result": "allow"})) as service:
+        sources = [{"http": {"url": service.url, "rights_url": service.url, "timeout": "30s"}}]
+        for combination, expected in ("both", ["own"]), ("either", ["own", "other"]):
+            with emqx.add_api(with_control(Daemon()), sources=sources, combine_rights=combination) as broker:
+                change(broker, "role-set", role="open", subscribe="#")
+                emqx.add_user(broker, "ann")
+                emqx.gives(204, broker, "PUT", emqx.RULES + "/ann", emqx.rules("ann", "allow all own", "deny all #"))
+                assert emqx.granted(broker, "ann", "own", "other") == expected
 
 
 run(started)
