@@ -149,6 +149,17 @@ def the_signature_of_a_misplaced_token_is_shown_nowhere():
 
 
 @test
+def a_command_in_the_log_hides_the_signature_too():
+    token = make_token(exp=4000000000)
+    broker = with_source("password", username_as_client_id=True)
+    broker.settings["limits"] = {"flapping_count": 2, "flapping_ban_time": "1m"}
+    with broker:
+        for _ in range(2):
+            broker.client("c", at=1, username=token).disconnect()
+        assert broker.logged("vibemqctl unban .*hidden") and token.rsplit(".", 1)[1] not in broker.log()
+
+
+@test
 def other_names_with_dots_stay_readable():
     with with_source("password") as broker:
         for name in "mqtt.example.org", "b.eyJones.example", "node.e30.example.org", "a..b", "a.=.b", "10.0.0.1":
