@@ -32,9 +32,13 @@ get_client(const Session *session, VmqClient *absent)
 bool
 rights_ask(const Session *session, VmqAccess *access)
 {
-	VmqClient absent;
+	VmqClient        absent;
+	const VmqClient *client = get_client(session, &absent);
 
-	return access_ask(get_client(session, &absent), session->client == NULL, access);
+	/* A will must get the same answer here as when it is published. */
+	if (client == &absent && access->kind == VMQ_ACCESS_PUBLISH)
+		absent.mount = session->owner.mount;
+	return access_ask(client, session->client == NULL, access);
 }
 
 VmqAccess

@@ -1,19 +1,27 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """denied_wills.py - a will that a role denies is not published by any node, and returns with its right"""
+import json
+
 from lib import cluster, packet as p
 from lib.accounts import add, change, users
 from lib.control import ask
 from lib.dead_nodes import SESSION, Nodes, await_known
-from lib.tap import run, test, within
+from lib.emqx import RULES, add_api, gives, rules
+from lib.journal import run_program
+from lib.tap import config, run, test, within
 from lib.users import login
 from lib.wait import wait_until
 
 
-def for_test(_):
+def for_test(one):
     nodes = Nodes(on_disk=True)
     for node in nodes.nodes:
-        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+        if "mount_point" in one.config:
+            node.settings["listeners"].append({"address": "127.0.0.1:0", **one.config})
+            add_api(node, allow_anonymous=True)
+        else:
+            node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
     return nodes
 
 
@@ -81,6 +89,23 @@ def a_failover_publishes_only_the_will_that_is_allowed_again(nodes):
 @within(120)
 def a_failover_does_the_same_for_stored_sessions(nodes):
     fails_over(nodes, **SESSION)
+
+
+@test
+@config(mount_point="north/")
+def the_journal_omits_a_delayed_will_that_is_denied_at_its_mount_point(nodes):
+    """A stand-in would publish it without a check."""
+    change(nodes[1], "role-set", role="open", publish="north/#")
+    for name in "ann", "bob":
+        add(nodes[1], name, roles="open")
+        will = p.Will(name, b"offline", 1, properties={"will_delay_interval": 1000})
+        login(nodes[1], name, at=-1, will=will, **SESSION).drop()
+    gives(204, nodes[1], "PUT", RULES + "/ann", rules("ann", "deny all ann"))
+    nodes[1].await_idle()
+    nodes[1].client("last", **SESSION).subscribed("x")      # its SUBACK waits for the journal
+    nodes.crash(nodes[1])
+    lines = map(json.loads, run_program("dump", nodes[1].folder).splitlines())
+    assert [line["topic"] for line in lines if line["type"] == "will"] == ["north/bob"]
 
 
 run(for_test)
