@@ -36,9 +36,12 @@ decode(sqlite3_context *context, sqlite3_value *value, unsigned width, const cha
 	const char *text = (const char *) sqlite3_value_text(value);
 	int         size = sqlite3_value_bytes(value), n = 0, digit = 0;
 	unsigned    bits = 0, n_bits = 0, n_padding = 0;
+	bool        is_separator[UINT8_MAX + 1] = {false};
 
 	if (text == NULL)
 		return true;
+	for (; *separators != '\0'; separators++)
+		is_separator[(uint8_t) *separators] = !g_ascii_isxdigit(*separators);
 	while (size > 0 && (text[size - 1] == '\0' || g_ascii_isspace(text[size - 1])))
 		size--;
 	for (; width == 6 && size > 0 && text[size - 1] == '='; size--)
@@ -52,8 +55,7 @@ decode(sqlite3_context *context, sqlite3_value *value, unsigned width, const cha
 	}
 	for (int i = 0; i < size && digit >= 0; i++) {
 		if (text[i] == '\r' || text[i] == '\n' ||
-		    (n_bits == 0 && text[i] != '\0' && !g_ascii_isxdigit(text[i]) &&
-		     strchr(separators, text[i]) != NULL))
+		    (n_bits == 0 && is_separator[(uint8_t) text[i]]))
 			continue;
 		digit = width == 4 ? g_ascii_xdigit_value(text[i]) : read_base64_digit(text[i]);
 		bits = (bits & 0xff) << width | (unsigned) digit;
@@ -124,6 +126,18 @@ give_float(sqlite3_context *context, uint64_t bits, unsigned size)
 		note_fault(context, "unpack() found NaN or infinity");
 }
 
+/* Returns a negative number unless the value is a whole number of at least 0, such as 2 or 2.0. */
+static int64_t
+read_offset(sqlite3_value *value)
+{
+	int     type = sqlite3_value_numeric_type(value);
+	int64_t whole = sqlite3_value_int64(value);
+
+	if (type != SQLITE_INTEGER && type != SQLITE_FLOAT)
+		return -1;
+	return ABS(sqlite3_value_double(value) - (double) whole) > 0 ? -1 : whole;
+}
+
 /* A wrong type is a mistake in the query, so it fails, and the message is kept as a dead letter. */
 void
 sql_unpack(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
@@ -142,9 +156,7 @@ sql_unpack(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **arg
 
 	const uint8_t *bytes =
 		given == SQLITE_BLOB || given == SQLITE_TEXT ? sqlite3_value_blob(argv[0]) : NULL;
-	int64_t  offset = sqlite3_value_numeric_type(argv[1]) == SQLITE_INTEGER
-	                          ? sqlite3_value_int64(argv[1])
-	                          : -1;
+	int64_t  offset = read_offset(argv[1]);
 	uint64_t bits = 0;
 
 	if (bytes == NULL || offset < 0 ||
