@@ -79,6 +79,11 @@ check_PROGRAMS += tests/unit/test-export-rule
 tests_unit_test_export_rule_SOURCES = tests/unit/test-export-rule.c
 tests_unit_test_export_rule_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
 tests_unit_test_export_rule_LDADD = librules.la libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/test-export-mistakes
+tests_unit_test_export_mistakes_SOURCES = tests/unit/test-export-mistakes.c
+tests_unit_test_export_mistakes_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_unit_test_export_mistakes_LDADD = librules.la libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-rule

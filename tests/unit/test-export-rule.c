@@ -3,7 +3,6 @@
 #include "unit.h"
 
 #include "fence.h"
-#include "mistakes.h"
 #include "mqtt/topic.h"
 #include "rule.h"
 
@@ -166,6 +165,7 @@ START_TEST(our_functions_work)
 {
 	static const char *const cases[][2] = {
 		{"level(topic, 3)", "\"c\""},
+		{"level(topic, 3.0)", "\"c\""},
 		{"level(topic, 4)", "null"},
 		{"level(topic, 0)", "null"},
 		{"level('/', 2)", "\"\""},
@@ -233,85 +233,13 @@ START_TEST(wrong_queries_are_refused)
 
 		check(cases[i][0], "", expected);
 	}
+	check("SELECT * FROM \"a/#\"", "", "refused: *From EMQX's SQL*");
+	check("SELECT payload.x AS x FROM message", "", "refused: *From EMQX's SQL*");
 	settings.has_partition_by = settings.sends_arrays = true;
 	check("SELECT 1 AS out_key", "", "refused: *partition_by*");
 	check("SELECT 1 AS \"header:a\"", "", "refused: *without batch");
 	settings.driver = &database;
 	check("SELECT 1 AS out_key", "", "refused: *only for a webhook and Kafka");
-}
-END_TEST
-
-/* The query need not compile. `expected` is a pattern for all warnings. */
-static void
-check_warnings(const char *select, const char *expected)
-{
-	g_autofree char *why = NULL;
-	g_autoptr(Rule) rule = rule_new(&settings, NULL, &why);
-
-	settings.topics = no_extras;
-
-	g_auto(GStrv) warnings = mistakes_find(&settings, select, rule);
-	g_autofree char *all = g_strjoinv("\n", warnings);
-
-	ck_assert_msg(g_pattern_match_simple(expected, all), "%s\ngives %s", select, all);
-}
-
-START_TEST(warnings_have_the_corrected_text)
-{
-	static const char *const cases[][2] = {
-		{"WHERE payload > 80", "*write number(payload) > 80"},
-		{"WHERE \"payload\">=.5", "*write number(payload) >=.5"},
-		{"WHERE qos AND -1.5 <> m.data", "*write -1.5 <> number(m.data)"},
-		{"WHERE data NOT BETWEEN 1 AND 2", "*number(data) NOT BETWEEN 1 AND 2"},
-		{"WHERE payload IN (0, 1)", "*number(payload) IN (0, 1)"},
-		{"SELECT payload AS v FROM message WHERE v = 1", "*number(v) = 1"},
-		{"WHERE length(payload) > 8 OR 2 * payload > 8 OR 8 < data->>0", ""},
-		{"WHERE payload = '1' OR topic = 'it''s (payload > 1' -- or data > 1", ""},
-		{"SELECT data->>'e' AS Event FROM message WHERE event = 'a'", "*message.Event"},
-		{"SELECT data->>'i' id, 'a/' || id AS out_topic FROM message", "*message.id"},
-		{"SELECT upper(topic) AS topic FROM message WHERE message.topic = 'topic'", ""},
-		{"SELECT data->'d' AS data, data->'i' AS id, id AS own FROM message", ""},
-		{"SELECT id FROM (SELECT data->>'i' AS id FROM message) WHERE id = 1", ""},
-		{"SELECT data->'a.b' AS a", "*'$.\"a.b\"'*'$.a.b'*"},
-		{"SELECT data->'a'->>'12' AS a", "*'$.\"12\"'*'$[12]'*"},
-		{"SELECT data->'$.a.b' AS a, data->1 AS b, data->'pm10' AS c;", ""},
-		{"WHERE unbase64(data->>'d') = 'ON'", "*AS TEXT)"},
-		{"WHERE data->'a'->>-1 > 3", "*negative index*"},
-		{"WHERE unhex(trim(payload)) > 30", "*AS TEXT)"},
-		{"SELECT number(unbase64(payload)) AS a", "*AS TEXT)"},
-		{"SELECT unhex(payload) AS f FROM message WHERE f LIKE 'a%'", "*AS TEXT)"},
-		{"WHERE CAST(unhex(payload) AS TEXT) = 'a' OR unhex(payload) = x'01'", ""},
-		{"WHERE length(unhex(payload)) > 2 AND unpack(unhex(payload), 0, 'int8') > 3", ""},
-		{"WHERE substr(payload, 1, 1) = x'68'", "*AS BLOB)"},
-		{"WHERE payload = x'01'", "*AS BLOB)"},
-		{"WHERE substr(CAST(payload AS BLOB), 1, 1) = x'68'", ""},
-		{"SELECT unpack(unhex(ifnull(payload, 'a')), 0, 'Int16BE') AS a",
-	         "unpack() has no type 'Int16BE'*le'"},
-		{"WHERE topic = 't/#'", "no topic equals 't/#'*"},
-		{"WHERE unbase64(data->>'d')->>'t' > 5", "*binary JSON*AS TEXT)"},
-		{"SELECT json_extract(unhex(payload), '$.t') AS t", "*binary JSON*"},
-		{"SELECT unhex(payload) AS f FROM message WHERE f->>'t' > 5", "*binary JSON*"},
-		{"SELECT f->'t' AS t FROM (SELECT unhex(payload) f FROM message)", "*binary JSON*"},
-		{"SELECT f->'t' AS t FROM (SELECT CAST(unhex(data->>'d') AS TEXT) AS f)", ""},
-		{"WHERE topic IN ('t/+', 'u')", "no topic equals 't/+'*"},
-		{"WHERE level(topic, 2) > 100", "*write number(level(topic, 2)) > 100"},
-		{"WHERE 7 = properties->>'n'", "*write 7 = number(properties->>'n')"},
-		{"WHERE level(topic, 2) = '7' OR number(level(topic, 2)) = 7", ""},
-		{"SELECT unpack(data->>'d', 0, 'int8') AS a", "*unpack(unbase64(*"},
-		{"SELECT unpack(payload, 0, 'int16be') / 100 AS a", "*such as 10.0"},
-		{"SELECT unpack(payload, 0, 'int8') / 10.0, unpack(payload, 0, 'int8') / 16", ""},
-		{"SELECT 'dev-' + clientid AS a", "*write ||"},
-		{"SELECT data->>'a' + 1 AS a, data->>clientid AS b", ""},
-		{"SELECT data->>\"timestamp\" AS a", "*write 'timestamp'"},
-		{"SELECT 1 AS\u00a0a", "*U+00A0*"},
-		{"SELECT 1 AS \u201ca\u201d", "*typographic*"},
-		{"SELECT '\u00a0\u2019' AS \"\u00a0\", 1 AS größe /* \u2019 */", ""},
-	};
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(cases); i++)
-		check_warnings(cases[i][0], cases[i][1]);
-	check("SELECT * FROM \"a/#\"", "", "refused: *From EMQX's SQL*");
-	check("SELECT payload.x AS x FROM message", "", "refused: *From EMQX's SQL*");
 }
 END_TEST
 
@@ -378,6 +306,12 @@ START_TEST(binary_payloads_are_decoded)
 		{"unbase64('aaaa=')", "null"},
 		{"unpack(x'0000', 1, 'int16be')", "null"},
 		{"unpack(x'00', -1, 'int8')", "null"},
+		{"unpack(x'0a0b0c', 2.0, 'int8') || unpack(x'0a0b', '1.0', 'int8')", "\"1211\""},
+		{"unpack(x'0a0b0c', 1.5, 'int8')", "null"},
+		{"unpack(x'0a0b0c', 1e999, 'int8')", "null"},
+		{"unpack(x'0a0b0c', 'one', 'int8')", "null"},
+		{"unpack(x'0a0b0c', NULL, 'int8')", "null"},
+		{"hex(unhex('00·fF–01', '–·'))", "\"00FF01\""},
 		{"unpack(x'00', 9223372036854775807, 'int8')", "null"},
 		{"unpack(x'7fc00000', 0, 'float32be')", "null"},
 	};
@@ -389,31 +323,62 @@ START_TEST(binary_payloads_are_decoded)
 }
 END_TEST
 
-START_TEST(usual_mistakes_are_recognised)
+/* The number has the byte `first`, and then only bytes `rest`. It is read in both byte orders. */
+static void
+check_integer(const char *kind, unsigned size, const char *first, const char *rest,
+              const char *expected)
 {
-	static const char *const wrong[] = {
-		"SELECT data -> '$.a'>30 AS a",
-		"WHERE data->'a'->0 not in ('b')",
-		"WHERE 30 < data->'a'",
-		"WHERE (data->'a') > 30",
-		"WHERE qos AND data->'on'",
-		"SELECT data->'on' IS TRUE AS a",
-		"SELECT data->'a' AS a\nFROM message\nWHERE a > 30",
-		"SELECT 'o/' || data->>'room' AS t",
-		"SELECT json_remove(payload, '$.a') AS a",
+	g_autofree char *big = repeat(first, rest, size - 1, "");
+	g_autofree char *little = repeat("", rest, size - 1, first);
+	g_autofree char *expression = g_strdup_printf(
+		"unpack(x'%s', 0, '%s%ube') IS %s AND unpack(x'%s', 0, '%s%ule') IS %s", big, kind,
+		8 * size, expected, little, kind, 8 * size, expected);
+
+	check_value(expression, "", "1");
+}
+
+START_TEST(unpack_reads_the_extreme_values_of_each_type)
+{
+	static const char *const limits[][3] = {
+		{"-128", "127", "255"},
+		{"-32768", "32767", "65535"},
+		{"-8388608", "8388607", "16777215"},
+		{"-2147483648", "2147483647", "4294967295"},
+		{"-549755813888", "549755813887", "1099511627775"},
+		{"-140737488355328", "140737488355327", "281474976710655"},
+		{"-36028797018963968", "36028797018963967", "72057594037927935"},
+		{"-9223372036854775808", "9223372036854775807", "18446744073709551616.0"},
 	};
-	static const char *const right[] = {
-		"SELECT data->'a' inner_a WHERE data->'a'->>'b' > 30",
-		"SELECT data->'a' AS a WHERE data->>'a' > 30 AND data->'b' IS NOT NULL",
-		"WHERE number(data->'a') > 30 OR json_array_length(data->'b') = 2",
-		"SELECT 'o/' || (data->>'room') AS t, data->>'a' || 'x' AS u",
-		"SELECT CASE WHEN data->>'on' THEN data->'a' END AS a",
+	static const char *const others[][2] = {
+		{"x'80', 0, 'int8'", "-128"},
+		{"x'ff', 0, 'uint8'", "255"},
+		{"x'ff7fffff', 0, 'float32be'", "-3.4028234663852886e+38"},
+		{"x'ffff7f7f', 0, 'float32le'", "3.4028234663852886e+38"},
+		{"x'00000001', 0, 'float32be'", "1.4012984643248171e-45"},
+		{"x'000080bf', 0, 'float32le'", "-1"},
+		{"x'00000000', 0, 'float32be'", "0"},
+		{"x'ff800000', 0, 'float32be'", "null"},
+		{"x'ffefffffffffffff', 0, 'float64be'", "-1.7976931348623157e+308"},
+		{"x'ffffffffffffef7f', 0, 'float64le'", "1.7976931348623157e+308"},
+		{"x'000000000000f0bf', 0, 'float64le'", "-1"},
+		{"x'0000000000000000', 0, 'float64be'", "0"},
+		{"x'7ff0000000000000', 0, 'float64be'", "null"},
 	};
 
-	for (unsigned i = 0; i < G_N_ELEMENTS(wrong); i++)
-		check_warnings(wrong[i], "?*");
-	for (unsigned i = 0; i < G_N_ELEMENTS(right); i++)
-		check_warnings(right[i], "");
+	for (unsigned size = 1; size <= G_N_ELEMENTS(limits); size++) {
+		check_integer("int", size, "80", "00", limits[size - 1][0]);
+		check_integer("int", size, "7f", "ff", limits[size - 1][1]);
+		check_integer("int", size, "ff", "ff", "-1");
+		check_integer("int", size, "00", "00", "0");
+		check_integer("uint", size, "7f", "ff", limits[size - 1][1]);
+		check_integer("uint", size, "ff", "ff", limits[size - 1][2]);
+		check_integer("uint", size, "00", "00", "0");
+	}
+	for (unsigned i = 0; i < G_N_ELEMENTS(others); i++) {
+		g_autofree char *expression = g_strconcat("unpack(", others[i][0], ")", NULL);
+
+		check_value(expression, "", others[i][1]);
+	}
 }
 END_TEST
 
@@ -452,6 +417,10 @@ START_TEST(a_payload_cannot_exceed_the_limits)
 	check_value("instr(payload, substr(payload, 500000) || 'b')", letters, "0");
 	check_value("length(replace(payload, substr(payload, 500000) || 'b', ''))", letters,
 	            "1000000");
+	check_value(
+		"length(unhex(replace(payload, 'a', ':·'), replace(payload, 'a', '–-') || ':·'))",
+		letters, "0");
+	check_value("length(unbase64(payload))", letters, "750000");
 	check_value("replace(payload, 'a', payload)", letters, "failed: *exceeded 16 MiB");
 	check_value("'a' LIKE payload", letters, "failed: *too complex");
 	check_value("hex(hex(hex(hex(payload))))", letters, "failed: *eight times the message");
@@ -587,9 +556,9 @@ START_TEST(a_loop_is_found_exactly_if_a_topic_can_come_back)
 END_TEST
 
 UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind, our_functions_work,
-          warnings_have_the_corrected_text, a_skip_is_suspicious_if_the_query_misses_something,
-          payloads_of_python_and_c_are_read, binary_payloads_are_decoded, wrong_queries_are_refused,
-          usual_mistakes_are_recognised, a_payload_cannot_forge_a_member,
+          a_skip_is_suspicious_if_the_query_misses_something, payloads_of_python_and_c_are_read,
+          binary_payloads_are_decoded, wrong_queries_are_refused,
+          unpack_reads_the_extreme_values_of_each_type, a_payload_cannot_forge_a_member,
           a_payload_cannot_exceed_the_limits, a_cancelled_query_leaves_its_message_open,
           a_republished_message_stays_within_the_filter,
           a_publisher_cannot_forge_the_properties_of_a_rule,
