@@ -88,7 +88,8 @@ typedef struct {
 	 * message was not examined, and only counts like the last one that was.
 	 */
 	bool     is_suspicious;
-	unsigned n_unreadable; /* The values that the query's column `data` has lost. */
+	bool     has_read_data; /* True if the query has read its column `data`. */
+	unsigned n_unreadable;  /* The values that the query's column `data` has lost. */
 	char    *suspicion;
 
 	/*

@@ -98,6 +98,7 @@ read_data(const MessageTable *table, VmqBytes bytes)
 	g_auto(Payload) payload =
 		payload_read_as(has_nul ? text_of(replaced) : bytes, table->dialect);
 
+	table->notes->has_read_data = true;
 	table->notes->lacks_json = payload.json.size == 0;
 	table->notes->n_unfit = payload.n_unfit;
 	g_string_truncate(data, 0);

@@ -14,6 +14,7 @@ typedef struct MessageTable MessageTable;
 /* What the table and our functions have noticed while a query ran on one message. */
 typedef struct {
 	bool        has_read_content; /* The query has read `payload`, `data` or `properties`. */
+	bool        has_read_data;    /* It has read `data`. */
 	bool        lacks_json;       /* It has read `data`, which was NULL. */
 	unsigned    n_unfit;          /* The values that `data` has lost (payload.h). */
 	bool        has_null_number, has_bad_number; /* number() got NULL; another non-number. */

@@ -362,6 +362,8 @@ describe_skip(const Trial *trial, VmqAnswer *answer)
 		vmq_answer_text(answer, "kind", name_json_type(json));
 		vmq_answer_text(answer, "value", json);
 	}
+	if (!trial->item->has_read_data)
+		return;
 	if (payload.kind >= PAYLOAD_GUESSED && payload.kind != PAYLOAD_JSON)
 		put_remark(answer, "note",
 		           "the column data has a repaired copy of the payload, which "

@@ -71,6 +71,20 @@ def a_member_that_the_query_tests_for_null_may_be_missing():
 
 
 @test
+def a_trial_speaks_of_json_only_if_the_query_has_read_data():
+    def blames_json(select, payload):
+        lines = ask(broker, "export-try", topic="in/a", select=select, payload=payload)
+        assert "skipped" in lines[0].values(), lines
+        return "JSON" in str(lines)
+
+    with republisher() as broker:
+        for payload in "OFF", "{'on': False}":
+            assert not blames_json("SELECT topic FROM message WHERE payload = 'data'", payload)
+            assert not blames_json("SELECT data FROM message WHERE topic = 'b'", payload)
+            assert blames_json("SELECT topic FROM message WHERE data->>'on'", payload)
+
+
+@test
 def a_trial_names_the_member_that_the_query_may_have_meant():
     def hints(member, payload, where=" WHERE %s", **more):
         select = "SELECT %s AS x FROM message" % member + where.replace("%s", member)
