@@ -4,6 +4,9 @@
 
 #include <vibemq/control.h>
 
+/* The code of the warning that advises one thread for an export. No remedy then advises more. */
+#define VMQ_WARNING_EXPORT_THREADS "export_threads"
+
 /*
  * Adds a warning, which "health", "status" and the console show, and which leaves the health status
  * as it is. `code` is one word for programs. A text that several nodes give is shown once.

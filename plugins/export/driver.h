@@ -91,6 +91,9 @@ typedef struct {
 	bool is_conflict;
 
 	bool lacks_connection; /* True if other threads may hold all that the target allows. */
+
+	/* True if the error is one that several threads can cause, by changing the order of clients. */
+	bool suspects_threads;
 } Attempt;
 
 /* The result of an attempt. It applies to the items of the batch that are still open. */

@@ -11,6 +11,7 @@
 #include "tally.h"
 #include "unfit.h"
 
+#include <internal/health.h>
 #include <internal/timeline.h>
 #include <vibemq/plugin.h>
 #include <vibemq/tap.h>
@@ -20,6 +21,9 @@
 #define LOOK_AHEAD_BYTES (UINT64_C(64) * 1024 * 1024)
 #define NO_ROOM_MS       1000
 #define LOG_INTERVAL_MS  60000
+
+/* The health check advises one thread for so long after an error that threads can cause. */
+#define THREADS_WARNING_MS 600000
 
 struct Engine {
 	const Shared *shared;
@@ -43,6 +47,7 @@ struct Engine {
 	char       *last_error, *last_dead_letter;
 	int64_t     error_ms, dead_letter_ms;
 	int64_t     recovered_ms; /* 0: it has not recovered from its last failure */
+	int64_t     threads_warning_end_ms;
 	VmqLogLimit failure_log, refusal_log;
 	bool        has_warned; /* and has not said since that it works */
 };
@@ -287,6 +292,8 @@ on_report(void *data, const Report *report)
 		return;
 	if (report->error != NULL)
 		note_failure(engine, report->error);
+	if (report->suspects_threads)
+		engine->threads_warning_end_ms = vmq_now_ms() + THREADS_WARNING_MS;
 	if (report->target != TARGET_UNTRIED &&
 	    !(report->target == TARGET_WORKS && engine->is_halted && engine->n_held > 0))
 		set_target(engine, report->target);
@@ -428,6 +435,7 @@ engine_reload(Engine *engine, Settings *settings)
 	settings_unref(engine->settings);
 	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->failure_log = (VmqLogLimit){0};
+	engine->threads_warning_end_ms = 0;
 	engine->is_halted = false;
 	if (has_other_query)
 		tally_forget_query(&engine->tally);
@@ -506,6 +514,15 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 
 	if (engine_get_queueing(engine) == QUEUEING_ELSEWHERE)
 		return;
+	if (engine->settings->n_threads > 1 && vmq_now_ms() < engine->threads_warning_end_ms) {
+		g_autofree char *text = g_strdup_printf(
+			"the export %s has lately met a deadlock or violated a foreign key; if "
+			"rows of "
+			"different clients depend on each other, use one thread (\"threads: 1\")",
+			name);
+
+		vmq_health_warn(health, VMQ_WARNING_EXPORT_THREADS, text);
+	}
 	if (get_target(engine) == TARGET_FAILS)
 		vmq_health_report(health, VMQ_DEGRADED, "export",
 		                  "\"vibemqctl exports\" shows the error",

@@ -4,6 +4,8 @@
 
 #include "base/real_time.h"
 
+#include <vibemq/presence.h>
+
 static bool
 take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 {
@@ -209,6 +211,15 @@ unsigned
 item_hash_key(const Item *item, bool by_topic)
 {
 	return hash_key(item_get_key(item, by_topic));
+}
+
+unsigned
+item_hash_for_thread(const Item *item, bool by_topic)
+{
+	VmqBytes key = item_get_key(item, by_topic);
+
+	/* The fifth level of $SYS/brokers/NODE/clients/CLIENT/connected names the client. */
+	return hash_key(vmq_topic_is_client_event(key) ? topic_find_level(key, 5) : key);
 }
 
 unsigned

@@ -146,6 +146,9 @@ VmqBytes topic_find_level(VmqBytes topic, unsigned level);
 VmqBytes item_get_key(const Item *item, bool by_topic);
 unsigned item_hash_key(const Item *item, bool by_topic);
 
+/* Like item_hash_key(), but all events of a client have one hash, whichever node they name. */
+unsigned item_hash_for_thread(const Item *item, bool by_topic);
+
 /* Returns a hash that stands for the publisher, whatever the key is. */
 unsigned item_hash_client(const Item *item);
 

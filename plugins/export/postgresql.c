@@ -421,7 +421,8 @@ refuse_losses(Attempt *attempt, const Rows *rows)
 }
 
 /*
- * Each further round has more rejected values.
+ * Each further round has more rejected values, except that a single row is repeated once after a unique
+ * violation. Its trigger may have inserted the same row as another thread's, and will now find that row.
  * Without BEGIN, PgBouncer takes the server away at an error, while rows are on their way.
  */
 static SendResult
@@ -429,6 +430,7 @@ copy_rows(void **state, Attempt *attempt, const Rows *rows)
 {
 	Database *db = *state;
 	int       n_rejected = db->expects_rejects ? lookup_rejected(db->conn, attempt, rows) : 0;
+	bool      may_repeat = rows->n == 1 && attempt->settings->n_threads > 1;
 
 	while (n_rejected >= 0) {
 		g_autofree char *check = lookup_make_null_check(db->table->str, rows);
@@ -454,6 +456,13 @@ copy_rows(void **state, Attempt *attempt, const Rows *rows)
 			g_clear_pointer(state, postgresql_close);
 			return SEND_AGAIN;
 		}
+		if (may_repeat && g_str_equal(code, "23505")) {
+			may_repeat = false;
+			continue;
+		}
+		/* These are a foreign key violation and a deadlock. */
+		attempt->suspects_threads =
+			g_str_equal(code, "23503") || g_str_equal(code, "40P01");
 		n_rejected = g_regex_match_simple(OF_A_VALUE, code, 0, 0)
 		                     ? lookup_rejected(db->conn, attempt, rows)
 		                     : 0;

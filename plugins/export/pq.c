@@ -107,8 +107,8 @@ pq_connect(Attempt *attempt)
 	const char *why = error != NULL ? error : "no server has accepted the connection (timeout)";
 
 	if (attempt->lacks_connection)
-		attempt_fail(attempt, "cannot open one of the connections for \"threads: %u\": %s",
-		             settings->n_threads, why);
+		attempt_fail(attempt, "%s (cannot open one of the connections for \"threads: %u\")",
+		             why, settings->n_threads);
 	else if (conn == NULL)
 		attempt_fail(attempt, "%s", why);
 	attempt_extend(attempt);

@@ -39,7 +39,7 @@ struct Sender {
 	Rule     *rule;        /* NULL: none has been needed with these settings */
 	GQueue    unruled;     /* items that wait for the rule */
 	int64_t   rule_due_ms; /* until then, sending has priority over the rule */
-	bool      lacks_connection;
+	bool      lacks_connection, suspects_threads;
 };
 
 /* It brings either items or settings. */
@@ -110,7 +110,9 @@ post_report(Sender *sender, GPtrArray *settled, RuleWork work, char *error)
 	                 .target = plan_get_target(sender->plan),
 	                 .is_blocked = error != NULL && plan_is_blocked(sender->plan, now_ms()),
 	                 .lacks_connection = sender->lacks_connection,
+	                 .suspects_threads = sender->suspects_threads,
 	                 .oldest_ms = oldest != NULL ? oldest->arrived_ms : INT64_MAX};
+	sender->suspects_threads = false;
 	vmq_invoke(0, mail_open, mail, mail_free);
 }
 
@@ -145,6 +147,7 @@ end_batch(Sender *sender, Batch *batch)
 	Outcome outcome = plan_end(sender->plan, batch, now_ms());
 
 	sender->lacks_connection = batch->attempt.lacks_connection;
+	sender->suspects_threads = batch->attempt.suspects_threads;
 	if (outcome == OUTCOME_GIVES_UP) {
 		attempt_refuse(&batch->attempt, batch->items[0]);
 	} else if (outcome == OUTCOME_PAUSES) {

@@ -40,6 +40,7 @@ typedef struct {
 	bool is_blocked;
 
 	bool lacks_connection; /* As in its last Attempt. */
+	bool suspects_threads; /* As in the Attempt that this report ends, if any. */
 
 	/* The arrival time of the oldest item still to be sent, or INT64_MAX if there is none. */
 	int64_t oldest_ms;

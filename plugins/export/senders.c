@@ -114,7 +114,8 @@ senders_divide_alike(const Settings *a, const Settings *b)
 static Member *
 choose_member(Senders *senders, const Item *item)
 {
-	uint32_t mixed = item_hash_key(item, senders->is_keyed_by_topic) * UINT32_C(0x9e3779b9);
+	uint32_t mixed =
+		item_hash_for_thread(item, senders->is_keyed_by_topic) * UINT32_C(0x9e3779b9);
 
 	return &senders->members[((uint64_t) mixed * senders->n) >> 32];
 }

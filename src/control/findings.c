@@ -32,9 +32,10 @@
 #define FULL_REMEDY                                                                         \
 	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \
 	"`vibemqctl queues --by full`"
-#define EXPORT_REMEDY                                                                           \
-	"check the target with `vibemqctl exports`; if it answers, raise the export's threads " \
-	"(not with republish or out_key), or for a webhook first its connections; "
+#define TARGET_REMEDY "check the target with `vibemqctl exports`"
+#define EXPORT_REMEDY                                                \
+	TARGET_REMEDY "; if it answers, raise the export's threads " \
+		      "(not with republish or out_key), or for a webhook first its connections; "
 
 static const struct {
 	const char *cause, *remedy;
@@ -247,11 +248,14 @@ findings_update(void)
 }
 
 void
-findings_foreach(FindingFunc func, void *data)
+findings_foreach(bool advises_threads, FindingFunc func, void *data)
 {
 	unsigned n_damages = damage_foreach(func, data);
 
 	for (FindingKind kind = 0; kind < N_FINDING_KINDS; kind++) {
+		bool is_of_export = kind == FINDING_EXPORT_LATE || kind == FINDING_EXPORT_FULL;
+		const char *remedy =
+			is_of_export && !advises_threads ? TARGET_REMEDY : kinds[kind].remedy;
 		unsigned n = 0;
 
 		if (kind == FINDING_SEGMENT_LOSS && n_damages == 0)
@@ -259,7 +263,7 @@ findings_foreach(FindingFunc func, void *data)
 		for (const Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++)
 			if (at->is_confirmed && n++ < FINDINGS_SHOWN)
 				func(data, kinds[kind].cause, at->reason,
-				     at->remedy != NULL ? at->remedy : kinds[kind].remedy);
+				     at->remedy != NULL ? at->remedy : remedy);
 	}
 }
 

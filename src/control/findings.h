@@ -60,5 +60,6 @@ void findings_update(void);
 
 typedef void (*FindingFunc)(void *data, const char *cause, const char *reason, const char *remedy);
 
-void findings_foreach(FindingFunc func, void *data);
+/* Without `advises_threads`, no remedy suggests more threads for an export. */
+void findings_foreach(bool advises_threads, FindingFunc func, void *data);
 void findings_clear(void);

@@ -378,6 +378,16 @@ worst_first(gconstpointer a, gconstpointer b)
 	return (int) ((const Problem *) b)->level - (int) ((const Problem *) a)->level;
 }
 
+static bool
+has_warning(const VmqHealth *health, const char *code)
+{
+	for (guint i = 0; i < health->warnings->len; i++)
+		if (g_str_equal(json_object_get_string_member(health->warnings->pdata[i], "code"),
+		                code))
+			return true;
+	return false;
+}
+
 static VmqHealth
 examine(void)
 {
@@ -395,7 +405,9 @@ examine(void)
 		check->func(check->state, &health);
 	}
 	findings_update();
-	findings_foreach(report_finding, &health);  /* last, as they may follow from the others */
+	/* The findings come last, as they may follow from the other problems. */
+	findings_foreach(!has_warning(&health, VMQ_WARNING_EXPORT_THREADS), report_finding,
+	                 &health);
 	g_array_sort(health.problems, worst_first); /* stable */
 	return health;
 }

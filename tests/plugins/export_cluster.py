@@ -158,6 +158,25 @@ def the_will_and_the_events_of_a_client_of_a_dead_node_are_exported_once(db):
 
 @test
 @within(240)
+def the_events_of_a_client_use_one_thread_whatever_its_node_is(db):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb, writer int DEFAULT pg_backend_pid())")
+    site = Site(db, ("$SYS/brokers/+/clients/+/+",), threads=4)
+    for node in site.nodes:
+        node.settings["client_events"] = True
+    with site:
+        cluster.await_whole(site.nodes)
+        site.await_exporter(site.nodes, state="running")
+        for node in site.nodes:
+            for i in range(8):
+                node.client("lamp%d" % i).disconnect()
+        lamps = "FROM out WHERE payload->>'clientid' LIKE 'lamp_'"
+        wait_until(lambda: db.sql("SELECT count(*) " + lamps) == [(48,)], 60)
+        assert db.sql("SELECT count(DISTINCT writer) %s GROUP BY payload->>'clientid'" % lamps) == [(1,)] * 8
+        assert db.sql("SELECT count(DISTINCT writer) " + lamps)[0][0] > 1
+
+
+@test
+@within(240)
 def a_queue_that_the_chosen_node_does_not_fetch_is_reported(db):
     with Site(db) as site:
         cluster.await_whole(site.nodes)

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import random
+import re
 import shutil
 import socket
 import time
@@ -436,7 +437,77 @@ def threads_take_turns_if_the_server_allows_too_few_connections(db):
         for i in range(12):
             flood(broker.client("d%d" % i), "t", NUMBERS[:20])
         broker.await_line(exported=240, backlog=0, state="running")
-        assert "threads: 4" in broker.line()["last_error"]
+        assert re.search("too many connections.*threads: 4", broker.line()["last_error"])
+
+
+def add_trigger(db, body):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb); CREATE TABLE sites (name text PRIMARY KEY);"
+           "CREATE SEQUENCE calls; CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 "
+           "AS $$ BEGIN PERFORM nextval('calls'); %s; RETURN NEW; END $$;"
+           "CREATE TRIGGER note BEFORE INSERT ON out FOR EACH ROW EXECUTE FUNCTION note()" % body)
+
+
+@test
+@within(120)
+def a_row_whose_trigger_loses_a_race_with_another_thread_is_tried_again(db):
+    add_trigger(db, "IF NOT EXISTS (SELECT FROM sites) THEN "
+                    "PERFORM pg_advisory_xact_lock_shared(1); INSERT INTO sites VALUES ('a'); END IF")
+    with contextlib.closing(db.driver.connect(db.url)) as holder, Exporter(postgresql=db.url, threads=4) as broker:
+        holder.cursor().execute("SELECT pg_advisory_xact_lock(1)")
+        for name in "ab":
+            flood(broker.client(name), "t", [b"1"])
+        wait_until(lambda: len(db.sql("SELECT 1 FROM pg_locks WHERE NOT granted")) == 2, 30)
+        holder.rollback()
+        broker.await_line(exported=2, dead_letters=0, failures=0)
+
+
+@test
+@within(120)
+def a_lasting_conflict_is_refused_after_one_attempt_or_with_several_threads_after_two(db):
+    add_trigger(db, "INSERT INTO sites VALUES ('a'), ('a')")
+    for threads, n_calls in (1, 1), (4, 1 + 2):
+        with Exporter(postgresql=db.url, threads=threads) as broker:
+            broker.send(b"1")
+            broker.await_line(dead_letters=1, backlog=0)
+            assert db.sql("SELECT last_value FROM calls") == [(n_calls,)]
+
+
+def advises_one_thread(broker):
+    return "threads: 1" in str(ask(broker, "health"))
+
+
+@test
+@within(120)
+def health_advises_one_thread_for_a_foreign_key(db):
+    db.sql("CREATE TABLE sites (name text PRIMARY KEY);"
+           "CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb, topic text REFERENCES sites)")
+    with Exporter(postgresql=db.url, threads=4) as broker:
+        broker.await_line(state="running")
+        assert not advises_one_thread(broker)
+        broker.send(b"1")
+        broker.await_line(dead_letters=1)
+        assert advises_one_thread(broker) and ask(broker, "health")[0]["health"] == "healthy"
+        broker.change(threads=1)
+        broker.send(b"2")
+        broker.await_line(dead_letters=2)
+        assert not advises_one_thread(broker)
+
+
+@test
+@within(120)
+def after_a_deadlock_health_advises_one_thread_and_not_more(db):
+    def advice_for_backlog():
+        return next((line["remedy"] for line in ask(broker, "health") if line.get("cause") == "messages_late"), None)
+    add_trigger(db, "RAISE deadlock_detected")
+    broker = Exporter(postgresql=db.url, threads=4)
+    broker.settings.setdefault("limits", {})["health_max_wait"] = "1s"
+    with broker:
+        broker.send(b"1")
+        broker.await_error("40P01")
+        wait_until(advice_for_backlog, 30)
+        assert advises_one_thread(broker) and "threads" not in advice_for_backlog()
+        broker.change(threads=1)
+        assert not advises_one_thread(broker) and "raise the export's threads" in advice_for_backlog()
 
 
 @contextlib.contextmanager
