@@ -71,7 +71,7 @@ run_send(Conn *conn, const HookCall *call, const void *argument)
 		return (Result){VMQ_REASON_QUOTA_EXCEEDED, "limits.max_packet_size"};
 	/* A plugin that answers a subscription with current values must not bypass the ACL. */
 	if (call->restricted != NULL && vmq_filter_matches(call->restricted, draft.topic) &&
-	    !rights_may_read(conn->session, draft.topic, false))
+	    !rights_may_answer(conn->session, draft.topic))
 		return (Result){VMQ_REASON_NOT_AUTHORIZED, "the client may not read that topic"};
 	if (call->precedes_suback) /* many clients expect SUBACK first */
 		session_await_suback(conn->session, true);
@@ -110,7 +110,7 @@ run_subscribe(Conn *conn, G_GNUC_UNUSED const HookCall *call, const void *argume
 	if (vmq_reason_is_failure(reason))
 		return (Result){reason, "limits.max_subscriptions, or memory or the disk is full"};
 	if (ruling != VMQ_RULING_ALLOW)
-		rights_doubt_consent(conn->session);
+		rights_await_first_answer(conn->session, request.filter);
 	else if (hooks_get_service() != NULL)
 		inquiry_plan_recheck(conn_get_inquiry(conn), conn->session);
 	session_pump_later(conn->session); /* for retained messages */

@@ -106,6 +106,15 @@ consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now
 }
 
 void
+consent_note_unasked(Consent *consent, const char *filter, int64_t now_ms)
+{
+	Refusal *refusal = need_refusal(consent, filter);
+
+	refusal->denied_ms = now_ms - CONSENT_CONFIRM_MS;
+	refusal->not_found_ms = now_ms - CONSENT_NOT_FOUND_MS;
+}
+
+void
 consent_withdraw(Consent *consent, const char *filter)
 {
 	set_state(consent, need_refusal(consent, filter), CONSENT_WITHDRAWN);

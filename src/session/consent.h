@@ -9,7 +9,7 @@
  * a later refusal confirms it. rights.h says what follows from each state.
  *
  *	any -> GRANTED			a yes
- *	GRANTED -> CHALLENGED		a bare 404 outside a revalidation
+ *	GRANTED -> CHALLENGED		a bare 404 outside a revalidation; a plugin adds the filter before it is granted
  *	these two -> SUSPENDED		a no; a bare 404 in a revalidation, or CONSENT_NOT_FOUND_MS after the first one
  *	all but GRANTED -> WITHDRAWN	a no CONSENT_CONFIRM_MS after the first one; or bare 404s for
  *					CONSENT_NOT_FOUND_MS, all of them while the service works
@@ -49,6 +49,9 @@ void consent_begin_revalidation(Consent *consent);
 
 /* Takes an answer of the service, which is no failure. Returns the new state. */
 ConsentState consent_note(Consent *consent, const char *filter, VmqRuling ruling, int64_t now_ms);
+
+/* The service has never granted this filter. It counts as refused long ago, so the next refusal confirms that. */
+void consent_note_unasked(Consent *consent, const char *filter, int64_t now_ms);
 
 void consent_withdraw(Consent *consent, const char *filter); /* without a confirmation */
 void consent_forget(Consent *consent, const char *filter);   /* accepts NULL */

@@ -234,6 +234,13 @@ rights_doubt_consent(Session *session)
 	session->outlet->review(session->conn);
 }
 
+void
+rights_await_first_answer(Session *session, const char *filter)
+{
+	consent_note_unasked(rights_need_consent(session), filter, vmq_now_ms());
+	rights_doubt_consent(session);
+}
+
 static void
 revalidate_after_reload(Session *session)
 {
@@ -480,6 +487,12 @@ bool
 rights_may_read(Session *session, VmqBytes topic, bool is_question)
 {
 	return rules_let_read(session, topic, is_question) && is_covered(session, topic);
+}
+
+bool
+rights_may_answer(Session *session, VmqBytes topic)
+{
+	return rules_let_read(session, topic, false);
 }
 
 bool

@@ -46,6 +46,12 @@ void rights_stop(void); /* when the workers have ended */
 /* Whether the client may get messages with this topic. `is_question`: it is not about to get one. */
 bool rights_may_read(Session *session, VmqBytes topic, bool is_question);
 
+/*
+ * The same for a message with which a plugin answers a subscription that matches it. The session does not
+ * have that filter yet, but a rights service has granted it.
+ */
+bool rights_may_answer(Session *session, VmqBytes topic);
+
 /* Whether the session has messages and subscriptions, and its client may read none of the latter. */
 bool rights_holds_messages(Session *session);
 
@@ -62,6 +68,9 @@ bool rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, 
 
 /* Begins a revalidation, if the client is connected and there is a service. */
 void rights_doubt_consent(Session *session);
+
+/* The same for a filter that a plugin has just added without an answer of the service. One no withdraws it. */
+void rights_await_first_answer(Session *session, const char *filter);
 
 /*
  * After SessionOutlet.review: the next subscription or will that the service has to be asked about. Returns the

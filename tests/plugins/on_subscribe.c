@@ -2,7 +2,8 @@
 /*
  * on_subscribe.c - a filter has the answer: "a=0" is a QoS, "a=151" a reason code, "a=deny" a verdict
  *
- * "a=greet" sends a message, and "a=echo" one on the filter's own topic.
+ * "a=greet" sends a message, "a=echo" one on the filter's own topic, and "a=rooms" two below "hall/a=rooms".
+ * A level such as "a=add:x.y" calls a function with "x/y": see call_function().
  * A PUBLISH whose topic ends with "send", "sink", "add", "remove" or "thread"
  * calls a function with its payload. The client "ann" is sent a welcome on the topic `word`, if that is set.
  */
@@ -18,6 +19,44 @@ send_to(const VmqClient *client, const char *topic, uint8_t qos)
 	return vmq_client_send(client, &draft);
 }
 
+/* "send0" to "send2" have that QoS. "many" sends 1500 messages, which is more than a queue holds. */
+static VmqReason
+call_function(const Tiny *tiny, const VmqClient *client, const char *name, const char *argument)
+{
+	if (g_str_has_prefix(name, "send"))
+		return send_to(client, argument, (uint8_t) (name[strlen("send")] - '0'));
+	if (g_str_equal(name, "add"))
+		return vmq_client_subscribe(client, argument, 1);
+	if (g_str_equal(name, "remove"))
+		return vmq_client_unsubscribe(client, argument);
+	if (g_str_equal(name, "publish"))
+		return tiny_publish(tiny, argument, "");
+
+	VmqReason reason = VMQ_REASON_SUCCESS;
+
+	for (unsigned i = 0; i < 1500 && reason == VMQ_REASON_SUCCESS; i++)
+		reason = send_to(client, argument, 0);
+	return reason;
+}
+
+static void
+call_functions(const Tiny *tiny, const VmqSubscribe *subscribe)
+{
+	g_auto(GStrv) levels = g_strsplit(subscribe->filter, "/", 0);
+
+	for (char **level = levels; *level != NULL; level++) {
+		g_autofree char *word = tiny_word_for(tiny, *level);
+		char            *colon = word != NULL ? strchr(word, ':') : NULL;
+
+		if (colon == NULL)
+			continue;
+		*colon = '\0';
+		g_strdelimit(colon + 1, ".", '/');
+		tiny_say(tiny, "result", "%u",
+		         call_function(tiny, subscribe->client, word, colon + 1));
+	}
+}
+
 static VmqVerdict
 on_subscribe(void *state, VmqSubscribe *subscribe)
 {
@@ -26,10 +65,15 @@ on_subscribe(void *state, VmqSubscribe *subscribe)
 	tiny_say(state, "on_subscribe", "%s %s %s %u %d", vmq_client_get_id(subscribe->client),
 	         subscribe->filter, tiny_or_none(subscribe->group), subscribe->qos,
 	         subscribe->is_new);
+	call_functions(state, subscribe);
 	if (g_strcmp0(word, "greet") == 0)
 		send_to(subscribe->client, "greeting", 0);
 	if (g_strcmp0(word, "echo") == 0)
 		tiny_say(state, "result", "%u", send_to(subscribe->client, subscribe->filter, 0));
+	if (g_strcmp0(word, "rooms") == 0) {
+		tiny_say(state, "result", "%u", send_to(subscribe->client, "hall/a=rooms/key", 0));
+		tiny_say(state, "result", "%u", send_to(subscribe->client, "hall/a=rooms/door", 0));
+	}
 	if (word == NULL || !g_ascii_isdigit(*word))
 		return tiny_verdict(word);
 

@@ -9,7 +9,7 @@ from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.tap import run, test
 from lib.tiny import said, section
-from lib.users import Guarded, login, resume, roles
+from lib.users import Guarded, login, resume, roles, write
 from lib.wait import wait_until
 
 NO_SUBSCRIPTION, MISUSE, NOT_AUTHORIZED, BAD_FILTER, BAD_TOPIC, QUOTA = 0x11, 0x83, 0x87, 0x8f, 0x90, 0x97
@@ -31,6 +31,24 @@ def order(broker, client, function, argument):
     client.publish(function, argument.encode())
     wait_until(lambda: len(calls(broker, "result")) > n, 10)
     return int(calls(broker, "result")[n])
+
+
+def gets(client, *topics):
+    """The client gets empty messages with these topics, and nothing else."""
+    for packet in [client.expect_publish(topic, b"") for topic in topics]:
+        client.acknowledged(packet)
+    client.expect_quiet()
+
+
+@contextlib.contextmanager
+def with_service(acl=None):
+    with contextlib.closing(Deciding()) as service:
+        auth = {"name": "auth", "sources": [service.source()]}
+        broker = Daemon({"plugins": [auth]})
+        if acl is not None:
+            auth["acl"] = write(broker, "acl", acl)
+        with hooked(broker):
+            yield broker, service
 
 
 @test
@@ -150,6 +168,45 @@ def the_rights_service_decides_on_a_subscription_of_a_plugin():
             for topic in "secret", "open":
                 bob.published(topic, b"y", 1)
             ann.taken("open", b"y", timeout=60)
+
+
+@test
+def the_first_no_withdraws_a_subscription_of_a_plugin_and_a_later_yes_grants_it():
+    with with_service() as (broker, service):
+        service.denied.add(("ann", "secret"))
+        ann, bob = login(broker, "ann"), login(broker, "bob")
+        ann.subscribed("open")
+        assert order(broker, ann, "add", "secret") == 0
+        for topic in "secret", "open":
+            bob.published(topic, b"early", 1)
+        ann.taken("open", b"early", timeout=60)
+        assert not broker.logged("confirms that it is denied")
+        service.denied.clear()
+        broker.reload()
+        wait_until(lambda: service.topics("ann").count("secret") > 1, 10)
+        bob.published("secret", b"late", 1)
+        ann.taken("secret", b"late")
+
+
+@test
+def a_granted_subscription_of_a_plugin_is_not_withdrawn_by_one_no():
+    with with_service() as (broker, service):
+        ann, bob = login(broker, "ann"), login(broker, "bob")
+        assert order(broker, ann, "add", "t") == 0
+        bob.published("t", b"", 1)
+        ann.taken("t")
+        service.denied.add(("ann", "t"))
+        broker.reload()
+        wait_until(lambda: "confirms that it is denied" in broker.log(), 10)
+
+
+@test
+def with_a_rights_service_an_answer_needs_only_the_right_to_its_topic():
+    with with_service("user ann\ntopic hall/#\ntopic deny hall/+/key\n") as (broker, _):
+        ann = login(broker, "ann")
+        ann.subscribed("hall/a=rooms/#")
+        gets(ann, "hall/a=rooms/door")
+        assert calls(broker, "result") == [str(NOT_AUTHORIZED), "0"]
 
 
 @test

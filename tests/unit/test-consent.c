@@ -83,7 +83,27 @@ START_TEST(the_next_connection_confirms_a_refusal_or_waits_for_a_yes)
 }
 END_TEST
 
-UNIT_MAIN("consent", a_no_needs_a_later_one_without_a_yes_between_them,
+START_TEST(a_filter_that_was_never_granted_is_withdrawn_by_its_first_refusal)
+{
+	Consent *consent = new_consent();
+
+	consent_begin_revalidation(consent);
+	consent_note_unasked(consent, "a", 0);
+	EXPECT(NO, 0, WITHDRAWN);
+	EXPECT(YES, 1, GRANTED);
+	EXPECT(NO, 2, SUSPENDED);
+	consent_forget(consent, "a");
+	consent_note_unasked(consent, "a", 3);
+	EXPECT(NOT_FOUND, 3, WITHDRAWN);
+	consent_forget(consent, "a");
+	consent_note_unasked(consent, "a", 4);
+	EXPECT(AWAY, 4, SUSPENDED);
+	consent_free(consent);
+}
+END_TEST
+
+UNIT_MAIN("consent", a_filter_that_was_never_granted_is_withdrawn_by_its_first_refusal,
+          a_no_needs_a_later_one_without_a_yes_between_them,
           a_bare_404_withdraws_only_after_30_s_and_while_the_service_works,
           a_bare_404_and_a_no_do_not_confirm_each_other,
           the_next_connection_confirms_a_refusal_or_waits_for_a_yes)
