@@ -116,7 +116,8 @@
 	COUNTER(dropped_with_member, "vibemq_dropped_with_member_total", \
 	        "Messages for a shared group that were lost with the session of a member") \
 	COUNTER(dropped_denied, "vibemq_dropped_denied_total", \
-	        "Queued messages dropped because their client was no longer allowed to read them") \
+	        "Queued messages dropped because their client was no longer allowed to read them, " \
+	        "or its subscription was refused") \
 	COUNTER(deliveries_denied, "vibemq_deliveries_denied_total", \
 	        "New messages that matched a subscription, but that its client was not allowed to read") \
 	COUNTER(jobs_postponed, "vibemq_group_jobs_postponed_total", \

@@ -87,7 +87,7 @@ ask(int plugin, const VmqSubscribe *asked, char **why)
 }
 
 VmqReason
-subscribe_hook_run(VmqSubscribe asked, char **why)
+subscribe_hook_run(VmqSubscribe asked, char **why, const char **refuser)
 {
 	g_autofree char *group = take_group(&asked.filter);
 
@@ -95,8 +95,10 @@ subscribe_hook_run(VmqSubscribe asked, char **why)
 	for (int plugin = -1; hooks_next_subscribe(&plugin);) {
 		VmqReason reason = ask(plugin, &asked, why);
 
-		if (vmq_reason_is_failure(reason))
+		if (vmq_reason_is_failure(reason)) {
+			*refuser = hooks_plugin(plugin);
 			return reason;
+		}
 		asked.qos = (uint8_t) reason;
 	}
 	return (VmqReason) asked.qos;

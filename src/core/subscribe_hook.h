@@ -11,7 +11,8 @@
 /*
  * `asked.filter` still has its "$share/group/". Returns the QoS that the plugins grant, or a failure.
  * A failure is counted and logged, and sets *why to a text that names the plugin; the caller frees it.
+ * It also sets *refuser to the name of that plugin, as HookCall has it.
  */
-VmqReason subscribe_hook_run(VmqSubscribe asked, char **why);
+VmqReason subscribe_hook_run(VmqSubscribe asked, char **why, const char **refuser);
 
 void subscribe_hook_tell_removed(const VmqClient *client, const char *filter);

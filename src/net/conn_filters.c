@@ -15,6 +15,7 @@
 #include "session/for_plugins.h"
 #include "session/inspect.h"
 #include "session/rights.h"
+#include "session/tentative.h"
 
 #include <internal/service_name.h>
 #include <vibemq/log.h>
@@ -143,15 +144,24 @@ refuse_for_quota(const Conn *conn, const char *filter, Subscribing *work)
 	return refuse_filter(conn, VMQ_REASON_QUOTA_EXCEEDED, limit, &work->why);
 }
 
+static VmqReason
+subscribe_plain(Conn *conn, const SubscribeRequest *request, Subscribing *work)
+{
+	VmqReason reason = session_subscribe(conn->session, request);
+
+	return reason == VMQ_REASON_QUOTA_EXCEEDED ? refuse_for_quota(conn, request->filter, work)
+	                                           : reason;
+}
+
 static bool
 is_hooked(const Conn *conn)
 {
 	return hooks_has_subscribe() && !client_is_inside(&conn->client);
 }
 
-/* As session_subscribe(), with the hook on_subscribe. Sets *refusal if a plugin refuses the filter. */
+/* As subscribe_plain(), with the hook on_subscribe. Sets *refusal if a plugin refuses the filter. */
 static VmqReason
-subscribe_hooked(Conn *conn, SubscribeRequest request, char **refusal)
+subscribe_hooked(Conn *conn, SubscribeRequest request, Subscribing *work, char **refusal)
 {
 	FilterRight right;
 
@@ -163,13 +173,27 @@ subscribe_hooked(Conn *conn, SubscribeRequest request, char **refusal)
 	                      .qos = request.qos,
 	                      .is_new = !session_has_filter(conn->session, request.filter),
 	                      .is_restricted = right.is_denied};
-	VmqReason    reason = subscribe_hook_run(asked, refusal);
+	const char  *refuser = NULL;
+	VmqReason    reason = subscribe_hook_run(asked, refusal, &refuser);
 
-	if (vmq_reason_is_failure(reason))
+	if (!vmq_reason_is_failure(reason)) {
+		request.qos = (uint8_t) reason;
+		request.next_qos = 0; /* a plugin may refuse the next filter */
+		if (!session_admit_filter(conn->session, &request, &right))
+			reason = refuse_for_quota(conn, request.filter, work);
+	}
+	if (vmq_reason_is_failure(reason)) {
+		tentative_undo(conn->session, refuser);
 		return reason;
-	request.qos = (uint8_t) reason;
-	request.next_qos = 0; /* a plugin may refuse the next filter */
-	return session_subscribe_authorized(conn->session, &request, &right);
+	}
+
+	bool has_history = tentative_count_messages(conn->session) > 0;
+
+	tentative_confirm(conn->session);
+	reason = session_subscribe_authorized(conn->session, &request, &right);
+	if (has_history)
+		session_delay_retained(conn->session, request.filter);
+	return reason;
 }
 
 /* Traces the text of a plugin's refusal, and keeps it for SUBACK. */
@@ -237,10 +261,8 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 	                            : 0,
 	};
 
-	reason = is_hooked(conn) ? subscribe_hooked(conn, request, refusal)
-	                         : session_subscribe(conn->session, &request);
-	if (reason == VMQ_REASON_QUOTA_EXCEEDED && *refusal == NULL)
-		return refuse_for_quota(conn, filter, work);
+	reason = is_hooked(conn) ? subscribe_hooked(conn, request, work, refusal)
+	                         : subscribe_plain(conn, &request, work);
 	if (granted != NULL && !vmq_reason_is_failure(reason))
 		g_ptr_array_add(granted, g_steal_pointer(&filter));
 	return reason;

@@ -9,6 +9,7 @@
 #include "net/mount.h"
 #include "session/for_plugins.h"
 #include "session/rights.h"
+#include "session/tentative.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -73,8 +74,6 @@ run_send(Conn *conn, const HookCall *call, const void *argument)
 	if (call->restricted != NULL && vmq_filter_matches(call->restricted, draft.topic) &&
 	    !rights_may_answer(conn->session, draft.topic))
 		return (Result){VMQ_REASON_NOT_AUTHORIZED, "the client may not read that topic"};
-	if (call->precedes_suback) /* many clients expect SUBACK first */
-		session_await_suback(conn->session, true);
 	return (Result){session_send_direct(conn->session, &draft), NULL};
 }
 
@@ -88,8 +87,10 @@ run_subscribe(Conn *conn, G_GNUC_UNUSED const HookCall *call, const void *argume
 		return (Result){VMQ_REASON_TOPIC_FILTER_INVALID, "the filter " NOT_FOR_CLIENT};
 	if (request.qos > 2)
 		return (Result){VMQ_REASON_PROTOCOL_ERROR, "the QoS is above 2"};
-	if (session_has_filter(conn->session, request.filter))
+	if (session_has_filter(conn->session, request.filter)) {
+		tentative_note_filter(conn->session, request.filter, false);
 		return (Result){VMQ_REASON_SUCCESS, NULL};
+	}
 	request.qos = MIN(request.qos, conn->max_qos);
 	if (conn->is_bridge && !g_str_has_prefix(request.filter, "$share/")) /* prevents loops */
 		request.flags = VMQ_GRANT_NO_LOCAL | VMQ_GRANT_RETAIN_AS_PUBLISHED;
@@ -104,11 +105,13 @@ run_subscribe(Conn *conn, G_GNUC_UNUSED const HookCall *call, const void *argume
 	    !session_authorize_filter(conn->session, &request, &right) ||
 	    (right.is_denied && !right.access.is_partial))
 		return (Result){VMQ_REASON_NOT_AUTHORIZED, "the client may not subscribe to that"};
-
-	VmqReason reason = session_subscribe_authorized(conn->session, &request, &right);
-
-	if (vmq_reason_is_failure(reason))
-		return (Result){reason, "limits.max_subscriptions, or memory or the disk is full"};
+	if (!session_admit_filter(conn->session, &request, &right))
+		return (Result){VMQ_REASON_QUOTA_EXCEEDED,
+		                "limits.max_subscriptions, or memory or the disk is full"};
+	tentative_note_filter(conn->session, request.filter, true);
+	session_subscribe_authorized(conn->session, &request, &right);
+	if (tentative_count_messages(conn->session) > 0)
+		session_delay_retained(conn->session, request.filter);
 	if (ruling != VMQ_RULING_ALLOW)
 		rights_await_first_answer(conn->session, request.filter);
 	else if (hooks_get_service() != NULL)
@@ -124,6 +127,7 @@ run_unsubscribe(Conn *conn, G_GNUC_UNUSED const HookCall *call, const void *filt
 		return (Result){VMQ_REASON_TOPIC_FILTER_INVALID, "the filter " NOT_FOR_CLIENT};
 	if (session_is_frozen(conn->session, filter))
 		return (Result){VMQ_REASON_QUOTA_EXCEEDED, "the disk is full"};
+	tentative_note_filter(conn->session, filter, session_has_filter(conn->session, filter));
 	return (Result){session_unsubscribe(conn->session, filter), NULL};
 }
 
@@ -144,9 +148,13 @@ run_in_hook(Function *function, const VmqClient *client, const void *argument)
 	Result result = {VMQ_REASON_IMPLEMENTATION_SPECIFIC, "the client is a bridge or an export"};
 
 	hooks_call = NULL;
-	if (!client_is_inside(client))
-		result = function->run(container_of((VmqClient *) client, Conn, client), call,
-		                       argument);
+	if (!client_is_inside(client)) {
+		Conn *conn = container_of((VmqClient *) client, Conn, client);
+
+		if (call->precedes_suback)
+			tentative_begin_call(conn->session, call->plugin);
+		result = function->run(conn, call, argument);
+	}
 	hooks_call = call;
 	if (vmq_reason_is_failure(result.reason))
 		vmq_log_limited(&function->failures, LOG_MS, VMQ_LOG_WARN, "plugin",

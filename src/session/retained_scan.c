@@ -29,6 +29,7 @@ typedef struct {
 	GByteArray     *places;      /* ScanProgress.places */
 	guint           old_places;  /* bytes of `places` that were there when the scan began */
 	guint           own_at;      /* the place of this process begins there: it comes last */
+	uint64_t        due_at;      /* it is delayed until RetainedScans.n_passed is this */
 } Scan;
 
 /* Numbers of retained messages: those above `after`, up to `last`. */
@@ -45,6 +46,7 @@ struct RetainedScans {
 	const char *client_id;
 	GArray     *heard; /* of Span: what was stored during earlier connections of the client */
 	uint64_t    hears_after; /* the same for the present one */
+	uint64_t    n_passed;    /* queued messages that have passed delayed scans */
 };
 
 RetainedScans *
@@ -131,7 +133,7 @@ retained_scans_free(RetainedScans *scans)
 #define STEPS_AT_ONCE 500
 
 static ScanResult
-continue_scan(Scan *scan)
+continue_scan(const RetainedScans *scans, Scan *scan)
 {
 	Worker *worker = worker_here();
 
@@ -142,6 +144,8 @@ continue_scan(Scan *scan)
 	while (scan->next == scan->messages->len) {
 		unsigned most = MIN(worker_steps_left(worker), STEPS_AT_ONCE);
 
+		if (scan->due_at > scans->n_passed)
+			return SCAN_DELAYED;
 		if (most == 0)
 			return SCAN_POSTPONED;
 		g_ptr_array_set_size(scan->messages, 0);
@@ -161,7 +165,7 @@ ScanResult
 retained_scans_continue(RetainedScans *scans)
 {
 	for (Scan *scan; (scan = first(scans)) != NULL;) {
-		ScanResult result = continue_scan(scan);
+		ScanResult result = continue_scan(scans, scan);
 
 		if (result != SCAN_COMPLETE)
 			return result;
@@ -185,12 +189,10 @@ note_heard(RetainedScans *scans)
 	g_array_append_val(scans->heard, span);
 }
 
-void
-retained_scans_pause(RetainedScans *scans)
+/* The scan will find the messages again that were not looked at. Accepts NULL. */
+static void
+release_messages(Scan *scan)
 {
-	Scan *scan = first(scans);
-
-	note_heard(scans);
 	if (scan == NULL || scan->cursor == NULL)
 		return;
 	if (scan->next < scan->messages->len)
@@ -198,6 +200,32 @@ retained_scans_pause(RetainedScans *scans)
 		                          msg_topic(scan->messages->pdata[scan->next]));
 	g_ptr_array_set_size(scan->messages, 0);
 	scan->next = 0;
+}
+
+void
+retained_scans_pause(RetainedScans *scans)
+{
+	note_heard(scans);
+	release_messages(first(scans));
+}
+
+void
+retained_scans_delay(RetainedScans *scans, const char *filter, uint64_t n)
+{
+	Scan *scan = g_hash_table_lookup(scans->by_filter, filter);
+
+	if (scan != NULL)
+		scan->due_at = scans->n_passed + n;
+	release_messages(scan); /* continue_scan() looks at `due_at` only when it needs more */
+}
+
+bool
+retained_scans_let_pass(RetainedScans *scans)
+{
+	bool is_delayed = first(scans) != NULL && first(scans)->due_at > scans->n_passed;
+
+	scans->n_passed += is_delayed;
+	return is_delayed;
 }
 
 void

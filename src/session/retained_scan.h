@@ -29,6 +29,12 @@ void           retained_scans_free(RetainedScans *scans); /* accepts NULL */
 void retained_scans_add(RetainedScans *scans, const char *filter, const VmqGrant *grant);
 void retained_scans_remove(RetainedScans *scans, const char *filter); /* if there is one */
 
+/* Lets `n` queued messages pass the scan for this filter, if there is one. */
+void retained_scans_delay(RetainedScans *scans, const char *filter, uint64_t n);
+
+/* Counts one such message, or returns false if the next scan waits for none. */
+bool retained_scans_let_pass(RetainedScans *scans);
+
 bool retained_scans_has(const RetainedScans *scans, const char *filter);
 
 /*
@@ -57,6 +63,7 @@ void retained_scans_set_progress(RetainedScans *scans, const char *filter,
 typedef enum {
 	SCAN_FOUND,     /* retained_scans_peek() has a message to look at */
 	SCAN_POSTPONED, /* the worker has no steps left in this turn */
+	SCAN_DELAYED,   /* see retained_scans_delay() */
 	SCAN_COMPLETE,  /* no scan is left */
 } ScanResult;
 

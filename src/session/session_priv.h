@@ -49,6 +49,8 @@ typedef enum {
 	HOLD_CONNACK = 1, /* it waits for the journal */
 	HOLD_SUBACK = 2,  /* it waits for other nodes */
 	HOLD_CONSENT = 4, /* a round of the rights service, or a suspended subscription */
+	HOLD_TENTATIVE =
+		8, /* the decision on a filter for which plugins have acted: see tentative.h */
 } SessionHold;
 
 /* rights.h describes the states. */
@@ -106,6 +108,8 @@ typedef struct {
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
 	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
+
+	struct Tentative *tentative; /* private to tentative.c; NULL without HOLD_TENTATIVE */
 
 	struct LateValues
 		*late_values; /* private to last_value.c; NULL: no repetition is pending */

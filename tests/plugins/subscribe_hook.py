@@ -7,6 +7,7 @@ from lib import bursts, packet as p
 from lib.control import Operator, ask, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
+from lib.shelves import counter
 from lib.tap import run, test
 from lib.tiny import said, section
 from lib.users import Guarded, login, resume, roles, write
@@ -31,6 +32,10 @@ def order(broker, client, function, argument):
     client.publish(function, argument.encode())
     wait_until(lambda: len(calls(broker, "result")) > n, 10)
     return int(calls(broker, "result")[n])
+
+
+def refused(client, filter, reason=NOT_AUTHORIZED):
+    client.expect(p.SUBACK, id=client.subscribe(filter), reasons=[reason if client.version == 5 else 0x80])
 
 
 def gets(client, *topics):
@@ -207,6 +212,104 @@ def with_a_rights_service_an_answer_needs_only_the_right_to_its_topic():
         ann.subscribed("hall/a=rooms/#")
         gets(ann, "hall/a=rooms/door")
         assert calls(broker, "result") == [str(NOT_AUTHORIZED), "0"]
+
+
+@test
+def a_refusal_drops_the_messages_of_earlier_plugins_but_not_its_own():
+    with hooked(Daemon()) as broker:
+        for version in 4, 5:
+            ann = broker.client("ann", version)
+            refused(ann, "b=deny/a=send0:x/a=send1:x/a=send2:x/a=many:x/b=send1:why")
+            gets(ann, "why")
+        assert calls(broker, "result") == ["0"] * 8
+        assert counter(broker, "dropped_denied_total") == 2 * 1503
+
+
+@test
+def a_refusal_concerns_only_its_own_filter_of_a_packet():
+    with hooked(Daemon()) as broker:
+        ann = broker.client("ann")
+        filters = "a=send1:first/a=add:x", "b=deny/a=send1:second/a=add:x/a=add:y", "a=send1:third"
+        ann.expect(p.SUBACK, id=ann.subscribe(*filters), reasons=[0, NOT_AUTHORIZED, 0])
+        gets(ann, "first", "third")
+        assert [order(broker, ann, "remove", name) for name in "xy"] == [0, NO_SUBSCRIPTION]
+
+
+@test
+def a_refusal_restores_the_subscriptions_also_in_the_journal():
+    with hooked(Guarded(roles(admin=["#"], ann=["#"]))) as broker:
+        ann = resume(broker, "ann", 0)
+        ann.subscribed("kept", "changed", "removed", "left", qos=2, properties={"subscription_identifier": 7})
+        login(broker, "admin").published("added", b"old", 1, retain=True)
+        refused(ann, "b=deny/a=add:added/a=publish:added/a=add:$share.g.shared/a=add:kept/a=remove:changed"
+                     "/a=add:changed/a=remove:removed/a=add:both/a=send1:history/b=add:both/b=add:own/b=remove:left")
+        assert set(calls(broker, "result")) == {"0"}
+        for _ in "before the restart", "after it":
+            admin = login(broker, "admin")
+            for topic in "added", "shared", "left":
+                admin.published(topic, b"", 2)
+            for topic, qos in ("kept", 2), ("changed", 2), ("removed", 2), ("both", 1), ("own", 1):
+                admin.published(topic, b"", 2)
+                assert bool(ann.taken(topic, qos=qos).properties) == (qos == 2)
+            ann.disconnect()
+            broker.restart()
+            ann = resume(broker, "ann", 1)
+
+
+@test
+def a_limit_that_refuses_a_filter_undoes_the_calls_of_all_plugins():
+    with hooked(Daemon({"limits": {"max_subscriptions": 1}})) as broker:
+        ann, old = broker.client("ann"), broker.client("old", 4)
+        filter = "a=add:x/a=add:y/a=send1:x/b=send0:x"
+        ann.expect(p.SUBACK, id=ann.subscribe(filter), reasons=[QUOTA],
+                   properties={"reason_string": "limits.max_subscriptions"})
+        assert calls(broker, "result") == ["0", str(QUOTA), "0"]
+        refused(old, filter)
+        for client in ann, old:
+            client.subscribed("t")
+            client.expect_quiet()
+
+
+@test
+def a_refused_filter_neither_begins_nor_ends_a_durable_group():
+    with hooked(Daemon({"limits": {"durable_groups": True}})) as broker:
+        ann, bob = broker.client("ann"), broker.client("bob")
+        bob.subscribed("$share/old/t", qos=1)
+        bob.disconnect()
+        ann.published("t", b"", 1)
+        refused(ann, "b=deny/a=add:$share.old.t/a=add:$share.new.t")
+        ann.subscribed("a=add:$share.granted.t")
+        gets(ann)
+        ann.disconnect()
+        bob = broker.client("bob")
+        bob.published("t", b"", 1)
+        for group, n in ("old", 2), ("new", 0), ("granted", 1):
+            bob.subscribed("$share/%s/t" % group, qos=1)
+            gets(bob, *["t"] * n)
+
+
+@test
+def the_calls_for_a_granted_filter_keep_their_order():
+    with hooked(Daemon()) as broker:
+        ann = broker.client("ann")
+        ann.subscribed("a=send1:first/a=add:x/a=publish:x/b=send1:last/b=remove:x/b=remove:x")
+        gets(ann, "first", "x", "last")
+        assert calls(broker, "result", "b") == ["0", "0", str(NO_SUBSCRIPTION)]
+
+
+@test
+def a_history_comes_before_the_retained_messages():
+    with hooked(Daemon()) as broker:
+        ann = broker.client("ann", properties={"receive_maximum": 1})
+        first, second, long = "a=send1:h1/a=add:x/a=send0:h2", "a=send2:h3", "a=many:h"
+        for topic in first, second, long, "x":
+            ann.published(topic, b"now", 1, retain=True)
+        ann.subscribed(first, second, qos=1)
+        for topic in "h1", "x", "h2", first, "h3", second:
+            ann.taken(topic, b"" if topic.startswith("h") else b"now")
+        ann.subscribe(long)
+        packets = [ann.receive() for _ in range(1502)]
+        assert [packet.topic for packet in packets if packet.type == p.PUBLISH] == ["h"] * 1500 + [long]
 
 
 @test
