@@ -45,23 +45,29 @@ VMQ_EXPORT VmqVerdict vmq_subscribe_refuse(VmqSubscribe *subscribe, VmqReason re
  * They return VMQ_REASON_SUCCESS, or log and return a failure. That is _IMPLEMENTATION_SPECIFIC for
  * a wrong hook, thread or client, _TOPIC_NAME_INVALID, _TOPIC_FILTER_INVALID, _NOT_AUTHORIZED,
  * _QUOTA_EXCEEDED for a limit or a full disk, or _PROTOCOL_ERROR for an invalid QoS or property.
+ *
+ * If a later plugin or a limit refuses the filter of on_subscribe, the calls in that hook are undone:
+ * their messages are dropped, and the subscriptions are as before. The calls of the refusing plugin stay.
  */
 
 /*
  * Queues a message for this client alone. Only the topic, payload, properties, QoS and expiry of the
- * draft count. A full queue drops it like any other, although the call succeeds.
+ * draft count. A full queue drops it like any other, although the call succeeds. A message from
+ * on_subscribe comes before the filter's retained messages, unless the client is far behind or the
+ * disk is full.
  *
  * The client needs no subscription. It needs the right to read the topic only if that matches the filter
  * of an on_subscribe with `is_restricted`, or if the message is read back from the disk or moves to
- * another node.
+ * another node. In these last cases, a rights service must have granted a subscription that matches it.
  */
 VMQ_EXPORT VmqReason vmq_client_send(const VmqClient *client, const VmqDraft *draft);
 
 /*
  * Adds a subscription to the session, and sends its retained messages. An existing one stays unchanged.
  * "$share/group/" may come before the mount point. The client needs the right to subscribe; if a
- * rights service has to be asked, the call succeeds, and messages wait for the answer. Messages that
- * other nodes get in the first milliseconds can be missed. on_subscribe is not called.
+ * rights service has to be asked, the call succeeds, and messages wait for the answer. After a no, the
+ * subscription delivers nothing until the service grants it. Messages that other nodes get in the
+ * first milliseconds can be missed. on_subscribe is not called.
  */
 VMQ_EXPORT VmqReason vmq_client_subscribe(const VmqClient *client, const char *filter, uint8_t qos);
 
