@@ -3,10 +3,13 @@
 #include "session/tentative.h"
 
 #include "core/core.h"
+#include "journal/journal.h"
 #include "route/router.h"
 #include "session/drops.h"
+#include "session/for_plugins.h"
 #include "session/session_priv.h"
 
+#include <vibemq/broker.h>
 #include <vibemq/hash.h>
 
 typedef struct {
@@ -22,7 +25,7 @@ typedef struct {
 struct Tentative {
 	const char *plugin;   /* of the last call */
 	GArray     *messages; /* of HeldMessage */
-	uint64_t    n_bytes;  /* see tentative_count_bytes() */
+	uint64_t    n_bytes;  /* that the journal will need for them */
 	GHashTable *changes;  /* filter -> FilterChange */
 };
 
@@ -62,8 +65,8 @@ tentative_note_filter(Session *session, const char *filter, bool is_change)
 		change->plugin = calls->plugin;
 }
 
-void
-tentative_hold(Session *session, Delivery delivery)
+static void
+hold(Session *session, Delivery delivery)
 {
 	struct Tentative *calls = session->rare->tentative;
 	HeldMessage       held = {delivery, calls->plugin};
@@ -73,16 +76,53 @@ tentative_hold(Session *session, Delivery delivery)
 		calls->n_bytes += msg_bytes(delivery.msg);
 }
 
+void
+tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
+{
+	Delivery delivery =
+		delivery_new(msg, grant, MIN(msg->qos, grant->qos),
+	                     msg->retain && grant->flags & VMQ_GRANT_RETAIN_AS_PUBLISHED);
+
+	delivery.is_written = is_written;
+	session->is_known |= is_written;
+	hold(session, delivery);
+}
+
+VmqReason
+session_send_direct(Session *session, const VmqDraft *draft)
+{
+	g_autoptr(VmqMsg) msg = msg_freeze(draft, vmq_now_ms());
+	uint64_t n_held = session->rare->tentative != NULL ? session->rare->tentative->n_bytes : 0;
+
+	if (session_is_revoked(session))
+		return VMQ_REASON_NOT_AUTHORIZED;
+	if (session->is_durable && msg->qos > 0 &&
+	    !journal_has_room(n_held + msg_bytes(msg), false))
+		return VMQ_REASON_QUOTA_EXCEEDED;
+	msg->marks |= MSG_DIRECT | MSG_NEEDS_NO_RIGHT;
+
+	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
+
+	if (session->rare->tentative != NULL)
+		hold(session, delivery);
+	else
+		session_receive(session, delivery);
+	return VMQ_REASON_SUCCESS;
+}
+
+void
+session_delay_retained(Session *session, const char *filter)
+{
+	if (session->scans != NULL)
+		retained_scans_delay(session->scans, filter,
+		                     queue_size(&session->queue).n +
+		                             tentative_count_messages(session));
+}
+
 uint64_t
 tentative_count_messages(const Session *session)
 {
 	return session->rare->tentative != NULL ? session->rare->tentative->messages->len : 0;
-}
-
-uint64_t
-tentative_count_bytes(const Session *session)
-{
-	return session->rare->tentative != NULL ? session->rare->tentative->n_bytes : 0;
 }
 
 /* No limit applies, because the session had the filter a moment ago. */

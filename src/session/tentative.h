@@ -14,8 +14,9 @@
  */
 #pragma once
 
-#include "queue/owner.h"
 #include "session/session.h"
+
+#include <vibemq/sink.h>
 
 /* Comes before each call of a plugin in on_subscribe. The address of `plugin` identifies it. */
 void tentative_begin_call(Session *session, const char *plugin);
@@ -26,11 +27,11 @@ void tentative_begin_call(Session *session, const char *plugin);
  */
 void tentative_note_filter(Session *session, const char *filter, bool is_change);
 
-void tentative_hold(Session *session, Delivery delivery); /* takes it; only with HOLD_TENTATIVE */
+/* With HOLD_TENTATIVE: a hook has published this message, and the router has matched it to the session. */
+void tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant,
+                              bool is_written);
 
-/* The number of messages in the list, and the bytes that those of plugins will need in the journal. */
-uint64_t tentative_count_messages(const Session *session);
-uint64_t tentative_count_bytes(const Session *session);
+uint64_t tentative_count_messages(const Session *session); /* in the list */
 
 /* The filter is granted, so all calls take effect. */
 void tentative_confirm(Session *session);

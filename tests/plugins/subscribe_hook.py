@@ -257,6 +257,20 @@ def a_refusal_restores_the_subscriptions_also_in_the_journal():
 
 
 @test
+def a_refusal_does_not_let_a_filter_deliver_that_the_rights_service_denies():
+    with with_service() as (broker, service):
+        ann = login(broker, "ann")
+        ann.subscribed("open")
+        assert order(broker, ann, "add", "no") == 0
+        wait_until(lambda: "no" in service.topics("ann"), 10)
+        refused(ann, "b=deny/a=add:secret/a=publish:secret/a=remove:no/a=remove:open")
+        for topic in "no", "secret", "open":
+            ask(broker, "publish", topic=topic, payload="")
+        ann.taken("open", timeout=60)
+        ann.expect_quiet()
+
+
+@test
 def a_limit_that_refuses_a_filter_undoes_the_calls_of_all_plugins():
     with hooked(Daemon({"limits": {"max_subscriptions": 1}})) as broker:
         ann, old = broker.client("ann"), broker.client("old", 4)
