@@ -109,7 +109,7 @@ typedef struct {
 
 	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
 
-	struct Tentative *tentative; /* private to tentative.c; NULL without HOLD_TENTATIVE */
+	struct Tentative *tentative; /* see tentative_list.h; NULL without HOLD_TENTATIVE */
 
 	struct LateValues
 		*late_values; /* private to last_value.c; NULL: no repetition is pending */

@@ -8,26 +8,15 @@
 #include "session/drops.h"
 #include "session/for_plugins.h"
 #include "session/session_priv.h"
+#include "session/tentative_list.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/hash.h>
 
 typedef struct {
-	Delivery    delivery;
-	const char *plugin; /* whose hook has sent or published it */
-} HeldMessage;
-
-typedef struct {
 	const char      *plugin; /* the last one that has asked to add or remove the filter */
 	SubscribeRequest before; /* its filter is NULL if the session did not have it */
 } FilterChange;
-
-struct Tentative {
-	const char *plugin;   /* of the last call */
-	GArray     *messages; /* of HeldMessage */
-	uint64_t    n_bytes;  /* that the journal will need for them */
-	GHashTable *changes;  /* filter -> FilterChange */
-};
 
 void
 tentative_begin_call(Session *session, const char *plugin)
@@ -65,29 +54,6 @@ tentative_note_filter(Session *session, const char *filter, bool is_change)
 		change->plugin = calls->plugin;
 }
 
-static void
-hold(Session *session, Delivery delivery)
-{
-	struct Tentative *calls = session->rare->tentative;
-	HeldMessage       held = {delivery, calls->plugin};
-
-	g_array_append_val(calls->messages, held);
-	if (delivery.qos > 0 && !delivery.is_written)
-		calls->n_bytes += msg_bytes(delivery.msg);
-}
-
-void
-tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
-{
-	Delivery delivery =
-		delivery_new(msg, grant, MIN(msg->qos, grant->qos),
-	                     msg->retain && grant->flags & VMQ_GRANT_RETAIN_AS_PUBLISHED);
-
-	delivery.is_written = is_written;
-	session->is_known |= is_written;
-	hold(session, delivery);
-}
-
 VmqReason
 session_send_direct(Session *session, const VmqDraft *draft)
 {
@@ -104,7 +70,7 @@ session_send_direct(Session *session, const VmqDraft *draft)
 	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
 
 	if (session->rare->tentative != NULL)
-		hold(session, delivery);
+		tentative_hold(session, delivery);
 	else
 		session_receive(session, delivery);
 	return VMQ_REASON_SUCCESS;

@@ -16,8 +16,6 @@
 
 #include "session/session.h"
 
-#include <vibemq/sink.h>
-
 /* Comes before each call of a plugin in on_subscribe. The address of `plugin` identifies it. */
 void tentative_begin_call(Session *session, const char *plugin);
 
@@ -26,10 +24,6 @@ void tentative_begin_call(Session *session, const char *plugin);
  * the plugin wants it. Does nothing outside on_subscribe.
  */
 void tentative_note_filter(Session *session, const char *filter, bool is_change);
-
-/* With HOLD_TENTATIVE: a hook has published this message, and the router has matched it to the session. */
-void tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant,
-                              bool is_written);
 
 uint64_t tentative_count_messages(const Session *session); /* in the list */
 
