@@ -12,6 +12,7 @@
 #include "core/throttle.h"
 #include "journal/follow.h"
 #include "journal/steady.h"
+#include "journal/waits.h"
 #include "route/dispatch.h"
 #include "run/commit.h"
 #include "run/worker.h"
@@ -291,6 +292,20 @@ vmq_journal_is_behind(void)
 	return backlog.unsent >= backlog.threshold || follow_is_slow();
 }
 
+/* A fast disk has written the backlog long before the throttle's timer is due. */
+static void
+on_safe(JournalWait *wait)
+{
+	VmqThrottle *throttle = throttles[vmq_worker_here()];
+
+	throttle_set_budget(throttle, commit_get_budget());
+	vmq_throttle_update(throttle);
+	if (vmq_throttle_is_idle(throttle))
+		journal_wait_stop(wait);
+}
+
+static _Thread_local JournalWait progress = {.on_safe = on_safe};
+
 /* A client has published a message that is written into the journal. */
 static void
 throttle(const VmqMsg *msg)
@@ -304,11 +319,12 @@ throttle(const VmqMsg *msg)
 		vmq_throttle_set_name(throttles[here], "journal");
 	}
 	throttle_set_budget(throttles[here], commit_get_budget());
-	if (vmq_throttle_added(throttles[here], msg->publisher, msg_bytes(msg)))
-		vmq_info_limited(
-			10000, "journal",
-			"publishers are throttled, because the disk, or the node that has a "
-			"copy, cannot keep up (limits.max_journal_bytes)");
+	if (!vmq_throttle_added(throttles[here], msg->publisher, msg_bytes(msg)))
+		return;
+	journal_wait(&progress);
+	vmq_info_limited(10000, "journal",
+	                 "publishers are throttled, because the disk, or the node that has a "
+	                 "copy, cannot keep up (limits.max_journal_bytes)");
 }
 
 bool
@@ -326,6 +342,7 @@ durable_is_overrun(void)
 void
 durable_reset(void)
 {
+	journal_wait_stop(&progress);
 	for (unsigned i = 0; i < WORKER_MAX; i++)
 		vmq_throttle_free(g_steal_pointer(&throttles[i]));
 	g_clear_pointer(&late.cursor, retained_cursor_free);

@@ -36,7 +36,7 @@ tests_sim_no_sharing_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_sharing_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_sharing_la_LIBADD = $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/sim/uploads.py
+dist_check_SCRIPTS += tests/sim/retained_floods.py tests/sim/uploads.py
 check_LTLIBRARIES += tests/sim/overwrite.la
 tests_sim_overwrite_la_SOURCES = tests/sim/overwrite.c
 tests_sim_overwrite_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
