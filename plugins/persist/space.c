@@ -223,6 +223,15 @@ lacks_file(const Wal *wal)
 	       get_spare(wal) < (int64_t) MIN(wal->wanted_spare, wal->disk_free / WANTED_PART);
 }
 
+/* After a lack of space, the next segment tries it again. */
+static bool
+try_to_sync_names(Wal *wal, GError **error)
+{
+	GError *problem = NULL;
+
+	return wal_sync_names(wal, &problem) || wal_is_only_full(problem, error);
+}
+
 bool
 wal_reserve(Wal *wal, GError **error)
 {
@@ -231,7 +240,7 @@ wal_reserve(Wal *wal, GError **error)
 	while (is_added && lacks_file(wal))
 		if (!wal_try_to_add_file(wal, wal->config.segment_bytes, &is_added, error))
 			return false;
-	return true;
+	return try_to_sync_names(wal, error);
 }
 
 /*
@@ -266,7 +275,7 @@ wal_reserve_for_start(Wal *wal, const WalEvents *events, void *data, bool *needs
 	*needs_draft = free < wanted &&
 	               (free < 2 * segment ||
 	                free >= segment + add_padding(events->count_needed(UINT64_MAX, data)));
-	return true;
+	return try_to_sync_names(wal, error);
 }
 
 /*

@@ -115,7 +115,16 @@ wal_add_file(Wal *wal, uint64_t size, GError **error)
 		return false;
 	}
 	g_array_append_val(wal->files, file);
-	return wal->disk->sync_names(wal->disk, error);
+	wal->has_new_names = true;
+	return true;
+}
+
+bool
+wal_sync_names(Wal *wal, GError **error)
+{
+	if (wal->has_new_names && wal->disk->sync_names(wal->disk, error))
+		wal->has_new_names = false;
+	return !wal->has_new_names;
 }
 
 /* A free file has nothing that is needed, so one that has vanished is created again. */
@@ -198,6 +207,8 @@ begin_segment(Wal *wal, uint64_t size, uint64_t first_unit, GError **error)
 			return false;
 	if (find_free(wal, size) == NULL &&
 	    !wal_add_file(wal, MAX(size, wal->config.segment_bytes), error))
+		return false;
+	if (!wal_sync_names(wal, error))
 		return false;
 
 	WalFile  *file = find_free(wal, size);

@@ -27,6 +27,7 @@ struct Wal {
 	bool      has_failed;
 	bool      lacks_blocks;   /* wal_lacks_blocks() */
 	bool      has_unreadable; /* the disk could not read some blocks */
+	bool      has_new_names;  /* files were added since the last wal_sync_names() */
 
 	uint64_t wanted_spare; /* bytes of files, for wal_want_room() */
 
@@ -77,10 +78,14 @@ WalFile *wal_find_file(const Wal *wal, uint64_t segment); /* NULL: it is missing
 char *wal_file_get_name(const WalFile *file);
 bool  wal_is_free(const Wal *wal, const WalFile *file); /* it may be overwritten */
 
-/* Creates a file of this size. If the disk is full, the error is G_FILE_ERROR_NOSPC. */
+/*
+ * Creates a file of this size. If the disk is full, the error is G_FILE_ERROR_NOSPC. A power cut can
+ * remove the file until wal_sync_names(), so that call comes before the first commit into it.
+ */
 bool wal_add_file(Wal *wal, uint64_t size, GError **error);
+bool wal_sync_names(Wal *wal, GError **error);
 
-/* The same, but a full disk is no error. */
+/* As wal_add_file(), but a full disk is no error. */
 bool wal_try_to_add_file(Wal *wal, uint64_t size, bool *is_added, GError **error);
 
 /* What a round would write at most. */

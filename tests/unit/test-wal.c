@@ -425,7 +425,71 @@ START_TEST(the_name_of_a_file_that_is_created_again_is_synced)
 }
 END_TEST
 
-UNIT_MAIN("wal", the_name_of_a_file_that_a_killed_program_has_left_is_synced,
+/* Without maintenance, each commit that needs a file creates it. With it, the log has a reserve. */
+START_TEST(the_name_of_a_new_file_is_synced_before_a_commit_in_it)
+{
+	for (uint32_t seed = 0; seed < 32; seed++) {
+		Disk *disk = fake_disk_new(seed);
+		Seen  seen = {0};
+		Wal  *wal = open_log(disk, &seen);
+		bool  is_done;
+
+		for (unsigned i = 0; i < 100; i++) {
+			commit(wal, "a");
+			if (seed % 2 == 0 || i % 10 != 0)
+				continue;
+			fake_disk_lack_space(disk, FAKE_SYNC); /* so the names stay unsynced */
+			ck_assert(wal_maintain(wal, &is_done, NULL));
+			fake_disk_lack_space(disk, 0);
+		}
+		wal_close(wal);
+		fake_disk_restart(disk, true);
+		wal_close(open_log(disk, &seen));
+		ck_assert_uint_eq(seen.units->len, 100 * strlen("a "));
+		ck_assert_uint_eq(seen.n_damages, 0);
+		g_string_free(seen.units, TRUE);
+		disk->free(disk);
+	}
+}
+END_TEST
+
+static bool (*sync_names)(Disk *disk, GError **error);
+static unsigned n_name_syncs;
+
+static bool
+count_name_sync(Disk *disk, GError **error)
+{
+	n_name_syncs++;
+	return sync_names(disk, error);
+}
+
+START_TEST(a_set_of_new_files_costs_one_sync_of_their_names)
+{
+	Disk *disk = fake_disk_new(0);
+	Seen  seen = {0};
+	Wal  *wal = open_log(disk, &seen);
+	bool  is_done;
+	g_autoptr(GPtrArray) before = disk->list(disk, NULL);
+
+	sync_names = disk->sync_names;
+	disk->sync_names = count_name_sync;
+	wal_want_room(wal, 20 * FIRST_FILE_BYTES);
+	ck_assert(wal_maintain(wal, &is_done, NULL));
+	wal_close(wal);
+	fake_disk_restart(disk, true);
+
+	g_autoptr(GPtrArray) after = disk->list(disk, NULL);
+
+	ck_assert_uint_ge(after->len, before->len + 10);
+	ck_assert_uint_eq(n_name_syncs, 1);
+	g_string_free(seen.units, TRUE);
+	disk->free(disk);
+}
+END_TEST
+
+UNIT_MAIN("wal", the_name_of_a_new_file_is_synced_before_a_commit_in_it,
+          a_set_of_new_files_costs_one_sync_of_their_names,
+          the_name_of_a_file_that_a_killed_program_has_left_is_synced,
           the_name_of_a_file_that_is_created_again_is_synced,
           units_keep_their_order_and_their_numbers, a_unit_of_any_size_is_returned,
           a_damaged_byte_costs_its_commit_and_nothing_else,
