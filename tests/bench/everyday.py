@@ -3,6 +3,7 @@
 
 Each run starts a new broker, and the brokers take turns. Only vibemqd writes to disk before it acknowledges.
 The rate and the costs are for published messages, on all nodes together; the latency is that of their delivery.
+The row "retained" measures only how fast the messages are stored.
 The data is in TMPDIR, which should be on a disk: on tmpfs a sync costs nothing.
 """
 import argparse
@@ -36,6 +37,7 @@ ROWS = {
     "telemetry-tls": "fan-in -P 1000 -S 1 -r 5 -s 300 -q 1 --tls --insecure",
     "pairs-tls": "pairs -q 1 -s 300 --pace delivered --tls --insecure",
     "pictures": "pairs -P 10 -w 2 -q 1 -s 200000 --pace delivered",
+    "retained": "retained -T 50000 -q 0 -s 100",
 }
 CLUSTER_ROW = "three-nodes"
 COLUMNS = ("a second", "CPU µs each", "p50 µs", "p99 µs", "syncs each", "disk bytes each")
@@ -71,6 +73,8 @@ def measure(broker, row, seconds):
     report = json.loads(running.result().stdout)
     if running.result().returncode:
         return report.get("failure") or ", ".join("%d %s" % (report[one], one) for one in FAULTS if report.get(one))
+    if "stored" in report:      # a fixed number of messages, which take too little time for the samples
+        return report["stored"]["per_s"], report["stored"]["broker_us_each"]
     # Logins take an unknown time, so the steady part of the run is found from its end.
     steady, rate = [one for one in samples if LEAVING_S <= ended - one[0] <= seconds], report["published_per_s"]
     if len(steady) < 2 or not rate or "latency_us" not in report:
@@ -127,6 +131,7 @@ def print_line(row, name, runs):
     """Returns whether a run has failed."""
     failures = [run for run in runs if isinstance(run, str)]
     cells = [show(statistics.median(column)) for column in zip(*(run for run in runs if run not in failures))]
+    cells += [""] * (len(COLUMNS) - len(cells))
     print("| %-15s | %-9s |" % (row, name), *("%*s |" % (len(title), cell) for title, cell in zip(COLUMNS, cells)),
           *("failed: " + why for why in failures), flush=True)
     return bool(failures)

@@ -254,6 +254,15 @@ def an_everyday_load_counts_syncs_and_bytes_for_the_broker_that_writes():
 
 
 @test
+@within(120)
+def the_everyday_load_of_retained_messages_has_a_rate_and_no_latency():
+    output = subprocess.check_output([sys.executable, os.path.join(HERE, "everyday.py"), "retained", "--rounds", "1",
+                                      "--brokers", "vibemqd1"], text=True)
+    cells, = ([cell.strip() for cell in line.split("|")[3:-1]] for line in output.splitlines() if "| retained" in line)
+    assert float(cells[0].replace(",", "")) > 0 and cells[2:] == [""] * 4, output
+
+
+@test
 @within(240)
 def the_tables_for_sizing_have_a_figure_in_each_cell():
     done = subprocess.run([sys.executable, os.path.join(HERE, "sizing.py"), "links", "memory", "--rounds", "1",
