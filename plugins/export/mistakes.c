@@ -7,6 +7,9 @@
 
 #define MAX_WARNINGS 20
 
+/* In a query with more aliases, none is followed, because the time grows with their cube. */
+#define MAX_ALIASES 100
+
 /* Only so many names of WITH t(a, b) are followed, because the pattern for each is longer. */
 #define MAX_LISTED_ALIASES 32
 
@@ -364,7 +367,8 @@ add_aliases(GArray *aliases, const SqlText *text, const char *pattern)
 	g_autoptr(GMatchInfo) match = sql_text_search(text, pattern);
 	guint n_before = aliases->len;
 
-	for (int end = 0; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+	for (int end = 0; aliases->len <= MAX_ALIASES && g_match_info_matches(match);
+	     g_match_info_next(match, NULL)) {
 		g_match_info_fetch_pos(match, 1, NULL, &end);
 
 		Alias alias = {g_match_info_fetch(match, 1), g_match_info_fetch(match, 3),
@@ -388,7 +392,7 @@ list_aliases(const SqlText *text)
 		if (!add_aliases(aliases, text, pattern))
 			break;
 	}
-	return aliases;
+	return aliases->len > MAX_ALIASES ? g_array_set_size(aliases, 0) : aliases;
 }
 
 /* Returns whether the name may mean something else where the query uses it. */
@@ -455,11 +459,12 @@ check_undecoded_members(GPtrArray *warnings, const SqlText *text, const GArray *
 
 /*
  * Matches 'rooms/' || (data->'room'). It passes over what removes the quotes or needs them, as in
- * json_type(data->'a'), 1 + (data->'a'), data->'a' IS NULL and replace(data->'a', '"', '').
+ * json_type(data->'a'), (data->'a')->>'b', 1 + (data->'a'), data->'a' IS NULL and replace(data->'a', '"', '').
  */
 #define KEEPS_QUOTES                                                                               \
 	"(?:\\b(?:json\\w*|number|length|typeof|instr|substr\\w*|abs|round|hex|base64)\\s*" PARENS \
-	"|[-+*/%][\\s(]*(?&value))(*SKIP)(*FAIL)|(?&value)(?![\\s)]*(?:[-+*/%]|" COMPARED          \
+	"|" PARENS                                                                                 \
+	"\\s*->>|[-+*/%][\\s(]*(?&value))(*SKIP)(*FAIL)|(?&value)(?![\\s)]*(?:[-+*/%]|" COMPARED   \
 	"|(?:IS|ISNULL|NOT|NOTNULL|WHEN|THEN)\\b|AS\\s+(?:INT|REAL|NUM)|,\\s*'_'\\s*,\\s*''))"
 
 /* SELECT 'rooms/' || (data->'room') AS out_topic */
@@ -487,12 +492,14 @@ check_quotes_in_topic(GPtrArray *warnings, const GArray *aliases)
 
 /*
  * Finds the dividend in (x & 255) * 2 / 10. The fraction is dropped on purpose in
- * CAST(x / 10 AS INTEGER), and if the query also has x % 10.
+ * CAST(x / 10 AS INTEGER), x / 10 * 10, x / 10 = 3, x / 10 IN (3), datetime(x / 1000, 'unixepoch'),
+ * and if the query also has x % 10.
  */
-#define DIVIDEND                                                             \
-	"(?:" OPERAND "|(?<![-*/]|[*/]\\s|->|\\de)[-+<>=&|]\\s*)(?=(" FACTOR \
-	"(?:\\s*[*/%]\\s*" FACTOR ")*?)\\s*/\\s*(10+)\\b"                    \
-	"(?![.]|\\s*AS\\s+INT(?:EGER)?\\s*[)]|.*%\\s*\\g{-1}\\b))"
+#define DIVIDEND                                                              \
+	"(?:" OPERAND "|(?<![-*/]|[*/]\\s|->|\\de)[-+<>=&|]\\s*)(?=(" FACTOR  \
+	"(?:\\s*[*/%]\\s*" FACTOR ")*?)\\s*/\\s*(10+)\\b"                     \
+	"(?![.]|\\s*AS\\s+INT(?:EGER)?\\s*[)]|(?:.*%|\\s*[*])\\s*\\g{-1}\\b|" \
+	"\\s*(?:[=!]?=|<>|(?:NOT\\s+)?IN\\s*[(])\\s*\\d++(?![.])|\\s*,\\s*'_{9}'))"
 
 /* SELECT (unpack(payload, 0, 'uint16be') & 0x3FFF) / 1000 AS volts */
 static void

@@ -133,6 +133,7 @@ START_TEST(json_text_in_the_topic_is_recognised)
 	static const char *const right[] = {
 		"SELECT data->'a' AS a, 'r/' || (data->'b'->>'c') AS out_topic, data->'d' AS d",
 		"SELECT (data->'a')->>'b' AS out_topic",
+		"SELECT 'r/' || (coalesce(data->'a', data->'b')->>'c') AS out_topic",
 		"SELECT data->'a' AS value, value AS out_topic FROM message, json_each(data)",
 		"SELECT CAST(qos AS TEXT) AS out_topic FROM (SELECT qos, data->'a' AS text)",
 		"SELECT iif(data->'a' IS NULL, 'a', 'b') AS out_topic",
@@ -161,6 +162,8 @@ START_TEST(a_division_that_drops_the_fraction_is_recognised)
 		"SELECT (unpack(f, 0, 'uint16be') << 8 | unpack(f, 2, 'uint8')) / 10 AS v",
 		"SELECT (data->>'raw' & 0x3FFF) / 1000 AS v",
 		"SELECT data->>'raw' & 0x3FFF / 1000.0 AS v",
+		"SELECT 1 AS a WHERE (qos & 255) / 10 = 3.5",
+		"SELECT (qos & 255) / 10 * 100 AS v",
 		"SELECT 1 AS a WHERE 3.5 < (16383 & unpack(f, 0, 'uint16be')) / 1000",
 		"SELECT v / 10 AS v FROM (SELECT unpack(f, 0, 'uint16be') & 255 AS v FROM message)",
 		"WITH a(n) AS (SELECT qos & 1), b AS (SELECT n - 4 m FROM a) SELECT m / 10 AS v",
@@ -182,6 +185,11 @@ START_TEST(a_division_that_drops_the_fraction_is_recognised)
 		"SELECT unpack(f, 0, 'uint16be') / 100 AS hours, unpack(f, 0, 'uint16be') % 100 AS "
 		"minutes",
 		"SELECT CAST(unpack(f, 0, 'uint16be') / 10 AS INTEGER) AS v",
+		"SELECT v / 100 * 100 AS w FROM (SELECT unpack(f, 0, 'uint16be') AS v FROM "
+		"message)",
+		"SELECT v FROM (SELECT unpack(f, 0, 'uint8') AS v FROM message) WHERE v / 10 = 3",
+		"SELECT 1 AS a WHERE (qos & 255) / 10 NOT IN (1, 2)",
+		"SELECT datetime(unpack(f, 0, 'uint48be') / 1000, 'unixepoch') AS at",
 		"SELECT v / 10 AS w FROM (SELECT v * 0.5 AS v FROM (SELECT unpack(f, 0, "
 		"'uint16be') AS v FROM message))",
 	};
@@ -255,7 +263,23 @@ START_TEST(small_letters_that_are_compared_with_hex_are_recognised)
 }
 END_TEST
 
-UNIT_MAIN("export-mistakes", warnings_have_the_corrected_text, usual_mistakes_are_recognised,
-          json_text_in_the_topic_is_recognised, a_division_that_drops_the_fraction_is_recognised,
+/* Following 400 of them would take seconds. */
+START_TEST(only_so_many_aliases_are_followed)
+{
+	for (unsigned n = 50; n <= 400; n += 350) {
+		g_autoptr(GString) select = g_string_new("WITH t0 AS (SELECT qos & 1 AS a0)");
+
+		for (unsigned i = 1; i <= n; i++)
+			g_string_append_printf(select, ", t%u AS (SELECT a%u + 1 AS a%u)", i, i - 1,
+			                       i);
+		g_string_append_printf(select, " SELECT a%u / 10 AS v", n);
+		check_warnings(select->str, n == 50 ? "*fraction*" : "");
+	}
+}
+END_TEST
+
+UNIT_MAIN("export-mistakes", only_so_many_aliases_are_followed, warnings_have_the_corrected_text,
+          usual_mistakes_are_recognised, json_text_in_the_topic_is_recognised,
+          a_division_that_drops_the_fraction_is_recognised,
           a_member_that_unpack_gets_without_decoding_is_recognised,
           small_letters_that_are_compared_with_hex_are_recognised)
