@@ -8,6 +8,7 @@
 #include "core/trace.h"
 
 #include "base/clock.h"
+#include "base/quote.h"
 #include "mqtt/utf8.h"
 
 #include <vibemq/broker.h>
@@ -90,7 +91,9 @@ put_text(char *at, VmqBytes text)
 static void
 send_event(Watcher *watcher, const TraceEvent *event)
 {
-	VmqBytes client = cut(event->client), detail = cut(event->detail), topic = event->topic;
+	g_autofree char *shown = quote_hide_tokens(event->client);
+	VmqBytes client = cut(shown != NULL ? shown : event->client), detail = cut(event->detail),
+		 topic = event->topic;
 	Event   *sent;
 	char    *at;
 

@@ -11,12 +11,13 @@ import time
 from lib import packet as p
 from lib.accounts import BAD_PASSWORD, LET_IN, try_login
 from lib.cluster import free_port
-from lib.control import ask, vibemqctl, with_control
+from lib.control import Operator, ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
 from lib.habits import publish
 from lib.tap import run, test
 from lib.users import write, write_users
+from lib.wait import wait_until
 
 KEYS = "a" * 32, "b" * 32
 
@@ -146,6 +147,16 @@ def the_signature_of_a_misplaced_token_is_shown_nowhere():
             assert try_login(broker, token, "x", "c", at=1) == LET_IN
             assert broker.logged("connected: .*user=" + signed + r"\.\(hidden\)")
             assert signed + ".(hidden)" in show_refusals(broker) and signature[:12] not in broker.log()
+
+
+@test
+def a_trace_hides_the_signature_too():
+    token = make_token(exp=4000000000)
+    with with_source("password", username_as_client_id=True) as broker, contextlib.closing(
+            Operator(broker)) as operator:
+        operator.send("trace", client="*")
+        wait_until(lambda: try_login(broker, token, "x", "c") == BAD_PASSWORD and operator.has_line(), 10, "an event")
+        assert operator.line()["client"] == token.rsplit(".", 1)[0] + ".(hidden)"
 
 
 @test
