@@ -16,7 +16,7 @@ typedef enum {
 	VMQ_LOSS_OF_SERVICE, /* a group, an export, a bridge or another node */
 	VMQ_LOSS_OF_CLIENT,
 	VMQ_LOSS_DEAD_LETTER,
-	VMQ_LOSS_ROUTINE, /* changes no verdict: see session/consumer.h; or the message had expired */
+	VMQ_LOSS_ROUTINE, /* changes no verdict: see session/limits/consumer.h; or the message had expired */
 	VMQ_N_LOSS_KINDS,
 } VmqLossKind;
 

@@ -45,7 +45,7 @@ VMQ_EXPORT void vmq_stream_set_bulk(VmqStream *stream);
 /* Replaces VMQ_TLS_HANDSHAKE_MS. Call it directly after vmq_stream_start_tls(). */
 VMQ_EXPORT void vmq_stream_set_handshake_timeout(VmqStream *stream, unsigned timeout_ms);
 
-/* What tells a slow line from a dead one (src/net/progress.h). It is all zero for a new stream. */
+/* What tells a slow line from a dead one (src/net/stream/progress.h). It is all zero for a new stream. */
 typedef struct {
 	int64_t  alive_ms; /* the last sign of life; the owner raises it for a whole packet */
 	int64_t  moved_ms; /* when bytes last moved; later than alive_ms if they were too few */

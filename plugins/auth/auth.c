@@ -5,23 +5,23 @@
  * The sources (source.h) decide who may connect, and the acl (acl.h) what a client may do. Every worker
  * reads them. A reload replaces them as a whole.
  */
-#include "accounts.h"
-#include "asker.h"
-#include "denials.h"
+#include "password/accounts.h"
+#include "service/asker.h"
+#include "common/denials.h"
 #include "digests.h"
 #include "emqx_users.h"
-#include "exchange.h"
-#include "http.h"
-#include "http_rights.h"
-#include "key_url.h"
+#include "password/exchange.h"
+#include "service/http.h"
+#include "service/http_rights.h"
+#include "token/key_url.h"
 #include "login_prediction.h"
-#include "login_rights.h"
+#include "rights/login_rights.h"
 #include "manage.h"
 #include "operators.h"
-#include "postgresql.h"
+#include "postgresql/postgresql.h"
 #include "settings.h"
-#include "tokens.h"
-#include "verified.h"
+#include "token/tokens.h"
+#include "password/verified.h"
 
 #include <internal/control.h>
 #include <internal/own_plugin.h>

@@ -2,7 +2,7 @@
 /* digests.c - has the nodes compare their logins, password files and ACL files */
 #include "digests.h"
 
-#include "pg_pool.h"
+#include "postgresql/pg_pool.h"
 
 #include <internal/digest.h>
 #include <vibemq/control.h>

@@ -2,8 +2,8 @@
 /* emqx_users.c - commands that change a user together with the role that holds its rules */
 #include "emqx_users.h"
 
-#include "accounts.h"
 #include "manage_priv.h"
+#include "password/accounts.h"
 
 #include <internal/control.h>
 #include <internal/emqx_users.h>

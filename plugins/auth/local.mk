@@ -1,66 +1,67 @@
 # plugins/auth: where users come from, and their rights; includes <vibemq/*.h> and base/json.h only
-AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
+AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS) \
+	-I$(top_srcdir)/plugins/auth
 AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS) $(PQ_LIBS)
 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
 	plugins/auth/digests.c plugins/auth/digests.h \
-	plugins/auth/accounts.c plugins/auth/accounts.h \
-	plugins/auth/acl.c plugins/auth/acl.h \
-	plugins/auth/acl_file.c plugins/auth/acl_file.h \
-	plugins/auth/answers.c plugins/auth/answers.h plugins/auth/asker.c plugins/auth/asker.h \
-	plugins/auth/approvals.c plugins/auth/approvals.h \
-	plugins/auth/argon2_hash.c plugins/auth/argon2_hash.h \
-	plugins/auth/base64.c plugins/auth/base64.h \
-	plugins/auth/checks.c plugins/auth/checks.h \
-	plugins/auth/claims.c plugins/auth/claims.h \
-	plugins/auth/decoys.c plugins/auth/decoys.h \
-	plugins/auth/denials.c plugins/auth/denials.h \
-	plugins/auth/exchange.c plugins/auth/exchange.h \
-	plugins/auth/fair_queue.c plugins/auth/fair_queue.h \
-	plugins/auth/file.c plugins/auth/file.h \
-	plugins/auth/filter.c plugins/auth/filter.h \
-	plugins/auth/forms.c plugins/auth/forms.h \
-	plugins/auth/generate.c plugins/auth/generate.h \
-	plugins/auth/hash.c plugins/auth/hash.h \
-	plugins/auth/http.c plugins/auth/http.h plugins/auth/http_rights.h \
-	plugins/auth/http_options.c plugins/auth/http_options.h \
-	plugins/auth/json.c plugins/auth/json.h \
-	plugins/auth/jwk.c plugins/auth/jwk.h \
-	plugins/auth/jwt.c plugins/auth/jwt.h \
-	plugins/auth/key_url.c plugins/auth/key_url.h \
-	plugins/auth/keys.c plugins/auth/keys.h \
-	plugins/auth/login_rights.c plugins/auth/login_rights.h \
-	plugins/auth/outage.c plugins/auth/outage.h \
+	plugins/auth/password/accounts.c plugins/auth/password/accounts.h \
+	plugins/auth/rights/acl.c plugins/auth/rights/acl.h \
+	plugins/auth/rights/acl_file.c plugins/auth/rights/acl_file.h \
+	plugins/auth/service/answers.c plugins/auth/service/answers.h plugins/auth/service/asker.c plugins/auth/service/asker.h \
+	plugins/auth/service/approvals.c plugins/auth/service/approvals.h \
+	plugins/auth/password/argon2_hash.c plugins/auth/password/argon2_hash.h \
+	plugins/auth/common/base64.c plugins/auth/common/base64.h \
+	plugins/auth/common/checks.c plugins/auth/common/checks.h \
+	plugins/auth/token/claims.c plugins/auth/token/claims.h \
+	plugins/auth/password/decoys.c plugins/auth/password/decoys.h \
+	plugins/auth/common/denials.c plugins/auth/common/denials.h \
+	plugins/auth/password/exchange.c plugins/auth/password/exchange.h \
+	plugins/auth/common/fair_queue.c plugins/auth/common/fair_queue.h \
+	plugins/auth/common/file.c plugins/auth/common/file.h \
+	plugins/auth/rights/filter.c plugins/auth/rights/filter.h \
+	plugins/auth/service/forms.c plugins/auth/service/forms.h \
+	plugins/auth/password/generate.c plugins/auth/password/generate.h \
+	plugins/auth/password/hash.c plugins/auth/password/hash.h \
+	plugins/auth/service/http.c plugins/auth/service/http.h plugins/auth/service/http_rights.h \
+	plugins/auth/service/http_options.c plugins/auth/service/http_options.h \
+	plugins/auth/common/json.c plugins/auth/common/json.h \
+	plugins/auth/token/jwk.c plugins/auth/token/jwk.h \
+	plugins/auth/token/jwt.c plugins/auth/token/jwt.h \
+	plugins/auth/token/key_url.c plugins/auth/token/key_url.h \
+	plugins/auth/token/keys.c plugins/auth/token/keys.h \
+	plugins/auth/rights/login_rights.c plugins/auth/rights/login_rights.h \
+	plugins/auth/service/outage.c plugins/auth/service/outage.h \
 	plugins/auth/emqx_users.c plugins/auth/emqx_users.h \
 	plugins/auth/manage.c plugins/auth/manage.h plugins/auth/manage_priv.h \
-	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
+	plugins/auth/rights/mosquitto.c plugins/auth/rights/mosquitto.h \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/login_prediction.c plugins/auth/login_prediction.h \
-	plugins/auth/pace.c plugins/auth/pace.h \
-	plugins/auth/passwd.c plugins/auth/passwd.h \
-	plugins/auth/pg_files.c plugins/auth/pg_files.h \
-	plugins/auth/pg_pool.c plugins/auth/pg_pool.h \
-	plugins/auth/pg_query.c plugins/auth/pg_query.h \
-	plugins/auth/pg_rows.c plugins/auth/pg_rows.h \
+	plugins/auth/common/pace.c plugins/auth/common/pace.h \
+	plugins/auth/password/passwd.c plugins/auth/password/passwd.h \
+	plugins/auth/postgresql/pg_files.c plugins/auth/postgresql/pg_files.h \
+	plugins/auth/postgresql/pg_pool.c plugins/auth/postgresql/pg_pool.h \
+	plugins/auth/postgresql/pg_query.c plugins/auth/postgresql/pg_query.h \
+	plugins/auth/postgresql/pg_rows.c plugins/auth/postgresql/pg_rows.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
-	plugins/auth/postgresql.c plugins/auth/postgresql.h \
-	plugins/auth/requests.c plugins/auth/requests.h \
-	plugins/auth/rights.c plugins/auth/rights.h \
-	plugins/auth/roles.c plugins/auth/roles.h \
-	plugins/auth/salted.c plugins/auth/salted.h \
-	plugins/auth/saslprep.c plugins/auth/saslprep.h \
-	plugins/auth/scram.c plugins/auth/scram.h \
-	plugins/auth/service.c plugins/auth/service.h plugins/auth/backend.h \
+	plugins/auth/postgresql/postgresql.c plugins/auth/postgresql/postgresql.h \
+	plugins/auth/common/requests.c plugins/auth/common/requests.h \
+	plugins/auth/rights/rights.c plugins/auth/rights/rights.h \
+	plugins/auth/rights/roles.c plugins/auth/rights/roles.h \
+	plugins/auth/password/salted.c plugins/auth/password/salted.h \
+	plugins/auth/password/saslprep.c plugins/auth/password/saslprep.h \
+	plugins/auth/password/scram.c plugins/auth/password/scram.h \
+	plugins/auth/service/service.c plugins/auth/service/service.h plugins/auth/service/backend.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
-	plugins/auth/signature.c plugins/auth/signature.h \
-	plugins/auth/suspects.c plugins/auth/suspects.h \
-	plugins/auth/tokens.c plugins/auth/tokens.h \
-	plugins/auth/trust.c plugins/auth/trust.h \
-	plugins/auth/users.c plugins/auth/users.h \
-	plugins/auth/verdict.c plugins/auth/verdict.h \
-	plugins/auth/verified.c plugins/auth/verified.h \
-	plugins/auth/source.h plugins/auth/wall_clock.h plugins/auth/wipe.h
+	plugins/auth/token/signature.c plugins/auth/token/signature.h \
+	plugins/auth/service/suspects.c plugins/auth/service/suspects.h \
+	plugins/auth/token/tokens.c plugins/auth/token/tokens.h \
+	plugins/auth/common/trust.c plugins/auth/common/trust.h \
+	plugins/auth/password/users.c plugins/auth/password/users.h \
+	plugins/auth/service/verdict.c plugins/auth/service/verdict.h \
+	plugins/auth/password/verified.c plugins/auth/password/verified.h \
+	plugins/auth/common/source.h plugins/auth/common/wall_clock.h plugins/auth/common/wipe.h
 libauth_la_LIBADD = libjson.la
 libauth_la_CFLAGS = $(AUTH_CFLAGS) $(PQ_CFLAGS)
 if !HAVE_PQ
@@ -163,28 +164,28 @@ check_PROGRAMS += tests/fuzz/fuzz-acl tests/fuzz/fuzz-jwt tests/fuzz/fuzz-passwd
 tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz-acl.c
 tests_fuzz_fuzz_acl_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_acl_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_acl_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
+tests_fuzz_fuzz_acl_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/tests
 tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz-jwt.c
 tests_fuzz_fuzz_jwt_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_jwt_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_jwt_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
+tests_fuzz_fuzz_jwt_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/tests
 tests_fuzz_fuzz_passwd_SOURCES = tests/fuzz/fuzz-passwd.c
 tests_fuzz_fuzz_passwd_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_passwd_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_passwd_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
+tests_fuzz_fuzz_passwd_CFLAGS = $(AUTH_CFLAGS)
 check_PROGRAMS += tests/fuzz/fuzz-verdict
 tests_fuzz_fuzz_verdict_SOURCES = tests/fuzz/fuzz-verdict.c
 tests_fuzz_fuzz_verdict_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_verdict_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_verdict_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
+tests_fuzz_fuzz_verdict_CFLAGS = $(AUTH_CFLAGS)
 tests_fuzz_fuzz_scram_SOURCES = tests/fuzz/fuzz-scram.c
 tests_fuzz_fuzz_scram_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_scram_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_scram_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
+tests_fuzz_fuzz_scram_CFLAGS = $(AUTH_CFLAGS)
 check_PROGRAMS += tests/fuzz/fuzz-database
 tests_fuzz_fuzz_database_SOURCES = tests/fuzz/fuzz-database.c
 tests_fuzz_fuzz_database_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_database_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_database_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
+tests_fuzz_fuzz_database_CFLAGS = $(AUTH_CFLAGS)
 EXTRA_DIST += tests/fuzz/corpus/database.tar.xz
 corpus/unpacked: tests/fuzz/corpus/database.tar.xz

@@ -2,8 +2,8 @@
 /* login_prediction.c - whether a client could log in, as far as that is known without its password */
 #include "login_prediction.h"
 
-#include "accounts.h"
-#include "service.h"
+#include "password/accounts.h"
+#include "service/service.h"
 
 #include <internal/login_prediction.h>
 

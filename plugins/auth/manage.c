@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "manage.h"
 
-#include "accounts.h"
-#include "generate.h"
-#include "hash.h"
+#include "common/wipe.h"
 #include "manage_priv.h"
-#include "roles.h"
-#include "wipe.h"
+#include "password/accounts.h"
+#include "password/generate.h"
+#include "password/hash.h"
+#include "rights/roles.h"
 
 #include <internal/control.h>
 #include <internal/emqx_users.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "operators.h"
 
-#include "accounts.h"
-#include "users.h"
+#include "password/accounts.h"
+#include "password/users.h"
 
 static _Atomic(Settings *) *current;
 

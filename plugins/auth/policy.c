@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "policy.h"
 
-#include "file.h"
-#include "http.h"
-#include "http_options.h"
-#include "http_rights.h"
-#include "postgresql.h"
-#include "tokens.h"
-#include "users.h"
+#include "common/file.h"
+#include "service/http.h"
+#include "service/http_options.h"
+#include "service/http_rights.h"
+#include "postgresql/postgresql.h"
+#include "token/tokens.h"
+#include "password/users.h"
 
 #include <vibemq/log.h>
 

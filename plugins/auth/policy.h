@@ -6,10 +6,10 @@
  */
 #pragma once
 
-#include "acl_file.h"
-#include "checks.h"
-#include "passwd.h"
-#include "source.h"
+#include "rights/acl_file.h"
+#include "common/checks.h"
+#include "password/passwd.h"
+#include "common/source.h"
 
 #include <vibemq/conf.h>
 

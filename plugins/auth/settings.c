@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "settings.h"
 
-#include "http.h"
+#include "service/http.h"
 
 #include <vibemq/plugin.h>
 

@@ -2,9 +2,9 @@
 /* digests.c - has the nodes compare their exports */
 #include "digests.h"
 
-#include "driver.h"
+#include "common/driver.h"
 #ifndef WITHOUT_PQ
-#	include "pq.h"
+#	include "drivers/pq.h"
 #endif
 
 #include <internal/digest.h>

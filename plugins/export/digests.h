@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 
 /* For the start and each reload. `all` has the Settings that were read from the plugin's section. */
 void digests_tell(const GPtrArray *all, const VmqConf *conf);

@@ -5,7 +5,7 @@
 #include "feed.h"
 #include "letter.h"
 #include "outbox.h"
-#include "rule.h"
+#include "rules/rule.h"
 #include "senders.h"
 #include "settings.h"
 #include "tally.h"

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 #include "startup.h"
 
 typedef enum { COUNT_EXPORTED, COUNT_DEAD_LETTERS, COUNT_FAILURES, COUNT_HALTS, N_COUNTS } Count;

@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "item.h"
+#include "common/item.h"
 
 typedef struct Evidence Evidence;
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* export.c - the plugin export: writes messages to databases, web services and Kafka */
+#include "common/fence.h"
 #include "digests.h"
 #include "engine.h"
-#include "fence.h"
 #include "sender.h"
 #include "settings.h"
 #include "status.h"

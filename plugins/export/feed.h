@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "item.h"
+#include "common/item.h"
 #include "mqtt/encode.h"
 #include "startup.h"
 

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 
 #include <vibemq/broker.h>
 

@@ -1,31 +1,34 @@
 # plugins/export: writes messages to databases, web services and Kafka
-noinst_LTLIBRARIES += libformats.la
-libformats_la_LIBADD = libjson.la
-libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
-	plugins/export/json.c plugins/export/json.h \
-	plugins/export/line.c plugins/export/line.h \
-	plugins/export/payload.c plugins/export/payload.h \
-	plugins/export/rows.c plugins/export/rows.h
+EXPORT_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
 
-libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
-	plugins/export/complaint.c plugins/export/complaint.h \
+noinst_LTLIBRARIES += libformats.la
+libformats_la_CFLAGS = $(EXPORT_CFLAGS)
+libformats_la_LIBADD = libjson.la
+libformats_la_SOURCES = plugins/export/common/item.c plugins/export/common/item.h \
+	plugins/export/common/json.c plugins/export/common/json.h \
+	plugins/export/drivers/line.c plugins/export/drivers/line.h \
+	plugins/export/common/payload.c plugins/export/common/payload.h \
+	plugins/export/drivers/rows.c plugins/export/drivers/rows.h
+
+libformats_la_SOURCES += plugins/export/common/censor.c plugins/export/common/censor.h \
+	plugins/export/drivers/complaint.c plugins/export/drivers/complaint.h \
 	plugins/export/evidence.c plugins/export/evidence.h \
 	plugins/export/plan.c plugins/export/plan.h
 
 noinst_LTLIBRARIES += librules.la
-librules_la_SOURCES = plugins/export/driver.c plugins/export/driver.h \
-	plugins/export/fence.c plugins/export/fence.h \
-	plugins/export/sql_text.c plugins/export/sql_text.h \
-	plugins/export/mistakes.c plugins/export/mistakes.h \
-	plugins/export/rule.c plugins/export/rule.h plugins/export/query.h
-librules_la_CFLAGS = $(AM_CFLAGS) $(SQLITE_CFLAGS)
+librules_la_SOURCES = plugins/export/common/driver.c plugins/export/common/driver.h \
+	plugins/export/common/fence.c plugins/export/common/fence.h \
+	plugins/export/rules/sql_text.c plugins/export/rules/sql_text.h \
+	plugins/export/rules/mistakes.c plugins/export/rules/mistakes.h \
+	plugins/export/rules/rule.c plugins/export/rules/rule.h plugins/export/rules/query.h
+librules_la_CFLAGS = $(EXPORT_CFLAGS) $(SQLITE_CFLAGS)
 librules_la_LIBADD = $(SQLITE_LIBS)
 if HAVE_SQLITE
-librules_la_SOURCES += plugins/export/query.c \
-	plugins/export/sql_binary.c plugins/export/sql_binary.h \
-	plugins/export/sql_members.c plugins/export/sql_members.h \
-	plugins/export/sql_functions.c plugins/export/sql_functions.h \
-	plugins/export/sql_table.c plugins/export/sql_table.h
+librules_la_SOURCES += plugins/export/rules/query.c \
+	plugins/export/rules/sql_binary.c plugins/export/rules/sql_binary.h \
+	plugins/export/rules/sql_members.c plugins/export/rules/sql_members.h \
+	plugins/export/rules/sql_functions.c plugins/export/rules/sql_functions.h \
+	plugins/export/rules/sql_table.c plugins/export/rules/sql_table.h
 else
 librules_la_CFLAGS += -DWITHOUT_SQLITE
 endif
@@ -47,18 +50,18 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/tally.c plugins/export/tally.h \
 	plugins/export/try.c plugins/export/try.h \
 	plugins/export/unfit.c plugins/export/unfit.h \
-	plugins/export/web.c plugins/export/web.h \
-	plugins/export/influx.c plugins/export/republish.c plugins/export/webhook.c
-export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
+	plugins/export/drivers/web.c plugins/export/drivers/web.h \
+	plugins/export/drivers/influx.c plugins/export/drivers/republish.c plugins/export/drivers/webhook.c
+export_la_CFLAGS = $(EXPORT_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
 	-I$(top_srcdir)/plugins/inside
 if HAVE_PQ
-export_la_SOURCES += plugins/export/postgresql.c plugins/export/pq.c plugins/export/pq.h \
-	plugins/export/lookup.c plugins/export/lookup.h
+export_la_SOURCES += plugins/export/drivers/postgresql.c plugins/export/drivers/pq.c plugins/export/drivers/pq.h \
+	plugins/export/drivers/lookup.c plugins/export/drivers/lookup.h
 else
 export_la_CFLAGS += -DWITHOUT_PQ
 endif
 if HAVE_KAFKA
-export_la_SOURCES += plugins/export/kafka.c
+export_la_SOURCES += plugins/export/drivers/kafka.c
 else
 export_la_CFLAGS += -DWITHOUT_KAFKA
 endif
@@ -88,7 +91,7 @@ endif
 
 check_PROGRAMS += tests/fuzz/fuzz-rule
 tests_fuzz_fuzz_rule_SOURCES = tests/fuzz/fuzz-rule.c
-tests_fuzz_fuzz_rule_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_rule_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_rule_LDADD = $(FUZZ_MAIN) librules.la libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_rule_LDFLAGS = $(FUZZ_LINKING)
 endif
@@ -97,7 +100,7 @@ corpus/unpacked: tests/fuzz/corpus/rule.tar.xz
 
 check_PROGRAMS += tests/fuzz/fuzz-export
 tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c
-tests_fuzz_fuzz_export_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_export_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_export_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_export_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
@@ -105,7 +108,7 @@ corpus/unpacked: tests/fuzz/corpus/export.tar.xz
 
 check_PROGRAMS += tests/fuzz/fuzz-answers
 tests_fuzz_fuzz_answers_SOURCES = tests/fuzz/fuzz-answers.c
-tests_fuzz_fuzz_answers_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_answers_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_answers_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_answers_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/answers.tar.xz

@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 #include "evidence.h"
 
 typedef struct Plan Plan;

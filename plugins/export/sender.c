@@ -8,7 +8,7 @@
 #include "sender.h"
 
 #include "plan.h"
-#include "rule.h"
+#include "rules/rule.h"
 #include "settings.h"
 
 #include <poll.h>

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 #include "evidence.h"
 
 typedef struct Sender Sender;

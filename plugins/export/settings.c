@@ -2,9 +2,9 @@
 /* settings.c - reads an entry of `to`, and the files that it names */
 #include "settings.h"
 
-#include "mistakes.h"
-#include "rule.h"
-#include "sql_text.h"
+#include "rules/mistakes.h"
+#include "rules/rule.h"
+#include "rules/sql_text.h"
 
 #include <internal/folding.h>
 #include <vibemq/broker.h>

@@ -2,7 +2,7 @@
 /* settings.h - reads the configuration of one export, and the files that its options name */
 #pragma once
 
-#include "driver.h"
+#include "common/driver.h"
 
 extern const VmqOption export_options[];
 

@@ -2,7 +2,7 @@
 /* similar.c - finds the member of a payload that a query may have meant by one that is missing */
 #include "similar.h"
 
-#include "payload.h"
+#include "common/payload.h"
 
 #include <internal/json_tree.h>
 #include <internal/text.h>

@@ -2,7 +2,7 @@
 /* similar.h - finds the member of a payload that a query may have meant by one that is missing */
 #pragma once
 
-#include "item.h"
+#include "common/item.h"
 
 /*
  * `member` is written as in a query, such as data->'deg'. Returns a new string with the member of

@@ -2,12 +2,12 @@
 /* try.c - the command "export-try" */
 #include "try.h"
 
-#include "line.h"
-#include "mistakes.h"
+#include "drivers/line.h"
+#include "drivers/rows.h"
 #include "mqtt/topic.h"
 #include "outbox.h"
-#include "rows.h"
-#include "rule.h"
+#include "rules/mistakes.h"
+#include "rules/rule.h"
 #include "settings.h"
 #include "similar.h"
 

@@ -2,7 +2,7 @@
 /* unfit.h - counts and logs values that the target could not store, and unusable timestamps */
 #pragma once
 
-#include "item.h"
+#include "common/item.h"
 
 void unfit_register_counters(void);
 

@@ -10,7 +10,7 @@
 
 #define SCHEMA_MAX_MESSAGES 1000
 
-/* The size of a page, as in src/control/paging.c. */
+/* The size of a page, as in src/control/common/paging.c. */
 #define SCHEMA_COUNT_DEFAULT 50
 #define SCHEMA_COUNT_MAX     500
 

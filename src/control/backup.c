@@ -3,14 +3,14 @@
 #include "control/backup.h"
 
 #include "base/clock.h"
-#include "control/answer.h"
-#include "control/commands.h"
+#include "control/common/answer.h"
+#include "control/common/commands.h"
 #include "core/client.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/retained.h"
-#include "session/movers.h"
-#include "session/snapshot.h"
+#include "session/storage/movers.h"
+#include "session/storage/snapshot.h"
 
 #include <internal/control.h>
 #include <internal/operators.h>

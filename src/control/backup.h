@@ -3,7 +3,7 @@
  * backup.h - the commands with which vibemqctl reads a backup from a node
  *
  * "backup-watch" answers with the line "watching", and then runs until it is cancelled. Meanwhile
- * the node records which sessions move between nodes (session/movers.h), so that the backup misses
+ * the node records which sessions move between nodes (session/storage/movers.h), so that the backup misses
  * none of them.
  *
  * "backup-read" answers with lines of the type "data". Together they hold backup entries

@@ -3,16 +3,16 @@
 #include "control/restore.h"
 
 #include "base/clock.h"
-#include "control/commands.h"
-#include "control/confirm.h"
+#include "control/common/commands.h"
+#include "control/common/confirm.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/publish.h"
 #include "core/retained.h"
 #include "journal/journal.h"
-#include "net/listener.h"
+#include "net/listener/listener.h"
 #include "run/commit.h"
-#include "session/snapshot.h"
+#include "session/storage/snapshot.h"
 
 #include <internal/control.h>
 #include <internal/sealing.h>

@@ -17,7 +17,7 @@
 
 /* ---- the present rules ---- */
 
-extern _Atomic uint16_t access_epoch; /* see session/rights.h; 0: no plugin reviews anything */
+extern _Atomic uint16_t access_epoch; /* see session/rights/rights.h; 0: no plugin reviews */
 
 static inline uint16_t
 access_get_epoch(void)

@@ -9,7 +9,7 @@
  * Memory is short from the moment that the limit is reached until 5 % of it are free again.
  * Meanwhile the broker accepts no connection, subscription or retained message, and keeps
  * only MEMORY_SHORT_BYTES for a client that does not read or acknowledge. For queues, see
- * session/budget.h.
+ * session/limits/budget.h.
  *
  * Child processes, such as stand-ins, count with their memfds. A node of a cluster keeps its
  * sessions, so it refuses new ones earlier: memory is tight from 90 % of the limit on.
@@ -44,7 +44,7 @@ void memory_unwatch(void);
 bool memory_is_pressed(void);   /* from 85 % of the limit on, without child processes and bursts */
 bool memory_is_overdrawn(void); /* from 110 % on, without child processes */
 
-/* Bursts (session/burst.h) use only memory that nothing else needs. Any worker. */
+/* Bursts (session/burst/burst.h) use only memory that nothing else needs. Any worker. */
 typedef enum {
 	MEMORY_BURSTS_GROW,
 	MEMORY_BURSTS_SHRINK, /* from 85 % of the limit on */

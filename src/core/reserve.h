@@ -39,7 +39,7 @@ void reserve_measure(uint64_t memory_limit); /* 0: there is none */
 /* The store of retained messages has got one (1), or lost one (-1). */
 void reserve_count_retained(int sign, uint32_t payload_size);
 
-/* The same for bursts (session/burst.h). They do not count for the level, so that they harm no other client. */
+/* The same for bursts (session/burst/burst.h). They do not count for the level, so that they harm no other client. */
 void reserve_count_burst(int sign, uint32_t payload_size);
 
 /* The share is used up if bursts count, too. Then those of persistent sessions must not grow. */

@@ -8,7 +8,7 @@
  * On a node of a cluster, a topic that was cleared or whose message has expired keeps a tombstone: a
  * message without payload. It prevents older messages from coming back from other nodes.
  * retained_sweep() removes old tombstones, and there are never more of them than `max_messages`.
- * A single broker keeps only a few recent ones, for session/last_value.h. No cursor finds these.
+ * A single broker keeps only a few recent ones, for session/retained/last_value.h. No cursor finds these.
  *
  * Stored messages are numbered in ascending order. So a new subscription can tell the messages that
  * were stored before it from later ones.

@@ -3,7 +3,7 @@
  * returns.h - how often a job of a shared group has come back from members without an acknowledgement
  *
  * This is kept beside the message: several groups share one, and a copy would lose its place in the journal's order.
- * It lasts as long as the message is in memory. session/failure.c counts, and group/retry.h lets jobs wait.
+ * It lasts as long as the message is in memory. session/groups/failure.c counts, and group/retry.h lets jobs wait.
  *
  * Threads: any. Only the worker that has the job sets its entry.
  */

@@ -32,7 +32,7 @@ bool    sink_is_kept(const Slot *slot);
 VmqMsg *sink_message(const Slot *slot, unsigned i);
 void    sink_write_copy(const Slot *slot);
 
-/* ---- for session/sink_queue.c, which restores its sinks itself ---- */
+/* ---- for session/storage/sink_queue.c, which restores its sinks itself ---- */
 
 /* The deliver() of a slot that is no sink, but whose address plugins get in tickets. */
 void sink_refuse_message(void *owner, VmqMsg *msg, const VmqGrant *grant);

@@ -4,8 +4,8 @@
 
 #include "conf/conf.h"
 #include "conf/node.h"
-#include "net/acceptor.h"
-#include "net/address.h"
+#include "net/stream/acceptor.h"
+#include "net/transport/address.h"
 
 #include <gio/gio.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "daemon/check_config.h"
 
 #include "daemon/check_addresses.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "plugin/plugin.h"
 
 #include <errno.h>

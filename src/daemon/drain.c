@@ -5,7 +5,7 @@
 #include "core/client_workers.h"
 #include "core/core.h"
 #include "net/conn.h"
-#include "net/listener.h"
+#include "net/listener/listener.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>

@@ -9,9 +9,9 @@
 
 #include "conf/node.h"
 #include "conf/value.h"
-#include "control/answer.h"
-#include "control/commands.h"
-#include "control/drift.h"
+#include "control/common/answer.h"
+#include "control/common/commands.h"
+#include "control/health/drift.h"
 #include "core/core.h"
 #include "daemon/in_use.h"
 #include "plugin/plugin.h"

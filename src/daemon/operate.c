@@ -5,9 +5,9 @@
 #include "base/log.h"
 #include "conf/conf.h"
 #include "control/control.h"
-#include "control/deserted_groups.h"
-#include "control/facts.h"
-#include "control/health.h"
+#include "control/queues/deserted_groups.h"
+#include "control/common/facts.h"
+#include "control/health/health.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/memory.h"
@@ -18,10 +18,10 @@
 #include "daemon/reload_health.h"
 #include "daemon/version.h"
 #include "net/conn.h"
-#include "net/listener.h"
-#include "net/mount.h"
+#include "net/listener/listener.h"
+#include "net/listener/mount.h"
 #include "session/events.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 
 #include <errno.h>
 #include <sys/resource.h>

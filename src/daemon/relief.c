@@ -7,7 +7,7 @@
 #include "core/retained.h"
 #include "net/conn.h"
 #include "queue/cache.h"
-#include "session/budget.h"
+#include "session/limits/budget.h"
 #include "session/session.h"
 
 #include <vibemq/log.h>

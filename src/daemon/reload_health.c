@@ -3,8 +3,8 @@
 #include "daemon/reload_health.h"
 
 #include "base/text.h"
-#include "control/answer.h"
-#include "control/health.h"
+#include "control/common/answer.h"
+#include "control/health/health.h"
 #include "core/core.h"
 #include "daemon/in_use.h"
 #include "daemon/reload_guard.h"

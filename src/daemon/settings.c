@@ -9,9 +9,9 @@
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
-#include "net/address.h"
-#include "net/mount.h"
-#include "net/unix_socket.h"
+#include "net/transport/address.h"
+#include "net/listener/mount.h"
+#include "net/transport/unix_socket.h"
 
 #include <string.h>
 

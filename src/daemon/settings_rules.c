@@ -202,7 +202,7 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 
 /* ---- entries for clients that limit their groups, too: see choose_rule() in group/selection.c ---- */
 
-/* What a group's queue holds for each member by default, and its bytes on disk: see session/room.c. */
+/* What a group's queue holds for each member by default, and its bytes on disk: see session/limits/room.c. */
 #define GROUP_MESSAGES   100000
 #define GROUP_DISK_BYTES (UINT64_C(1) << 30)
 

@@ -4,7 +4,7 @@
 
 #include "core/core.h"
 #include "core/retained.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 
 static bool
 is_reached(const Settings *settings, const char *mount)

@@ -28,7 +28,7 @@
  *	retry.h        jobs that have come back several times, and are postponed
  *	merge.h        in a cluster, how long members wait for the older jobs of other nodes
  *
- * Owner:   the session that has the group's queue (session/group_queue.c).   Threads: its worker.
+ * Owner:   the session that has the group's queue (session/groups/group_queue.c).   Threads: its worker.
  */
 #pragma once
 

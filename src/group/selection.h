@@ -10,7 +10,7 @@
  * skip the job, too (key_index.h).
  *
  * The plugins are asked by a member's names (route/membership.h), so they do not know the rights of its token. The
- * member's session has the last word, and returns a job that it may not read (session/withhold.c).
+ * member's session has the last word, and returns a job that it may not read (session/rights/withhold.c).
  *
  * Owner:   a GroupScheduler.   Threads: its worker.
  */

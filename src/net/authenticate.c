@@ -16,7 +16,7 @@
 #include "core/hooks.h"
 #include "core/sink.h"
 #include "mqtt/encode.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 
 #include <internal/logins.h>
 

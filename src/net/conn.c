@@ -11,11 +11,11 @@
 #include "core/retained.h"
 #include "core/throttle.h"
 #include "mqtt/reason.h"
-#include "net/address.h"
-#include "net/admission.h"
-#include "net/bans.h"
-#include "net/recent.h"
-#include "session/release.h"
+#include "net/transport/address.h"
+#include "net/listener/admission.h"
+#include "net/listener/bans.h"
+#include "net/listener/recent.h"
+#include "session/groups/release.h"
 #include "session/session.h"
 
 #include <stdatomic.h>

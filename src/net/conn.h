@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "net/transport.h"
+#include "net/transport/transport.h"
 
 #include <internal/rights_service.h>
 #include <vibemq/client.h>

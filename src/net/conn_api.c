@@ -3,7 +3,7 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "session/inspect.h"
 
 #include <internal/logins.h>

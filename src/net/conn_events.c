@@ -3,8 +3,8 @@
 #include "net/conn_priv.h"
 
 #include "base/json.h"
-#include "net/address.h"
-#include "net/stream_priv.h"
+#include "net/stream/stream_priv.h"
+#include "net/transport/address.h"
 
 #include <netinet/in.h>
 

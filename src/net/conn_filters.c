@@ -10,11 +10,11 @@
 #include "core/tap.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "net/prefixes.h"
 #include "session/for_plugins.h"
 #include "session/inspect.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 #include "session/tentative.h"
 
 #include <internal/service_name.h>

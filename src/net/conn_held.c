@@ -17,7 +17,7 @@
 
 #include "core/core.h"
 #include "run/group_commit.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 
 #include <vibemq/log.h>
 

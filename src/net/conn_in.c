@@ -12,9 +12,9 @@
 #include "mqtt/decode.h"
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
-#include "net/admission.h"
-#include "net/health_check.h"
-#include "net/recent.h"
+#include "net/listener/admission.h"
+#include "net/transport/health_check.h"
+#include "net/listener/recent.h"
 
 #include <vibemq/log.h>
 

@@ -19,7 +19,7 @@
 #include "core/publish.h"
 #include "mqtt/decode.h"
 #include "mqtt/encode.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "net/prefixes.h"
 
 #include <internal/service_name.h>

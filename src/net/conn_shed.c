@@ -3,7 +3,7 @@
 #include "net/conn_priv.h"
 
 #include "core/memory.h"
-#include "net/admission.h"
+#include "net/listener/admission.h"
 
 /* What a connection needs before the handshakes below MQTT are over, mostly for TLS. */
 #define HANDSHAKE_BYTES (40 * 1024)

@@ -14,9 +14,9 @@
 #include "core/reserve.h"
 #include "core/sink.h"
 #include "mqtt/encode.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "session/inspect.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 #include "session/session.h"
 
 #include <vibemq/hash.h>

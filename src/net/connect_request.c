@@ -8,7 +8,7 @@
 #include "core/message.h"
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "net/prefixes.h"
 
 #include <string.h>

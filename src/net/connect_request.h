@@ -9,7 +9,7 @@
 #pragma once
 
 #include "mqtt/packet.h"
-#include "net/listener.h"
+#include "net/listener/listener.h"
 #include "session/will.h"
 
 typedef struct {

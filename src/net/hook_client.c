@@ -6,9 +6,9 @@
 #include "core/hooks.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "session/for_plugins.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 #include "session/tentative.h"
 
 #include <vibemq/broker.h>

@@ -6,7 +6,7 @@
 #include "core/hooks.h"
 #include "net/recheck.h"
 #include "run/worker.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 
 #include <vibemq/log.h>
 

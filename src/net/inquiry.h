@@ -3,7 +3,7 @@
  * inquiry.h - the questions of one connection to the rights service (<internal/rights_service.h>)
  *
  * They come from the client's next packet, and from the revalidation of its session
- * (session/rights.h). Only one is on its way at a time. A reload voids all that the service has said, and
+ * (session/rights/rights.h). Only one is on its way at a time. A reload voids all that the service has said, and
  * the question that is on its way.
  *
  * Owner:   the connection.        Threads: it does not move to another worker with that.

@@ -2,8 +2,8 @@
 /* inside.c - plugins that connect to this broker as MQTT clients */
 #include "core/client.h"
 #include "net/conn.h"
-#include "net/listener.h"
-#include "net/stream.h"
+#include "net/listener/listener.h"
+#include "net/stream/stream.h"
 
 #include <errno.h>
 #include <gio/gio.h>

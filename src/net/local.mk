@@ -1,28 +1,28 @@
 # src/net: listeners, and the connections of clients
 noinst_LTLIBRARIES += libnet.la
-libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/net/address.h \
-	src/net/admission.c src/net/admission.h src/net/authenticate.c src/net/conn.c src/net/conn.h \
+libnet_la_SOURCES = src/net/stream/acceptor.c src/net/stream/acceptor.h src/net/transport/address.c src/net/transport/address.h \
+	src/net/listener/admission.c src/net/listener/admission.h src/net/authenticate.c src/net/conn.c src/net/conn.h \
 	src/net/conn_filters.c src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_subacks.c src/net/conn_trace.c src/net/connect.c src/net/hook_client.c \
-	src/net/connect_request.c src/net/connect_request.h src/net/layers.c src/net/layers.h src/net/listener.c src/net/listener.h \
-	src/net/mount.c src/net/mount.h src/net/output.c src/net/output.h src/net/stream.c \
-	src/net/stream.h src/net/stream_priv.h src/net/tcp.c src/net/tcp.h src/net/transport.h src/net/tls.c \
-	src/net/tls.h src/net/tls_context.c src/net/tls_priv.h src/net/proxy.c src/net/proxy.h src/net/http.c \
-	src/net/forwarded.c src/net/forwarded.h src/net/tls_files.c \
-	src/net/certificates.c src/net/certificates.h src/net/tls_expiry.c \
-	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
+	src/net/connect_request.c src/net/connect_request.h src/net/listener/layers.c src/net/listener/layers.h src/net/listener/listener.c src/net/listener/listener.h \
+	src/net/listener/mount.c src/net/listener/mount.h src/net/stream/output.c src/net/stream/output.h src/net/stream/stream.c \
+	src/net/stream/stream.h src/net/stream/stream_priv.h src/net/transport/tcp.c src/net/transport/tcp.h src/net/transport/transport.h src/net/tls/tls.c \
+	src/net/tls/tls.h src/net/tls/tls_context.c src/net/tls/tls_priv.h src/net/transport/proxy.c src/net/transport/proxy.h src/net/transport/http.c \
+	src/net/transport/forwarded.c src/net/transport/forwarded.h src/net/tls/tls_files.c \
+	src/net/tls/certificates.c src/net/tls/certificates.h src/net/tls/tls_expiry.c \
+	src/net/inside.c src/net/transport/networks.c src/net/transport/networks.h src/net/tls/tls_choice.c src/net/tls/tls_ciphers.c \
 	src/net/conn_publish.c src/net/conn_shed.c src/net/disk_wait.c src/net/disk_wait.h \
 	src/net/conn_ahead.c src/net/outage.c src/net/outage.h \
 	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
-	src/net/conn_large.c src/net/input.c src/net/input.h src/net/stream_in.c \
-	src/net/pings.h src/net/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
+	src/net/conn_large.c src/net/stream/input.c src/net/stream/input.h src/net/stream/stream_in.c \
+	src/net/pings.h src/net/stream/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
 	src/net/conn_filters.h src/net/prediction.c src/net/prediction.h \
-	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
-	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
+	src/net/listener/bans.c src/net/listener/bans.h src/net/listener/recent.c src/net/listener/recent.h src/net/transport/subnet.c src/net/transport/subnet.h \
+	src/net/transport/unix_socket.c src/net/transport/unix_socket.h src/net/transport/websocket.c src/net/transport/websocket.h
 libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h src/net/recheck.c src/net/recheck.h
-libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/packets.h
-libnet_la_SOURCES += src/net/progress.c src/net/progress.h src/net/stream_progress.c
-libnet_la_SOURCES += src/net/tls_describe.c src/net/conn_api.c
-libnet_la_SOURCES += src/net/health_check.c src/net/health_check.h
+libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/transport/packets.h
+libnet_la_SOURCES += src/net/stream/progress.c src/net/stream/progress.h src/net/stream/stream_progress.c
+libnet_la_SOURCES += src/net/tls/tls_describe.c src/net/conn_api.c
+libnet_la_SOURCES += src/net/transport/health_check.c src/net/transport/health_check.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "mqtt/packet.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 
 typedef struct {
 	int64_t  look_ms;    /* when the unread packets are searched next */

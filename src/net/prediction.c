@@ -8,12 +8,12 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "core/tap.h"
-#include "net/admission.h"
-#include "net/bans.h"
 #include "net/conn_filters.h"
-#include "net/mount.h"
+#include "net/listener/admission.h"
+#include "net/listener/bans.h"
+#include "net/listener/mount.h"
+#include "net/listener/recent.h"
 #include "net/prefixes.h"
-#include "net/recent.h"
 
 #include <internal/login_prediction.h>
 #include <internal/service_name.h>

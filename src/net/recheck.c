@@ -5,7 +5,7 @@
 #include "base/container.h"
 #include "core/hooks.h"
 #include "run/worker.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 
 /* The shortest time from one pass to the next. */
 #define PERIOD_LEAST_MS 1000

@@ -5,7 +5,7 @@
 #include "base/metrics.h"
 #include "conf/conf.h"
 #include "conf/table.h"
-#include "control/commands.h"
+#include "control/common/commands.h"
 #include "core/hooks.h"
 #include "plugin/abi3.h"
 #include "plugin/deprecated.h"

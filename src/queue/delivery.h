@@ -21,7 +21,7 @@ typedef struct {
 	uint8_t  qos;
 	bool     retain     : 1; /* the RETAIN flag of the PUBLISH */
 	bool     is_written : 1; /* the journal has it; see records.h */
-	bool is_undecided   : 1; /* restored during a move: see decide_again() in session/move.c */
+	bool is_undecided   : 1; /* restored during a move: see decide_again() in session/moves/move.c */
 	bool is_passed      : 1; /* a repetition gets its room in the queue: see successors.c */
 	bool is_ahead       : 1; /* of the segments of its queue: see queue.h */
 	bool     is_placed      : 1; /* its message may have an earlier name than those before it */

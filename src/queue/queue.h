@@ -165,7 +165,7 @@ void queue_put_first(Queue *queue, uint8_t qos);
 
 /*
  * Sets `is_passed` of delivery number `i` in memory. The flag marks a retained message that a newer
- * one has overtaken (session/successors.c).
+ * one has overtaken (session/retained/successors.c).
  */
 void queue_set_passed(Queue *queue, uint32_t i, bool is_passed);
 

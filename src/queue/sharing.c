@@ -76,7 +76,7 @@ static struct {
 /*
  * An interned message, which is kept for sessions to share, counts as a broadcast even with few
  * references. Sessions that move here from another node arrive one by one, so the first of them
- * would otherwise not share its file with the rest (session/loan.h).
+ * would otherwise not share its file with the rest (session/moves/loan.h).
  */
 unsigned
 sharing_count_queues(const VmqMsg *msg)

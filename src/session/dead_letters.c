@@ -12,8 +12,8 @@
 #include "route/dispatch.h"
 #include "run/brlock.h"
 #include "run/worker.h"
-#include "session/consumer.h"
-#include "session/room.h"
+#include "session/limits/consumer.h"
+#include "session/limits/room.h"
 
 #include <internal/dead_letters.h>
 #include <vibemq/log.h>

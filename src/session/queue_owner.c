@@ -6,8 +6,8 @@
 #include "route/router.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
-#include "session/dedup.h"
-#include "session/drops.h"
+#include "session/limits/drops.h"
+#include "session/moves/dedup.h"
 
 static Session *
 get_session(const Queue *queue)

@@ -19,10 +19,10 @@
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
-#include "session/consent.h"
+#include "session/rights/consent.h"
 #include "session/kind.h"
 #include "session/received.h"
-#include "session/retained_scan.h"
+#include "session/retained/retained_scan.h"
 #include "session/session.h"
 #include "session/window.h"
 

@@ -5,8 +5,8 @@
 #include "core/core.h"
 #include "journal/journal.h"
 #include "route/router.h"
-#include "session/drops.h"
 #include "session/for_plugins.h"
+#include "session/limits/drops.h"
 #include "session/session_priv.h"
 #include "session/tentative_list.h"
 

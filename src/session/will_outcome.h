@@ -3,7 +3,7 @@
  * will_outcome.h - what has become of the last will of a connection that has ended
  *
  * A will with a delay is decided long after its connection, so the will and the record of the
- * connection (net/recent.h) share the outcome, as a GLib box with a reference count.
+ * connection (net/listener/recent.h) share the outcome, as a GLib box with a reference count.
  *
  * Threads: the worker of the session.
  */

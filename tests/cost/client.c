@@ -7,8 +7,8 @@
 #include "mqtt/encode.h"
 #include "mqtt/property.h"
 #include "net/conn.h"
-#include "net/listener.h"
-#include "net/stream.h"
+#include "net/listener/listener.h"
+#include "net/stream/stream.h"
 
 #include <errno.h>
 #include <sys/socket.h>

@@ -2,16 +2,16 @@
 /* commands.c - the commands of operators, among many sessions, filters, topics, users and nodes */
 #include "cost/cost.h"
 
-#include "auth/accounts.h"
 #include "auth/emqx_users.h"
 #include "auth/manage.h"
+#include "auth/password/accounts.h"
 #include "control/control.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/registry.h"
 #include "core/traffic.h"
 #include "journal/backup.h"
-#include "net/bans.h"
+#include "net/listener/bans.h"
 #include "session/session.h"
 
 #include <json-glib/json-glib.h>

@@ -3,9 +3,9 @@
 #include "cost/linked_node.h"
 
 #include "commands.h"
-#include "control/commands.h"
+#include "control/common/commands.h"
 #include "control/control.h"
-#include "control/health.h"
+#include "control/health/health.h"
 #include "core/traffic.h"
 #include "cost/members.h"
 #include "failover/member.h"

@@ -10,9 +10,9 @@
 #include "journal/copy.h"
 #include "journal/journal.h"
 #include "ownership/claims.h"
-#include "session/restore.h"
-#include "session/round.h"
 #include "session/session_priv.h"
+#include "session/storage/restore.h"
+#include "session/storage/round.h"
 
 /* ---- claims ---- */
 

@@ -2,7 +2,7 @@
 /* peers.c - a node with many peers: its ticks, its directory, its commands, and a new link */
 #include "cost/cost.h"
 
-#include "control/commands.h"
+#include "control/common/commands.h"
 #include "cost/linked_node.h"
 #include "cost/members.h"
 #include "relay/groups.h"

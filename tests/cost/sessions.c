@@ -5,7 +5,7 @@
 #include "core/core.h"
 #include "core/registry.h"
 #include "journal/stall.h"
-#include "net/bans.h"
+#include "net/listener/bans.h"
 #include "route/router.h"
 #include "session/session_priv.h"
 

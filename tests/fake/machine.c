@@ -6,11 +6,11 @@
 #include "core_fixture.h"
 #include "fake/commits.h"
 #include "fake/listener.h"
-#include "net/admission.h"
+#include "net/listener/admission.h"
 #include "net/conn.h"
-#include "net/stream.h"
-#include "session/restore.h"
-#include "session/round.h"
+#include "net/stream/stream.h"
+#include "session/storage/restore.h"
+#include "session/storage/round.h"
 
 #include <sched.h>
 #include <sys/socket.h>

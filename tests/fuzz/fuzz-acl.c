@@ -4,7 +4,7 @@
  *
  * The input is the file. Its first lines are also tried as topics.
  */
-#include "mosquitto.h"
+#include "rights/mosquitto.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-answers.c - gives an export any bytes as the answer of its target */
-#include "censor.h"
-#include "complaint.h"
+#include "common/censor.h"
+#include "drivers/complaint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

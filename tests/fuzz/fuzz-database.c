@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-database.c - arbitrary queries of an operator, and arbitrary rows from PostgreSQL */
-#include "hash.h"
-#include "pg_query.h"
-#include "pg_rows.h"
+#include "password/hash.h"
+#include "postgresql/pg_query.h"
+#include "postgresql/pg_rows.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
  * A rule that is accepted must become one filter, which the auth plugin takes as it is.
  */
 #include "emqx/rules.h"
-#include "filter.h"
+#include "rights/filter.h"
 #include "strict.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,8 +4,8 @@
  *
  * Whatever they are, a message is one row, at most one line, and an event that is JSON.
  */
-#include "line.h"
-#include "rows.h"
+#include "drivers/line.h"
+#include "drivers/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

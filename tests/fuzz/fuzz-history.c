@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-history.c - any bytes as the file "history": what is read of them is written and read again */
-#include "control/past.h"
+#include "control/health/past.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
  * The input is read anew after each piece of it, as a request may arrive in pieces of any length.
  * Once there is a result, further pieces must not change it.
  */
-#include "net/forwarded.h"
+#include "net/transport/forwarded.h"
 
 #include <vibemq/http.h>
 

@@ -4,8 +4,8 @@
  *
  * The input is tried as a password, as the claims of a token whose signature was right, and as a set of keys.
  */
-#include "claims.h"
-#include "jwt.h"
+#include "token/claims.h"
+#include "token/jwt.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-passwd.c - parses arbitrary password files */
-#include "hash.h"
-#include "passwd.h"
+#include "password/hash.h"
+#include "password/passwd.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

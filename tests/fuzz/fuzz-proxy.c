@@ -5,8 +5,8 @@
  * Every prefix of the input is read, as a header may arrive in any pieces: once there is a result,
  * further bytes must not change it. The address of a client must be one that limits can count.
  */
-#include "net/address.h"
-#include "net/proxy.h"
+#include "net/transport/address.h"
+#include "net/transport/proxy.h"
 
 #include <glib.h>
 

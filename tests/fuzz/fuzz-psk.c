@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-psk.c - parses arbitrary files of pre-shared keys */
 #include "base/log.h"
-#include "net/tls_priv.h"
+#include "net/tls/tls_priv.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

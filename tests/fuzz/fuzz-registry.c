@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-registry.c - reads the fields of arbitrary values of the registry, and networks of bans */
-#include "net/subnet.h"
+#include "net/transport/subnet.h"
 
 #include <vibemq/registry.h>
 

@@ -5,10 +5,10 @@
  * Whatever they are, a new payload is JSON without a member twice, a member that the rule sets has
  * the rule's value, and a republished message stays within its filter.
  */
-#include "mistakes.h"
 #include "mqtt/topic.h"
-#include "rule.h"
-#include "sql_text.h"
+#include "rules/mistakes.h"
+#include "rules/rule.h"
+#include "rules/sql_text.h"
 
 #define MAX_QUERY_BYTES 1000
 

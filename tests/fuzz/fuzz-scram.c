@@ -5,8 +5,8 @@
  * The input is the client-first message, a newline and the client-final message. The whole input is also
  * tried as a verifier and as a name.
  */
-#include "saslprep.h"
-#include "scram.h"
+#include "password/saslprep.h"
+#include "password/scram.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-users.c - any text as a file for "vibemqctl user import": each row is a user or a fault */
-#include "salted.h"
+#include "password/salted.h"
 #include "tools/ctl/user_rows.h"
 
 #include <string.h>

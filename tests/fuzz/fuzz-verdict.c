@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-verdict.c - arbitrary bodies in the answer of an HTTP service, about a login and about a topic */
-#include "verdict.h"
+#include "service/verdict.h"
 
 #define NOW_S 1000
 

@@ -7,7 +7,7 @@
  * reads and answers must be the same each time. Then the broker sends the input itself, as packets,
  * and the client takes the frames in the same three ways.
  */
-#include "net/websocket.h"
+#include "net/transport/websocket.h"
 
 #include <errno.h>
 #include <glib.h>

@@ -23,7 +23,7 @@ def await_saved(daemon, text):
 
 
 def history_line(*fields):
-    """As src/control/past.h describes it."""
+    """As src/control/health/past.h describes it."""
     text, checksum = "\t".join(map(str, fields)), 5381
     for byte in text.encode("ascii"):
         checksum = (33 * checksum + byte) & 0xFFFFFFFF

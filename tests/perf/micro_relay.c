@@ -14,8 +14,8 @@
 #include "journal/journal.h"
 #include "micro_client.h"
 #include "relay/groups.h"
-#include "session/round.h"
 #include "session/session_priv.h"
+#include "session/storage/round.h"
 #include "store/wire.h"
 
 /* The peer subscribes to THERE, and a client of this node to HERE. They differ in their last bit. */

@@ -3,7 +3,7 @@
 #include "micro.h"
 
 #include "mqtt/encode.h"
-#include "net/tls_priv.h"
+#include "net/tls/tls_priv.h"
 
 #include <errno.h>
 

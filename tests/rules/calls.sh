@@ -27,8 +27,8 @@ object()
 is_left_out()
 {
 	case $1 in
-	plugins/export/postgresql.c | plugins/export/pq.c | plugins/export/lookup.c) library=PQ ;;
-	plugins/export/kafka.c) library=KAFKA ;;
+	plugins/export/drivers/postgresql.c | plugins/export/drivers/pq.c | plugins/export/drivers/lookup.c) library=PQ ;;
+	plugins/export/drivers/kafka.c) library=KAFKA ;;
 	*) return 1 ;;
 	esac
 	grep -qxF "S[\"HAVE_${library}_TRUE\"]=\"#\"" "$VMQ_TOP_BUILDDIR/config.status"

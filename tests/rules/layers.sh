@@ -88,15 +88,17 @@ allowed_folders()
 	src/session/*) echo session group queue core segment journal route mqtt run base ;;
 	src/net/*) echo net session group queue core segment journal route mqtt run base ;;
 	src/control/*) echo control net session group queue core segment journal route mqtt run base ;;
-	src/tools/ctl/*) echo tools/ctl tools/passwd journal . ;; # "." is plugins/auth, for imported users
-	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
+	src/tools/ctl/*) echo tools/ctl tools/passwd journal common password ;; # the last two of plugins/auth, for imported users
+	src/tools/passwd/*) echo tools/passwd common password ;; # the last two of plugins/auth, for the hash functions
 	src/tools/bench/*) echo tools/bench mqtt base ;;
 	src/tools/offline/*) echo tools/offline segment journal mqtt base . ;; # "." is plugins/persist, which has the log
 	src/plugin/*) echo plugin control net session group queue core segment journal route mqtt run conf base ;;
 	src/daemon/*) echo daemon plugin control net session group queue core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
-	plugins/bridge/* | plugins/export/*) echo mqtt base . ;; # they have the codec and plugins/inside
+	plugins/auth/*) echo . common rights password token service postgresql ;;
+	plugins/bridge/*) echo mqtt base . ;; # it has the codec and plugins/inside
+	plugins/export/*) echo mqtt base . common drivers rules ;; # likewise
 	plugins/cluster/*/*) cluster_folders_up_to "$1" ;;
 	plugins/cluster/*) echo . "$cluster_folders" ;;
 	plugins/* | contrib/*) echo . ;;
@@ -131,7 +133,8 @@ no_files_include_each_other_in_a_circle()
 	includes src plugins | grep ' " .*[.]h$' | while read -r file _ header; do
 		name=${file%.*} folder=${file%/*} header=${header%.h}
 		[ -f "src/$header.h" ] && folder=src
-		case $file in plugins/cluster/*) [ -f "$folder/$header.h" ] || folder=plugins/cluster ;; esac
+		plugin=${file#plugins/}
+		case $file in plugins/*) [ -f "$folder/$header.h" ] || folder=plugins/${plugin%%/*} ;; esac
 		echo "${name%_priv} $folder/${header%_priv}"
 	done | awk '$1 != $2' | tsort 2>&1 >"$dir/sorted" |
 		sed -n 's/^tsort: \([^ :]*\)$/\1: is in a circle of files that include each other/p'
@@ -187,7 +190,7 @@ no_parser_is_called_without_a_limit_of_depth()
 threads_and_locks_are_only_in_src_run()
 {
 	sources include src plugins contrib | grep -v '^src/run/\|^src/tools/bench/' |
-		grep -v '^plugins/export/\(evidence\|pq\|query\)[.]c$' |
+		grep -v '^plugins/export/\(evidence\|drivers/pq\|rules/query\)[.]c$' |
 		search_code 'pthread|<threads[.]h>|<semaphore[.]h>|(thrd|mtx|cnd|sem)_[a-z]+ *[(]|G(Rec|Static)?Mutex|GRWLock|GCond|GThread|GAsyncQueue|g_(rec_)?mutex_|g_rw_lock_|g_cond_|g_thread_|g_once|g_bit_lock|g_async_queue_'
 }
 

@@ -82,7 +82,7 @@ def flags_for(path):
     """A header, or a file that only a test compiles, gets the flags of the most similar path."""
     flags = compiler_flags()
     if path == "include/internal/libpq.h":      # the headers of libpq are in a folder of their own
-        path = "plugins/auth/pg_pool.c"
+        path = "plugins/auth/postgresql/pg_pool.c"
     return flags[max(flags, key=lambda other: len(os.path.commonprefix([path, other])))]
 
 

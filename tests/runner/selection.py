@@ -20,18 +20,19 @@ PROMISES = {
     "unit/test-syncs": "plugins/persist/{disk_posix,end_note}.c src/segment/file.c "
                        "src/tools/{ctl/archive,passwd/userfile}.c",
     "unit/test-{wal,wal-crash,wal-full,wal-starts,vault}": "plugins/persist/{wal,vault}.c",
-    "sim/acknowledgements.py": "src/{net/conn_held,net/conn_subacks,core/deliver,control/confirm,queue/seal}.c "
+    "sim/acknowledgements.py": "src/{net/conn_held,net/conn_subacks,core/deliver,control/common/confirm,queue/seal}.c "
                                "plugins/cluster/{relay/inbox,migration/move,replication/writer,failover/drain}.c "
                                "plugins/{bridge/notes,persist/commit}.c",
     "wire/stalled.py": "src/{journal/stall,net/conn_held,net/disk_wait}.c",
     "unit/test-{builtin,replica,writer,agent_saves}":
         "plugins/cluster/{store/builtin,replication/replica,replication/writer,agent/agent}.c",
     "unit/test-drain": "plugins/cluster/{failover/drain,migration/handover,relay/peer_drain}.c",
-    "{cluster/backup,wire/shelf}.py": "src/{control/backup,tools/ctl/backup,session/snapshot,segment/shelf}.c",
-    "{unit/test-queue_model,wire/burst_promises.py}": "src/{queue/queue,session/burst,session/send}.c",
+    "{cluster/backup,wire/shelf}.py": "src/{control/backup,tools/ctl/backup,session/storage/snapshot,segment/shelf}.c",
+    "{unit/test-queue_model,wire/burst_promises.py}": "src/{queue/queue,session/burst/burst,session/send}.c",
     "unit/test-ordering": "src/{group/ordering,group/merge,queue/sorted}.c",
-    "plugins/export_{receipts,republish,postgresql}.py": "plugins/export/{engine,republish,postgresql}.c",
-    "wire/database_rows.py": "plugins/auth/{pg_rows,postgresql}.c",
+    "plugins/export_{receipts,republish,postgresql}.py":
+        "plugins/export/{engine,drivers/republish,drivers/postgresql}.c",
+    "wire/database_rows.py": "plugins/auth/postgresql/{pg_rows,postgresql}.c",
     "plugins/{subscribe_hook,hooks,examples}.py":
         "src/net/{conn_filters,conn_in,conn_subacks,connect}.c src/session/{subscriptions.c,for_plugins.h}",
     "plugins/publish_guards.py": "src/{core/publish_hook,session/receive}.c",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/acceptor.h"
-#include "net/stream.h"
+#include "net/stream/acceptor.h"
+#include "net/stream/stream.h"
 #include "turn.h"
 #include "unit.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/address.h"
+#include "net/transport/address.h"
 #include "unit.h"
 
 #include <netinet/in.h>

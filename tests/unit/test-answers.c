@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "control/clients.h"
-#include "control/commands.h"
-#include "control/why.h"
+#include "control/clients/clients.h"
+#include "control/common/commands.h"
+#include "control/clients/why.h"
 #include "core_fixture.h"
 #include "session/session_priv.h"
 #include "unit.h"

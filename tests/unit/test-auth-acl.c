@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "acl_file.h"
+#include "rights/acl_file.h"
 #include "unit.h"
 
 #include <glib/gstdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "answers.h"
+#include "service/answers.h"
 #include "unit.h"
 
 #include <vibemq/hash.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "approvals.h"
+#include "service/approvals.h"
 #include "unit.h"
 
 START_TEST(an_approval_is_remembered_until_its_time_is_over)

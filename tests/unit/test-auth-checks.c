@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Storms of logins on a simulated clock: ten times as many clients come as can be checked. */
-#include "checks.h"
+#include "common/checks.h"
 #include "fake/plugin-host.h"
 #include "unit.h"
 

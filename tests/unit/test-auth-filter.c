@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "filter.h"
+#include "rights/filter.h"
 #include "unit.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "forms.h"
-#include "http_options.h"
+#include "service/forms.h"
+#include "service/http_options.h"
 #include "unit.h"
 
 #include <glib/gstdio.h>

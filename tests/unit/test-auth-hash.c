@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "hash.h"
+#include "password/hash.h"
 #include "unit.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "claims.h"
-#include "jwt.h"
+#include "token/claims.h"
+#include "token/jwt.h"
 #include "unit.h"
 
 #include <glib/gstdio.h>

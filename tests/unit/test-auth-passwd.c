@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "hash.h"
-#include "passwd.h"
+#include "password/hash.h"
+#include "password/passwd.h"
 #include "unit.h"
 
 #include <glib/gstdio.h>

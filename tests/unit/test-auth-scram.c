@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base64.h"
-#include "scram.h"
+#include "common/base64.h"
+#include "password/scram.h"
 #include "unit.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "outage.h"
-#include "suspects.h"
+#include "service/outage.h"
+#include "service/suspects.h"
 #include "unit.h"
 
 #define CLIENT   7

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fake/plugin-host.h"
-#include "generate.h"
+#include "password/generate.h"
 #include "unit.h"
 
 #include <glib/gstdio.h>

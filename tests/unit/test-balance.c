@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-balance.c - "rebalance" with clients that return in different ways */
-#include "control/balance.h"
+#include "control/clients/balance.h"
 
 #include "unit.h"
 

@@ -3,9 +3,9 @@
 #include "fake/listener.h"
 #include "core_fixture.h"
 #include "mqtt/encode.h"
-#include "net/admission.h"
+#include "net/listener/admission.h"
 #include "net/conn.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 #include "unit.h"
 
 #include <sys/socket.h>

@@ -2,7 +2,7 @@
 #include "core/core.h"
 #include "core_fixture.h"
 #include "net/connect_request.h"
-#include "net/mount.h"
+#include "net/listener/mount.h"
 #include "unit.h"
 
 static ListenerOptions options = {

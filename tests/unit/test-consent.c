@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "session/consent.h"
+#include "session/rights/consent.h"
 #include "unit.h"
 
 #define YES       VMQ_RULING_ALLOW

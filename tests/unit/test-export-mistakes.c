@@ -2,7 +2,7 @@
 /* The warnings for queries that hardly do what their author wants, and none for correct ones. */
 #include "unit.h"
 
-#include "mistakes.h"
+#include "rules/mistakes.h"
 
 static const Driver webhook = {.options = (const char *const[]){"partition_by", NULL}};
 

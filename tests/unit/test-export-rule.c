@@ -2,9 +2,9 @@
 /* The rule of an export: what its query may do, and what it makes of a message. */
 #include "unit.h"
 
-#include "fence.h"
+#include "common/fence.h"
 #include "mqtt/topic.h"
-#include "rule.h"
+#include "rules/rule.h"
 
 #define ARRIVAL_NS UINT64_C(1800000000123000000)
 

@@ -5,7 +5,7 @@
 #include "core_fixture.h"
 #include "journal/copy.h"
 #include "journal/follow.h"
-#include "session/round.h"
+#include "session/storage/round.h"
 #include "unit.h"
 
 #include <internal/replicas.h>

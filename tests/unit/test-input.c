@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/input.h"
+#include "net/stream/input.h"
 #include "unit.h"
 
 #define MOST_BYTES 400000

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-past_file.c - how often the history is written, and how much of it is kept */
-#include "control/past_file.h"
+#include "control/health/past_file.h"
 
 #include "unit.h"
 

@@ -3,7 +3,7 @@
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "net/pause.h"
-#include "net/stream.h"
+#include "net/stream/stream.h"
 #include "unit.h"
 
 #include <sys/socket.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/progress.h"
+#include "net/stream/progress.h"
 #include "unit.h"
 
 #define MIN_RATE   100

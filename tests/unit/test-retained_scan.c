@@ -2,7 +2,7 @@
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "journal/journal.h"
-#include "session/retained_scan.h"
+#include "session/retained/retained_scan.h"
 #include "unit.h"
 
 static const VmqGrant grant = {.qos = 1, .n_ids = 1, .ids = (const uint32_t[]){9}};

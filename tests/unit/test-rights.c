@@ -2,7 +2,7 @@
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "fake/outlet.h"
-#include "session/rights.h"
+#include "session/rights/rights.h"
 #include "session/session_priv.h"
 #include "unit.h"
 

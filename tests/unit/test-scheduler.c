@@ -60,7 +60,7 @@ join(void)
 	set_state(member, MEMBER_CONNECTED);
 }
 
-/* As session/failure.c, but jobs begin to fail sooner. The other node keeps its jobs. */
+/* As session/groups/failure.c, but jobs begin to fail sooner. The other node keeps its jobs. */
 static void
 disconnect(Member *member, MemberState state)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/stream.h"
+#include "net/stream/stream.h"
 #include "turn.h"
 #include "unit.h"
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <vibemq/http.h>
-#include "net/proxy.h"
-#include "net/stream.h"
-#include "net/tls_priv.h"
-#include "net/websocket.h"
+#include "net/transport/proxy.h"
+#include "net/stream/stream.h"
+#include "net/tls/tls_priv.h"
+#include "net/transport/websocket.h"
 #include "turn.h"
 #include "unit.h"
 

@@ -95,7 +95,7 @@ def a_disconnect_has_no_reason_string_if_the_client_does_not_want_one(broker):
 
 # ---- the flush threshold of the output buffer
 
-FLUSH_AT = 60 * 1024            # src/net/stream.c: output leaves before the end of a turn
+FLUSH_AT = 60 * 1024            # src/net/stream/stream.c: output leaves before the end of a turn
 
 
 @test

@@ -35,7 +35,7 @@ def mount(line: Line) -> str:
     prefix = values.uncommented(line)
     if not values.is_topic(prefix) or prefix.startswith("$"):
         raise Untranslatable('"%s": a mount point cannot contain wildcards or begin with $' % prefix)
-    if re.search(r"%u|%[cCU](?![^\W_])|[$%][{][^/]+[}]|%[(]\w+[)]s|"      # as in src/net/mount.h
+    if re.search(r"%u|%[cCU](?![^\W_])|[$%][{][^/]+[}]|%[(]\w+[)]s|"      # as in src/net/listener/mount.h
                  r"(%|(?<![^\W_])[$]|[{<] *(?=[^/]*[}>]))(?i:user(name|id)?|client(id)?)(?![^\W_])", prefix):
         raise Untranslatable('"%s": vibemqd would take a part of this mount point for a placeholder, unless you '
                              'set literal_mount_point' % prefix)

@@ -298,7 +298,7 @@ make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
 
 	trailer.flags |= flags;
 	trailer.number = number;
-	if (flags & TRAILER_REPEATED) /* also of another origin: see session/last_value.h */
+	if (flags & TRAILER_REPEATED) /* also of another origin: session/retained/last_value.h */
 		trailer.worker = vmq_msg_get_publisher(msg).worker;
 	outbox->frame->len = 0;
 	frame_put_publish(outbox->frame, &publish,

@@ -2,7 +2,7 @@
 /* import.c - the command "user import" */
 #include "tools/ctl/import.h"
 
-#include "salted.h"
+#include "password/salted.h"
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/line.h"
 #include "tools/ctl/user_rows.h"

@@ -15,7 +15,7 @@ vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
 vibemqctl_SOURCES += src/tools/ctl/changes.c src/tools/ctl/changes.h src/tools/ctl/lists.c src/tools/ctl/lists.h \
 	src/tools/ctl/terminal.c src/tools/ctl/terminal.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
-	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c
+	src/tools/ctl/user_table.h plugins/auth/common/json.c plugins/auth/password/salted.c
 vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)

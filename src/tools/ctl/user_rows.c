@@ -2,8 +2,8 @@
 /* user_rows.c - turns the rows of a file for EMQX into users */
 #include "tools/ctl/user_rows.h"
 
-#include "hash.h"
-#include "salted.h"
+#include "password/hash.h"
+#include "password/salted.h"
 
 #include <string.h>
 #include <vibemq/text.h>

@@ -2,7 +2,7 @@
 /* user_table.c - reads the rows of a file of users for EMQX */
 #include "tools/ctl/user_table.h"
 
-#include "json.h"
+#include "common/json.h"
 
 #include <string.h>
 

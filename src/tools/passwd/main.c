@@ -4,12 +4,12 @@
 #include "tools/passwd/prompt.h"
 #include "tools/passwd/userfile.h"
 
-#include "generate.h"
-#include "hash.h"
-#include "passwd.h"
-#include "saslprep.h"
-#include "scram.h"
-#include "wipe.h"
+#include "password/generate.h"
+#include "password/hash.h"
+#include "password/passwd.h"
+#include "password/saslprep.h"
+#include "password/scram.h"
+#include "common/wipe.h"
 
 #include <errno.h>
 #include <stdio.h>

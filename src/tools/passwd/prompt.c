@@ -2,7 +2,7 @@
 
 #include "tools/passwd/prompt.h"
 
-#include "wipe.h"
+#include "common/wipe.h"
 
 #include <vibemq/text.h>
 

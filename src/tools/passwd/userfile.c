@@ -2,9 +2,9 @@
 
 #include "tools/passwd/userfile.h"
 
-#include "hash.h"
-#include "passwd.h"
-#include "wipe.h"
+#include "password/hash.h"
+#include "password/passwd.h"
+#include "common/wipe.h"
 
 #include <vibemq/text.h>
 

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* acl_file.h - reads the file of the option `acl`: roles in YAML, or an acl_file of mosquitto */
+#pragma once
+
+#include "rights/acl.h"
+
+/* The content tells which form the file has. NULL with `error`, which begins with file:line. */
+Acl *acl_load(const char *path, GError **error);

@@ -1,0 +1,569 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * ask.c - runs a command on this node and on others, and brings the parts of their answers together
+ *
+ * Each node that is asked is a *source*. All work at the same time, and each waits with its next part
+ * until vmq_ask_next() is called. The first source is this node, if it is asked, too.
+ */
+#include "control/common/ask.h"
+
+#include "control/common/audit.h"
+#include "control/common/commands.h"
+#include "control/common/confirm.h"
+#include "core/core.h"
+#include "core/hooks.h"
+#include "journal/journal.h"
+
+#include <internal/control.h>
+#include <internal/operators.h>
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+/* How long a command that has nothing new waits until it is called again. */
+#define LATER_MS 100
+
+/* The same for one that changes something, and waits for a disk: scripts give many of these. */
+#define CHANGE_LATER_MS 3
+
+/* How often a message stream asks the nodes that have joined, or whose answer has ended. */
+#define REJOIN_MS 1000
+
+/* The answer of a durable command is one part if it is smaller than this. */
+#define HELD_BYTES (32 * 1024)
+
+typedef struct {
+	VmqAsk *ask;
+	void   *asked;   /* of VmqOtherNodes; NULL: this node */
+	bool    waits;   /* for vmq_ask_next() */
+	bool    is_done; /* its last part has come */
+
+	/* It is asked for a stream that is running already, and has not answered yet. */
+	bool is_joining;
+} Source;
+
+/* What the command does on this node; see confirm.h. */
+typedef enum { STEP_RUNS, STEP_AWAITS_SERVICE, STEP_AWAITS_JOURNAL } Step;
+
+struct VmqAsk {
+	VmqLinesFunc on_lines;
+	void        *data;
+	VmqRequest   request;
+	GPtrArray   *sources;
+	GQueue       waiting; /* those that have waited since the last vmq_ask_next() */
+	unsigned     n_left; /* sources that are not done */
+	Audit       *audit;  /* NULL: nothing is to be logged, or nothing more */
+
+	/*
+	 * The first part should tell whether the command has failed. So errors are held back as long as
+	 * all nodes may refuse it, and so are the lines of a durable one. NULL: that part has left.
+	 */
+	GByteArray *held;
+
+	/* Only a message stream has these. It outlasts the restarts of other nodes. */
+	GHashTable *source_of_node;
+	VmqTimer   *rejoin;
+	char       *json;
+	unsigned    flags;
+
+	/* The part that is made on this node. */
+	VmqAnswer      answer;
+	VmqAnswerState state;
+	Step           step;
+	VmqSaving      wait;
+	unsigned       worker;
+	uint64_t       position;
+	VmqTimer      *later;
+	bool           is_running; /* on the worker */
+	bool           is_freed;   /* meanwhile */
+};
+
+static struct {
+	const VmqOtherNodes *ops;
+	void                *state;
+} others;
+
+void
+vmq_set_other_nodes(VmqHost *host, const VmqOtherNodes *nodes, void *state)
+{
+	(void) host;
+	others.ops = nodes;
+	others.state = state;
+}
+
+static const VmqOperators *known_operators;
+
+void
+vmq_operators_set(const VmqOperators *operators)
+{
+	known_operators = operators;
+}
+
+const VmqOperators *
+vmq_operators_get(void)
+{
+	return known_operators;
+}
+
+bool
+vmq_operators_are_complete(void)
+{
+	return hooks_were_ready();
+}
+
+bool
+vmq_request_may_see_payloads(const VmqRequest *request)
+{
+	return request->may_see_payloads;
+}
+
+/* Cuts off the lines that are not wanted any more. */
+static VmqBytes
+take_wanted(VmqAsk *ask, VmqBytes lines)
+{
+	size_t size = 0;
+
+	for (; size < lines.size && ask->request.n_lines > 0; ask->request.n_lines--) {
+		const uint8_t *end = memchr(lines.data + size, '\n', lines.size - size);
+
+		size = end != NULL ? (size_t) (end + 1 - lines.data) : lines.size;
+	}
+	return (VmqBytes){lines.data, size};
+}
+
+/* The caller of these two functions may have freed `ask` when they return. */
+static void
+pass_on(VmqAsk *ask, VmqBytes lines, bool has_ended)
+{
+	g_autoptr(GByteArray) held = g_steal_pointer(&ask->held);
+
+	if (held != NULL && held->len > 0) {
+		g_byte_array_append(held, lines.data, (guint) lines.size);
+		lines = (VmqBytes){held->data, held->len};
+	}
+	if (has_ended)
+		audit_end(g_steal_pointer(&ask->audit), ask->n_left == 0);
+	if (lines.size > 0 || has_ended)
+		ask->on_lines(ask, lines, has_ended, ask->data);
+}
+
+static bool
+should_hold(const VmqAsk *ask, VmqBytes lines)
+{
+	return answer_find_error(lines).size == lines.size ||
+	       (request_is_durable(&ask->request) && ask->held->len + lines.size < HELD_BYTES);
+}
+
+static void
+deliver(Source *source, VmqBytes lines, bool is_last)
+{
+	VmqAsk *ask = source->ask;
+
+	if (ask->request.n_lines == 0) /* the answer has ended */
+		return;
+	audit_take(ask->audit, lines, is_last);
+	lines = take_wanted(ask, lines);
+	if (!is_last && !source->waits)
+		g_queue_push_tail(&ask->waiting, source);
+	source->waits = !is_last;
+	source->is_done = is_last;
+	ask->n_left -= is_last;
+
+	bool has_ended = ask->n_left == 0 || ask->request.n_lines == 0;
+
+	if (ask->held == NULL || has_ended || !should_hold(ask, lines)) {
+		pass_on(ask, lines, has_ended);
+		return;
+	}
+	g_byte_array_append(ask->held, lines.data, (guint) lines.size);
+	vmq_ask_next(ask);
+}
+
+/* Frees what the command keeps for the worker. */
+static void
+end_worker(VmqAsk *ask)
+{
+	const Command *command = ask->request.command;
+
+	if (command != NULL && command->command->end != NULL)
+		command->command->end(command->state, ask->position);
+	ask->position = 0;
+	request_end_state(&ask->request);
+}
+
+static void
+destroy(VmqAsk *ask)
+{
+	end_worker(ask);
+	answer_clear(&ask->answer);
+	request_clear(&ask->request);
+	g_ptr_array_unref(ask->sources);
+	g_clear_pointer(&ask->held, g_byte_array_unref);
+	g_clear_pointer(&ask->source_of_node, g_hash_table_unref);
+	g_free(ask->json);
+	g_free(ask);
+}
+
+/* ---- this node ---- */
+
+static void run_part(void *data);
+
+static void
+on_dropped(void *data)
+{
+	VmqAsk *ask = data;
+
+	ask->is_running = false;
+	if (ask->is_freed)
+		destroy(ask);
+}
+
+static void
+start_part(void *data)
+{
+	VmqAsk *ask = data;
+
+	ask->is_running = true;
+	vmq_invoke(ask->worker, run_part, ask, on_dropped);
+}
+
+static bool
+was_last_worker(const VmqAsk *ask)
+{
+	return ask->answer.has_error || ask->worker + 1 == vmq_workers() ||
+	       !(ask->request.command->command->flags & VMQ_COMMAND_EACH_WORKER);
+}
+
+static void
+on_part(void *data)
+{
+	VmqAsk  *ask = data;
+	VmqBytes lines = answer_end(&ask->answer);
+	bool     is_last = ask->state == VMQ_ANSWER_DONE &&
+	               (ask->request.command == NULL || was_last_worker(ask));
+
+	ask->is_running = false;
+	if (ask->is_freed) {
+		destroy(ask);
+		return;
+	}
+	if (ask->step != STEP_RUNS) {
+		vmq_timer_set(ask->later, CHANGE_LATER_MS);
+		return;
+	}
+	if (ask->state == VMQ_ANSWER_DONE && !is_last) {
+		end_worker(ask);
+		ask->worker++;
+	}
+	if (lines.size > 0 || is_last) {
+		deliver(ask->sources->pdata[0], lines, is_last);
+	} else if (ask->state == VMQ_ANSWER_LATER) {
+		bool is_soon = ask->request.changes || ask->answer.awaits_disk;
+
+		vmq_timer_set(ask->later, is_soon ? CHANGE_LATER_MS : LATER_MS);
+		pass_on(ask, lines, false); /* a trace may be silent for ever */
+	} else {
+		start_part(ask);
+	}
+}
+
+static void
+run_command(VmqAsk *ask)
+{
+	const Command *command = ask->request.command;
+	uint64_t       n_written = journal_bytes();
+
+	g_string_truncate(ask->answer.text, 0);
+	ask->state =
+		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
+	if (ask->state == VMQ_ANSWER_DONE && !ask->answer.has_error && was_last_worker(ask))
+		request_warn_of_artifacts(&ask->request, &ask->answer);
+
+	/* An internal command is one of many steps, of which only the last one has to wait. */
+	if (journal_bytes() == n_written || !ask->request.changes || ask->answer.has_error ||
+	    command->command->flags & VMQ_COMMAND_INTERNAL)
+		return;
+	ask->step = STEP_AWAITS_JOURNAL;
+	ask->wait = (VmqSaving){0};
+}
+
+/* On the worker that makes the part. Control does not touch `ask` meanwhile, but for is_freed. */
+static void
+run_part(void *data)
+{
+	VmqAsk *ask = data;
+
+	if (commands_are_stopped) {
+		vmq_invoke(0, on_dropped, ask, on_dropped);
+		return;
+	}
+	if (ask->step == STEP_AWAITS_SERVICE &&
+	    confirm_await_service(&ask->wait, &ask->answer) == VMQ_ANSWER_DONE)
+		ask->step = STEP_RUNS;
+	if (ask->step == STEP_RUNS && !ask->answer.has_error)
+		run_command(ask);
+	if (ask->step == STEP_AWAITS_JOURNAL &&
+	    confirm_await_journal(&ask->wait, &ask->answer) == VMQ_ANSWER_DONE)
+		ask->step = STEP_RUNS;
+	if (ask->answer.has_error)
+		ask->state = VMQ_ANSWER_DONE;
+	vmq_invoke(0, on_part, ask, on_dropped);
+}
+
+/* ---- other nodes ---- */
+
+static void
+on_other_lines(VmqAsk *unused, VmqBytes lines, bool is_last, void *data)
+{
+	Source *source = data;
+
+	(void) unused;
+	if (source->is_joining && is_last) /* or the same error would come each second */
+		lines = (VmqBytes){0};
+	source->is_joining = false;
+	deliver(source, lines, is_last);
+}
+
+static Source *
+add_source(VmqAsk *ask)
+{
+	Source *source = g_new0(Source, 1);
+
+	source->ask = ask;
+	g_ptr_array_add(ask->sources, source);
+	ask->n_left++;
+	return source;
+}
+
+typedef struct {
+	VmqAsk     *ask;
+	VmqBytes    request;
+	unsigned    flags;
+	const char *only; /* this node; NULL: all */
+} Others;
+
+static void
+ask_other(const char *node, void *data)
+{
+	const Others *what = data;
+
+	if (what->only != NULL && !g_str_equal(what->only, node))
+		return;
+
+	VmqAsk *ask = what->ask;
+	Source *source =
+		ask->source_of_node != NULL ? g_hash_table_lookup(ask->source_of_node, node) : NULL;
+
+	if (source == NULL) {
+		source = add_source(ask);
+		if (ask->source_of_node != NULL)
+			g_hash_table_insert(ask->source_of_node, g_strdup(node), source);
+	} else if (source->is_done) {
+		others.ops->free(source->asked);
+		*source = (Source){.ask = ask};
+		ask->n_left++;
+	} else {
+		return;
+	}
+	source->is_joining = ask->held == NULL;
+	source->asked = others.ops->ask(others.state, node, what->request, what->flags,
+	                                on_other_lines, source);
+}
+
+/* ---- all nodes ---- */
+
+static bool
+is_this_node(const char *name)
+{
+	return core.node_id != NULL && g_str_equal(name, core.node_id);
+}
+
+/* If the command may not run, the answer has an error. */
+static bool
+is_allowed(VmqAsk *ask, unsigned flags)
+{
+	const VmqRequest *request = &ask->request;
+	bool shows_payloads = request->command->command->flags & VMQ_COMMAND_SHOWS_PAYLOADS;
+
+	/* For what another node passes on, that node has decided this. */
+	if (request->command->command->flags & VMQ_COMMAND_INTERNAL &&
+	    !(flags & (VMQ_ASK_INTERNAL | VMQ_ASK_ONLY_HERE))) {
+		vmq_answer_error(&ask->answer, "%s runs only at the control socket",
+		                 request->command->command->name);
+		return false;
+	}
+	if (!(flags & VMQ_ASK_MAY_CHANGE) && request->changes) {
+		vmq_answer_error(&ask->answer, "%s changes something, which is not allowed here",
+		                 request->command->command->name);
+		return false;
+	}
+	if (request->command->command->flags & VMQ_COMMAND_PRIVILEGED &&
+	    !(flags & (VMQ_ASK_PRIVILEGED | VMQ_ASK_MAY_CHANGE | VMQ_ASK_ONLY_HERE))) {
+		vmq_answer_error(&ask->answer, "%s needs the right \"change\"",
+		                 request->command->command->name);
+		return false;
+	}
+	if (!(flags & (VMQ_ASK_PAYLOADS | VMQ_ASK_ONLY_HERE)) &&
+	    (shows_payloads || vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL)) {
+		vmq_answer_error(&ask->answer, "%s shows payloads, which is not allowed here",
+		                 shows_payloads ? request->command->command->name
+		                                : VMQ_ARGUMENT_VALUES);
+		return false;
+	}
+	return true;
+}
+
+static bool
+runs_here(const VmqRequest *request, unsigned flags)
+{
+	return flags & VMQ_ASK_ONLY_HERE || request->node == NULL || is_this_node(request->node);
+}
+
+static void
+ask_others(VmqAsk *ask, VmqBytes json, unsigned flags)
+{
+	const VmqRequest *request = &ask->request;
+	Others            what = {ask, json, flags | VMQ_ASK_ONLY_HERE, request->node};
+
+	if (others.ops == NULL || flags & VMQ_ASK_ONLY_HERE ||
+	    (request->node == NULL && request->command->command->flags & VMQ_COMMAND_ONE_NODE))
+		return;
+	if (request->changes)
+		what.flags |= VMQ_ASK_IS_CHANGE;
+	others.ops->names(others.state, ask_other, &what);
+}
+
+const VmqRequest *
+ask_get_request(const VmqAsk *ask)
+{
+	return &ask->request;
+}
+
+bool
+vmq_ask_streams_payloads(const VmqAsk *ask)
+{
+	const Command *command = ask->request.command;
+
+	return command != NULL && command->command->flags & VMQ_COMMAND_STREAMS_VALUES &&
+	       vmq_request_get(&ask->request, VMQ_ARGUMENT_VALUES) != NULL;
+}
+
+static void
+on_rejoin(void *data)
+{
+	VmqAsk *ask = data;
+
+	if (ask->n_left == 0)
+		return;
+	ask_others(ask, vmq_bytes(ask->json), ask->flags);
+	vmq_timer_set(ask->rejoin, REJOIN_MS);
+}
+
+static void
+plan_rejoin(VmqAsk *ask, VmqBytes json, unsigned flags)
+{
+	if (!vmq_ask_streams_payloads(ask))
+		return;
+	ask->source_of_node = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	ask->json = g_strndup((const char *) json.data, json.size);
+	ask->flags = flags;
+	ask->rejoin = vmq_timer_new(on_rejoin, ask);
+	vmq_timer_set(ask->rejoin, REJOIN_MS);
+}
+
+static void
+free_source(void *data)
+{
+	Source *source = data;
+
+	if (source->asked != NULL && others.ops != NULL)
+		others.ops->free(source->asked);
+	g_free(source);
+}
+
+VmqAsk *
+vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags, VmqLinesFunc on_lines, void *data)
+{
+	return vmq_ask_new_by(host, NULL, request, flags, on_lines, data);
+}
+
+VmqAsk *
+vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
+               VmqLinesFunc on_lines, void *data)
+{
+	VmqAsk *ask = g_new0(VmqAsk, 1);
+
+	(void) host;
+	ask->on_lines = on_lines;
+	ask->data = data;
+	ask->sources = g_ptr_array_new_with_free_func(free_source);
+	ask->later = vmq_timer_new(start_part, ask);
+	ask->held = g_byte_array_new();
+	answer_begin(&ask->answer, core.node_id);
+
+	bool is_valid =
+		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
+
+	ask->request.may_see_payloads = flags & VMQ_ASK_PAYLOADS;
+	if (who != NULL && ask->request.changes)
+		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);
+	if (is_valid)
+		audit_begin(ask->audit);
+	if (is_valid && who != NULL && vmq_ask_streams_payloads(ask))
+		vmq_info_limited(1000, "audit", "%s: asks to watch messages and their payloads",
+		                 who);
+	if (is_valid && runs_here(&ask->request, flags)) {
+		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
+		add_source(ask);
+		plan_rejoin(ask, request, flags);
+		ask_others(ask, request, flags);
+		start_part(ask);
+		return ask;
+	}
+	if (is_valid)
+		ask_others(ask, request, flags);
+	if (ask->n_left > 0)
+		return ask;
+	if (ask->answer.text->len == 0) {
+		vmq_answer_error(&ask->answer, "there is no node %s that is alive",
+		                 ask->request.node);
+		vmq_answer_text(&ask->answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
+	}
+
+	/* The answer is an error. */
+	add_source(ask);
+	ask->request.command = NULL;
+	ask->is_running = true;
+	vmq_invoke(0, on_part, ask, on_dropped);
+	return ask;
+}
+
+void
+vmq_ask_next(VmqAsk *ask)
+{
+	for (unsigned n = ask->waiting.length; n > 0; n--) {
+		Source *source = g_queue_pop_head(&ask->waiting);
+
+		if (!source->waits)
+			continue;
+		source->waits = false;
+		if (source->asked != NULL)
+			others.ops->next(source->asked);
+		else
+			start_part(ask);
+	}
+}
+
+void
+vmq_ask_free(VmqAsk *ask)
+{
+	if (ask == NULL)
+		return;
+	audit_end(g_steal_pointer(&ask->audit), false);
+	g_clear_pointer(&ask->later, vmq_timer_free);
+	g_clear_pointer(&ask->rejoin, vmq_timer_free);
+	g_queue_clear(&ask->waiting);
+	g_ptr_array_set_size(ask->sources, 0);
+	ask->is_freed = true;
+	if (!ask->is_running)
+		destroy(ask);
+}

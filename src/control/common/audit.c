@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
+#include "control/common/audit.h"
+
+#include <internal/control.h>
+#include <internal/json_tree.h>
+#include <internal/timeline.h>
+#include <vibemq/log.h>
+
+/* Longer values are cut. */
+#define VALUE_BYTES 120
+
+struct Audit {
+	GString *line;     /* who, and the command */
+	char    *subject;  /* for the timeline */
+	bool     is_step;  /* of an import or a restore, which have too many for the log */
+	bool     is_part;  /* of a restore, which has its own event in the timeline */
+	bool     is_whole; /* a backup or a restore, with all its steps */
+	bool     is_check; /* it changes nothing, so only its failure is logged */
+	bool     has_right;
+	bool     has_effect; /* some node may have changed something */
+	GString *error;      /* the first one, with its node; NULL: none */
+};
+
+/* The kinds of values (VmqArgument.value) that are known not to be secret. */
+static const char *const public_kinds[] = {
+	"AREAS", "DURATION", "FILTER",   "FILTER,...", "ID",    "N",      "NAME",      "NETWORK",
+	"NODE",  "PATTERN",  "ROLE,...", "TEXT",       "TOPIC", "PREFIX", "RIGHT,...", NULL};
+
+/* In quotes and in ASCII, so that no value can imitate other arguments, fields or lines. */
+static void
+add_text(GString *line, const char *value)
+{
+	g_autofree char *start = g_strndup(value, VALUE_BYTES);
+	g_autofree char *escaped = g_strescape(start, NULL);
+	g_autoptr(GString) text = g_string_new(escaped);
+
+	g_string_replace(text, "=", "\\075", 0);
+	g_string_append_printf(line, " \"%s\"%s", text->str,
+	                       strlen(value) > VALUE_BYTES ? "..." : "");
+}
+
+static void
+add_value(GString *line, const char *name, const char *value)
+{
+	g_string_append_printf(line, " --%s", name);
+	add_text(line, value);
+}
+
+/* Each command of a script has another process ("pid=1,uid=0") or port ("name at address"). */
+static char *
+name_series(const char *who, const char *command)
+{
+	const char *address = g_strrstr(who, " at "), *user = strstr(who, "uid=");
+
+	if (address != NULL)
+		return g_strdup_printf("%s by %.*s", command, (int) (address - who), who);
+	return g_strdup_printf("%s by %s", command, user != NULL ? user : who);
+}
+
+/* Returns "backup" or "restore" if the request reads or loads data for one, or else NULL. */
+static const char *
+name_whole(const VmqRequest *request)
+{
+	const char *name = request->command->command->name;
+
+	if (g_str_equal(name, "backup-read"))
+		return g_str_equal(request_get_or(request, "what", ""), "keys") ? NULL : "backup";
+	if (g_str_equal(name, "restore-write"))
+		return vmq_request_get(request, "check") != NULL ? NULL : "restore";
+	return g_str_equal(name, "restore-sync") ? "restore" : NULL;
+}
+
+Audit *
+audit_new(const char *who, const VmqRequest *request, bool has_right)
+{
+	const VmqCommand *command = request->command->command;
+	bool              is_step =
+		command->flags & VMQ_COMMAND_INTERNAL && !(command->flags & VMQ_COMMAND_AUDITED);
+	bool is_check =
+		command->flags & VMQ_COMMAND_INTERNAL && vmq_request_get(request, "check") != NULL;
+
+	if (is_step && is_check)
+		return NULL;
+
+	GString *line = g_string_new(NULL);
+
+	g_string_printf(line, "%s: %s", who, command->name);
+	if (request->node != NULL)
+		add_value(line, "node", request->node);
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		const char *value = vmq_request_get(request, at->name);
+
+		if (value == NULL || is_step)
+			continue;
+		if (at->value == NULL)
+			g_string_append_printf(line, " --%s", at->name);
+		else if (g_strv_contains(public_kinds, at->value))
+			add_value(line, at->name, value);
+		else
+			g_string_append_printf(line, " --%s (not logged)", at->name);
+	}
+	return g_memdup2(&(Audit){.line = line,
+	                          .subject = name_series(who, command->name),
+	                          .is_step = is_step,
+	                          .is_part = name_whole(request) != NULL,
+	                          .is_check = is_check,
+	                          .has_right = has_right},
+	                 sizeof(Audit));
+}
+
+void
+audit_note_step(Audit **audit, const char *who, const VmqRequest *request)
+{
+	if (request->command == NULL)
+		return;
+
+	const char *whole = name_whole(request);
+
+	if (*audit == NULL && whole != NULL) {
+		*audit = g_new(Audit, 1);
+		**audit = (Audit){.line = g_string_new(NULL),
+		                  .subject = name_series(who, whole),
+		                  .is_whole = true,
+		                  .has_right = true,
+		                  .has_effect = true};
+		g_string_printf((*audit)->line, "%s: %s", who, whole);
+		audit_begin(*audit);
+	} else if (*audit != NULL && g_str_equal(request->command->command->name, "audit-end")) {
+		const char *error = vmq_request_get(request, "error");
+
+		/* A backup can succeed despite the errors of nodes that it leaves out. */
+		if ((*audit)->error != NULL)
+			g_string_free(g_steal_pointer(&(*audit)->error), TRUE);
+		if (error != NULL) {
+			(*audit)->error = g_string_new(":");
+			add_text((*audit)->error, error);
+		}
+		audit_end(g_steal_pointer(audit), true);
+	}
+}
+
+/* audit_note_step() has done the work. */
+static VmqAnswerState
+run_end(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request,
+        G_GNUC_UNUSED VmqAnswer *answer, G_GNUC_UNUSED uint64_t *position)
+{
+	return VMQ_ANSWER_DONE;
+}
+
+const VmqCommand audit_commands[] = {
+	{.name = "audit-end",
+         .help = "logs that a backup or a restore has reached its end",
+         .arguments = (const VmqArgument[]){{"error", "TEXT", .help = "what it has left out"}, {0}},
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_ONE_NODE,
+         .run = run_end},
+	{.name = NULL},
+};
+
+void
+audit_begin(const Audit *audit)
+{
+	if (audit != NULL && !audit->is_step && !audit->is_check)
+		vmq_info("audit", "%s: asked", audit->line->str);
+}
+
+static GString *
+describe_error(VmqBytes line)
+{
+	g_autoptr(JsonNode) json = json_tree_read(line, NULL);
+	GString *error = g_string_new(NULL);
+
+	if (json == NULL || !JSON_NODE_HOLDS_OBJECT(json))
+		return error;
+
+	JsonObject *object = json_node_get_object(json);
+	const char *node = json_object_get_string_member_with_default(object, "node", NULL);
+
+	if (node != NULL) {
+		g_string_append(error, " at");
+		add_text(error, node);
+	}
+	g_string_append_c(error, ':');
+	add_text(error, json_object_get_string_member_with_default(object, "error", ""));
+	return error;
+}
+
+void
+audit_take(Audit *audit, VmqBytes lines, bool is_last)
+{
+	if (audit == NULL)
+		return;
+
+	VmqBytes error = answer_find_error(lines);
+
+	audit->has_effect |= error.size < lines.size || (is_last && error.size == 0);
+	audit->has_effect |=
+		error.size > 0 && g_strstr_len((const char *) error.data, (gssize) error.size,
+	                                       VMQ_ANSWER_OUTCOME "\"unknown\"") != NULL;
+	if (error.size > 0 && audit->error == NULL)
+		audit->error = describe_error(error);
+}
+
+void
+audit_end(Audit *audit, bool is_complete)
+{
+	if (audit == NULL)
+		return;
+	if (!is_complete && !(audit->is_whole && audit->error != NULL))
+		g_string_append(audit->line, ": cancelled, and perhaps done");
+	else if (audit->error == NULL)
+		g_string_append(audit->line, ": done");
+	else
+		g_string_append_printf(audit->line, ": %s%s",
+		                       audit->is_whole     ? "failed"
+		                       : audit->has_effect ? "failed in part"
+		                                           : "refused",
+		                       audit->error->str);
+	if (audit->has_right && !audit->is_check && !audit->is_part &&
+	    (audit->has_effect || !is_complete))
+		vmq_timeline_add(VMQ_EVENT_CHANGE,
+		                 is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
+		                 audit->subject, 1, "%s", audit->line->str);
+	if (audit->is_step || (audit->is_check && audit->error == NULL))
+		vmq_debug("audit", "%s", audit->line->str);
+	else if (audit->has_right)
+		vmq_info("audit", "%s", audit->line->str);
+	else
+		vmq_info_limited(1000, "audit", "%s", audit->line->str);
+	if (audit->error != NULL)
+		g_string_free(audit->error, TRUE);
+	g_string_free(audit->line, TRUE);
+	g_free(audit->subject);
+	g_free(audit);
+}

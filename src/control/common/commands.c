@@ -1,0 +1,459 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* commands.c - the table of all commands, and what they are asked */
+#include "control/common/commands.h"
+
+#include <internal/control.h>
+#include <internal/json_tree.h>
+#include <internal/text.h>
+#include <vibemq/log.h>
+
+/* Arguments of every command. */
+#define NODE  "node"
+#define LIMIT "limit"
+
+static GArray     *commands; /* of Command */
+static const char *adding_plugin;
+
+_Atomic bool commands_are_stopped;
+
+void
+commands_set_plugin(const char *name)
+{
+	adding_plugin = name;
+}
+
+void
+vmq_commands_add(VmqHost *host, const VmqCommand *added, void *state)
+{
+	(void) host;
+	if (commands == NULL)
+		commands = g_array_new(FALSE, FALSE, sizeof(Command));
+	for (; added->name != NULL; added++)
+		g_array_append_val(commands, ((Command){added, state, adding_plugin}));
+}
+
+const VmqCommand *
+vmq_commands_get(G_GNUC_UNUSED VmqHost *host, unsigned index)
+{
+	return commands != NULL && index < commands->len
+	               ? g_array_index(commands, Command, index).command
+	               : NULL;
+}
+
+const Command *
+commands_find(const char *name)
+{
+	for (unsigned i = 0; commands != NULL && i < commands->len; i++) {
+		const Command *found = &g_array_index(commands, Command, i);
+
+		if (g_str_equal(found->command->name, name))
+			return found;
+	}
+	return NULL;
+}
+
+/* ---- collisions ---- */
+
+/* Whether vibemqctl takes "WORD verb" for the command `name`, as it takes "user add" for user-add. */
+static bool
+is_first_word(const char *word, const char *name)
+{
+	return g_str_has_prefix(name, word) && name[strlen(word)] == '-';
+}
+
+/* The third-party command that `own` would hide; NULL: there is none. */
+static const Command *
+find_successor(const Command *own)
+{
+	for (unsigned i = 0; i < commands->len; i++) {
+		const Command *other = &g_array_index(commands, Command, i);
+
+		if (other->plugin != NULL &&
+		    (g_str_equal(other->command->name, own->command->name) ||
+		     is_first_word(other->command->name, own->command->name)))
+			return other;
+	}
+	return NULL;
+}
+
+static bool
+takes_bare_value(const VmqCommand *command)
+{
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
+		if (at->is_first)
+			return true;
+	return false;
+}
+
+/* Whether `winner` runs for some request or command line that could mean `loser`. */
+static bool
+hides(const Command *winner, const Command *loser)
+{
+	if (g_str_equal(winner->command->name, loser->command->name))
+		return winner < loser;
+	return winner->plugin != loser->plugin &&
+	       !(winner->command->flags & VMQ_COMMAND_INTERNAL) &&
+	       is_first_word(loser->command->name, winner->command->name) &&
+	       takes_bare_value(loser->command);
+}
+
+static char *
+describe_command(const Command *command)
+{
+	return g_strdup_printf("the command \"%s\" of %s%s", command->command->name,
+	                       command->plugin != NULL ? "the plugin " : "vibemq",
+	                       command->plugin != NULL ? command->plugin : "");
+}
+
+static void
+warn_if_hidden(const Command *loser)
+{
+	static const char *const of_vibemqctl[] = {"backup", "restore", "help", "user-import",
+	                                           NULL};
+
+	const Command *winner = NULL;
+
+	for (unsigned i = 0; winner == NULL && i < commands->len; i++) {
+		const Command *other = &g_array_index(commands, Command, i);
+
+		if ((other->plugin != NULL || loser->plugin != NULL) && hides(other, loser))
+			winner = other;
+	}
+	if (winner == NULL &&
+	    (loser->plugin == NULL || !g_strv_contains(of_vibemqctl, loser->command->name)))
+		return;
+
+	g_autofree char *hidden = describe_command(loser);
+	g_autofree char *runs =
+		winner != NULL ? describe_command(winner) : g_strdup("that of vibemqctl itself");
+
+	vmq_warn("control", "%s collides with %s, which runs instead: rename the plugin's command",
+	         hidden, runs);
+}
+
+void
+commands_resolve_collisions(void)
+{
+	for (unsigned i = commands->len; i-- > 0;) {
+		const Command *own = &g_array_index(commands, Command, i);
+		const Command *successor =
+			own->plugin == NULL && own->command->flags & VMQ_COMMAND_YIELDS
+				? find_successor(own)
+				: NULL;
+
+		if (successor == NULL)
+			continue;
+		vmq_info("control",
+		         "the command \"%s\" of vibemq is left out, because the plugin %s has "
+		         "\"%s\"",
+		         own->command->name, successor->plugin, successor->command->name);
+		g_array_remove_index(commands, i);
+	}
+	for (unsigned i = 0; i < commands->len; i++)
+		warn_if_hidden(&g_array_index(commands, Command, i));
+}
+
+/* ---- the list ---- */
+
+static void
+put_command(VmqAnswer *answer, const Command *entry)
+{
+	const VmqCommand *command = entry->command;
+
+	if (command->flags & VMQ_COMMAND_INTERNAL)
+		return;
+	vmq_answer_line(answer, "command");
+	vmq_answer_text(answer, "command", command->name);
+	vmq_answer_text(answer, "help", command->help);
+	vmq_answer_switch(answer, "changes", command->flags & VMQ_COMMAND_CHANGES);
+	vmq_answer_switch(answer, "record", command->flags & VMQ_COMMAND_RECORD);
+	vmq_answer_switch(answer, "live", command->flags & VMQ_COMMAND_LIVE);
+	if (entry->plugin != NULL)
+		vmq_answer_text(answer, "plugin", entry->plugin);
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		vmq_answer_line(answer, "argument");
+		vmq_answer_text(answer, "command", command->name);
+		vmq_answer_text(answer, "argument", at->name);
+		vmq_answer_text(answer, "value", at->value);
+		vmq_answer_text(answer, "help", at->help);
+		vmq_answer_switch(answer, "first", at->is_first);
+		vmq_answer_switch(answer, "required", at->is_required);
+	}
+}
+
+static VmqAnswerState
+run_commands(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	(void) unused;
+	(void) request;
+	(void) position;
+	for (unsigned i = 0; i < commands->len; i++)
+		put_command(answer, &g_array_index(commands, Command, i));
+	return VMQ_ANSWER_DONE;
+}
+
+const VmqCommand commands_list[] = {
+	{.name = "commands",
+         .help = "lists all commands and their arguments, for programs",
+         .flags = VMQ_COMMAND_ONE_NODE,
+         .run = run_commands},
+	{.name = NULL},
+};
+
+/* ---- requests ---- */
+
+const char *
+vmq_request_get(const VmqRequest *request, const char *argument)
+{
+	return g_hash_table_lookup(request->values, argument);
+}
+
+const char *
+request_get_or(const VmqRequest *request, const char *argument, const char *fallback)
+{
+	const char *value = vmq_request_get(request, argument);
+
+	return value != NULL ? value : fallback;
+}
+
+void **
+vmq_request_get_slot(const VmqRequest *request, GDestroyNotify destroy)
+{
+	VmqRequest *own = (VmqRequest *) request; /* only commands see it as const */
+
+	g_assert(own->free_state == NULL || own->free_state == destroy);
+	own->free_state = destroy;
+	return &own->state;
+}
+
+void *
+vmq_request_get_state(const VmqRequest *request, size_t size, GDestroyNotify clear)
+{
+	void **state = vmq_request_get_slot(request, g_free);
+
+	if (*state == NULL)
+		*state = g_malloc0(size);
+	((VmqRequest *) request)->clear_state = clear;
+	return *state;
+}
+
+void
+request_end_state(VmqRequest *request)
+{
+	if (request->clear_state != NULL)
+		request->clear_state(request->state);
+	if (request->state != NULL)
+		request->free_state(g_steal_pointer(&request->state));
+	request->clear_state = request->free_state = NULL;
+}
+
+/* Returns a new string, or NULL if the value is not a text, a number or a switch. */
+static char *
+read_value(JsonNode *node)
+{
+	if (!JSON_NODE_HOLDS_VALUE(node))
+		return NULL;
+	if (json_node_get_value_type(node) == G_TYPE_BOOLEAN)
+		return g_strdup(json_node_get_boolean(node) ? "true" : "false");
+	if (json_node_get_value_type(node) == G_TYPE_INT64)
+		return g_strdup_printf("%" G_GINT64_FORMAT, json_node_get_int(node));
+	return g_strdup(json_node_get_string(node));
+}
+
+/* All values of the object, which has no others. */
+static GHashTable *
+read_values(VmqBytes json)
+{
+	g_autoptr(JsonParser) parser = json_parser_new_immutable();
+	g_autoptr(GHashTable) values =
+		g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+	JsonObjectIter iter;
+	const char    *name;
+	JsonNode      *node;
+
+	if (!json_tree_load(parser, json, NULL))
+		return NULL;
+	node = json_parser_get_root(parser);
+	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
+		return NULL;
+	json_object_iter_init(&iter, json_node_get_object(node));
+	while (json_object_iter_next(&iter, &name, &node)) {
+		char *value = read_value(node);
+
+		if (value == NULL)
+			return NULL;
+		g_hash_table_insert(values, g_strdup(name), value);
+	}
+	return g_steal_pointer(&values);
+}
+
+static const VmqArgument *
+find_argument(const VmqCommand *command, const char *name)
+{
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
+		if (g_str_equal(at->name, name))
+			return at;
+	return NULL;
+}
+
+/* A switch that is off is as good as none. */
+static gboolean
+is_off(gpointer name, gpointer value, gpointer command)
+{
+	const VmqArgument *argument = find_argument(command, name);
+
+	return argument != NULL && argument->value == NULL && g_str_equal(value, "false");
+}
+
+/* Commands only ask whether a switch is there, so "force=0" must not reach them. */
+static bool
+is_on(const char *value)
+{
+	static const char *const words[] = {"true", "1", "yes", "on", NULL};
+	g_autofree char         *word = g_ascii_strdown(value, -1);
+
+	return g_strv_contains(words, word);
+}
+
+static bool
+check_arguments(VmqRequest *request, VmqAnswer *answer)
+{
+	const VmqCommand *command = request->command->command;
+	GHashTableIter    iter;
+	gpointer          name, value;
+
+	g_hash_table_foreach_remove(request->values, is_off, (gpointer) command);
+	g_hash_table_iter_init(&iter, request->values);
+	while (g_hash_table_iter_next(&iter, &name, &value)) {
+		const VmqArgument *argument = find_argument(command, name);
+
+		if (argument == NULL) {
+			vmq_answer_error(answer, "%s has no argument %s", command->name,
+			                 (char *) name);
+			return false;
+		}
+		if (argument->value == NULL && !is_on(value)) {
+			vmq_answer_error(answer, "%s is a switch: write true or false",
+			                 (char *) name);
+			return false;
+		}
+		if (g_strcmp0(argument->value, "PATTERN") == 0 && strlen(value) > MAX_PATTERN) {
+			vmq_answer_error(answer, "%s: a pattern has at most %d bytes",
+			                 (char *) name, MAX_PATTERN);
+			return false;
+		}
+		request->changes |= argument->changes;
+	}
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		if (!at->is_required || vmq_request_get(request, at->name) != NULL)
+			continue;
+		vmq_answer_error(answer, "%s needs the argument %s: %s", command->name, at->name,
+		                 at->help);
+		return false;
+	}
+	return true;
+}
+
+/* Takes a value that is no argument out of the request. */
+static char *
+take(VmqRequest *request, const char *name)
+{
+	gpointer key = NULL, value = NULL;
+
+	g_hash_table_steal_extended(request->values, name, &key, &value);
+	g_free(key);
+	return value;
+}
+
+static bool
+read_limit(VmqRequest *request, VmqAnswer *answer)
+{
+	g_autofree char *limit = take(request, LIMIT);
+
+	if (limit == NULL ||
+	    g_ascii_string_to_unsigned(limit, 10, 1, UINT64_MAX, &request->n_lines, NULL))
+		return true;
+	vmq_answer_error(answer, "limit: \"%s\" is not a number of lines", limit);
+	return false;
+}
+
+bool
+request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
+{
+	g_autofree char *name = NULL;
+
+	*request = (VmqRequest){.values = read_values(json), .n_lines = UINT64_MAX};
+	if (request->values == NULL) {
+		vmq_answer_error(answer, "a request is an object of texts, numbers and switches in "
+		                         "one line, such as {\"command\":\"status\"}");
+		return false;
+	}
+	name = take(request, "command");
+	request->node = take(request, NODE);
+	request->allowed_topics = take(request, REQUEST_ALLOWED_TOPICS);
+	request->command = name != NULL ? commands_find(name) : NULL;
+	request->changes =
+		request->command != NULL && request->command->command->flags & VMQ_COMMAND_CHANGES;
+	if (request->command != NULL)
+		return read_limit(request, answer) && check_arguments(request, answer);
+	if (name == NULL) {
+		vmq_answer_error(answer, "the request names no command");
+		return false;
+	}
+	vmq_answer_error(answer, "there is no command %s; \"commands\" lists them", name);
+	vmq_answer_text(answer, VMQ_ERROR_CODE, "unknown_command");
+	return false;
+}
+
+bool
+request_read_arguments(VmqRequest *request, const char *command, VmqBytes json, VmqAnswer *answer)
+{
+	*request = (VmqRequest){.values = read_values(json), .command = commands_find(command)};
+	if (request->values != NULL)
+		return check_arguments(request, answer);
+	vmq_answer_error(answer, "this is not an object of texts, numbers and switches in one line");
+	return false;
+}
+
+bool
+request_is_durable(const VmqRequest *request)
+{
+	const VmqCommand *command = request->command->command;
+	bool              needs_argument = false, has_argument = false;
+
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		needs_argument |= at->changes;
+		has_argument |= at->changes && vmq_request_get(request, at->name) != NULL;
+	}
+	return command->flags & VMQ_COMMAND_DURABLE && needs_argument == has_argument;
+}
+
+void
+request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer)
+{
+	const VmqCommand *command = request->command->command;
+
+	if (!(command->flags & VMQ_COMMAND_STORES_NAMES))
+		return;
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		const char *value = vmq_request_get(request, at->name);
+
+		if (value == NULL || at->value == NULL)
+			continue;
+
+		g_autofree char *doubt = text_doubt_argument(at->name, at->value, value);
+
+		if (doubt != NULL)
+			answer_warn(answer, "%s", doubt);
+	}
+}
+
+void
+request_clear(VmqRequest *request)
+{
+	request_end_state(request);
+	g_free((char *) request->node);
+	g_free(request->allowed_topics);
+	g_clear_pointer(&request->carried, g_bytes_unref);
+	g_clear_pointer(&request->values, g_hash_table_unref);
+}

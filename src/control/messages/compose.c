@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* compose.c - makes a message from the arguments of the command publish */
+#include "control/messages/compose.h"
+
+#include "control/messages/messages.h"
+#include "core/core.h"
+#include "core/message.h"
+#include "core/tap.h"
+#include "mqtt/property.h"
+#include "mqtt/topic.h"
+#include "mqtt/utf8.h"
+
+const VmqArgument compose_arguments[] = {
+	{.name = "topic",
+         .value = "TOPIC",
+         .is_first = true,
+         .is_required = true,
+         .help = "the topic of the message"},
+	{.name = "payload", .value = "PAYLOAD", .help = "its text; default: none"},
+	{.name = "payload_base64", .value = "BASE64", .help = "instead, any bytes"},
+	{.name = "qos", .value = "N", .help = "0, 1 or 2; default: 0"},
+	{.name = "retain", .help = "keep it for later subscribers"},
+	{.name = "expiry_s", .value = "N", .help = "its Message Expiry Interval, in seconds"},
+	{.name = "utf8", .help = "set its Payload Format Indicator"},
+	{.name = "content_type", .value = "TEXT", .help = "its Content Type"},
+	{.name = "response_topic", .value = "TOPIC", .help = "its Response Topic"},
+	{.name = "correlation_data", .value = "DATA", .help = "its Correlation Data, as text"},
+	{.name = "correlation_data_base64", .value = "BASE64", .help = "instead, any bytes"},
+	{.name = "user_properties", .value = "NAME=VALUE,...", .help = "its User Properties"},
+	{.name = NULL},
+};
+
+static bool
+refuse(VmqAnswer *answer, const char *argument, const char *why)
+{
+	vmq_answer_error(answer, "%s: %s", argument, why);
+	return false;
+}
+
+static VmqBytes
+get_bytes(const GByteArray *array)
+{
+	return array != NULL && array->len > 0 ? (VmqBytes){array->data, array->len}
+	                                       : vmq_bytes("");
+}
+
+/* GLib would skip what it does not understand. */
+static bool
+is_base64(const char *text)
+{
+	size_t size = strspn(text, G_CSET_A_2_Z G_CSET_a_2_z G_CSET_DIGITS "+/");
+	size_t padding = strspn(text + size, "=");
+
+	return text[size + padding] == '\0' && padding <= 2 && (size + padding) % 4 == 0;
+}
+
+/* Reads the argument NAME or NAME_base64. Without either, *bytes stays NULL. */
+static bool
+read_binary(const VmqRequest *request, const char *name, GByteArray **bytes, VmqAnswer *answer)
+{
+	g_autofree char *other = g_strconcat(name, "_base64", NULL);
+	const char      *text = vmq_request_get(request, name);
+	const char      *encoded = vmq_request_get(request, other);
+
+	if (text != NULL && encoded != NULL)
+		return refuse(answer, other, "give either this or the text, not both");
+	if (encoded != NULL && !is_base64(encoded))
+		return refuse(answer, other, "write base64 in one line, with + / and padding");
+	if (text != NULL)
+		*bytes = g_byte_array_new_take((uint8_t *) g_strdup(text), strlen(text));
+	if (encoded != NULL) {
+		gsize    size = 0;
+		uint8_t *data = g_base64_decode(encoded, &size);
+
+		*bytes = g_byte_array_new_take(data, size);
+	}
+	return true;
+}
+
+/* ---- properties ---- */
+
+static void
+put_byte(GByteArray *out, size_t byte)
+{
+	g_byte_array_append(out, &(uint8_t){(uint8_t) byte}, 1);
+}
+
+static bool
+put_binary(GByteArray *out, const char *argument, VmqBytes value, VmqAnswer *answer)
+{
+	if (value.size > UINT16_MAX)
+		return refuse(answer, argument, "MQTT allows at most 65535 bytes");
+	put_byte(out, value.size >> 8);
+	put_byte(out, value.size);
+	g_byte_array_append(out, value.data, (guint) value.size);
+	return true;
+}
+
+static bool
+put_string(GByteArray *out, const char *argument, const char *value, VmqAnswer *answer)
+{
+	if (!mqtt_utf8_is_valid(vmq_bytes(value)))
+		return refuse(answer, argument, "this is not UTF-8");
+	if (!core_limits()->allow_control_characters && mqtt_utf8_has_control(vmq_bytes(value)))
+		return refuse(answer, argument,
+		              "it has a control character (limits.allow_control_characters)");
+	return put_binary(out, argument, vmq_bytes(value), answer);
+}
+
+static bool
+put_argument(GByteArray *out, uint8_t id, const VmqRequest *request, const char *argument,
+             VmqAnswer *answer)
+{
+	const char *value = vmq_request_get(request, argument);
+
+	if (value == NULL)
+		return true;
+	if (id == MQTT_PROP_RESPONSE_TOPIC && !vmq_topic_is_valid(vmq_bytes(value)))
+		return refuse(answer, argument, "a topic name may not be empty, nor have + or #");
+	put_byte(out, id);
+	return put_string(out, argument, value, answer);
+}
+
+static bool
+put_user_properties(GByteArray *out, const VmqRequest *request, VmqAnswer *answer)
+{
+	static const char argument[] = "user_properties";
+
+	const char *list = vmq_request_get(request, argument);
+	g_auto(GStrv) pairs = g_strsplit_set(list != NULL ? list : "", ",", -1);
+
+	for (char **pair = pairs; *pair != NULL; pair++) {
+		const char *equals = strchr(*pair, '=');
+
+		if (equals == NULL)
+			return refuse(answer, argument, "write NAME=VALUE, and a comma as %2C");
+
+		g_autofree char *name = g_uri_unescape_segment(*pair, equals, NULL);
+		g_autofree char *value = g_uri_unescape_string(equals + 1, NULL);
+
+		if (name == NULL || value == NULL)
+			return refuse(answer, argument, "write a percent sign as %25");
+		put_byte(out, MQTT_PROP_USER);
+		if (!put_string(out, argument, name, answer) ||
+		    !put_string(out, argument, value, answer))
+			return false;
+	}
+	return true;
+}
+
+static bool
+put_properties(GByteArray *out, const VmqRequest *request, VmqBytes payload, VmqAnswer *answer)
+{
+	g_autoptr(GByteArray) correlation = NULL;
+
+	if (vmq_request_get(request, "utf8") != NULL) {
+		if (!mqtt_utf8_is_text(payload))
+			return refuse(answer, "utf8", "the payload is not UTF-8");
+		put_byte(out, MQTT_PROP_PAYLOAD_FORMAT);
+		put_byte(out, 1);
+	}
+	if (!read_binary(request, "correlation_data", &correlation, answer))
+		return false;
+	if (correlation != NULL) {
+		put_byte(out, MQTT_PROP_CORRELATION_DATA);
+		if (!put_binary(out, "correlation_data", get_bytes(correlation), answer))
+			return false;
+	}
+	return put_argument(out, MQTT_PROP_CONTENT_TYPE, request, "content_type", answer) &&
+	       put_argument(out, MQTT_PROP_RESPONSE_TOPIC, request, "response_topic", answer) &&
+	       put_user_properties(out, request, answer);
+}
+
+static bool
+read_expiry(VmqDraft *draft, const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *text = vmq_request_get(request, "expiry_s");
+	guint64     interval_s = 0;
+
+	if (text == NULL)
+		return true;
+	if (!g_ascii_string_to_unsigned(text, 10, 0, UINT32_MAX, &interval_s, NULL))
+		return refuse(answer, "expiry_s", "write a number from 0 to 4294967295");
+	draft_set_expiry(draft, (uint32_t) interval_s);
+	return true;
+}
+
+/* ---- the message ---- */
+
+static size_t
+get_size(const VmqDraft *draft)
+{
+	return draft->topic.size + draft->properties.size + draft->payload.size;
+}
+
+const char *
+vmq_compose_check(const VmqDraft *draft)
+{
+	const Limits *limits = core_limits();
+
+	if (!vmq_topic_is_valid(draft->topic))
+		return "this is not a topic name: it may not be empty, nor have + or #";
+	if (topic_is_sys(draft->topic))
+		return "only the broker publishes below $SYS";
+	if (tap_owns(draft->topic))
+		return "only the broker publishes below " VMQ_TAP_PREFIX;
+	if (!limits->allow_control_characters && mqtt_utf8_has_control(draft->topic))
+		return "the topic has a control character (limits.allow_control_characters)";
+	if (mqtt_topic_levels(draft->topic) > limits->max_topic_levels)
+		return "the topic has more levels than limits.max_topic_levels";
+	if (draft->qos > limits->max_qos)
+		return "the QoS is higher than limits.max_qos";
+	if (draft->retain && !limits->retained_available)
+		return "no message can be retained (limits.retained_available)";
+	if (get_size(draft) > limits->max_packet_size)
+		return "the message is larger than limits.max_packet_size";
+	if (!limits_allow_payload(limits, draft->payload.size))
+		return "the payload is larger than limits.max_payload_size";
+	return NULL;
+}
+
+static bool
+fill(Composed *message, const VmqRequest *request, VmqAnswer *answer)
+{
+	VmqDraft *draft = &message->draft;
+	int       qos = messages_read_qos(request, answer, 0);
+
+	if (qos < 0 || !read_binary(request, "payload", &message->payload, answer) ||
+	    !put_properties(message->properties, request, get_bytes(message->payload), answer) ||
+	    !read_expiry(draft, request, answer))
+		return false;
+	draft->topic = vmq_bytes(message->topic);
+	draft->payload = get_bytes(message->payload);
+	draft->properties = get_bytes(message->properties);
+	draft->qos = (uint8_t) qos;
+	draft->retain = vmq_request_get(request, "retain") != NULL;
+	return true;
+}
+
+static Composed *
+read_message(const VmqRequest *request, VmqAnswer *answer)
+{
+	Composed *message = g_new(Composed, 1);
+
+	*message = (Composed){.draft = VMQ_DRAFT_INIT,
+	                      .node = core.node_id,
+	                      .topic = g_strdup(vmq_request_get(request, "topic")),
+	                      .properties = g_byte_array_new()};
+	if (!fill(message, request, answer))
+		g_clear_pointer(&message, vmq_compose_free);
+	return message;
+}
+
+Composed *
+compose_new(const VmqRequest *request, VmqAnswer *answer)
+{
+	g_autoptr(Composed) message = read_message(request, answer);
+	const char *mistake = message != NULL ? vmq_compose_check(&message->draft) : NULL;
+
+	if (mistake == NULL)
+		return g_steal_pointer(&message);
+	vmq_answer_error(answer, "nothing was published: %s", mistake);
+	return NULL;
+}
+
+Composed *
+vmq_compose_sample(const VmqRequest *request, VmqAnswer *answer)
+{
+	if (vmq_topic_is_valid(vmq_bytes(vmq_request_get(request, "topic"))))
+		return read_message(request, answer);
+	refuse(answer, "topic", "a topic name may not be empty, nor have + or #");
+	return NULL;
+}
+
+void
+vmq_compose_free(void *composed)
+{
+	Composed *message = composed;
+
+	g_free(message->topic);
+	g_clear_pointer(&message->payload, g_byte_array_unref);
+	g_byte_array_unref(message->properties);
+	g_free(message);
+}

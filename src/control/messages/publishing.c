@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* publishing.c - the commands publish and bulk-publish */
+#include "control/messages/publishing.h"
+
+#include "control/common/commands.h"
+#include "control/common/confirm.h"
+#include "control/messages/compose.h"
+#include "control/messages/messages.h"
+#include "core/core.h"
+#include "core/hold.h"
+#include "core/hooks.h"
+#include "core/publish.h"
+#include "core/publish_hook.h"
+#include "core/throttle.h"
+#include "journal/journal.h"
+#include "net/conn.h"
+
+#include <internal/control.h>
+#include <vibemq/loop.h>
+
+/* The work for one part, in messages and in publish_steps(): about a millisecond. */
+#define CHECKS_AT_ONCE 100
+#define STEPS_AT_ONCE  10000
+
+static void
+put_published(VmqAnswer *answer, const VmqDraft *draft)
+{
+	vmq_answer_line(answer, "published");
+	vmq_answer_bytes(answer, "topic", draft->topic);
+	vmq_answer_number(answer, "qos", draft->qos);
+	vmq_answer_switch(answer, "retained", draft->retain);
+	vmq_answer_number(answer, "payload_bytes", (int64_t) draft->payload.size);
+}
+
+/* Adds the line of the message, or returns why the broker cannot take it now. */
+static const char *
+submit(const VmqDraft *draft, VmqAnswer *answer)
+{
+	size_t size = draft->topic.size + draft->properties.size + draft->payload.size;
+
+	/* With QoS 0 it would be retained now, and written only when there is room. */
+	if (draft->retain && draft->payload.size > 0 && journal_is_open() &&
+	    !journal_has_room(sizeof(VmqMsg) + size, true))
+		return DISK_IS_FULL;
+
+	VmqReason reason = publish_submit(draft);
+
+	if (vmq_reason_is_failure(reason))
+		return vmq_reason_name(reason);
+	put_published(answer, draft);
+	if (!draft->retain || core.node_id == NULL) /* other nodes take all retained messages */
+		vmq_answer_switch(answer, "has_subscribers", reason == VMQ_REASON_SUCCESS);
+	return NULL;
+}
+
+/* The command publish has a batch of one message. */
+typedef struct {
+	const char *unchecked; /* the rest of the argument messages */
+	GPtrArray  *messages;  /* of Composed */
+	unsigned    n_published;
+	int64_t     until_ms; /* it waits no longer for slow receivers */
+	const char *refusal;  /* of the next message */
+
+	/* If a plugin has caused the refusal: its text, and whether a repetition would be useless. */
+	char *plugin_refusal;
+	bool  is_final;
+} Batch;
+
+char *
+vmq_request_limit_topics(const char *request, char *const *filters)
+{
+	GString *text = g_string_new(request);
+
+	if (filters == NULL || !hooks_has_publish() || strrchr(request, '}') == NULL)
+		return g_string_free(text, FALSE);
+	g_string_truncate(text, (gsize) (strrchr(request, '}') - request));
+	g_string_append(text, ",\"" REQUEST_ALLOWED_TOPICS "\":\"");
+	for (; *filters != NULL; filters++) {
+		g_string_append_uri_escaped(text, *filters, "/+#", FALSE);
+		g_string_append_c(text, ',');
+	}
+	return g_string_free(g_string_append(text, "\"}"), FALSE);
+}
+
+static bool
+is_allowed_topic(const VmqRequest *request, VmqBytes topic)
+{
+	g_auto(GStrv) list = request->allowed_topics != NULL
+	                             ? g_strsplit(request->allowed_topics, ",", -1)
+	                             : NULL;
+
+	for (char **at = list; at != NULL && *at != NULL; at++) {
+		g_autofree char *filter = g_uri_unescape_string(*at, NULL);
+
+		if (filter != NULL && vmq_filter_is_valid(filter) &&
+		    vmq_filter_matches(filter, topic))
+			return true;
+	}
+	return list == NULL;
+}
+
+/* As submit(), but first passes the message to the hook on_publish. */
+static const char *
+submit_hooked(Batch *batch, const VmqRequest *request, const VmqDraft *draft, VmqAnswer *answer)
+{
+	g_autoptr(HookedMessage) message = publish_hook_run(draft);
+
+	if (message->outcome == HOOKED_REFUSED) {
+		batch->is_final = message->reason != VMQ_REASON_QUOTA_EXCEEDED;
+		batch->plugin_refusal =
+			g_strdup_printf("%s: %s", vmq_reason_name(message->reason), message->why);
+		return batch->plugin_refusal;
+	}
+	if (message->outcome == HOOKED_TAKEN) {
+		message->original.retain = false;
+		put_published(answer, &message->original);
+		vmq_answer_switch(answer, "taken", true);
+		return NULL;
+	}
+	if (!publish_hook_needs_rights(message) || is_allowed_topic(request, message->draft.topic))
+		return submit(&message->draft, answer);
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	batch->is_final = true;
+	return "a plugin has changed the topic to one that this token may not publish to";
+}
+
+static void
+add_message(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
+{
+	Composed *message = compose_new(request, answer);
+
+	if (message == NULL)
+		return;
+	message->draft.publisher = THROTTLE_COMMANDS;
+	g_ptr_array_add(batch->messages, message);
+}
+
+static void
+begin_batch(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *lines = vmq_request_get(request, "messages");
+
+	*batch = (Batch){.unchecked = lines != NULL ? lines : "",
+	                 .messages = g_ptr_array_new_with_free_func(vmq_compose_free),
+	                 .until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS};
+	if (lines == NULL)
+		add_message(batch, request, answer);
+}
+
+static void
+check_next(Batch *batch, VmqAnswer *answer)
+{
+	VmqBytes   line = {(const uint8_t *) batch->unchecked, strcspn(batch->unchecked, "\n")};
+	VmqRequest request;
+	char       place[32];
+
+	g_snprintf(place, sizeof(place), "messages[%u]", batch->messages->len);
+	answer->place = place;
+	if (request_read_arguments(&request, "publish", line, answer))
+		add_message(batch, &request, answer);
+	answer->place = NULL;
+	request_clear(&request);
+	batch->unchecked += line.size + (line.data[line.size] == '\n');
+}
+
+/* Why a client would have to wait now; NULL: it would not. */
+static const char *
+explain_wait(void)
+{
+	if (hold_explain() != NULL || conns_are_cut_off())
+		return "this node acknowledges nothing at present: try another one";
+	if (throttle_holds_commands())
+		return "another node or the disk is too slow: try again later";
+	return NULL;
+}
+
+static VmqAnswerState
+publish_some(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
+{
+	uint64_t first_step = publish_steps();
+
+	for (; batch->n_published < batch->messages->len; batch->n_published++) {
+		const Composed *message = batch->messages->pdata[batch->n_published];
+		const char     *wait = explain_wait();
+
+		if (vmq_answer_is_full(answer) || publish_steps() - first_step > STEPS_AT_ONCE)
+			return VMQ_ANSWER_MORE;
+		if (wait != NULL && vmq_now_ms() < batch->until_ms)
+			return VMQ_ANSWER_LATER;
+		if (wait != NULL)
+			batch->refusal = wait;
+		else if (hooks_has_publish())
+			batch->refusal = submit_hooked(batch, request, &message->draft, answer);
+		else
+			batch->refusal = submit(&message->draft, answer);
+		/* a part with an error would not wait for the journal */
+		if (batch->refusal != NULL)
+			return VMQ_ANSWER_MORE;
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+static void
+clear_batch(void *data)
+{
+	g_ptr_array_unref(((Batch *) data)->messages);
+	g_free(((Batch *) data)->plugin_refusal);
+}
+
+static VmqAnswerState
+run_batch(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+          G_GNUC_UNUSED uint64_t *position)
+{
+	Batch *batch = vmq_request_get_state(request, sizeof(Batch), clear_batch);
+
+	if (batch->messages == NULL)
+		begin_batch(batch, request, answer);
+	for (unsigned i = 0; *batch->unchecked != '\0' && !answer->has_error; i++) {
+		if (i == CHECKS_AT_ONCE)
+			return VMQ_ANSWER_MORE;
+		check_next(batch, answer);
+	}
+	if (answer->has_error)
+		return VMQ_ANSWER_DONE;
+	if (batch->refusal == NULL)
+		return publish_some(batch, request, answer);
+	if (batch->n_published == 0)
+		vmq_answer_error(answer, "nothing was published: %s", batch->refusal);
+	else
+		vmq_answer_error(answer, "messages[%u] and those after it were not published: %s",
+		                 batch->n_published, batch->refusal);
+	if (!batch->is_final)
+		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument arguments_of_batch[] = {
+	{.name = "messages",
+         .value = "MESSAGES",
+         .is_first = true,
+         .is_required = true,
+         .help = "for each message a JSON object with the arguments of publish"},
+	{.name = NULL},
+};
+
+const VmqCommand publishing_commands[] = {
+	{.name = "publish",
+         .help = "publishes a message",
+         .arguments = compose_arguments,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .run = run_batch},
+	{.name = "bulk-publish",
+         .help = "publishes several messages in their order, or none if one is wrong",
+         .arguments = arguments_of_batch,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .run = run_batch},
+	{.name = NULL},
+};

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tls_priv.h - what tls_context.c prepares and tls.c uses for each connection */
+#pragma once
+
+#include "net/tls/tls.h"
+
+#include <openssl/ssl.h>
+
+#include <vibemq/text.h>
+
+/*
+ * The most that the certificates of the other end may have together. Each has to be decoded before
+ * anything is verified, so a stranger could cause much work with many of them.
+ */
+#define TLS_CHAIN_KIB 16
+
+/* When the first of some certificates expires, in Unix time. */
+typedef struct {
+	int64_t needed_s; /* of those without which the other end certainly refuses the connection */
+	int64_t any_s;    /* also of old copies, and of what may be a cross-signature */
+	int64_t start_s; /* only for authorities: before this time none is valid; INT64_MAX: no root */
+	int64_t valid_from_s; /* not for authorities: the latest start of those that are needed */
+} TlsExpiry;
+
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0, 0})
+
+int64_t tls_expiry_to_unix(const ASN1_TIME *time); /* 0: it is malformed */
+
+/* Returns the seconds until `needed_s`, which are negative after it; -1 before `start_s`; INT64_MAX for no end. */
+int64_t tls_expiry_get_left_s(TlsExpiry expiry);
+
+/*
+ * Returns the present or next period in which the store always has a valid root, or else the last one.
+ * `any_s` is the end of its last intermediate authority.
+ */
+TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
+
+void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,
+                     bool is_needed);                           /* `end` may be NULL */
+void tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start);
+void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
+bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
+
+struct VmqTls {
+	gatomicrefcount refs;
+	GPtrArray      *ssl;              /* an SSL_CTX for each certificate */
+	GHashTable     *keys;             /* pre-shared keys by identity: GBytes */
+	char           *connect_identity; /* of the key that a connecting end uses, or NULL */
+	char *server_name; /* of the server to connect to; NULL: it is an address, or none */
+	BIO_METHOD     *bio;
+	TlsExpiry       expiry;
+	TlsExpiry       client_ca;
+	TlsIdentity     identity;
+	TlsRecords      records;
+	char           *checksum; /* of settings and certificates; NULL: no session is resumed */
+	bool            ignores_uid;
+	void (*on_refused)(const TlsRefusal *refusal);
+};
+
+/* These fail with an `error` that names the option and the file. */
+bool tls_read_chain(SSL_CTX *ssl, const char *path, GError **error);
+bool tls_read_private_key(SSL_CTX *ssl, const char *path, GError **error); /* after the chain */
+bool tls_read_authorities(SSL_CTX *ssl, const char *option, const char *path, GError **error);
+bool tls_read_revocations(SSL_CTX *ssl, const char *path, GError **error);
+bool tls_read_shared_keys(GHashTable *keys, const char *path, GError **error); /* VmqTls.keys */
+
+/* The same for a file that is loaded. `error` names the line. */
+bool tls_parse_shared_keys(GHashTable *keys, VmqText *text, const char *path, GError **error);
+
+/* Sets `error` to what OpenSSL has found wrong with the value of an option, and returns false. */
+bool tls_refuse(GError **error, const char *option, const char *value);
+
+/* For SSL_CTX_set_cert_verify_callback(): also keeps the certificate, so that a refusal can name it. */
+int tls_verify_client(X509_STORE_CTX *chain, void *unused);
+
+/* For SSL_CTX_set_cert_cb(); `data` is a VmqTls with several certificates. */
+int tls_choose_certificate(SSL *ssl, void *data);
+
+/* False with `error` if no client could connect with the ciphers of the settings. */
+bool tls_set_ciphers(SSL_CTX *ssl, const TlsSettings *settings, GError **error);
+
+/* Between OpenSSL and the transport below. The caller frees it. */
+BIO_METHOD *tls_bio_method(void);

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * websocket.h - the transport that lets browsers in: WebSocket (RFC 6455) as a server
+ *
+ * MQTT packets travel in binary frames, whose boundaries mean nothing [MQTT-6.0.0-2]. But some
+ * clients read only the first packet of a frame, so each packet is sent in a frame of its own.
+ */
+#pragma once
+
+#include "net/transport/networks.h"
+#include "net/transport/transport.h"
+
+#include <vibemq/types.h>
+
+/* vibemqd.yaml(5), websocket of a listener. Immutable. */
+typedef struct WebsocketSettings WebsocketSettings;
+
+/*
+ * `path`: NULL for any. `origins`: NULL-terminated; NULL or empty: pages of any origin may connect.
+ * `forwarders`: the proxies whose X-Forwarded-For counts, or NULL. Copies or references all.
+ */
+WebsocketSettings *websocket_settings_new(const char *path, const char *const *origins,
+                                          Networks *forwarders);
+WebsocketSettings *websocket_settings_ref(WebsocketSettings *settings);
+void               websocket_settings_unref(WebsocketSettings *settings); /* accepts NULL */
+
+/* Above `lower`, which it takes over. `settings` is a WebsocketSettings, which it references. */
+Transport *websocket_accept(Transport *lower, void *settings);

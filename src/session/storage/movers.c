@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* movers.c - which sessions have moved to or from this worker while a backup runs */
+#include "session/storage/movers.h"
+
+#include "core/core.h"
+#include "session/session_priv.h"
+
+#include <vibemq/hash.h>
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+typedef struct {
+	BackupKey key;
+	unsigned  n_notes;
+	GArray   *addrs; /* of VmqAddr: the session may return before its last move has ended */
+} Listed;
+
+static _Atomic unsigned n_watchers;
+
+static _Thread_local struct {
+	GPtrArray  *in_order; /* of Listed; NULL: none */
+	GHashTable *by_key;
+	bool        is_overflowed;
+} list;
+
+static void
+free_listed(void *data)
+{
+	Listed *listed = data;
+
+	g_array_unref(listed->addrs);
+	g_free(listed);
+}
+
+void
+movers_stop_worker(void)
+{
+	g_clear_pointer(&list.by_key, g_hash_table_unref);
+	g_clear_pointer(&list.in_order, g_ptr_array_unref);
+	list.is_overflowed = false;
+}
+
+bool
+movers_are_watched(void)
+{
+	return n_watchers > 0;
+}
+
+void
+movers_watch(void)
+{
+	n_watchers++;
+}
+
+static void
+drop_list(void *unused)
+{
+	(void) unused;
+	if (!movers_are_watched())
+		movers_stop_worker();
+}
+
+void
+movers_unwatch(void)
+{
+	g_assert(n_watchers > 0);
+	if (--n_watchers == 0)
+		for (unsigned i = 0; i < vmq_workers(); i++)
+			vmq_invoke(i, drop_list, NULL, NULL);
+}
+
+/* ---- */
+
+static BackupKey
+key_of(const Session *session)
+{
+	return backup_key(vmq_bytes(session->owner.client_id), record_string(session->owner.mount));
+}
+
+static Listed *
+find(const char *key)
+{
+	return list.by_key != NULL ? g_hash_table_lookup(list.by_key, key) : NULL;
+}
+
+static Listed *
+add(const BackupKey *key)
+{
+	Listed *listed = g_new0(Listed, 1);
+
+	if (list.in_order == NULL) {
+		list.in_order = g_ptr_array_new_with_free_func(free_listed);
+		list.by_key = g_hash_table_new(vmq_str_hash, g_str_equal);
+	}
+	listed->key = *key;
+	listed->addrs = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
+	g_ptr_array_add(list.in_order, listed);
+	g_hash_table_insert(list.by_key, listed->key.text, listed);
+	return listed;
+}
+
+static bool
+has_room(void)
+{
+	uint32_t most = core_limits()->max_backup_moves;
+
+	if (most == 0 || list.in_order == NULL || list.in_order->len < most)
+		return true;
+	if (!list.is_overflowed) {
+		vmq_counter_add(core.counters.backup_moves_exceeded, 1);
+		vmq_warn("session",
+		         "more than %u sessions of a worker have moved during a backup, so it "
+		         "fails: try again later, or raise limits.max_backup_moves",
+		         most);
+	}
+	list.is_overflowed = true;
+	return false;
+}
+
+void
+movers_note(const Session *session)
+{
+	if (!movers_are_watched())
+		return;
+
+	BackupKey key = key_of(session);
+	Listed   *listed = find(key.text);
+
+	if (listed == NULL && !has_room())
+		return;
+	if (listed == NULL)
+		listed = add(&key);
+	listed->n_notes++;
+	for (unsigned i = listed->addrs->len; i-- > 0;) {
+		VmqAddr addr = g_array_index(listed->addrs, VmqAddr, i);
+
+		if (session_find_at(addr) == NULL || vmq_addr_equal(addr, session->addr))
+			g_array_remove_index_fast(listed->addrs, i);
+	}
+	g_array_append_val(listed->addrs, session->addr);
+}
+
+/* After a restart, a session has `left` or `note` before a plugin goes on with its move. */
+static bool
+is_moving(const Session *session)
+{
+	return session->move != NULL || session->left != NULL || session->note != NULL;
+}
+
+Mover
+movers_find(const char *key)
+{
+	const Listed *listed = find(key);
+	Mover         mover = {.n_notes = listed != NULL ? listed->n_notes : 0};
+
+	for (unsigned i = 0; listed != NULL && i < listed->addrs->len; i++) {
+		const Session *session = session_find_at(g_array_index(listed->addrs, VmqAddr, i));
+
+		if (session != NULL && is_moving(session))
+			mover.is_moving = true;
+		else if (session != NULL)
+			mover.at_rest = session;
+	}
+	return mover;
+}
+
+bool
+movers_has(const Session *session)
+{
+	if (is_moving(session))
+		return true;
+	if (list.in_order == NULL)
+		return false;
+
+	BackupKey key = key_of(session);
+
+	return movers_find(key.text).at_rest == session;
+}
+
+bool
+movers_are_too_many(void)
+{
+	return list.is_overflowed;
+}
+
+const char *
+movers_get_key(unsigned i)
+{
+	if (list.in_order == NULL || i >= list.in_order->len)
+		return NULL;
+	return ((const Listed *) list.in_order->pdata[i])->key.text;
+}
+
+void
+session_stop_moving(Session *session)
+{
+	SessionMove *move = g_steal_pointer(&session->move);
+
+	if (move == NULL)
+		return;
+	movers_note(session);
+	move->ops->on_end(move->data);
+	g_free(move);
+}
