@@ -71,6 +71,17 @@ cluster_folders_up_to()
 	echo " $cluster_folders " | sed -n "s/ $own .*/ $own/p"
 }
 
+# subfolders FOLDER: each of them includes only those before it, and no file that is directly in FOLDER.
+subfolders()
+{
+	case $1 in
+	plugins/auth) echo common rights password token service postgresql ;;
+	plugins/export) echo common drivers rules ;;
+	src/net) echo transport tls stream listener ;;
+	src/control) echo common queues health messages clients ;;
+	esac
+}
+
 # allowed_folders FILE: the folders whose headers it may include in quotes; "." is its own folder.
 allowed_folders()
 {
@@ -96,9 +107,9 @@ allowed_folders()
 	src/daemon/*) echo daemon plugin control net session group queue core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
-	plugins/auth/*) echo . common rights password token service postgresql ;;
+	plugins/auth/*) echo . "$(subfolders plugins/auth)" ;;
 	plugins/bridge/*) echo mqtt base . ;; # it has the codec and plugins/inside
-	plugins/export/*) echo mqtt base . common drivers rules ;; # likewise
+	plugins/export/*) echo mqtt base . "$(subfolders plugins/export)" ;; # likewise
 	plugins/cluster/*/*) cluster_folders_up_to "$1" ;;
 	plugins/cluster/*) echo . "$cluster_folders" ;;
 	plugins/* | contrib/*) echo . ;;
@@ -124,6 +135,25 @@ no_file_includes_a_higher_layer()
 		*" $folder "*) ;;
 		*) echo "$file: may not include \"$header\"" ;;
 		esac
+	done
+}
+
+no_subfolder_includes_a_later_one_or_its_parent()
+{
+	for parent in plugins/auth plugins/export src/net src/control; do
+		order=" $(subfolders $parent) "
+		includes $parent/*/ | grep ' " ' | while read -r file _ header; do
+			own=${file#"$parent"/} header=${header#"${parent#src/}"/}
+			own=${own%%/*}
+			if [ "$order" = "${order#* "$own" }" ]; then
+				echo "$file: its folder has no place in subfolders() of layers.sh"
+			elif [ ! -f "${file%/*}/$header" ] && [ -f "$parent/$header" ]; then
+				case "${order%% "$own" *} $own " in
+				*" ${header%%/*} "*) ;;
+				*) echo "$file: may not include $parent/$header" ;;
+				esac
+			fi
+		done
 	done
 }
 
@@ -281,7 +311,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..15
+echo 1..16
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -302,6 +332,25 @@ check no_file_includes_a_higher_layer src/run/up.c src/mqtt/sideways.c src/net/m
 	src/group/up.c include/vibemq/quoted.h plugins/x/ours.c plugins/x/neighbour.c plugins/cluster/relay/up.c \
 	plugins/cluster/failover/top.c plugins/cluster/unknown/folder.c
 
+for header in plugins/auth/settings plugins/auth/common/json plugins/auth/token/jwt plugins/export/rules/rule \
+	src/net/conn src/net/tls/tls src/net/stream/stream src/control/health/health src/session/rights/rights; do
+	echo '#pragma once' | example $header.h
+done
+echo '#include "token/jwt.h"' | example plugins/auth/password/later.c
+echo '#include "settings.h"' | example plugins/auth/token/parent.c
+echo '#include "common/json.h"' | example plugins/auth/unknown/folder.c
+printf '#include "common/json.h"\n#include "token/jwt.h"\n' | example plugins/auth/token/right.c
+printf '#include "settings.h"\n#include "token/jwt.h"\n' | example plugins/auth/right.c
+echo '#include "rules/rule.h"' | example plugins/export/drivers/later.c
+echo '#include "net/stream/stream.h"' | example src/net/tls/later.c
+echo '#include "net/conn.h"' | example src/net/listener/parent.c
+printf '#include "net/tls/tls.h"\n#include "session/rights/rights.h"\n' | example src/net/stream/right.c
+echo '#include "control/health/health.h"' | example src/control/common/later.c
+echo '#include "session/rights/rights.h"' | example src/session/burst/right.c
+check no_subfolder_includes_a_later_one_or_its_parent plugins/auth/password/later.c plugins/auth/token/parent.c \
+	plugins/auth/unknown/folder.c plugins/export/drivers/later.c src/net/tls/later.c src/net/listener/parent.c \
+	src/control/common/later.c
+
 echo '#include "net/b.h"' | example src/net/a.c
 echo '#include "net/c.h"' | example src/net/b.c
 echo '#include "net/a.h"' | example src/net/c_priv.h
@@ -311,8 +360,10 @@ echo '#pragma once' | example src/net/b.h
 echo '#pragma once' | example src/net/c.h
 echo '#include "relay/e.h"' | example plugins/cluster/relay/d.c
 echo '#include "relay/d.h"' | example plugins/cluster/relay/e.c
+echo '#include "token/g.h"' | example plugins/auth/token/f.c
+echo '#include "token/f.h"' | example plugins/auth/token/g.c
 check no_files_include_each_other_in_a_circle src/net/a src/net/b src/net/c plugins/cluster/relay/d \
-	plugins/cluster/relay/e
+	plugins/cluster/relay/e plugins/auth/token/f plugins/auth/token/g
 
 echo '#pragma once' | example include/vibemq/there.h
 echo '#pragma once' | example src/core/router.h
