@@ -65,6 +65,14 @@ def the_tables_of_the_auth_and_export_plugins_name_each_source_file_once():
         assert files and sorted(named) == sorted(files), set(named) ^ set(files) or "a file is named twice"
 
 
+@test
+def the_architecture_has_a_row_for_each_subfolder_of_a_divided_folder():
+    named = re.findall(r"^\| `((?:src|plugins)/[a-z/]+)` \|", read("ARCHITECTURE.md"), re.M)
+    parents = {"plugins/auth", "plugins/export", "src/control", "src/net", "src/session"}
+    folders = {str(path.parent.relative_to(TOP)) for parent in parents for path in (TOP / parent).rglob("*.[ch]")}
+    assert sorted(named) == sorted(folders), set(named) ^ folders or "a folder is named twice"
+
+
 def prose_of(text):
     return re.sub(r"(?ms)^```.*?^```", "", text)
 
