@@ -177,25 +177,17 @@ dist_check_SCRIPTS += tests/wire/unix_sockets.py
 dist_check_SCRIPTS += tests/wire/will.py
 
 check_LTLIBRARIES += tests/fake/clock_back.la
-
-tests_fake_clock_back_la_SOURCES = tests/fake/clock_back.c
 tests_fake_clock_back_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere
 
 check_LTLIBRARIES += tests/fake/counted_syncs.la
-
-tests_fake_counted_syncs_la_SOURCES = tests/fake/counted_syncs.c
 tests_fake_counted_syncs_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
 tests_fake_counted_syncs_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 
 check_LTLIBRARIES += tests/fake/many_cores.la
-
-tests_fake_many_cores_la_SOURCES = tests/fake/many_cores.c
 tests_fake_many_cores_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
 tests_fake_many_cores_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 
 check_LTLIBRARIES += tests/fake/dying_disk.la
-
-tests_fake_dying_disk_la_SOURCES = tests/fake/dying_disk.c
 tests_fake_dying_disk_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 
 TESTS += $(check_PROGRAMS) $(dist_check_SCRIPTS)

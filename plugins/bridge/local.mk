@@ -53,13 +53,11 @@ tests_unit_test_bridge_services_LDADD = librelay.la libmqtt.la libconf.la libbas
 tests_unit_test_bridge_services_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 
 check_PROGRAMS += tests/unit/test-bridge-probe
-tests_unit_test_bridge_probe_SOURCES = tests/unit/test-bridge-probe.c
 tests_unit_test_bridge_probe_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
 tests_unit_test_bridge_probe_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-salvage
-tests_fuzz_fuzz_salvage_SOURCES = tests/fuzz/fuzz-salvage.c
 tests_fuzz_fuzz_salvage_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/bridge
 tests_fuzz_fuzz_salvage_LDADD = $(FUZZ_MAIN) librelay.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_salvage_LDFLAGS = $(FUZZ_LINKING)

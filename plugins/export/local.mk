@@ -71,7 +71,6 @@ export_la_LIBADD = librules.la libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-export-plan
-tests_unit_test_export_plan_SOURCES = tests/unit/test-export-plan.c
 tests_unit_test_export_plan_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
 tests_unit_test_export_plan_LDADD = libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
 endif
@@ -79,18 +78,15 @@ endif
 if HAVE_SQLITE
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-export-rule
-tests_unit_test_export_rule_SOURCES = tests/unit/test-export-rule.c
 tests_unit_test_export_rule_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
 tests_unit_test_export_rule_LDADD = librules.la libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-export-mistakes
-tests_unit_test_export_mistakes_SOURCES = tests/unit/test-export-mistakes.c
 tests_unit_test_export_mistakes_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
 tests_unit_test_export_mistakes_LDADD = librules.la libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-rule
-tests_fuzz_fuzz_rule_SOURCES = tests/fuzz/fuzz-rule.c
 tests_fuzz_fuzz_rule_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_rule_LDADD = $(FUZZ_MAIN) librules.la libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_rule_LDFLAGS = $(FUZZ_LINKING)
@@ -99,7 +95,6 @@ EXTRA_DIST += tests/fuzz/corpus/rule.tar.xz
 corpus/unpacked: tests/fuzz/corpus/rule.tar.xz
 
 check_PROGRAMS += tests/fuzz/fuzz-export
-tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c
 tests_fuzz_fuzz_export_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_export_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_export_LDFLAGS = $(FUZZ_LINKING)
@@ -107,7 +102,6 @@ EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
 corpus/unpacked: tests/fuzz/corpus/export.tar.xz
 
 check_PROGRAMS += tests/fuzz/fuzz-answers
-tests_fuzz_fuzz_answers_SOURCES = tests/fuzz/fuzz-answers.c
 tests_fuzz_fuzz_answers_CFLAGS = $(EXPORT_CFLAGS)
 tests_fuzz_fuzz_answers_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_answers_LDFLAGS = $(FUZZ_LINKING)

@@ -31,27 +31,20 @@ WAL_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/persist
 WAL_TEST_LIBS = libwal.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-cleaning
-tests_unit_test_cleaning_SOURCES = tests/unit/test-cleaning.c
 tests_unit_test_cleaning_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(FAKE_DISK) $(FAKE_OUTLET) libwal.la libnet.la $(UNIT_LIBS)
 tests_unit_test_cleaning_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-crc32c tests/unit/test-disk tests/unit/test-wal tests/unit/test-wal-crash \
 	tests/unit/test-wal-full tests/unit/test-wal-starts
-tests_unit_test_crc32c_SOURCES = tests/unit/test-crc32c.c
 tests_unit_test_crc32c_LDADD = $(WAL_TEST_LIBS)
 tests_unit_test_crc32c_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_disk_SOURCES = tests/unit/test-disk.c
 tests_unit_test_disk_LDADD = $(WAL_TEST_LIBS)
 tests_unit_test_disk_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_SOURCES = tests/unit/test-wal.c
 tests_unit_test_wal_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_crash_SOURCES = tests/unit/test-wal-crash.c
 tests_unit_test_wal_crash_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_crash_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_full_SOURCES = tests/unit/test-wal-full.c
 tests_unit_test_wal_full_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_full_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_starts_SOURCES = tests/unit/test-wal-starts.c
 tests_unit_test_wal_starts_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_starts_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-syncs
@@ -59,11 +52,9 @@ tests_unit_test_syncs_SOURCES = tests/unit/test-syncs.c src/tools/ctl/archive.c 
 tests_unit_test_syncs_LDADD = libsegment.la libjournal.la $(vibemq_passwd_LDADD) $(WAL_TEST_LIBS)
 tests_unit_test_syncs_CFLAGS = $(WAL_TEST_CFLAGS) $(XCRYPT_CFLAGS) -I$(top_srcdir)/plugins/auth
 check_PROGRAMS += tests/unit/test-growth
-tests_unit_test_growth_SOURCES = tests/unit/test-growth.c
 tests_unit_test_growth_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_growth_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-feeds
-tests_unit_test_feeds_SOURCES = tests/unit/test-feeds.c
 tests_unit_test_feeds_LDADD = libagent.la libengines.la $(WAL_TEST_LIBS)
 tests_unit_test_feeds_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
 check_PROGRAMS += tests/unit/test-keeper tests/unit/test-vault
@@ -76,22 +67,18 @@ tests_unit_test_vault_CFLAGS = $(WAL_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-wal
-tests_fuzz_fuzz_wal_SOURCES = tests/fuzz/fuzz-wal.c
 tests_fuzz_fuzz_wal_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_wal_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_wal_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/persist -I$(top_srcdir)/tests
 
 check_PROGRAMS += tests/fuzz/fuzz-catalog
-tests_fuzz_fuzz_catalog_SOURCES = tests/fuzz/fuzz-catalog.c
 tests_fuzz_fuzz_catalog_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
 
 dist_check_SCRIPTS += tests/cluster/fitness.py tests/cluster/floods.py tests/cluster/scrub.py
 check_LTLIBRARIES += tests/fake/slow_segments.la
-tests_fake_slow_segments_la_SOURCES = tests/fake/slow_segments.c
 tests_fake_slow_segments_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 
 check_LTLIBRARIES += tests/fake/hanging_disk.la
-tests_fake_hanging_disk_la_SOURCES = tests/fake/hanging_disk.c
 tests_fake_hanging_disk_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)

@@ -18,13 +18,11 @@ noinst_LTLIBRARIES += libjson.la
 libjson_la_SOURCES = src/base/json.c src/base/json.h
 
 check_PROGRAMS += tests/fuzz/fuzz-json
-tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz-json.c
 tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 tests_fuzz_fuzz_json_LDADD = $(FUZZ_MAIN) libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINKING)
 
 check_PROGRAMS += tests/fuzz/fuzz-text
-tests_fuzz_fuzz_text_SOURCES = tests/fuzz/fuzz-text.c
 tests_fuzz_fuzz_text_LDADD = $(FUZZ_MAIN) libtext.la $(GLIB_LIBS)
 tests_fuzz_fuzz_text_LDFLAGS = $(FUZZ_LINKING)
 
@@ -33,36 +31,26 @@ BASE_TEST_LIBS = libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-blocks tests/unit/test-buf tests/unit/test-clock \
 	tests/unit/test-control_group \
 	tests/unit/test-hash tests/unit/test-json tests/unit/test-log tests/unit/test-metrics tests/unit/test-text
-tests_unit_test_blocks_SOURCES = tests/unit/test-blocks.c
 tests_unit_test_blocks_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_blocks_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_buf_SOURCES = tests/unit/test-buf.c
 tests_unit_test_buf_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_buf_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_clock_SOURCES = tests/unit/test-clock.c
 tests_unit_test_clock_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_clock_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_control_group_SOURCES = tests/unit/test-control_group.c
 tests_unit_test_control_group_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_control_group_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_hash_SOURCES = tests/unit/test-hash.c
 tests_unit_test_hash_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_hash_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_json_SOURCES = tests/unit/test-json.c
 tests_unit_test_json_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_json_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_log_SOURCES = tests/unit/test-log.c
 tests_unit_test_log_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_log_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_metrics_SOURCES = tests/unit/test-metrics.c
 tests_unit_test_metrics_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_metrics_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_text_SOURCES = tests/unit/test-text.c
 tests_unit_test_text_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_text_CFLAGS = $(UNIT_CFLAGS)
 
 check_PROGRAMS += tests/unit/test-rate
-tests_unit_test_rate_SOURCES = tests/unit/test-rate.c
 tests_unit_test_rate_LDADD = $(UNIT_LIBS)
 tests_unit_test_rate_CFLAGS = $(UNIT_CFLAGS)
 endif

@@ -12,7 +12,6 @@ EXTRA_DIST += include/internal/folding.h
 dist_check_SCRIPTS += tests/wire/config_spellings.py
 
 check_PROGRAMS += tests/fuzz/fuzz-toml
-tests_fuzz_fuzz_toml_SOURCES = tests/fuzz/fuzz-toml.c
 tests_fuzz_fuzz_toml_LDADD = $(FUZZ_MAIN) libconf.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_toml_LDFLAGS = $(FUZZ_LINKING)
 
@@ -20,19 +19,14 @@ if HAVE_CHECK
 CONF_TEST_LIBS = libconf.la libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-conf tests/unit/test-load tests/unit/test-node \
 	tests/unit/test-value tests/unit/test-yaml
-tests_unit_test_conf_SOURCES = tests/unit/test-conf.c
 tests_unit_test_conf_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_conf_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_load_SOURCES = tests/unit/test-load.c
 tests_unit_test_load_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_load_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_node_SOURCES = tests/unit/test-node.c
 tests_unit_test_node_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_node_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_value_SOURCES = tests/unit/test-value.c
 tests_unit_test_value_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_value_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_yaml_SOURCES = tests/unit/test-yaml.c
 tests_unit_test_yaml_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_yaml_CFLAGS = $(UNIT_CFLAGS)
 endif

@@ -47,12 +47,10 @@ tests_plugins_gives_up_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-answers
-tests_unit_test_answers_SOURCES = tests/unit/test-answers.c
 tests_unit_test_answers_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_answers_LDADD = libcontrol.la libconf.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-balance
-tests_unit_test_balance_SOURCES = tests/unit/test-balance.c
 tests_unit_test_balance_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_balance_LDADD = libcontrol.la $(UNIT_LIBS)
 endif
@@ -60,13 +58,11 @@ endif
 dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py tests/cluster/history_copies.py
 EXTRA_DIST += tests/lib/history.py
 check_PROGRAMS += tests/fuzz/fuzz-history
-tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz-history.c
 tests_fuzz_fuzz_history_LDADD = $(FUZZ_MAIN) libcontrol.la $(GLIB_LIBS)
 tests_fuzz_fuzz_history_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-past_file
-tests_unit_test_past_file_SOURCES = tests/unit/test-past_file.c
 tests_unit_test_past_file_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_past_file_LDADD = libcontrol.la $(UNIT_LIBS)
 

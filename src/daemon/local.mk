@@ -51,16 +51,13 @@ CLEANFILES += version.c
 if HAVE_CHECK
 SETTINGS_TEST_LIBS = libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-cmdline tests/unit/test-settings
-tests_unit_test_cmdline_SOURCES = tests/unit/test-cmdline.c
 tests_unit_test_cmdline_LDADD = $(SETTINGS_TEST_LIBS)
 tests_unit_test_cmdline_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_settings_SOURCES = tests/unit/test-settings.c
 tests_unit_test_settings_LDADD = $(SETTINGS_TEST_LIBS)
 tests_unit_test_settings_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-yaml
-tests_fuzz_fuzz_yaml_SOURCES = tests/fuzz/fuzz-yaml.c
 tests_fuzz_fuzz_yaml_LDADD = $(FUZZ_MAIN) libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)
 

@@ -12,10 +12,8 @@ libgroup_la_LIBADD = libqueue.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-merge tests/unit/test-ordering tests/unit/test-scheduler
-tests_unit_test_merge_SOURCES = tests/unit/test-merge.c
 tests_unit_test_merge_LDADD = libgroup.la $(UNIT_LIBS)
 tests_unit_test_merge_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_ordering_SOURCES = tests/unit/test-ordering.c
 tests_unit_test_ordering_LDADD = $(tests_unit_test_scheduler_LDADD)
 tests_unit_test_ordering_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_scheduler_SOURCES = tests/unit/test-scheduler.c tests/unit/group_fixture.h

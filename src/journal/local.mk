@@ -14,39 +14,31 @@ libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-image
-tests_unit_test_image_SOURCES = tests/unit/test-image.c
 tests_unit_test_image_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_image_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-copy
-tests_unit_test_copy_SOURCES = tests/unit/test-copy.c
 tests_unit_test_copy_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_copy_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-journal
-tests_unit_test_journal_SOURCES = tests/unit/test-journal.c
 tests_unit_test_journal_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_journal_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-follow
-tests_unit_test_follow_SOURCES = tests/unit/test-follow.c
 tests_unit_test_follow_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_follow_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-thinning
-tests_unit_test_thinning_SOURCES = tests/unit/test-thinning.c
 tests_unit_test_thinning_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_thinning_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-record
-tests_unit_test_record_SOURCES = tests/unit/test-record.c
 tests_unit_test_record_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_record_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-record
-tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz-record.c
 tests_fuzz_fuzz_record_LDADD = $(FUZZ_MAIN) libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_record_LDFLAGS = $(FUZZ_LINKING)
 
 dist_check_SCRIPTS += tests/wire/long_expiry.py
 dist_check_SCRIPTS += tests/wire/wrong_clock.py
 check_LTLIBRARIES += tests/fake/clock_set.la
-tests_fake_clock_set_la_SOURCES = tests/fake/clock_set.c
 tests_fake_clock_set_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
 tests_fake_clock_set_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere

@@ -23,21 +23,16 @@ tests_unit_test_encode_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_property_SOURCES = tests/unit/test-property.c tests/unit/mqtt_text.h
 tests_unit_test_property_LDADD = libmqtt.la $(UNIT_LIBS)
 tests_unit_test_property_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_reason_SOURCES = tests/unit/test-reason.c
 tests_unit_test_reason_LDADD = libmqtt.la $(UNIT_LIBS)
 tests_unit_test_reason_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_topic_SOURCES = tests/unit/test-topic.c
 tests_unit_test_topic_LDADD = libmqtt.la $(UNIT_LIBS)
 tests_unit_test_topic_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_utf8_SOURCES = tests/unit/test-utf8.c
 tests_unit_test_utf8_LDADD = libmqtt.la $(UNIT_LIBS)
 tests_unit_test_utf8_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-mqtt tests/fuzz/fuzz-topic
-tests_fuzz_fuzz_mqtt_SOURCES = tests/fuzz/fuzz-mqtt.c
 tests_fuzz_fuzz_mqtt_LDADD = $(FUZZ_MAIN) libmqtt.la $(GLIB_LIBS)
 tests_fuzz_fuzz_mqtt_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_topic_SOURCES = tests/fuzz/fuzz-topic.c
 tests_fuzz_fuzz_topic_LDADD = $(FUZZ_MAIN) libmqtt.la $(GLIB_LIBS)
 tests_fuzz_fuzz_topic_LDFLAGS = $(FUZZ_LINKING)

@@ -20,7 +20,6 @@ dist_check_SCRIPTS += tests/wire/shared_segments.py
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-queue tests/unit/test-queue_model
-tests_unit_test_queue_SOURCES = tests/unit/test-queue.c
 tests_unit_test_queue_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_queue_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_queue_model_SOURCES = tests/unit/test-queue_model.c tests/unit/queue_fixture.h

@@ -18,27 +18,20 @@ if HAVE_CHECK
 ROUTE_TEST_LIBS = libroute.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-cache tests/unit/test-grants tests/unit/test-matches \
 	tests/unit/test-router tests/unit/test-tree
-tests_unit_test_cache_SOURCES = tests/unit/test-cache.c
 tests_unit_test_cache_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_cache_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_grants_SOURCES = tests/unit/test-grants.c
 tests_unit_test_grants_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_grants_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-hashed
-tests_unit_test_hashed_SOURCES = tests/unit/test-hashed.c
 tests_unit_test_hashed_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_hashed_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-last_member
-tests_unit_test_last_member_SOURCES = tests/unit/test-last_member.c
 tests_unit_test_last_member_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_last_member_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_matches_SOURCES = tests/unit/test-matches.c
 tests_unit_test_matches_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_matches_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_router_SOURCES = tests/unit/test-router.c
 tests_unit_test_router_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_router_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_tree_SOURCES = tests/unit/test-tree.c
 tests_unit_test_tree_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_tree_CFLAGS = $(UNIT_CFLAGS)
 endif

@@ -16,41 +16,32 @@ check_PROGRAMS += tests/unit/test-agenda tests/unit/test-brlock tests/unit/test-
 	tests/unit/test-loop tests/unit/test-mailbox tests/unit/test-offload \
 	tests/unit/test-slots tests/unit/test-tally tests/unit/test-timer \
 	tests/unit/test-worker
-tests_unit_test_agenda_SOURCES = tests/unit/test-agenda.c
 tests_unit_test_agenda_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_agenda_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_brlock_SOURCES = tests/unit/test-brlock.c
 tests_unit_test_brlock_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_brlock_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_commit_SOURCES = tests/unit/test-commit.c tests/unit/turn.h
 tests_unit_test_commit_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_commit_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-bucket tests/unit/test-delay_budget tests/unit/test-group_commit
-tests_unit_test_bucket_SOURCES = tests/unit/test-bucket.c
 tests_unit_test_bucket_LDADD = $(UNIT_LIBS)
 tests_unit_test_bucket_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_delay_budget_SOURCES = tests/unit/test-delay_budget.c
 tests_unit_test_delay_budget_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_delay_budget_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_group_commit_SOURCES = tests/unit/test-group_commit.c
 tests_unit_test_group_commit_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_group_commit_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_loop_SOURCES = tests/unit/test-loop.c tests/unit/turn.h
 tests_unit_test_loop_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_loop_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_mailbox_SOURCES = tests/unit/test-mailbox.c
 tests_unit_test_mailbox_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_mailbox_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_offload_SOURCES = tests/unit/test-offload.c tests/unit/turn.h
 tests_unit_test_offload_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_offload_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_slots_SOURCES = tests/unit/test-slots.c
 tests_unit_test_slots_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_slots_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_tally_SOURCES = tests/unit/test-tally.c
 tests_unit_test_tally_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_tally_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_timer_SOURCES = tests/unit/test-timer.c
 tests_unit_test_timer_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_timer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_worker_SOURCES = tests/unit/test-worker.c tests/unit/turn.h
@@ -58,7 +49,6 @@ tests_unit_test_worker_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_worker_CFLAGS = $(UNIT_CFLAGS)
 
 check_PROGRAMS += tests/unit/test-scanlock
-tests_unit_test_scanlock_SOURCES = tests/unit/test-scanlock.c
 tests_unit_test_scanlock_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_scanlock_CFLAGS = $(UNIT_CFLAGS)
 endif

@@ -21,6 +21,5 @@ dist_check_SCRIPTS += tests/clients/with_paho.py
 if HAVE_PAHO
 check_DATA += tests/clients/paho-c$(EXEEXT)
 EXTRA_PROGRAMS += tests/clients/paho-c
-tests_clients_paho_c_SOURCES = tests/clients/paho-c.c
 tests_clients_paho_c_LDADD = $(GLIB_LIBS) $(PAHO_LIBS)
 endif

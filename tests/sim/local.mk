@@ -19,26 +19,22 @@ tests_sim_lockstep_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /now
 tests_sim_lockstep_la_LIBADD = $(GLIB_LIBS)
 
 check_LTLIBRARIES += tests/sim/no_wait.la
-tests_sim_no_wait_la_SOURCES = tests/sim/no_wait.c
 tests_sim_no_wait_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_wait_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_wait_la_LIBADD = $(GLIB_LIBS)
 
 check_LTLIBRARIES += tests/sim/no_throttle.la
-tests_sim_no_throttle_la_SOURCES = tests/sim/no_throttle.c
 tests_sim_no_throttle_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_throttle_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_throttle_la_LIBADD = $(GLIB_LIBS)
 
 check_LTLIBRARIES += tests/sim/no_sharing.la
-tests_sim_no_sharing_la_SOURCES = tests/sim/no_sharing.c
 tests_sim_no_sharing_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_sharing_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_sharing_la_LIBADD = $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/sim/retained_floods.py tests/sim/uploads.py
 check_LTLIBRARIES += tests/sim/overwrite.la
-tests_sim_overwrite_la_SOURCES = tests/sim/overwrite.c
 tests_sim_overwrite_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_overwrite_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_overwrite_la_LIBADD = $(GLIB_LIBS)

@@ -24,7 +24,6 @@ tests_sim_test_segments_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-segment_message
-tests_fuzz_fuzz_segment_message_SOURCES = tests/fuzz/fuzz-segment_message.c
 tests_fuzz_fuzz_segment_message_LDADD = $(FUZZ_MAIN) libreplicator.la libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_segment_message_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_segment_message_CFLAGS = $(FUZZ_ENGINE_CFLAGS)

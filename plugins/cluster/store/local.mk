@@ -44,32 +44,25 @@ libremote_la_LIBADD = $(CURL_LIBS) $(JSON_LIBS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-agent
-tests_unit_test_agent_SOURCES = tests/unit/test-agent.c
 tests_unit_test_agent_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_agent_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-agent_saves
-tests_unit_test_agent_saves_SOURCES = tests/unit/test-agent_saves.c
 tests_unit_test_agent_saves_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_agent_saves_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-builtin
-tests_unit_test_builtin_SOURCES = tests/unit/test-builtin.c
 tests_unit_test_builtin_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_builtin_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-writer
-tests_unit_test_writer_SOURCES = tests/unit/test-writer.c
 tests_unit_test_writer_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_writer_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-speed
-tests_unit_test_speed_SOURCES = tests/unit/test-speed.c
 tests_unit_test_speed_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_speed_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-remote
-tests_unit_test_remote_SOURCES = tests/unit/test-remote.c
 tests_unit_test_remote_LDADD = libremote.la libagent.la libtext.la $(UNIT_LIBS)
 tests_unit_test_remote_CFLAGS = $(ENGINE_TEST_CFLAGS) -D_GNU_SOURCE
 EXTRA_DIST += tests/lib/kube_mock.py
 check_PROGRAMS += tests/unit/test-map
-tests_unit_test_map_SOURCES = tests/unit/test-map.c
 tests_unit_test_map_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_map_CFLAGS = $(ENGINE_TEST_CFLAGS)
 
@@ -85,7 +78,6 @@ SIM_LINKING = $(AM_LDFLAGS) $(NO_LTO) -Wl,--wrap=placement_get_turn,--wrap=repli
 	-Wl,--wrap=replica_synced,--wrap=replica_take_over,--wrap=writer_expect
 
 check_PROGRAMS += tests/sim/test-faults tests/sim/test-folders tests/sim/test-life tests/sim/test-stops
-tests_sim_test_faults_SOURCES = tests/sim/test-faults.c
 tests_sim_test_faults_LDADD = $(SIM_LIBS)
 tests_sim_test_faults_LDFLAGS = $(SIM_LINKING)
 tests_sim_test_faults_CFLAGS = $(ENGINE_TEST_CFLAGS)
@@ -99,7 +91,6 @@ tests_sim_test_stops_LDFLAGS = $(SIM_LINKING)
 tests_sim_test_stops_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/sim/test-fitness
 check_PROGRAMS += tests/unit/test-replica
-tests_unit_test_replica_SOURCES = tests/unit/test-replica.c
 tests_unit_test_replica_LDADD = libagent.la $(UNIT_LIBS)
 tests_unit_test_replica_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_sim_test_fitness_SOURCES = tests/sim/test-fitness.c tests/sim/steps.h
@@ -118,13 +109,11 @@ tests_sim_test_life_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-map
-tests_fuzz_fuzz_map_SOURCES = tests/fuzz/fuzz-map.c
 tests_fuzz_fuzz_map_LDADD = $(FUZZ_MAIN) libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_map_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_map_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
 check_PROGRAMS += tests/fuzz/fuzz-recall
-tests_fuzz_fuzz_recall_SOURCES = tests/fuzz/fuzz-recall.c
 tests_fuzz_fuzz_recall_LDADD = $(FUZZ_MAIN) libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_recall_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_recall_CFLAGS = $(FUZZ_ENGINE_CFLAGS)

@@ -23,12 +23,10 @@ dist_check_SCRIPTS += tests/bench/vibemq-bench.py
 # The lower limit that ./dev bench compares brokers with. It is not a test.
 check_DATA += tests/bench/floor$(EXEEXT)
 EXTRA_PROGRAMS += tests/bench/floor
-tests_bench_floor_SOURCES = tests/bench/floor.c
 tests_bench_floor_LDADD = $(GLIB_LIBS)
 # The generator of ./dev bench --backlog.
 check_DATA += tests/bench/sequence$(EXEEXT)
 EXTRA_PROGRAMS += tests/bench/sequence
-tests_bench_sequence_SOURCES = tests/bench/sequence.c
 tests_bench_sequence_LDADD = libmqtt.la libbase.la $(GLIB_LIBS)
 dist_check_SCRIPTS += tests/bench/sequences.py
 EXTRA_DIST += tests/bench/backlog.py tests/bench/noise.py tests/bench/pressure.py tests/bench/rabbitmq.py tests/bench/rights.py
@@ -42,25 +40,18 @@ if HAVE_CHECK
 BENCH_TEST_LIBS = libbench.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-histogram tests/unit/test-plan tests/unit/test-scan tests/unit/test-subscriber \
 	tests/unit/test-topics tests/unit/test-verify tests/unit/test-bench-websocket
-tests_unit_test_histogram_SOURCES = tests/unit/test-histogram.c
 tests_unit_test_histogram_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_histogram_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_plan_SOURCES = tests/unit/test-plan.c
 tests_unit_test_plan_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_plan_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_scan_SOURCES = tests/unit/test-scan.c
 tests_unit_test_scan_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_scan_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_subscriber_SOURCES = tests/unit/test-subscriber.c
 tests_unit_test_subscriber_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_subscriber_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_topics_SOURCES = tests/unit/test-topics.c
 tests_unit_test_topics_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_topics_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_verify_SOURCES = tests/unit/test-verify.c
 tests_unit_test_verify_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_verify_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_bench_websocket_SOURCES = tests/unit/test-bench-websocket.c
 tests_unit_test_bench_websocket_LDADD = $(BENCH_TEST_LIBS)
 tests_unit_test_bench_websocket_CFLAGS = $(UNIT_CFLAGS)
 endif
