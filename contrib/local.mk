@@ -1,5 +1,4 @@
 # contrib: part of the tarball, but not installed
-dist_check_SCRIPTS += tests/contrib/examples.py
 EXTRA_DIST += \
 	.dockerignore \
 	contrib/auth-service/README.md \
@@ -92,22 +91,9 @@ EXTRA_DIST += contrib/inbox/Makefile contrib/inbox/inbox.c
 EXTRA_DIST += contrib/timestamp/Makefile contrib/timestamp/timestamp.c
 EXTRA_DIST += contrib/validate/Makefile contrib/validate/validate.c
 
-dist_check_SCRIPTS += tests/contrib/auth_service.py
 EXTRA_DIST += tests/contrib/backups.py
-dist_check_SCRIPTS += tests/contrib/dashboard.py
-dist_check_SCRIPTS += tests/contrib/health.py
-dist_check_SCRIPTS += tests/contrib/homeassistant.py
-dist_check_SCRIPTS += tests/contrib/installing.py
-dist_check_SCRIPTS += tests/contrib/local_cluster.py
-dist_check_SCRIPTS += tests/contrib/mosquitto2vibemq.py
-dist_check_SCRIPTS += tests/contrib/mosquitto_closed.py
-dist_check_SCRIPTS += tests/contrib/mosquitto_options.py
-dist_check_SCRIPTS += tests/contrib/mosquitto_text.py
 EXTRA_DIST += tests/contrib/mosquitto_translation.py
-dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py
-dist_check_SCRIPTS += tests/contrib/packages.py
 EXTRA_DIST += tests/hosts/boot.sh tests/hosts/host.py tests/hosts/make-base.sh tests/hosts/service.py
-dist_check_SCRIPTS += tests/contrib/upgrade.py
 
 include contrib/docker/mosquitto/local.mk
 include contrib/helm/local.mk

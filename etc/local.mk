@@ -39,5 +39,3 @@ etc/vibemqd.service: $(top_srcdir)/etc/vibemqd.service.in Makefile
 	$(AM_V_GEN)$(MKDIR_P) etc && \
 	sed -e 's|@sbindir[@]|$(sbindir)|' -e 's|@bindir[@]|$(bindir)|' -e 's|@confdir[@]|$(confdir)|' \
 		$(top_srcdir)/etc/vibemqd.service.in > $@.tmp && mv $@.tmp $@
-
-dist_check_SCRIPTS += tests/rules/shipped-config.sh

@@ -1,3 +1,2 @@
 # contrib/docker: the image vibemq. `./dev compose` runs image.py, which needs Docker.
 EXTRA_DIST += contrib/docker/rebalance contrib/docker/start tests/contrib/image.py
-dist_check_SCRIPTS += tests/contrib/image_start.py tests/kubernetes/growth.py

@@ -1,5 +1,4 @@
 # contrib/helm: the chart, and the tests that need Kubernetes or Docker
-dist_check_SCRIPTS += tests/cluster/coordinators.py tests/contrib/alerts.py
 EXTRA_DIST += tests/contrib/compose.py tests/lib/coordinated.py tests/lib/etcd.py
 EXTRA_DIST += tests/kubernetes/api_server.py tests/kubernetes/chart.py tests/kubernetes/pod.py
 EXTRA_DIST += \

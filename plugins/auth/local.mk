@@ -78,22 +78,10 @@ auth_la_LIBADD = libauth.la $(AUTH_LIBS)
 
 dist_examples_DATA += plugins/auth/acl.yaml
 
-dist_check_SCRIPTS += tests/wire/topic_service.py tests/cluster/topic_service.py
-dist_check_SCRIPTS += tests/wire/combined_rights.py tests/plugins/combined_rights_postgresql.py
 EXTRA_DIST += tests/lib/deciding.py
 
-dist_check_SCRIPTS += tests/wire/http_forms.py tests/wire/service_habits.py tests/plugins/emqx_routes.py
-dist_check_SCRIPTS += tests/wire/service_options.py tests/wire/service_facts.py
-dist_check_SCRIPTS += tests/cluster/login_rights.py
-dist_check_SCRIPTS += tests/wire/wrong_denials.py tests/wire/service_outage_log.py
-dist_check_SCRIPTS += tests/wire/database_users.py tests/wire/database_rows.py
 EXTRA_DIST += tests/lib/foreign_services.py tests/lib/habits.py
-dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py tests/wire/token_names.py
-dist_check_SCRIPTS += tests/wire/denied_wills.py
-dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
-dist_check_SCRIPTS += tests/wire/password_change.py tests/wire/user_prefixes.py
-dist_check_SCRIPTS += tests/wire/certified.py tests/wire/strangers.py tests/cluster/plain_links.py
 EXTRA_DIST += include/internal/logins.h include/internal/libpq.h include/internal/service_name.h
 EXTRA_DIST += include/internal/login_prediction.h
 

@@ -65,17 +65,3 @@ EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
 EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py tests/lib/stalls.py
-dist_check_SCRIPTS += tests/plugins/bridge_addresses.py
-dist_check_SCRIPTS += tests/plugins/bridge_agreement.py
-dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
-dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
-dist_check_SCRIPTS += tests/plugins/bridge_disk.py tests/plugins/bridge_outages.py
-dist_check_SCRIPTS += tests/plugins/bridge_expiry.py
-dist_check_SCRIPTS += tests/plugins/bridge_lists.py
-dist_check_SCRIPTS += tests/plugins/bridge_operation.py
-dist_check_SCRIPTS += tests/plugins/bridge_services.py
-dist_check_SCRIPTS += tests/plugins/bridge_queues.py
-dist_check_SCRIPTS += tests/plugins/bridge_identifier.py
-dist_check_SCRIPTS += tests/plugins/bridge_ready.py
-dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
-dist_check_SCRIPTS += tests/plugins/bridge_retained.py

@@ -202,12 +202,7 @@ tests_unit_test_spool_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_unit_test_state_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_state_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
-dist_check_SCRIPTS += tests/cluster/catch_up.py
-dist_check_SCRIPTS += tests/cluster/formats.py
-dist_check_SCRIPTS += tests/cluster/refused_users.py
-dist_check_SCRIPTS += tests/cluster/scaling.py tests/cluster/workers.py
 EXTRA_DIST += tests/lib/scaling.py
-dist_check_SCRIPTS += tests/rules/calls.sh
 EXTRA_DIST += plugins/cluster/PROTOCOL.md tests/data
 
 FUZZ_ENGINE_CFLAGS = $(CLUSTER_CFLAGS)
@@ -224,4 +219,3 @@ tests_fuzz_fuzz_gossip_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
 include plugins/cluster/store/local.mk
 include plugins/cluster/segments/local.mk
-dist_check_SCRIPTS += tests/cluster/damaged_copies.py

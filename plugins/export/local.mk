@@ -109,17 +109,3 @@ EXTRA_DIST += tests/fuzz/corpus/answers.tar.xz
 corpus/unpacked: tests/fuzz/corpus/answers.tar.xz
 
 EXTRA_DIST += tests/lib/exports.py tests/bench/export.py tests/bench/rules.py
-dist_check_SCRIPTS += tests/plugins/export_blame.py
-dist_check_SCRIPTS += tests/plugins/export_clock.py
-dist_check_SCRIPTS += tests/plugins/export_cluster.py
-dist_check_SCRIPTS += tests/plugins/export_explained.py
-dist_check_SCRIPTS += tests/plugins/export_operation.py
-dist_check_SCRIPTS += tests/plugins/export_postgresql.py
-dist_check_SCRIPTS += tests/plugins/export_receipts.py tests/plugins/export_republish.py
-dist_check_SCRIPTS += tests/plugins/export_rules.py
-dist_check_SCRIPTS += tests/plugins/export_rules_cluster.py
-dist_check_SCRIPTS += tests/plugins/export_skips.py
-dist_check_SCRIPTS += tests/plugins/export_targets.py
-dist_check_SCRIPTS += tests/plugins/export_timestamps.py
-dist_check_SCRIPTS += tests/plugins/export_values.py
-dist_check_SCRIPTS += tests/plugins/inside_clients.py

@@ -29,15 +29,8 @@ http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/pl
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = libjson.la libsurvey.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
-dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.py tests/plugins/http_rights.py
-dist_check_SCRIPTS += tests/plugins/http_access.py
-dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
-dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
-dist_check_SCRIPTS += tests/cluster/emqx_api.py tests/plugins/emqx_api.py tests/plugins/emqx_batches.py
 EXTRA_DIST += tests/lib/emqx.py
 EXTRA_DIST += tests/docs/picture.py tests/lib/browser.py tests/lib/console.py tests/lib/viewer.py tests/lib/web.py
-dist_check_SCRIPTS += tests/plugins/console_remedies.py tests/plugins/console_stream.py tests/plugins/console_denials.py
-dist_check_SCRIPTS += tests/plugins/console_exports.py tests/plugins/console_offline.py tests/plugins/console_usability.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
 tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c

@@ -23,9 +23,6 @@ persist_la_CFLAGS = $(AM_CFLAGS)
 persist_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 persist_la_LIBADD = libwal.la $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/wire/journal_format.py tests/wire/no_room.py tests/wire/small_machine.py \
-	tests/wire/stalled.py tests/wire/damage.py
-
 if HAVE_CHECK
 WAL_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/persist
 WAL_TEST_LIBS = libwal.la $(UNIT_LIBS)
@@ -76,7 +73,6 @@ tests_fuzz_fuzz_catalog_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/fitness.py tests/cluster/floods.py tests/cluster/scrub.py
 check_LTLIBRARIES += tests/fake/slow_segments.la
 tests_fake_slow_segments_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 

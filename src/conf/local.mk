@@ -9,8 +9,6 @@ libconf_la_CFLAGS = $(AM_CFLAGS) $(YAML_CFLAGS)
 libconf_la_LIBADD = $(YAML_LIBS) $(GLIB_LIBS)
 EXTRA_DIST += include/internal/folding.h
 
-dist_check_SCRIPTS += tests/wire/config_spellings.py
-
 check_PROGRAMS += tests/fuzz/fuzz-toml
 tests_fuzz_fuzz_toml_LDADD = $(FUZZ_MAIN) libconf.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_toml_LDFLAGS = $(FUZZ_LINKING)

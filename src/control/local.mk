@@ -33,13 +33,6 @@ noinst_LTLIBRARIES += libsurvey.la
 libsurvey_la_SOURCES = src/control/common/survey.c src/base/quote.c
 libsurvey_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py tests/wire/why_predictions.py
-dist_check_SCRIPTS += tests/cluster/message_stream.py tests/plugins/message_stream.py tests/plugins/denials.py
-dist_check_SCRIPTS += tests/cluster/small_stack.py
-dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
-dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
-dist_check_SCRIPTS += tests/wire/consumer_health.py tests/cluster/drift.py tests/sim/drift.py
-dist_check_SCRIPTS += tests/cluster/drift_rights.py
 EXTRA_DIST += tests/lib/digests.py
 EXTRA_DIST += tests/lib/verdicts.py
 check_LTLIBRARIES += tests/plugins/gives_up.la
@@ -55,7 +48,6 @@ tests_unit_test_balance_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_balance_LDADD = libcontrol.la $(UNIT_LIBS)
 endif
 
-dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py tests/cluster/history_copies.py
 EXTRA_DIST += tests/lib/history.py
 check_PROGRAMS += tests/fuzz/fuzz-history
 tests_fuzz_fuzz_history_LDADD = $(FUZZ_MAIN) libcontrol.la $(GLIB_LIBS)

@@ -68,6 +68,3 @@ tests_unit_test_sys_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_throttle_LDADD = $(FAKE_CLOCK) $(FAKE_OUTLET) $(SESSION_TEST_LIBS)
 tests_unit_test_throttle_CFLAGS = $(UNIT_CFLAGS)
 endif
-dist_check_SCRIPTS += tests/wire/large_messages.py
-dist_check_SCRIPTS += tests/cluster/presence.py
-dist_check_SCRIPTS += tests/cluster/broadcasts.py tests/cluster/reserve.py

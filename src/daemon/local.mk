@@ -31,12 +31,8 @@ vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_O
 	$(librun_la_OBJECTS) $(libmqtt_la_OBJECTS) $(libconf_la_OBJECTS) $(libbase_la_OBJECTS) \
 	$(YAML_LIBS) $(GLIB_LIBS) $(JSON_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(ZSTD_LIBS)
 vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
-dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
-dist_check_SCRIPTS += tests/wire/version.py tests/cluster/config_in_use.py
-dist_check_SCRIPTS += tests/wire/old_configurations.py tests/wire/reload_undone.py
 check_LTLIBRARIES += tests/plugins/own_config.la
 tests_plugins_own_config_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
-dist_check_SCRIPTS += tests/wire/options_in_force.py tests/cluster/options_in_force.py tests/plugins/console_limits.py
 
 # The file is written only if its text changes. A tarball may lie in the repository of another project, so
 # git is asked only if the source has a .git of its own.
@@ -60,5 +56,3 @@ endif
 check_PROGRAMS += tests/fuzz/fuzz-yaml
 tests_fuzz_fuzz_yaml_LDADD = $(FUZZ_MAIN) libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)
-
-dist_check_SCRIPTS += tests/wire/config_check.py

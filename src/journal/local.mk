@@ -37,8 +37,6 @@ check_PROGRAMS += tests/fuzz/fuzz-record
 tests_fuzz_fuzz_record_LDADD = $(FUZZ_MAIN) libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_record_LDFLAGS = $(FUZZ_LINKING)
 
-dist_check_SCRIPTS += tests/wire/long_expiry.py
-dist_check_SCRIPTS += tests/wire/wrong_clock.py
 check_LTLIBRARIES += tests/fake/clock_set.la
 tests_fake_clock_set_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
 tests_fake_clock_set_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere

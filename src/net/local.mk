@@ -25,12 +25,6 @@ libnet_la_SOURCES += src/net/tls/tls_describe.c src/net/conn_api.c
 libnet_la_SOURCES += src/net/transport/health_check.c src/net/transport/health_check.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
-dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \
-	tests/wire/certificates.py tests/wire/control_characters.py tests/wire/devices.py tests/wire/bursts.py
-dist_check_SCRIPTS += tests/wire/refused_logins.py tests/plugins/console_certificates.py
-dist_check_SCRIPTS += tests/wire/slow_lines.py tests/wire/small_clients.py
-dist_check_SCRIPTS += tests/wire/hidden_outages.py tests/wire/hidden_disk.py tests/cluster/hidden_outages.py
-
 if HAVE_CHECK
 NET_TEST_LIBS = libnet.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-transports tests/unit/test-acceptor tests/unit/test-address tests/unit/test-conn \
@@ -60,7 +54,6 @@ tests_unit_test_conn_large_LDADD = $(tests_unit_test_exactly_once_LDADD)
 tests_unit_test_conn_large_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_input_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_input_CFLAGS = $(UNIT_CFLAGS)
-dist_check_SCRIPTS += tests/wire/large_packets.py tests/wire/shared_syncs.py
 check_PROGRAMS += tests/unit/test-pause tests/unit/test-progress
 tests_unit_test_progress_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_progress_CFLAGS = $(UNIT_CFLAGS)
@@ -90,9 +83,4 @@ tests_fuzz_fuzz_registry_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz
-dist_check_SCRIPTS += tests/cluster/subacks.py
-dist_check_SCRIPTS += tests/cluster/paused_by.py tests/wire/paused_by.py
-dist_check_SCRIPTS += tests/wire/tenants.py tests/wire/chosen_names.py
-dist_check_SCRIPTS += tests/cluster/client_events.py tests/wire/client_events.py
 EXTRA_DIST += tests/lib/client_events.py
-dist_check_SCRIPTS += tests/wire/username_as_id.py

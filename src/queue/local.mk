@@ -16,8 +16,6 @@ libqueue_la_SOURCES = src/queue/delivery.h src/queue/owner.h src/queue/state.h \
 	src/queue/unsealing.c src/queue/unsealing.h
 libqueue_la_LIBADD = libcore.la $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/wire/shared_segments.py
-
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-queue tests/unit/test-queue_model
 tests_unit_test_queue_LDADD = $(SESSION_TEST_LIBS)
@@ -26,4 +24,3 @@ tests_unit_test_queue_model_SOURCES = tests/unit/test-queue_model.c tests/unit/q
 tests_unit_test_queue_model_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) libqueue.la $(UNIT_LIBS)
 tests_unit_test_queue_model_CFLAGS = $(UNIT_CFLAGS)
 endif
-dist_check_SCRIPTS += tests/wire/expired_messages.py

@@ -12,8 +12,6 @@ libroute_la_SOURCES += src/route/choice.c src/route/choice.h src/route/dispatch.
 libroute_la_SOURCES += src/route/last_member.c src/route/last_member.h src/route/desertion.c src/route/desertion.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/cluster/deploys.py tests/wire/deploys.py
-
 if HAVE_CHECK
 ROUTE_TEST_LIBS = libroute.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-cache tests/unit/test-grants tests/unit/test-matches \

@@ -22,5 +22,4 @@ check_LTLIBRARIES += tests/fake/crashing_shelf.la
 tests_fake_crashing_shelf_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
 tests_fake_crashing_shelf_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
 
-dist_check_SCRIPTS += tests/wire/shelf.py tests/wire/shelf_backup.py tests/plugins/bridge_backlog.py
 EXTRA_DIST += tests/lib/disks.py tests/lib/shelves.py

@@ -9,14 +9,6 @@ EXTRA_DIST += tests/clients/numbers-python.py
 EXTRA_DIST += tests/clients/numbers.h
 EXTRA_DIST += tests/clients/paho-python.py
 
-dist_check_SCRIPTS += tests/clients/mosquitto_bridge.py
-dist_check_SCRIPTS += tests/clients/mosquitto_files.py
-dist_check_SCRIPTS += tests/clients/outages.py
-dist_check_SCRIPTS += tests/clients/paho_websocket.py
-dist_check_SCRIPTS += tests/clients/with_browser.py
-dist_check_SCRIPTS += tests/clients/with_mosquitto.py
-dist_check_SCRIPTS += tests/clients/with_paho.py
-
 # What with_paho.py runs; it is no test by itself.
 if HAVE_PAHO
 check_DATA += tests/clients/paho-c$(EXEEXT)

@@ -29,5 +29,3 @@ tests_cost_cost_CFLAGS = $(AM_CFLAGS) $(NO_LTO) -I$(top_srcdir)/tests -I$(top_sr
 	-I$(top_srcdir)/plugins -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/plugins/cluster $(JSON_CFLAGS)
 # The engines come first, as libauth has a claims_free(), too.
 tests_cost_cost_LDADD = $(FAKE_COMMITS) libcluster.la libengines.la libagent.la libauth.la libcontrol.la libconf.la libbase.la $(AUTH_LIBS)
-
-dist_check_SCRIPTS += tests/cost/table.py

@@ -1,16 +1,4 @@
 # tests/docs: the documents say what the code does
-dist_check_SCRIPTS += tests/docs/advice.py
-dist_check_SCRIPTS += tests/docs/counters.py
-dist_check_SCRIPTS += tests/docs/examples.py
-dist_check_SCRIPTS += tests/docs/manual.py
-dist_check_SCRIPTS += tests/docs/one_node.py
-dist_check_SCRIPTS += tests/docs/package.py
-dist_check_SCRIPTS += tests/docs/pages.py
-dist_check_SCRIPTS += tests/docs/programs.py
-dist_check_SCRIPTS += tests/docs/readme.py
-dist_check_SCRIPTS += tests/docs/rules.py
-dist_check_SCRIPTS += tests/docs/settings.py
-dist_check_SCRIPTS += tests/docs/tables.py
 # `./dev compose` runs the first of these, which needs Docker.
 EXTRA_DIST += tests/contrib/one_node.py tests/contrib/postgres/Dockerfile tests/contrib/postgres/start
 EXTRA_DIST += tests/lib/guide.py

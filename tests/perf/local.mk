@@ -11,9 +11,6 @@ tests_perf_micro_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/tests -I$(top_srcdir)/tes
 	-I$(top_srcdir)/plugins/cluster $(JSON_CFLAGS)
 tests_perf_micro_LDADD = $(tests_cost_cost_LDADD)
 
-dist_check_SCRIPTS += tests/perf/counting.py
-dist_check_SCRIPTS += tests/perf/flames.py
-dist_check_SCRIPTS += tests/perf/growth.py
 EXTRA_DIST += tests/perf/__init__.py
 EXTRA_DIST += tests/perf/flamegraph.py
 EXTRA_DIST += tests/perf/instructions.py

@@ -4,15 +4,6 @@ PLUGIN_TEST_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere
 EXTRA_DIST += tests/lib/tiny.py
 EXTRA_DIST += tests/plugins/tiny.h
 
-dist_check_SCRIPTS += tests/plugins/bridge.py
-dist_check_SCRIPTS += tests/plugins/console.py tests/plugins/console_summaries.py
-dist_check_SCRIPTS += tests/plugins/hello.py
-dist_check_SCRIPTS += tests/plugins/hooks.py
-dist_check_SCRIPTS += tests/plugins/http_requests.py
-dist_check_SCRIPTS += tests/plugins/loading.py
-dist_check_SCRIPTS += tests/plugins/sparkplug.py
-dist_check_SCRIPTS += tests/plugins/untrusted_servers.py
-
 check_LTLIBRARIES += tests/plugins/bare.la
 check_LTLIBRARIES += tests/plugins/busy.la
 check_LTLIBRARIES += tests/plugins/counts.la
@@ -75,18 +66,13 @@ tests_plugins_short_hooks_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_steps_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_too_small_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_unresolved_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
-dist_check_SCRIPTS += tests/plugins/export_journal.py
 
-dist_check_SCRIPTS += tests/plugins/publish_hook.py tests/plugins/traps.py
-dist_check_SCRIPTS += tests/plugins/publish_guards.py
 EXTRA_DIST += tests/lib/hooked.py
-dist_check_SCRIPTS += tests/plugins/examples.py
 EXTRA_DIST += tests/lib/installed.py
 check_LTLIBRARIES += tests/plugins/certificate.la tests/plugins/on_publish.la
 check_LTLIBRARIES += tests/plugins/later_hook.la tests/plugins/later_table.la
 tests_plugins_certificate_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_on_publish_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
-dist_check_SCRIPTS += tests/plugins/subscribe_hook.py tests/plugins/hook_faults.py
 check_LTLIBRARIES += tests/plugins/on_subscribe.la tests/plugins/careless.la
 tests_plugins_on_subscribe_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_careless_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)

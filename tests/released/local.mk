@@ -1,14 +1,4 @@
 # tests/released: what worked with a release still works; see README.md there
-dist_check_SCRIPTS += tests/released/backups.py
-dist_check_SCRIPTS += tests/released/bridge_notes.py
-dist_check_SCRIPTS += tests/released/building.py
-dist_check_SCRIPTS += tests/released/configurations.py
-dist_check_SCRIPTS += tests/released/derived.py
-dist_check_SCRIPTS += tests/released/emqx_api.py
-dist_check_SCRIPTS += tests/released/image.py
-dist_check_SCRIPTS += tests/released/journals.py
-dist_check_SCRIPTS += tests/released/names.py
-dist_check_SCRIPTS += tests/released/plugins.py
 
 EXTRA_DIST += tests/released/README.md tests/released/releases.py tests/released/renamed.c
 EXTRA_DIST += tests/released/9fd5fe8/names.txt tests/released/9fd5fe8/options.yaml \

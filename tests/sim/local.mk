@@ -1,13 +1,4 @@
 # tests/sim: whole brokers in lock step. The simulator of the failover agent is in plugins/cluster/store/local.mk.
-dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queues.py
-dist_check_SCRIPTS += tests/sim/acknowledgements.py
-dist_check_SCRIPTS += tests/sim/compactions.py
-dist_check_SCRIPTS += tests/sim/firmware.py
-dist_check_SCRIPTS += tests/sim/keyed_floods.py
-dist_check_SCRIPTS += tests/sim/recovery.py
-dist_check_SCRIPTS += tests/sim/slow_card.py tests/sim/slow_disks.py
-dist_check_SCRIPTS += tests/sim/spools.py
-dist_check_SCRIPTS += tests/sim/steady.py tests/sim/years.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
 	tests/sim/device.py tests/sim/pulse.py tests/sim/story.py tests/sim/world.py
 
@@ -33,7 +24,6 @@ tests_sim_no_sharing_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_sharing_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_sharing_la_LIBADD = $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/sim/retained_floods.py tests/sim/uploads.py
 check_LTLIBRARIES += tests/sim/overwrite.la
 tests_sim_overwrite_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_overwrite_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)

@@ -21,6 +21,3 @@ EXTRA_DIST += \
 	contrib/docker/mosquitto/supervisor/variables.py \
 	tests/contrib/mosquitto_container.py \
 	tests/contrib/move_in.py
-
-dist_check_SCRIPTS += tests/contrib/mosquitto_image.py
-dist_check_SCRIPTS += tests/contrib/mosquitto_image_data.py

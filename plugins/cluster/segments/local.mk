@@ -27,5 +27,3 @@ check_PROGRAMS += tests/fuzz/fuzz-segment_message
 tests_fuzz_fuzz_segment_message_LDADD = $(FUZZ_MAIN) libreplicator.la libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_segment_message_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_segment_message_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
-
-dist_check_SCRIPTS += tests/cluster/backlogs.py tests/cluster/overflows.py

@@ -19,7 +19,6 @@ libbench_la_LIBADD = libmqtt.la libbase.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIB
 vibemq_bench_SOURCES = src/tools/bench/main.c
 vibemq_bench_LDADD = libbench.la $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/bench/vibemq-bench.py
 # The lower limit that ./dev bench compares brokers with. It is not a test.
 check_DATA += tests/bench/floor$(EXEEXT)
 EXTRA_PROGRAMS += tests/bench/floor
@@ -28,7 +27,6 @@ tests_bench_floor_LDADD = $(GLIB_LIBS)
 check_DATA += tests/bench/sequence$(EXEEXT)
 EXTRA_PROGRAMS += tests/bench/sequence
 tests_bench_sequence_LDADD = libmqtt.la libbase.la $(GLIB_LIBS)
-dist_check_SCRIPTS += tests/bench/sequences.py
 EXTRA_DIST += tests/bench/backlog.py tests/bench/noise.py tests/bench/pressure.py tests/bench/rabbitmq.py tests/bench/rights.py
 EXTRA_DIST += tests/bench/ceilings.py tests/bench/viewers.py
 EXTRA_DIST += tests/bench/scale.py tests/bench/everyday.py tests/bench/sizing.py

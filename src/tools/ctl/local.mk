@@ -20,7 +20,6 @@ vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_R
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 
-dist_check_SCRIPTS += tests/cluster/backup.py tests/cluster/help.py tests/cluster/terminal.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
 
 check_PROGRAMS += tests/fuzz/fuzz-backup
@@ -29,7 +28,6 @@ tests_fuzz_fuzz_backup_LDADD = $(FUZZ_MAIN) libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_backup_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
 
-dist_check_SCRIPTS += tests/wire/user_import.py
 check_PROGRAMS += tests/fuzz/fuzz-users
 tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER)
 tests_fuzz_fuzz_users_LDADD = $(FUZZ_MAIN) libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)

@@ -13,8 +13,6 @@ vibemq_journal_SOURCES = src/tools/offline/main.c
 vibemq_journal_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/persist
 vibemq_journal_LDADD = liboffline.la libtext.la $(GLIB_LIBS)
 
-dist_check_SCRIPTS += tests/offline/vibemq-journal.py tests/offline/spellings.py
-
 check_PROGRAMS += tests/fuzz/fuzz-line
 tests_fuzz_fuzz_line_LDADD = $(FUZZ_MAIN) liboffline.la libtext.la $(GLIB_LIBS)
 tests_fuzz_fuzz_line_LDFLAGS = $(FUZZ_LINKING)

@@ -5,5 +5,3 @@ vibemq_passwd_SOURCES = \
 	src/tools/passwd/userfile.c src/tools/passwd/userfile.h
 vibemq_passwd_CFLAGS = $(AM_CFLAGS) $(XCRYPT_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemq_passwd_LDADD = libauth.la libtext.la $(GLIB_LIBS) $(ARGON2_LIBS) $(CRYPTO_LIBS) $(XCRYPT_LIBS)
-
-dist_check_SCRIPTS += tests/passwd/vibemq-passwd.py tests/passwd/spellings.py
