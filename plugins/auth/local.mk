@@ -6,62 +6,68 @@ AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
 	plugins/auth/digests.c plugins/auth/digests.h \
-	plugins/auth/password/accounts.c plugins/auth/password/accounts.h \
-	plugins/auth/rights/acl.c plugins/auth/rights/acl.h \
-	plugins/auth/rights/acl_file.c plugins/auth/rights/acl_file.h \
-	plugins/auth/service/answers.c plugins/auth/service/answers.h plugins/auth/service/asker.c plugins/auth/service/asker.h \
-	plugins/auth/service/approvals.c plugins/auth/service/approvals.h \
-	plugins/auth/password/argon2_hash.c plugins/auth/password/argon2_hash.h \
+	plugins/auth/emqx_users.c plugins/auth/emqx_users.h \
+	plugins/auth/login_prediction.c plugins/auth/login_prediction.h \
+	plugins/auth/manage.c plugins/auth/manage.h \
+	plugins/auth/manage_priv.h \
+	plugins/auth/operators.c plugins/auth/operators.h \
+	plugins/auth/policy.c plugins/auth/policy.h \
+	plugins/auth/settings.c plugins/auth/settings.h \
 	plugins/auth/common/base64.c plugins/auth/common/base64.h \
 	plugins/auth/common/checks.c plugins/auth/common/checks.h \
-	plugins/auth/token/claims.c plugins/auth/token/claims.h \
-	plugins/auth/password/decoys.c plugins/auth/password/decoys.h \
 	plugins/auth/common/denials.c plugins/auth/common/denials.h \
-	plugins/auth/password/exchange.c plugins/auth/password/exchange.h \
 	plugins/auth/common/fair_queue.c plugins/auth/common/fair_queue.h \
 	plugins/auth/common/file.c plugins/auth/common/file.h \
-	plugins/auth/rights/filter.c plugins/auth/rights/filter.h \
-	plugins/auth/service/forms.c plugins/auth/service/forms.h \
+	plugins/auth/common/json.c plugins/auth/common/json.h \
+	plugins/auth/common/pace.c plugins/auth/common/pace.h \
+	plugins/auth/common/requests.c plugins/auth/common/requests.h \
+	plugins/auth/common/source.h \
+	plugins/auth/common/trust.c plugins/auth/common/trust.h \
+	plugins/auth/common/wall_clock.h \
+	plugins/auth/common/wipe.h \
+	plugins/auth/password/accounts.c plugins/auth/password/accounts.h \
+	plugins/auth/password/argon2_hash.c plugins/auth/password/argon2_hash.h \
+	plugins/auth/password/decoys.c plugins/auth/password/decoys.h \
+	plugins/auth/password/exchange.c plugins/auth/password/exchange.h \
 	plugins/auth/password/generate.c plugins/auth/password/generate.h \
 	plugins/auth/password/hash.c plugins/auth/password/hash.h \
-	plugins/auth/service/http.c plugins/auth/service/http.h plugins/auth/service/http_rights.h \
-	plugins/auth/service/http_options.c plugins/auth/service/http_options.h \
-	plugins/auth/common/json.c plugins/auth/common/json.h \
-	plugins/auth/token/jwk.c plugins/auth/token/jwk.h \
-	plugins/auth/token/jwt.c plugins/auth/token/jwt.h \
-	plugins/auth/token/key_url.c plugins/auth/token/key_url.h \
-	plugins/auth/token/keys.c plugins/auth/token/keys.h \
-	plugins/auth/rights/login_rights.c plugins/auth/rights/login_rights.h \
-	plugins/auth/service/outage.c plugins/auth/service/outage.h \
-	plugins/auth/emqx_users.c plugins/auth/emqx_users.h \
-	plugins/auth/manage.c plugins/auth/manage.h plugins/auth/manage_priv.h \
-	plugins/auth/rights/mosquitto.c plugins/auth/rights/mosquitto.h \
-	plugins/auth/operators.c plugins/auth/operators.h \
-	plugins/auth/login_prediction.c plugins/auth/login_prediction.h \
-	plugins/auth/common/pace.c plugins/auth/common/pace.h \
 	plugins/auth/password/passwd.c plugins/auth/password/passwd.h \
+	plugins/auth/password/salted.c plugins/auth/password/salted.h \
+	plugins/auth/password/saslprep.c plugins/auth/password/saslprep.h \
+	plugins/auth/password/scram.c plugins/auth/password/scram.h \
+	plugins/auth/password/users.c plugins/auth/password/users.h \
+	plugins/auth/password/verified.c plugins/auth/password/verified.h \
 	plugins/auth/postgresql/pg_files.c plugins/auth/postgresql/pg_files.h \
 	plugins/auth/postgresql/pg_pool.c plugins/auth/postgresql/pg_pool.h \
 	plugins/auth/postgresql/pg_query.c plugins/auth/postgresql/pg_query.h \
 	plugins/auth/postgresql/pg_rows.c plugins/auth/postgresql/pg_rows.h \
-	plugins/auth/policy.c plugins/auth/policy.h \
 	plugins/auth/postgresql/postgresql.c plugins/auth/postgresql/postgresql.h \
-	plugins/auth/common/requests.c plugins/auth/common/requests.h \
+	plugins/auth/rights/acl.c plugins/auth/rights/acl.h \
+	plugins/auth/rights/acl_file.c plugins/auth/rights/acl_file.h \
+	plugins/auth/rights/filter.c plugins/auth/rights/filter.h \
+	plugins/auth/rights/login_rights.c plugins/auth/rights/login_rights.h \
+	plugins/auth/rights/mosquitto.c plugins/auth/rights/mosquitto.h \
 	plugins/auth/rights/rights.c plugins/auth/rights/rights.h \
 	plugins/auth/rights/roles.c plugins/auth/rights/roles.h \
-	plugins/auth/password/salted.c plugins/auth/password/salted.h \
-	plugins/auth/password/saslprep.c plugins/auth/password/saslprep.h \
-	plugins/auth/password/scram.c plugins/auth/password/scram.h \
-	plugins/auth/service/service.c plugins/auth/service/service.h plugins/auth/service/backend.h \
-	plugins/auth/settings.c plugins/auth/settings.h \
-	plugins/auth/token/signature.c plugins/auth/token/signature.h \
+	plugins/auth/service/answers.c plugins/auth/service/answers.h \
+	plugins/auth/service/approvals.c plugins/auth/service/approvals.h \
+	plugins/auth/service/asker.c plugins/auth/service/asker.h \
+	plugins/auth/service/backend.h \
+	plugins/auth/service/forms.c plugins/auth/service/forms.h \
+	plugins/auth/service/http.c plugins/auth/service/http.h \
+	plugins/auth/service/http_options.c plugins/auth/service/http_options.h \
+	plugins/auth/service/http_rights.h \
+	plugins/auth/service/outage.c plugins/auth/service/outage.h \
+	plugins/auth/service/service.c plugins/auth/service/service.h \
 	plugins/auth/service/suspects.c plugins/auth/service/suspects.h \
-	plugins/auth/token/tokens.c plugins/auth/token/tokens.h \
-	plugins/auth/common/trust.c plugins/auth/common/trust.h \
-	plugins/auth/password/users.c plugins/auth/password/users.h \
 	plugins/auth/service/verdict.c plugins/auth/service/verdict.h \
-	plugins/auth/password/verified.c plugins/auth/password/verified.h \
-	plugins/auth/common/source.h plugins/auth/common/wall_clock.h plugins/auth/common/wipe.h
+	plugins/auth/token/claims.c plugins/auth/token/claims.h \
+	plugins/auth/token/jwk.c plugins/auth/token/jwk.h \
+	plugins/auth/token/jwt.c plugins/auth/token/jwt.h \
+	plugins/auth/token/key_url.c plugins/auth/token/key_url.h \
+	plugins/auth/token/keys.c plugins/auth/token/keys.h \
+	plugins/auth/token/signature.c plugins/auth/token/signature.h \
+	plugins/auth/token/tokens.c plugins/auth/token/tokens.h
 libauth_la_LIBADD = libjson.la
 libauth_la_CFLAGS = $(AUTH_CFLAGS) $(PQ_CFLAGS)
 if !HAVE_PQ

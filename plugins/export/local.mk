@@ -4,40 +4,44 @@ EXPORT_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
 noinst_LTLIBRARIES += libformats.la
 libformats_la_CFLAGS = $(EXPORT_CFLAGS)
 libformats_la_LIBADD = libjson.la
-libformats_la_SOURCES = plugins/export/common/item.c plugins/export/common/item.h \
+libformats_la_SOURCES = \
+	plugins/export/evidence.c plugins/export/evidence.h \
+	plugins/export/plan.c plugins/export/plan.h \
+	plugins/export/common/censor.c plugins/export/common/censor.h \
+	plugins/export/common/item.c plugins/export/common/item.h \
 	plugins/export/common/json.c plugins/export/common/json.h \
-	plugins/export/drivers/line.c plugins/export/drivers/line.h \
 	plugins/export/common/payload.c plugins/export/common/payload.h \
+	plugins/export/drivers/complaint.c plugins/export/drivers/complaint.h \
+	plugins/export/drivers/line.c plugins/export/drivers/line.h \
 	plugins/export/drivers/rows.c plugins/export/drivers/rows.h
 
-libformats_la_SOURCES += plugins/export/common/censor.c plugins/export/common/censor.h \
-	plugins/export/drivers/complaint.c plugins/export/drivers/complaint.h \
-	plugins/export/evidence.c plugins/export/evidence.h \
-	plugins/export/plan.c plugins/export/plan.h
-
 noinst_LTLIBRARIES += librules.la
-librules_la_SOURCES = plugins/export/common/driver.c plugins/export/common/driver.h \
+librules_la_SOURCES = \
+	plugins/export/common/driver.c plugins/export/common/driver.h \
 	plugins/export/common/fence.c plugins/export/common/fence.h \
-	plugins/export/rules/sql_text.c plugins/export/rules/sql_text.h \
 	plugins/export/rules/mistakes.c plugins/export/rules/mistakes.h \
-	plugins/export/rules/rule.c plugins/export/rules/rule.h plugins/export/rules/query.h
+	plugins/export/rules/query.h \
+	plugins/export/rules/rule.c plugins/export/rules/rule.h \
+	plugins/export/rules/sql_text.c plugins/export/rules/sql_text.h
 librules_la_CFLAGS = $(EXPORT_CFLAGS) $(SQLITE_CFLAGS)
 librules_la_LIBADD = $(SQLITE_LIBS)
 if HAVE_SQLITE
-librules_la_SOURCES += plugins/export/rules/query.c \
+librules_la_SOURCES += \
+	plugins/export/rules/query.c \
 	plugins/export/rules/sql_binary.c plugins/export/rules/sql_binary.h \
-	plugins/export/rules/sql_members.c plugins/export/rules/sql_members.h \
 	plugins/export/rules/sql_functions.c plugins/export/rules/sql_functions.h \
+	plugins/export/rules/sql_members.c plugins/export/rules/sql_members.h \
 	plugins/export/rules/sql_table.c plugins/export/rules/sql_table.h
 else
 librules_la_CFLAGS += -DWITHOUT_SQLITE
 endif
 
 plugin_LTLIBRARIES += export.la
-export_la_SOURCES = plugins/export/export.c \
+export_la_SOURCES = \
 	plugins/export/census.c plugins/export/census.h \
 	plugins/export/digests.c plugins/export/digests.h \
 	plugins/export/engine.c plugins/export/engine.h \
+	plugins/export/export.c \
 	plugins/export/feed.c plugins/export/feed.h \
 	plugins/export/letter.c plugins/export/letter.h \
 	plugins/export/outbox.c plugins/export/outbox.h \
@@ -45,18 +49,23 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/senders.c plugins/export/senders.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/show.c plugins/export/show.h \
-	plugins/export/similar.c plugins/export/similar.h src/base/nearest.c \
+	plugins/export/similar.c plugins/export/similar.h \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/tally.c plugins/export/tally.h \
 	plugins/export/try.c plugins/export/try.h \
 	plugins/export/unfit.c plugins/export/unfit.h \
+	plugins/export/drivers/influx.c \
+	plugins/export/drivers/republish.c \
 	plugins/export/drivers/web.c plugins/export/drivers/web.h \
-	plugins/export/drivers/influx.c plugins/export/drivers/republish.c plugins/export/drivers/webhook.c
+	plugins/export/drivers/webhook.c \
+	src/base/nearest.c
 export_la_CFLAGS = $(EXPORT_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
 	-I$(top_srcdir)/plugins/inside
 if HAVE_PQ
-export_la_SOURCES += plugins/export/drivers/postgresql.c plugins/export/drivers/pq.c plugins/export/drivers/pq.h \
-	plugins/export/drivers/lookup.c plugins/export/drivers/lookup.h
+export_la_SOURCES += \
+	plugins/export/drivers/lookup.c plugins/export/drivers/lookup.h \
+	plugins/export/drivers/postgresql.c \
+	plugins/export/drivers/pq.c plugins/export/drivers/pq.h
 else
 export_la_CFLAGS += -DWITHOUT_PQ
 endif

@@ -1,28 +1,73 @@
 # src/net: listeners, and the connections of clients
 noinst_LTLIBRARIES += libnet.la
-libnet_la_SOURCES = src/net/stream/acceptor.c src/net/stream/acceptor.h src/net/transport/address.c src/net/transport/address.h \
-	src/net/listener/admission.c src/net/listener/admission.h src/net/authenticate.c src/net/conn.c src/net/conn.h \
-	src/net/conn_filters.c src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_subacks.c src/net/conn_trace.c src/net/connect.c src/net/hook_client.c \
-	src/net/connect_request.c src/net/connect_request.h src/net/listener/layers.c src/net/listener/layers.h src/net/listener/listener.c src/net/listener/listener.h \
-	src/net/listener/mount.c src/net/listener/mount.h src/net/stream/output.c src/net/stream/output.h src/net/stream/stream.c \
-	src/net/stream/stream.h src/net/stream/stream_priv.h src/net/transport/tcp.c src/net/transport/tcp.h src/net/transport/transport.h src/net/tls/tls.c \
-	src/net/tls/tls.h src/net/tls/tls_context.c src/net/tls/tls_priv.h src/net/transport/proxy.c src/net/transport/proxy.h src/net/transport/http.c \
-	src/net/transport/forwarded.c src/net/transport/forwarded.h src/net/tls/tls_files.c \
-	src/net/tls/certificates.c src/net/tls/certificates.h src/net/tls/tls_expiry.c \
-	src/net/inside.c src/net/transport/networks.c src/net/transport/networks.h src/net/tls/tls_choice.c src/net/tls/tls_ciphers.c \
-	src/net/conn_publish.c src/net/conn_shed.c src/net/disk_wait.c src/net/disk_wait.h \
-	src/net/conn_ahead.c src/net/outage.c src/net/outage.h \
-	src/net/conn_events.c src/net/conn_rate.c src/net/conn_gate.c src/net/pings.c \
-	src/net/conn_large.c src/net/stream/input.c src/net/stream/input.h src/net/stream/stream_in.c \
-	src/net/pings.h src/net/stream/stream_ahead.c src/net/prefixes.c src/net/prefixes.h \
-	src/net/conn_filters.h src/net/prediction.c src/net/prediction.h \
-	src/net/listener/bans.c src/net/listener/bans.h src/net/listener/recent.c src/net/listener/recent.h src/net/transport/subnet.c src/net/transport/subnet.h \
-	src/net/transport/unix_socket.c src/net/transport/unix_socket.h src/net/transport/websocket.c src/net/transport/websocket.h
-libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h src/net/recheck.c src/net/recheck.h
-libnet_la_SOURCES += src/net/pause.c src/net/pause.h src/net/transport/packets.h
-libnet_la_SOURCES += src/net/stream/progress.c src/net/stream/progress.h src/net/stream/stream_progress.c
-libnet_la_SOURCES += src/net/tls/tls_describe.c src/net/conn_api.c
-libnet_la_SOURCES += src/net/transport/health_check.c src/net/transport/health_check.h
+libnet_la_SOURCES = \
+	src/net/authenticate.c \
+	src/net/conn.c src/net/conn.h \
+	src/net/conn_ahead.c \
+	src/net/conn_api.c \
+	src/net/conn_events.c \
+	src/net/conn_filters.c src/net/conn_filters.h \
+	src/net/conn_gate.c \
+	src/net/conn_held.c \
+	src/net/conn_in.c \
+	src/net/conn_large.c \
+	src/net/conn_log.c \
+	src/net/conn_out.c \
+	src/net/conn_priv.h \
+	src/net/conn_publish.c \
+	src/net/conn_rate.c \
+	src/net/conn_rights.c \
+	src/net/conn_shed.c \
+	src/net/conn_subacks.c \
+	src/net/conn_trace.c \
+	src/net/connect.c \
+	src/net/connect_request.c src/net/connect_request.h \
+	src/net/disk_wait.c src/net/disk_wait.h \
+	src/net/hook_client.c \
+	src/net/inquiry.c src/net/inquiry.h \
+	src/net/inside.c \
+	src/net/outage.c src/net/outage.h \
+	src/net/pause.c src/net/pause.h \
+	src/net/pings.c src/net/pings.h \
+	src/net/prediction.c src/net/prediction.h \
+	src/net/prefixes.c src/net/prefixes.h \
+	src/net/recheck.c src/net/recheck.h \
+	src/net/listener/admission.c src/net/listener/admission.h \
+	src/net/listener/bans.c src/net/listener/bans.h \
+	src/net/listener/layers.c src/net/listener/layers.h \
+	src/net/listener/listener.c src/net/listener/listener.h \
+	src/net/listener/mount.c src/net/listener/mount.h \
+	src/net/listener/recent.c src/net/listener/recent.h \
+	src/net/stream/acceptor.c src/net/stream/acceptor.h \
+	src/net/stream/input.c src/net/stream/input.h \
+	src/net/stream/output.c src/net/stream/output.h \
+	src/net/stream/progress.c src/net/stream/progress.h \
+	src/net/stream/stream.c src/net/stream/stream.h \
+	src/net/stream/stream_ahead.c \
+	src/net/stream/stream_in.c \
+	src/net/stream/stream_priv.h \
+	src/net/stream/stream_progress.c \
+	src/net/tls/certificates.c src/net/tls/certificates.h \
+	src/net/tls/tls.c src/net/tls/tls.h \
+	src/net/tls/tls_choice.c \
+	src/net/tls/tls_ciphers.c \
+	src/net/tls/tls_context.c \
+	src/net/tls/tls_describe.c \
+	src/net/tls/tls_expiry.c \
+	src/net/tls/tls_files.c \
+	src/net/tls/tls_priv.h \
+	src/net/transport/address.c src/net/transport/address.h \
+	src/net/transport/forwarded.c src/net/transport/forwarded.h \
+	src/net/transport/health_check.c src/net/transport/health_check.h \
+	src/net/transport/http.c \
+	src/net/transport/networks.c src/net/transport/networks.h \
+	src/net/transport/packets.h \
+	src/net/transport/proxy.c src/net/transport/proxy.h \
+	src/net/transport/subnet.c src/net/transport/subnet.h \
+	src/net/transport/tcp.c src/net/transport/tcp.h \
+	src/net/transport/transport.h \
+	src/net/transport/unix_socket.c src/net/transport/unix_socket.h \
+	src/net/transport/websocket.c src/net/transport/websocket.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
 if HAVE_CHECK
