@@ -115,6 +115,14 @@ def an_anchor_has_no_punctuation_and_a_comment_in_a_listing_is_no_heading():
 
 
 @test
+def no_cell_of_a_table_has_more_than_400_characters():
+    cells = [(page.name, cell.strip()) for page in TOP.glob("docs/**/*.md")
+             for row in re.findall(r"^\|.*", prose_of(read(page)), re.M) for cell in re.split(r"(?<!\\)\|", row)]
+    too_long = ["%s: %.60s" % (page, cell) for page, cell in cells if len(cell) > 400]
+    assert cells and not too_long, "write these as paragraphs: %s" % too_long
+
+
+@test
 def each_page_is_in_the_tarball_and_in_an_index():
     missing = [(page.name, indexes) for page in TOP.glob("docs/**/*.md")
                for indexes in (["README.md", "ARCHITECTURE.md"], ["docs/local.mk"])
