@@ -35,6 +35,25 @@ def a_retained_message_does_not_overtake_waiting_messages_with_qos_0(broker):
 
 
 @test
+@config(queue_qos0=True, max_queued_messages=20)
+def a_full_queue_keeps_its_order_if_qos_0_is_queued_on_purpose(broker):
+    """A device's newer state with QoS 0 must not pass its older one with QoS 1."""
+    session = {"clean": False, "properties": {"session_expiry_interval": 600, **WINDOW}}
+    viewer(broker, qos=1, **session).disconnect()
+    camera = broker.client()
+    for number in range(20):
+        if number % 2:
+            camera.publish("camera", b"%d" % number, 0)
+        else:
+            camera.published("camera", b"%d" % number, 1)
+    camera.pinged()
+    broker.await_idle()
+    client = broker.client("viewer", session_present=1, **session)
+    send(broker, range(20, 30), size=10)
+    assert take(client, 20) == list(range(20))
+
+
+@test
 def waiting_messages_with_qos_0_need_the_right_to_read_them(broker):
     acl = os.path.join(broker.dir, "acl")
 
