@@ -88,6 +88,7 @@ EXTRA_DIST += tests/runner/main.py
 EXTRA_DIST += tests/runner/results.py
 EXTRA_DIST += tests/runner/schedule.py
 EXTRA_DIST += tests/runner/times.tsv
+EXTRA_DIST += tests/endurance/levels.py tests/endurance/load.py tests/endurance/main.py
 EXTRA_DIST += tests/tsan.h tests/tsan.supp
 
 # All test programs in Python and shell, sorted.
@@ -233,6 +234,7 @@ dist_check_SCRIPTS += tests/docs/readme.py
 dist_check_SCRIPTS += tests/docs/rules.py
 dist_check_SCRIPTS += tests/docs/settings.py
 dist_check_SCRIPTS += tests/docs/tables.py
+dist_check_SCRIPTS += tests/endurance/short.py
 dist_check_SCRIPTS += tests/interop/with_chitchat.py
 dist_check_SCRIPTS += tests/interop/with_python.py
 dist_check_SCRIPTS += tests/kubernetes/growth.py

@@ -1,5 +1,5 @@
 # All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the packages; the fuzz targets;
-# random clients and simulated clusters, with new seeds.
+# random clients and simulated clusters, with new seeds; a long run.
 name: nightly
 
 on:
@@ -114,6 +114,22 @@ jobs:
       - run: ./dev hosts ca54bcd7
       # The last release whose data is in /var/lib/private.
       - run: VMQ_DEBS=build/deb ./dev hosts 0b1a7578 -- 'the way back' 'an upgrade leaves'
+
+  # GitHub ends a job after six hours, and the packages are built first.
+  endure:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 330
+    container:
+      image: debian:12
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev endure 240
+      - uses: actions/upload-artifact@v4
+        if: ${{ always() }}
+        with:
+          name: samples-endure
+          path: build/endure
 
   fuzz:
     runs-on: ubuntu-24.04

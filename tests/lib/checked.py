@@ -49,8 +49,11 @@ class Client(threading.Thread):
     def terms(self):
         return {"session_expiry_interval": 1000}
 
+    def open(self):
+        return Conversation(self.broker.client_address())
+
     def connect(self):
-        self.connection = Conversation(self.broker.client_address())
+        self.connection = self.open()
         clean = self.leaves and self.random.random() < 0.5
         if clean:
             self.has_session = False
