@@ -47,8 +47,8 @@ def unpack(packages, folder):
 
 
 def equip(node, certificate, postgres):
-    """Tombstones and the journal get small limits, so that they reach them during the warm-up."""
-    node.settings.update(log={"connections": False}, retained_tombstone_ttl="1m")
+    """The journal, tombstones and recent clients get small limits, so that they reach them during the warm-up."""
+    node.settings.update(log={"connections": False}, limits={"max_recent_clients": 100}, retained_tombstone_ttl="1m")
     node.settings["listeners"][0]["tls"] = certificate
     node.settings["plugins"] += [
         {"name": "auth", "users": users.write_users(node, USER),
