@@ -287,7 +287,9 @@ static const VmqRegistryKind kinds[] = {
 void
 accounts_start(void)
 {
-	accounts.shared_roles = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	if (accounts.shared_roles == NULL) /* the plugin may be listed twice */
+		accounts.shared_roles =
+			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++)
 		vmq_registry_add_kind(&kinds[i], NULL);
 }
