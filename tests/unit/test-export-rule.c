@@ -419,7 +419,7 @@ START_TEST(a_payload_cannot_exceed_the_limits)
 	            "1000000");
 	check_value(
 		"length(unhex(replace(payload, 'a', ':·'), replace(payload, 'a', '–-') || ':·'))",
-		letters, "0");
+		letters + 800000, "0"); /* a fifth, which is also fast with a sanitizer */
 	check_value("length(unbase64(payload))", letters, "750000");
 	check_value("replace(payload, 'a', payload)", letters, "failed: *exceeded 16 MiB");
 	check_value("'a' LIKE payload", letters, "failed: *too complex");
