@@ -131,6 +131,16 @@ class Story:
         yield outage
         outage.ended = self.world.now + REDIAL
 
+    @contextlib.contextmanager
+    def no_roaming(self):
+        """If two nodes are partitioned, a client that tries both can get a session at each (docs/guarantees.md)."""
+        roamers = [client for client in self.clients if client.home is None]
+        for client in roamers:
+            client.home = client.node
+        yield
+        for client in roamers:
+            client.home = None
+
     def calm(self, *_):
         self.stir()
 
@@ -176,6 +186,8 @@ class Story:
         with contextlib.ExitStack() as outages, self.no_failover():
             for node in self.world.nodes:
                 outages.enter_context(self.outage(node))
+            if len(self.world.nodes) == 2:
+                outages.enter_context(self.no_roaming())
             self.network.cuts, self.network.backs_off = set(itertools.permutations(HOSTS, 2)), True
             self.world.run(self.random.randrange(2000, self.random.choice((10000, 30000))))
             self.world.note("the network is repaired")
