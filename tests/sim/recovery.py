@@ -2,6 +2,7 @@
 """recovery.py - simulated clusters recover as fast as their network; see README.md"""
 import itertools
 import os
+import statistics
 
 from lib import packet as p
 from lib.tap import figure, run, test, within
@@ -118,9 +119,9 @@ def store_queues(world, nodes):
         store(world, node, node.name, 20, retain=False)
 
 
-def pause_on_thin_links(fill, mbit, pause):
+def pause_on_thin_links(fill, mbit, pause, seed=SEED):
     """Returns the longest time that a message has taken, while each node pauses once."""
-    with World(SEED) as world:
+    with World(seed) as world:
         nodes = found(world, prepare=lambda node: node.settings["plugins"][1].pop("file_size"))
         fill(world, nodes)
         world.run(RECOVERY)
@@ -140,8 +141,10 @@ def pause_on_thin_links(fill, mbit, pause):
 @test
 @patiently
 def a_pause_costs_little_on_thin_links_beside_retained_messages():
-    for mbit in 10, 4:
-        assert pause_on_thin_links(store_retained, mbit, 2000) < FLOW
+    """The manual asks for 10 Mbit/s. With 4, about every fifth seed takes longer, as replicas are renewed in turn."""
+    assert pause_on_thin_links(store_retained, 10, 2000) < FLOW
+    times = [pause_on_thin_links(store_retained, 4, 2000, SEED + i) for i in range(7)]
+    assert statistics.median(times) < FLOW and max(times) < 40000, times      # one copy of the 20 MB takes 40 s
 
 
 @test
