@@ -35,6 +35,7 @@ SLACK = {"memory_kib": 512, "open_files": 2, "threads": 1, "disk_kib": 1024}
 TURNS = ((2, "killed"), (3, "stopped"), (2, "stopped"), (3, "killed"))
 LONGEST_TURN_S, SHORTEST_TURN_S, SAMPLE_S = 180, 10, 3
 LOG_BYTES = 2 << 20
+MAX_NOTES, NOTE_BYTES = 256 * 1024, 56      # as in src/core/presence.c
 
 
 def unpack(packages, folder):
@@ -93,7 +94,7 @@ class Run:
     def __init__(self, nodes, load, samples):
         self.nodes, self.load, self.samples = nodes, load, samples
         self.started = time.monotonic()
-        print("seconds", *SLACK, sep="\t", file=samples, flush=True)
+        print("seconds", *SLACK, "connects", sep="\t", file=samples, flush=True)
 
     def seconds(self):
         return time.monotonic() - self.started
@@ -107,7 +108,8 @@ class Run:
             is_over = self.seconds() >= until_s
             if away is None:
                 values = measure(self.nodes[1]).values()
-                print("%.1f" % self.seconds(), *values, sep="\t", file=self.samples, flush=True)
+                print("%.1f" % self.seconds(), *values, self.load.totals()["connects"], sep="\t", file=self.samples,
+                      flush=True)
             if is_over:
                 return
             time.sleep(max(0, min(SAMPLE_S, until_s - self.seconds())))
@@ -154,9 +156,14 @@ class Run:
 
 
 def report(path, seconds):
-    """Prints the table for a file of samples, and fails if something grows."""
+    """Prints the table for a file of samples, and fails if something grows.
+
+    Memory counts without the list of recent connections, which this load would need half a day to fill.
+    """
     with open(path, encoding="ascii") as file:
         rows = [list(map(float, line.split())) for line in list(file)[1:]]
+    for row in rows:
+        row[1] -= min(row[-1], MAX_NOTES) * NOTE_BYTES / 1024
     print("\n%-12s%-36s%9s" % ("node1", "  lower quartiles after the warm-up", "highest"))
     trends = {}
     for column, (name, slack) in enumerate(SLACK.items(), 1):

@@ -43,6 +43,23 @@ def a_short_run_and_one_with_few_samples_are_not_judged():
     assert judge([(s, 1) for s in range(0, 6000, 600)], 1) == Trend.UNKNOWN
 
 
+def is_growth_reported(bytes_per_connect):
+    with tempfile.NamedTemporaryFile("w") as samples, contextlib.redirect_stdout(io.StringIO()):
+        print("seconds", *main.SLACK, "connects", file=samples)
+        for s in range(0, 6001, 3):
+            print(s, 10000 + 6 * s * bytes_per_connect // 1024, 35, 13, 3000, 6 * s, file=samples, flush=True)
+        try:
+            main.report(samples.name, 6000)
+        except AssertionError as error:
+            return "do not level off: memory_kib" in str(error)
+    return False
+
+
+@test
+def the_list_of_recent_connections_is_no_leak_but_64_more_bytes_for_each_are():
+    assert not is_growth_reported(main.NOTE_BYTES) and is_growth_reported(main.NOTE_BYTES + 64)
+
+
 def endure():
     """Returns what a run with Postgres() prints, why it has failed, and the files that it has left."""
     output, failure = io.StringIO(), ""
