@@ -10,6 +10,7 @@ from lib.console import given, look, open_page, press
 from lib.control import ask
 from lib.tap import config, run, test, within
 from lib.tiny import path
+from lib.wait import wait_until
 
 # A real failover of an empty node is over too soon to be seen, so its second step is added to the answers.
 STAND_IN = """{
@@ -21,6 +22,19 @@ window.fetch = async (path, options) => {
         return response;
     const text = await response.text(), line = JSON.parse(text.split('\\n').find((one) => !one.includes('"error"')));
     return new Response(JSON.stringify({...line, ...added}) + '\\n' + text, response);
+};
+}"""
+
+# The broker records its first step between two requests: the answers for the last day have none.
+NO_DAY = """{
+const real = fetch;
+window.fetch = async (path, options) => {
+    const response = await real(path, options);
+    if (path !== 'api/charts?since=24h')
+        return response;
+    const lines = (await response.text()).trim().split('\\n');
+    window.has_hidden = true;
+    return new Response(lines.filter((line) => JSON.parse(line).type !== 'step').join('\\n'), response);
 };
 }"""
 
@@ -66,6 +80,17 @@ def charts_start_with_known_values_and_are_read_by_pointer_and_keys(broker):
     look(browser, "history-readout")
     browser.evaluate("location.hash = '#/client?id=p'")
     browser.sees(".facts div", "5 (14 B)")
+
+
+@test
+@within(240)
+def history_shows_the_last_hour_if_the_first_step_is_recorded_while_it_opens(broker):
+    browser = open_page(broker, "Topics")
+    wait_until(lambda: any("measured_s" in line for line in ask(broker, "charts", since="7d")), 60, "the first step")
+    browser.evaluate(NO_DAY)
+    browser.click("nav a", "History")
+    browser.sees(".strips")
+    assert browser.evaluate("[window.has_hidden, document.querySelector('[name=since]').value]") == [True, "1h"]
 
 
 @test

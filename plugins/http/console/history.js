@@ -82,12 +82,17 @@ function timeline(answer, {until}, choose) {
 		has_more && h('div.pager', button('Older', () => choose({until: events.at(-1).at_ms}), 'small'))];
 }
 
-/* The last day, unless all of its data is in the last hour. The last week if only that has any. */
+function goes_beyond_last_hour(load) {
+	const [span] = load.of('span');
+	return load.of('step').some((step) => step.since_s + span.step_s < span.at_ms / 1000 - 3600);
+}
+
+/* The last hour if it has all data. Otherwise the last day, or the last week if the day has none. */
 async function find_range() {
-	const load = await ask('charts', {since: '24h'}), [span] = load.of('span'), steps = load.of('step');
-	if (steps.some((step) => step.since_s + span.step_s < span.at_ms / 1000 - 3600))
+	const of_day = await ask('charts', {since: '24h'});
+	if (goes_beyond_last_hour(of_day))
 		return '24h';
-	return !steps.length && (await ask('charts', {since: '7d'})).of('step').length ? '7d' : '1h';
+	return !of_day.of('step').length && goes_beyond_last_hour(await ask('charts', {since: '7d'})) ? '7d' : '1h';
 }
 
 export function show({since, kind, text}, signal) {
