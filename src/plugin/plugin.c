@@ -27,6 +27,7 @@ struct VmqHost {
 	VmqOption       *options;     /* those of the plugin, and `path` if that names the file */
 	Abi3Plugin       abi3;        /* used if the plugin has that version */
 	VmqConf         *section;     /* at the start; the daemon keeps that configuration */
+	const VmqConf   *applied;     /* the last section that the plugin could read */
 	GPtrArray       *in_force;    /* for each option, the section from which it has its value */
 	VmqDeriveFunc    derive;      /* vmq_options_derive() */
 	void            *state;       /* NULL before init() and after exit() */
@@ -279,6 +280,7 @@ open_plugin(VmqHost *host, VmqConf *section, GError **error)
 	                  .file = file,
 	                  .options = g_steal_pointer(&options),
 	                  .section = section,
+	                  .applied = section,
 	                  .in_force = g_ptr_array_new()};
 	for (const VmqOption *option = host->options; option->key != NULL; option++)
 		g_ptr_array_add(host->in_force, section);
@@ -608,14 +610,34 @@ vmq_options_derive(VmqHost *host, VmqDeriveFunc derive)
 	host->derive = derive;
 }
 
+/* on_reload cannot fail, so a plugin that has read an invalid fallback gets its old section again. */
+static bool
+call_on_reload(VmqHost *host, const VmqConf *section)
+{
+	g_autoptr(GError) error = NULL;
+
+	table_take_bad_read(NULL);
+	hooks_reload((unsigned) (host - hosts), section);
+	if (!table_take_bad_read(&error)) {
+		host->applied = section;
+		return true;
+	}
+	table_name_plugin(&error, host->name);
+	vmq_error("plugin", "%s; it keeps its old options", error->message);
+	hooks_reload((unsigned) (host - hosts), host->applied);
+	return false;
+}
+
 static void
 reload_host(VmqHost *host, const VmqConf *conf, VmqConf *section, GPtrArray *unchanged)
 {
 	whole_conf = conf;
 	kept_keys = g_hash_table_new(g_str_hash, g_str_equal);
-	hooks_reload((unsigned) (host - hosts), section);
+
+	bool is_applied = call_on_reload(host, section);
+
 	for (unsigned i = 0; i < host->in_force->len; i++)
-		if (host->options[i].reload &&
+		if (is_applied && host->options[i].reload &&
 		    !g_hash_table_contains(kept_keys, host->options[i].key))
 			host->in_force->pdata[i] = section;
 		else if (host->options[i].reload &&
@@ -667,9 +689,13 @@ find_section(const VmqHost *host, const VmqConf *conf)
 bool
 plugins_use(const VmqConf *conf)
 {
-	for (unsigned i = 0; i < n_hosts; i++)
-		if (g_ptr_array_find(hosts[i].in_force, find_section(&hosts[i], conf), NULL))
+	for (unsigned i = 0; i < n_hosts; i++) {
+		const VmqConf *section = find_section(&hosts[i], conf);
+
+		if (section == hosts[i].applied ||
+		    g_ptr_array_find(hosts[i].in_force, section, NULL))
 			return true;
+	}
 	return false;
 }
 

@@ -134,6 +134,19 @@ def a_mistake_in_a_table_of_options_that_has_no_effect_does_not_stop_the_broker(
 
 
 @test
+def a_plugin_that_reads_an_invalid_fallback_in_a_reload_keeps_its_options():
+    with Daemon(plugins(odd_table(reads_in="on_reload", wait="1s"))) as broker:
+        broker.reload(**plugins(odd_table(reads_in="on_reload", wait="2s")))
+        for _ in range(4):      # the broker frees the configurations that it does not need
+            broker.reload(**plugins(odd_table(reads_in="on_reload")))
+            assert re.findall(r"wait=(\d+)", broker.log())[-1] == "2000", broker.log()
+        assert broker.logged(r'error.*wait: its fallback .* "odd" must correct .*; it keeps its old options'), broker.log()
+        assert broker.logged(r"restart.*odd\.wait|odd\.wait.*restart"), broker.log()
+        broker.reload(**plugins(odd_table(reads_in="on_reload", wait="3s")))
+        assert re.findall(r"wait=(\d+)", broker.log())[-1] == "3000", broker.log()
+
+
+@test
 def options_are_checked_before_any_plugin_starts():
     with refused(section("on_reload", "a", wrod="x")) as broker:
         broker.refuses('unknown key "wrod", did you mean "word"?')

@@ -32,7 +32,7 @@ static const VmqOption options[] = {
 	{.key = "endless", .type = VMQ_OPTION_SECTIONS, .section = endless},
 	{.key = "no_choices", .type = VMQ_OPTION_ENUM},
 	{.key = "no_type", .type = (VmqOptionType) (VMQ_OPTION_SECTIONS + 1)},
-	{.key = "wait", .type = VMQ_OPTION_DURATION, .fallback = "\"30s\""},
+	{.key = "wait", .type = VMQ_OPTION_DURATION, .fallback = "\"30s\"", .reload = true},
 	{.key = "reads_in", .type = VMQ_OPTION_STRING, .fallback = "nothing"},
 	VMQ_OPTIONS_END,
 };
@@ -58,6 +58,12 @@ odd_init(VmqHost *host, const VmqConf *conf, G_GNUC_UNUSED GError **error)
 	return host;
 }
 
-static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check};
+static void
+on_reload(G_GNUC_UNUSED void *state, const VmqConf *conf)
+{
+	read_wait(conf, "on_reload");
+}
+
+static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check, .on_reload = on_reload};
 
 VMQ_PLUGIN_DEFINE(odd_table, "A tiny plugin", options, &hooks, odd_init, NULL);
