@@ -164,6 +164,11 @@ START_TEST(a_division_that_drops_the_fraction_is_recognised)
 		"SELECT data->>'raw' & 0x3FFF / 1000.0 AS v",
 		"SELECT 1 AS a WHERE (qos & 255) / 10 = 3.5",
 		"SELECT (qos & 255) / 10 * 100 AS v",
+		"SELECT (qos & 255) * 10 / 100 AS v",
+		"SELECT (qos & 255) * 100 / 7 / 10 AS v",
+		"SELECT (100 * (qos & 255) + 1) / 10 AS v",
+		"SELECT (qos & 255) * 0x10 / 10 AS v",
+		"SELECT (data->>'timestamp' & 255) / 10 AS v",
 		"SELECT 1 AS a WHERE 3.5 < (16383 & unpack(f, 0, 'uint16be')) / 1000",
 		"SELECT v / 10 AS v FROM (SELECT unpack(f, 0, 'uint16be') & 255 AS v FROM message)",
 		"WITH a(n) AS (SELECT qos & 1), b AS (SELECT n - 4 m FROM a) SELECT m / 10 AS v",
@@ -180,6 +185,9 @@ START_TEST(a_division_that_drops_the_fraction_is_recognised)
 		"'uint16be') & 7) / 10 AS w",
 		"SELECT (unpack(f, 0, 'float32le') - 4) / 10 AS v",
 		"SELECT 0.5 * -unpack(f, 0, 'int8') / 10 AS v",
+		"SELECT (unpack(f, 0, 'uint8') & 127) * 1000 / 10 AS v",
+		"SELECT 500 * (qos & 127) / 100 AS v, 20 * (qos & 3) * abs(qos & 1) / 10 AS w",
+		"SELECT (timestamp >> 10) / 10 AS v",
 		"SELECT (unpack(f, 0, 'uint16be') & 0xf0) / 16 AS v, timestamp / 1000 AS s, "
 		"data->>0 / 10 AS w",
 		"SELECT unpack(f, 0, 'uint16be') / 100 AS hours, unpack(f, 0, 'uint16be') % 100 AS "

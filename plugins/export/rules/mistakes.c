@@ -482,8 +482,12 @@ check_quotes_in_topic(GPtrArray *warnings, const GArray *aliases)
 /* Matches an operand of * or &, such as data->>'a' or abs(x). */
 #define FACTOR "(?:[\\w.']++|\\s*->>?\\s*|\\s*" PARENS ")++"
 
-/* Matches x & 0x3FFF, and unpack(x, 0, 'int8'). Only the types of floats have nine letters. */
-#define INTEGER FACTOR "\\s*(?:&|>>|<<)\\s*" FACTOR "|" UNPACK "'_{4,8}'\\s*[)]"
+/*
+ * Matches x & 0x3FFF, and unpack(x, 0, 'int8'). Only the types of floats have nine letters.
+ * The column timestamp is left out, because a time is rounded down on purpose.
+ */
+#define INTEGER \
+	UNPACK "'_{4,8}'\\s*[)]|(?!" TABLE "timestamp\\b)" FACTOR "\\s*(?:&|>>|<<)\\s*" FACTOR
 
 /* Matches an expression that has only such values and integers, as in abs(x & 255) - 40. */
 #define ONLY_INTEGERS                                                    \
@@ -497,9 +501,12 @@ check_quotes_in_topic(GPtrArray *warnings, const GArray *aliases)
  */
 #define DIVIDEND                                                              \
 	"(?:" OPERAND "|(?<![-*/]|[*/]\\s|->|\\de)[-+<>=&|]\\s*)(?=(" FACTOR  \
-	"(?:\\s*[*/%]\\s*" FACTOR ")*?)\\s*/\\s*(10+)\\b"                     \
+	"(?:\\s*[*/%]\\s*" FACTOR ")*?)\\s*/\\s*(?<divisor>10+)\\b"           \
 	"(?![.]|\\s*AS\\s+INT(?:EGER)?\\s*[)]|(?:.*%|\\s*[*])\\s*\\g{-1}\\b|" \
 	"\\s*(?:[=!]?=|<>|(?:NOT\\s+)?IN\\s*[(])\\s*\\d++(?![.])|\\s*,\\s*'_{9}'))"
+
+/* This format takes the zeros of the divisor. It matches the dividend of x * 500 / 100, which leaves no fraction. */
+#define MULTIPLE "(?:^|[*])\\s*\\d+%s(?:\\s*[*]\\s*" FACTOR ")*\\s*$"
 
 /* SELECT (unpack(payload, 0, 'uint16be') & 0x3FFF) / 1000 AS volts */
 static void
@@ -510,11 +517,14 @@ check_divisions(GPtrArray *warnings, const SqlText *text, const GArray *aliases)
 
 	for (; g_match_info_matches(match); g_match_info_next(match, NULL)) {
 		g_autofree char *dividend = g_match_info_fetch(match, 1);
+		g_autofree char *divisor = g_match_info_fetch_named(match, "divisor");
 
-		if (sql_mask_has(dividend, "%s%s", integer, ONLY_INTEGERS))
+		if (sql_mask_has(dividend, "%s%s", integer, ONLY_INTEGERS) &&
+		    !sql_mask_has(dividend, MULTIPLE, divisor + 1))
 			warn(warnings,
 			     "the query divides the integer of unpack() or of a mask by an "
-			     "integer, which drops the fraction; write a divisor such as 10.0");
+			     "integer, which drops the fraction; unless you mean "
+			     "CAST(x / 10 AS INTEGER), write a divisor such as 10.0");
 	}
 }
 
