@@ -20,6 +20,7 @@ from lib.daemon import BUILD, Daemon
 from lib.dead_nodes import Nodes, await_known
 from lib.digests import digests
 from lib.exports import Hook, flood
+from lib.guide import TOP
 from lib.keyed import LARGE, ON_DISK, Devices, await_jobs, await_on_disk, hire
 from lib.mqtt import Closed
 from lib.pools import Worker, publish_jobs, work_until
@@ -29,8 +30,10 @@ from lib.wait import wait_until
 from released import bridged
 
 OLD_BUILD = os.environ["VMQ_OLD_BUILDDIR"]
-OLD_CONFIGURE = (pathlib.Path(OLD_BUILD).parent / "configure.ac").read_text(encoding="utf-8")
-OLD_VERSION = tuple(map(int, re.search(r"AC_INIT\(\[vibemq\], \[(\d+)\.(\d+)", OLD_CONFIGURE).groups()))
+OLD_VERSION, NEW_VERSION = (
+    tuple(map(int, re.search(r"AC_INIT\(\[vibemq\], \[(\d+)\.(\d+)", file.read_text(encoding="utf-8")).groups()))
+    for file in (pathlib.Path(OLD_BUILD).parent / "configure.ac", TOP / "configure.ac"))
+SKIPS_A_RELEASE = NEW_VERSION > (OLD_VERSION[0], OLD_VERSION[1] + 1)
 HAS_EXPORTS = os.path.exists(os.path.join(OLD_BUILD, ".libs", "export.so"))
 HAS_KEYED_GROUPS = OLD_VERSION >= (0, 2)
 KEYED_MEMBER = {"filters": ("$share/keyed/jobs/#",), "expiry": 3600}
@@ -168,6 +171,8 @@ def old_nodes(_):
         yield nodes
         for node in nodes.nodes:
             warning = re.search("the nodes differ.*", node.whole_log())
+            if not warning and not SKIPS_A_RELEASE:
+                warning = re.search(".* more than one release apart.*", node.whole_log())
             assert not warning, "%s: %s" % (node.name, warning[0])
 
 
