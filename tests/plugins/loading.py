@@ -140,7 +140,8 @@ def a_plugin_that_reads_an_invalid_fallback_in_a_reload_keeps_its_options():
         for _ in range(4):      # the broker frees the configurations that it does not need
             broker.reload(**plugins(odd_table(reads_in="on_reload")))
             assert re.findall(r"wait=(\d+)", broker.log())[-1] == "2000", broker.log()
-        assert broker.logged(r'error.*wait: its fallback .* "odd" must correct .*; it keeps its old options'), broker.log()
+        error = r'error.*wait: its fallback .* "odd" must correct .*; it keeps its old options'
+        assert broker.logged(error), broker.log()
         assert broker.logged(r"restart.*odd\.wait|odd\.wait.*restart"), broker.log()
         broker.reload(**plugins(odd_table(reads_in="on_reload", wait="3s")))
         assert re.findall(r"wait=(\d+)", broker.log())[-1] == "3000", broker.log()
