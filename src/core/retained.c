@@ -35,7 +35,7 @@ struct Retained {
 
 	TurnTask        sweep;
 	RetainedCursor *sweep_cursor; /* NULL: no sweep is running */
-	int64_t         ttl_ms;
+	_Atomic int64_t ttl_ms;       /* of the last sweep; 0: there was none */
 };
 
 static void
@@ -263,6 +263,16 @@ needs_tombstone(const VmqMsg *msg, const VmqMsg *old)
 	return !topic_is_sys(msg_topic(msg)) && (old != NULL || !memory_is_short());
 }
 
+/*
+ * Nodes sweep at different times. If they took back the tombstones that they have forgotten, they
+ * would hand them to each other for ever.
+ */
+static bool
+is_overdue(const Retained *store, const VmqMsg *tombstone)
+{
+	return store->ttl_ms != 0 && cleared_ms(tombstone) <= clock_monotonic_ms() - store->ttl_ms;
+}
+
 typedef enum { MSG_NEW, MSG_STAMPED, MSG_RESTORED, MSG_WILL } MsgKind;
 
 /* See retained_set_will(). */
@@ -310,7 +320,8 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	if (kind == MSG_NEW && present != NULL)
 		msg->is_change = true;
 
-	bool is_kept = !is_tombstone(msg) || needs_tombstone(msg, present);
+	bool is_kept = !is_tombstone(msg) || (needs_tombstone(msg, present) &&
+	                                      (present != NULL || !is_overdue(store, msg)));
 
 	if (is_kept && node == NULL)
 		node = tree_insert(store->root, path);

@@ -535,6 +535,43 @@ START_TEST(a_repeated_tombstone_keeps_its_age)
 }
 END_TEST
 
+static void
+repeat_clearing(const char *topic, VmqStamp stamp)
+{
+	VmqDraft draft = draft_of(topic, "", 1);
+
+	draft.retain = true;
+	draft.repeat = VMQ_REPEAT_STORE;
+	draft.origin = "node1";
+	draft.stamp = stamp;
+
+	g_autoptr(VmqMsg) msg = msg_freeze(&draft, clock_monotonic_ms());
+
+	retained_set(store, msg, false);
+}
+
+/* Nodes sweep at different times, so they would hand it to each other for ever. */
+START_TEST(a_forgotten_tombstone_does_not_come_back_from_another_node)
+{
+	setup(0);
+
+	VmqStamp stamp = clock_stamp_new();
+
+	set_from("missed", "x", stamp - 1, "node1");
+	set_from("t", "", stamp, "node1");
+	fake_clock_advance(10000);
+	retained_sweep(store, 10000);
+	repeat_clearing("t", stamp);
+	expect(NULL, "missed=x");
+
+	/* It still clears an older message, and a younger tombstone is still kept. */
+	repeat_clearing("missed", stamp);
+	repeat_clearing("young", stamp + ((VmqStamp) 1 << 16));
+	expect(NULL, "missed= young=");
+	teardown();
+}
+END_TEST
+
 /* ---- a simple store to compare with: a table by topic, and mqtt_filter_matches() ---- */
 
 static char *
@@ -735,4 +772,6 @@ UNIT_MAIN("retained", nodes_with_the_same_messages_have_equal_checksums,
           a_sweep_removes_old_tombstones_and_expired_messages,
           an_expired_message_stays_until_the_journal_has_it,
           a_node_whose_clock_is_ahead_keeps_tombstones_as_long_as_others,
-          a_repeated_tombstone_keeps_its_age, random_messages_are_found_as_by_a_simple_search)
+          a_repeated_tombstone_keeps_its_age,
+          a_forgotten_tombstone_does_not_come_back_from_another_node,
+          random_messages_are_found_as_by_a_simple_search)
