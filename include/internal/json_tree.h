@@ -31,7 +31,8 @@ json_tree_code_unit(VmqBytes text, size_t at)
 
 /*
  * The bytes of the escape at this place. 0: it has too few digits, or is half of a surrogate pair.
- * The parser would then swallow what follows, even the end of the string.
+ * The parser would then swallow what follows, even the end of the string. For two halves that do
+ * not match, it leaks the string.
  */
 static inline size_t
 json_tree_escape_size(VmqBytes text, size_t at)
@@ -43,7 +44,10 @@ json_tree_escape_size(VmqBytes text, size_t at)
 
 	if (unit < 0xd800 || unit > 0xdfff)
 		return unit < 0 ? 0 : 6;
-	return json_tree_code_unit(text, at + 6) < 0 ? 0 : 12;
+
+	int next = json_tree_code_unit(text, at + 6);
+
+	return unit < 0xdc00 && next >= 0xdc00 && next <= 0xdfff ? 12 : 0;
 }
 
 /* The parser also knows comments and single quotes. From the first of these, every bracket counts. */

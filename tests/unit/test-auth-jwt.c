@@ -4,6 +4,7 @@
 #include "unit.h"
 
 #include <glib/gstdio.h>
+#include <internal/json_tree.h>
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/evp.h>
@@ -581,6 +582,16 @@ START_TEST(an_rsa_key_with_the_exponent_1_is_refused)
 }
 END_TEST
 
+/* json-glib 1.6 leaks the string, and anybody can send a token's header. */
+START_TEST(a_wrong_surrogate_pair_does_not_reach_the_parser)
+{
+	ck_assert(json_tree_is_safe(vmq_bytes("\"\\ud800\\udc00 \\uDBFF\\uDFFF\""), 1));
+	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\udc00\\udc00\""), 1));
+	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\ud800\\udbff\""), 1));
+	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\ud800\\ue000\""), 1));
+}
+END_TEST
+
 UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           the_algorithm_is_that_of_the_key, forged_headers_are_refused,
           a_token_with_one_changed_character_is_refused, forged_signatures_are_refused,
@@ -592,4 +603,5 @@ UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           only_the_whole_signature_counts, a_token_that_is_cut_anywhere_is_refused,
           spaces_do_not_make_a_short_secret_long_enough,
           a_key_that_is_meant_for_something_else_verifies_nothing,
-          an_rsa_key_with_the_exponent_1_is_refused)
+          an_rsa_key_with_the_exponent_1_is_refused,
+          a_wrong_surrogate_pair_does_not_reach_the_parser)
