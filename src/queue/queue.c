@@ -286,9 +286,17 @@ queue_stop_fetching(Queue *queue)
 }
 
 static inline void
+remove_in_memory(QueueState *state, uint32_t i, Delivery *delivery)
+{
+	if (G_UNLIKELY(state->sealed != NULL) && resident_at(&state->resident, i)->is_pinned)
+		sealed_forget_pin(state, i);
+	resident_remove(&state->resident, i, delivery);
+}
+
+static inline void
 take_at(Queue *queue, uint64_t place, Delivery *delivery)
 {
-	resident_remove(&queue->state->resident, find_index(queue, place), delivery);
+	remove_in_memory(queue->state, find_index(queue, place), delivery);
 	if (G_UNLIKELY(delivery->is_ahead)) /* writing one byte would slow the next copy down */
 		delivery->is_ahead = false;
 	if (queue->state->resident.n == 0)
@@ -399,7 +407,7 @@ drop_one(Queue *queue, uint64_t place, bool is_oldest, DropReason reason)
 		sealed_drop(queue->state, is_oldest, 1, reason);
 		return;
 	}
-	resident_remove(&queue->state->resident, i, &delivery);
+	remove_in_memory(queue->state, i, &delivery);
 	lose(queue, delivery, place, reason);
 }
 

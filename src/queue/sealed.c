@@ -159,6 +159,29 @@ sealed_pin_tail(QueueState *state)
 	}
 }
 
+/* A segment that counted too many would let a delivery pass the next segment. */
+void
+sealed_forget_pin(QueueState *state, uint32_t i)
+{
+	uint32_t n_before = i - resident_count_before_tail(&state->resident);
+
+	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next) {
+		Segment *segment = link->data;
+
+		if (n_before >= segment->n_pinned) {
+			n_before -= segment->n_pinned;
+			continue;
+		}
+		segment->n_pinned--;
+		if (resident_at(&state->resident, i)->qos > 0 &&
+		    segment->n_recorded > segment->n_awaited) {
+			segment->n_recorded--;
+			write_segment(state, segment);
+		}
+		return;
+	}
+}
+
 /* New deliveries that have come between two parts of a move are pinned, too. */
 void
 sealed_restore_pin(QueueState *state)

@@ -101,6 +101,9 @@ void sealed_add(QueueState *state, const Segment *segment, bool is_written);
 /* Does the work of queue_pin_tail(). */
 void sealed_pin_tail(QueueState *state);
 
+/* Call it before delivery number `i` in memory, which is pinned, leaves the queue. */
+void sealed_forget_pin(QueueState *state, uint32_t i);
+
 /* Call it after appending a restored or moved delivery. Pins it again if it was pinned before. */
 void sealed_restore_pin(QueueState *state);
 

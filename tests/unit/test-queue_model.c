@@ -397,6 +397,8 @@ load(void)
 	const ImageSession *stored = g_hash_table_lookup(
 		image->sessions, &(ImageSession){.client_id = (char *) "client"});
 
+	/* As in session/storage/load.c, the segments come before the tail, which they may pin. */
+	queue_add_segments(&run.queue, stored, SEGMENTS_RESTORED);
 	for (const GList *link = stored->waiting.head; link != NULL; link = link->next) {
 		const ImageDelivery *waiting = link->data;
 		Record               record = image_read(waiting->record);
@@ -407,7 +409,6 @@ load(void)
 		delivery.is_ahead = record.flags & RECORD_AHEAD;
 		queue_add(&run.queue, delivery, QUEUE_RESTORED);
 	}
-	queue_add_segments(&run.queue, stored, SEGMENTS_RESTORED);
 	durable_release(image);
 	image_free(image);
 }
@@ -606,6 +607,71 @@ START_TEST(a_segment_stays_if_one_of_its_messages_never_expires)
 }
 END_TEST
 
+static uint64_t
+count_on_disk(void)
+{
+	return queue_size(&run.queue).n - queue_size_in_memory(&run.queue).n;
+}
+
+/* Appends a segment, and at least two deliveries that are pinned behind it. */
+static void
+add_segment_and_pins(void)
+{
+	for (uint64_t n = count_on_disk(); count_on_disk() == n;) {
+		add_message(13000, 0);
+		queue_seal_if_due(&run.queue);
+		answer(VMQ_SEGMENT_OK);
+	}
+	add_message(100, 0);
+	add_message(100, 0);
+	queue_pin_tail(&run.queue);
+}
+
+static unsigned
+remove_at(uint64_t place)
+{
+	Delivery delivery = queue_remove(&run.queue, place);
+	unsigned number = number_of(delivery.msg);
+
+	delivery_clear(&delivery);
+	return number;
+}
+
+START_TEST(no_pinned_delivery_passes_a_segment_when_an_earlier_one_has_left)
+{
+	start();
+	for (int restarts = 0; restarts < 2; restarts++) {
+		begin_run(0);
+		for (int i = 0; i < 3; i++)
+			add_segment_and_pins();
+
+		/* One leaves from behind the second segment, and one from behind the first. */
+		remove_at(count_on_disk() + queue_size_in_memory(&run.queue).n / 2);
+		remove_at(count_on_disk());
+		let_time_pass();
+		if (restarts) {
+			queue_free(&run.queue);
+			load();
+		}
+		ck_assert_uint_eq(queue_size(&run.queue).n, run.last_number - 2);
+		for (unsigned last = 0; !queue_is_empty(&run.queue);) {
+			while (queue_peek(&run.queue, 0) == NULL) {
+				queue_fetch(&run.queue);
+				answer(VMQ_SEGMENT_OK);
+			}
+
+			unsigned number = remove_at(0);
+
+			ck_assert_uint_gt(number, last);
+			last = number;
+		}
+		end_run();
+	}
+	queue_fixture_stop();
+}
+END_TEST
+
 UNIT_MAIN("queue_model", a_queue_behaves_like_a_list,
           a_segment_expires_with_its_longest_lived_message,
-          a_segment_stays_if_one_of_its_messages_never_expires)
+          a_segment_stays_if_one_of_its_messages_never_expires,
+          no_pinned_delivery_passes_a_segment_when_an_earlier_one_has_left)
