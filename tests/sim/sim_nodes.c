@@ -20,7 +20,8 @@ transmit(Node *node, Node *to, VmqBytes message)
 {
 	Sim     *sim = node->sim;
 	int64_t *last_ms = &node->arrival_ms[to->index];
-	int64_t  at_ms = MAX(*last_ms, sim->now_ms + 1 + sim_below(sim, 4));
+	int64_t  earliest_ms = sim->now_ms + 1 + sim_below(sim, 4); /* MAX() would draw twice */
+	int64_t  at_ms = MAX(*last_ms, earliest_ms);
 
 	if (node->delay_ms > sim->now_ms)
 		at_ms += sim_below(sim, sim_below(sim, 8) == 0 ? 6000 : 300);
