@@ -285,6 +285,8 @@ on_snapshot(void *data, uint64_t journal)
 	Copy *copy = sim_find_copy(node, journal);
 
 	node->sim->counts.n_snapshots++;
+	sim_trace(node->sim, "%s begins a snapshot of %04x", node->name,
+	          (unsigned) (journal & UINT16_MAX));
 	if (copy->snapshot_word < 0)
 		sim_schedule(node->sim, sim_below(node->sim, 30),
 		             (Event){.func = on_snapshot_part,
@@ -349,14 +351,30 @@ on_close(void *data, uint64_t journal)
 	sim_find_copy(data, journal)->opening = 0;
 }
 
+/* Returns a random node with an active journal that `node` reaches, or NULL. */
+static Node *
+choose_target(Node *node)
+{
+	Sim     *sim = node->sim;
+	unsigned first = sim_below(sim, SIM_NODES);
+
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		Node *to = &sim->nodes[(first + i) % SIM_NODES];
+
+		if (sim_is_reachable(sim, node, to) && agent_get_journal(to->agent) != 0)
+			return to;
+	}
+	return NULL;
+}
+
 /* Gives all units to the active journal of some node, until that has acknowledged them. */
 static void
 drain(Node *node, Copy *copy)
 {
 	Sim  *sim = node->sim;
-	Node *to = &sim->nodes[sim_below(sim, SIM_NODES)];
+	Node *to = choose_target(node);
 
-	if (!sim_is_reachable(sim, node, to) || agent_get_journal(to->agent) == 0)
+	if (to == NULL)
 		return;
 
 	Copy          *target = sim_find_copy(to, agent_get_journal(to->agent));

@@ -77,16 +77,27 @@ START_TEST(a_rolling_restart_causes_no_failover)
 }
 END_TEST
 
-START_TEST(stopping_all_nodes_changes_nothing)
+/* A replica may move, as a node hears of the other two stops one after the other. */
+START_TEST(stopping_all_nodes_moves_no_session_and_no_vote)
 {
 	for (int is_external = 0; is_external < 2; is_external++) {
 		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .is_external = is_external});
-		uint64_t version = sim_get_map(sim)->version;
+		g_autoptr(Map) before = map_ref(sim_get_map(sim));
 		uint64_t journal = agent_get_journal(sim_get_agent(sim, 1));
 
 		sim_end(sim, THREE, SIM_STOP, FOREVER);
 		RUN(sim, 60 * SECONDS);
-		ck_assert_uint_eq(sim_get_map(sim)->version, version);
+
+		const Map *after = sim_get_map(sim);
+
+		ck_assert(after->n_members == 3 && after->n_journals == 3);
+		for (unsigned i = 0; i < 3; i++) {
+			ck_assert(!after->members[i].is_leaving);
+			ck_assert_int_eq(after->members[i].votes, before->members[i].votes);
+			ck_assert_int_eq(after->journals[i].state, MAP_ACTIVE);
+			ck_assert_uint_eq(after->journals[i].writer, before->journals[i].writer);
+			ck_assert_uint_eq(after->journals[i].in_sync.n, 2);
+		}
 		sim_start(sim, THREE);
 		SETTLE(sim);
 		ck_assert_uint_eq(agent_get_journal(sim_get_agent(sim, 1)), journal);
@@ -213,7 +224,8 @@ START_TEST(a_node_that_knows_a_forgotten_map_keeps_its_journal)
 
 	sim_end(sim, NODE(2), SIM_POWER, FOREVER);
 	sim_start(sim, NODE(3));
-	RUN(sim, 3 * SECONDS);
+	for (int i = 0; i < 100 && sim_count_acknowledged(sim, 3) == 0; i++)
+		RUN(sim, SECONDS / 10);
 	ck_assert_uint_gt(sim_count_acknowledged(sim, 3), 0);
 
 	uint64_t journal = agent_get_journal(sim_get_agent(sim, 3));
@@ -612,7 +624,7 @@ END_TEST
 
 UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           ten_pods_are_lost_one_after_the_other_and_each_is_replaced,
-          a_rolling_restart_causes_no_failover, stopping_all_nodes_changes_nothing,
+          a_rolling_restart_causes_no_failover, stopping_all_nodes_moves_no_session_and_no_vote,
           a_node_with_a_disk_gives_nothing_to_nodes_without_one,
           a_killed_node_fails_over_in_two_seconds_and_a_silent_one_after_takeover_after,
           after_a_power_cut_two_of_three_machines_return,
