@@ -240,6 +240,16 @@ rename_journal(unsigned segment, Node *writer, uint64_t next)
 	replicator_unuse(writer->repl, &name, one->is_private);
 }
 
+/* Then `to` does not read the link: see agent_get_peers_version(). */
+static bool
+knows_newer_member(const Node *from, const Node *to)
+{
+	for (unsigned i = 0; i < from->map->n_members; i++)
+		if (map_find_disk(to->map, from->map->members[i].disk) == NULL)
+			return from->map->version > to->map->version;
+	return false;
+}
+
 void
 segment_move(unsigned segment, const Node *to)
 {
@@ -249,7 +259,7 @@ segment_move(unsigned segment, const Node *to)
 	if (from == NULL || !one->is_put || find_writer(to->journal) != to || to->is_stopping ||
 	    to->journal == one->journal || !reaches(from, to) ||
 	    map_find_journal(from->map, to->journal) == NULL ||
-	    map_find_journal(to->map, one->journal) == NULL)
+	    map_find_journal(to->map, one->journal) == NULL || knows_newer_member(from, to))
 		return;
 	/* A link is read only with the map of its sender. */
 	if (from->journal != one->journal && (from->map != world.map || to->map != world.map))

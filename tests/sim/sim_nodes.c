@@ -167,8 +167,12 @@ on_damage(void *data, const char *text)
 {
 	Sim *sim = ((Node *) data)->sim;
 
+	/* With `sync: 1s`, all units of an unreadable copy count as acknowledged: see get_needed(). */
+	bool may_have_lost = sim->counts.n_gone_back + sim->counts.n_cut > 0 ||
+	                     (sim->config.disks_lag && sim->counts.n_flipped > 0);
+
 	sim->counts.n_alarms++;
-	if (sim->counts.n_gone_back + sim->counts.n_cut == 0 && sim->config.broken == BREAK_NOTHING)
+	if (!may_have_lost && sim->config.broken == BREAK_NOTHING)
 		sim_fail(sim, SIM_STUCK, "no disk has lost anything, but a node says: %s", text);
 }
 

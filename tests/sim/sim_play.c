@@ -168,12 +168,28 @@ has_whole_copy(Sim *sim, const MapJournal *entry)
 	return false;
 }
 
+/* With `sync: 1s`, a writer that cannot read its copy waits for all others that may be as long. */
+static bool
+awaits_destroyed_copy(Sim *sim, const MapJournal *entry)
+{
+	const Node *writer = sim_find_disk(sim, entry->writer_disk);
+	const Copy *copy = writer != NULL ? sim_find_copy(writer, entry->id) : NULL;
+
+	if (!sim->config.disks_lag || copy == NULL || !copy->is_damaged)
+		return false;
+	for (unsigned i = 0; i < entry->in_sync.n; i++)
+		if (sim_find_disk(sim, entry->in_sync.disks[i]) == NULL)
+			return true;
+	return false;
+}
+
 /* No program can know that a majority, or all whole copies of a journal, will never return. */
 static bool
 needs_operator(Sim *sim, const Map *map)
 {
 	for (unsigned i = 0; i < map->n_journals; i++)
-		if (!has_whole_copy(sim, &map->journals[i]))
+		if (!has_whole_copy(sim, &map->journals[i]) ||
+		    awaits_destroyed_copy(sim, &map->journals[i]))
 			return true;
 	return sim_has_lost_majority(sim, map);
 }
