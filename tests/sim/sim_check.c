@@ -134,6 +134,16 @@ could_ask(Sim *sim, const Node *node, const Journal *journal)
 	return false;
 }
 
+/* A node that has lost its state, and with it its disk's identity, brings its journal to another cluster. */
+static bool
+carries_only_copy(Sim *sim, const Node *node, const Journal *journal)
+{
+	const Map *map = agent_get_map(node->agent);
+
+	return journal->listed.n == 1 && sim_find_disk(sim, journal->listed.disks[0]) == NULL &&
+	       (map == NULL || map_find_journal(map, journal->id) == NULL);
+}
+
 void
 sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry)
 {
@@ -143,7 +153,7 @@ sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entr
 
 	if (node->forgotten_version != 0 && entry->writer != node->process && !is_alone)
 		sim_fail(sim, SIM_FORGOTTEN, "%s writes alone, by an old map", node->name);
-	if (node->forgotten_version != 0 && is_alone)
+	if ((node->forgotten_version != 0 && is_alone) || carries_only_copy(sim, node, journal))
 		journal->opened_epoch = 0;
 
 	/* A node may save the map that makes it the writer long after the next one is chosen. */
