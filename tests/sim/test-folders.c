@@ -300,6 +300,31 @@ START_TEST(a_writer_that_has_offered_its_journal_does_not_open_its_old_copy)
 }
 END_TEST
 
+/* The replica answers while the writer does not know yet that the map has it as skipped. */
+START_TEST(a_writer_that_has_proposed_to_skip_its_replica_reports_no_loss_if_that_answers)
+{
+	unsigned n_skipped = 0; /* in some runs the third node changes the map first */
+
+	for (unsigned seed = 0; seed < 16; seed++) {
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = seed, .n_nodes = 3, .is_external = true});
+		unsigned replica = find_replica(sim, 0);
+
+		sim_freeze(sim, NODE(replica), 2 * SIM_TAKEOVER_AFTER_MS);
+		sim_cut(sim, NODE(0), NODE(replica), 2 * SIM_TAKEOVER_AFTER_MS);
+		sim_end(sim, NODE(0), SIM_KILL, 0);
+		RUN(sim, SIM_TAKEOVER_AFTER_MS / 2);
+		sim_fail_store(sim, THREE, STORE_MUTE, 3 * SIM_TAKEOVER_AFTER_MS);
+		RUN(sim, SIM_TAKEOVER_AFTER_MS + SECONDS);
+		n_skipped += sim_get_map(sim)->n_skipped;
+		RUN(sim, 30 * SECONDS);
+		SETTLE(sim);
+		ck_assert_uint_eq(sim_get_counts(sim)->n_alarms, 0);
+	}
+	ck_assert_uint_gt(n_skipped, 0);
+}
+END_TEST
+
 START_TEST(a_damaged_replica_waits_for_its_writer_or_for_the_operator)
 {
 	for (unsigned i = 0; i < 2 * 2; i++) {
@@ -378,4 +403,5 @@ UNIT_MAIN("folders", a_damaged_replica_waits_for_its_writer_or_for_the_operator,
           a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer,
           a_folder_from_a_moment_without_a_replica_does_not_go_on_alone,
           a_writer_that_has_offered_its_journal_does_not_open_its_old_copy,
+          a_writer_that_has_proposed_to_skip_its_replica_reports_no_loss_if_that_answers,
           a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)

@@ -47,6 +47,7 @@ typedef struct {
 	/* For the map to record: the disks not compared, and how far the chosen copy reaches. */
 	MapCopies     skipped;
 	ReplicaExtent extent;
+	uint64_t skipping_in; /* the version of the last map that we proposed with them, or 0 */
 } Comparison;
 
 typedef enum {
