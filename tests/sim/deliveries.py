@@ -91,6 +91,15 @@ def the_ledger_notices_loss_repetition_and_disorder():
 
 
 @test
+def the_ledger_excuses_disorder_only_for_a_qos_1_message_from_before_suback_and_only_after_a_failure():
+    crash = [Outage({2}, {1, 3}, 350)]
+    assert judge([1, 0, 2], qos=1, outages=crash) == []
+    assert judge([1, 0, 2], qos=1) == judge([1, 0, 2], qos=2, outages=crash) == ["out of order"]
+    assert judge([2, 1], qos=1, outages=crash) == ["out of order"]
+    assert judge([1, 0, 2], qos=1, outages=crash, is_trusted=True) == ["out of order"]
+
+
+@test
 def the_ledger_excuses_only_a_node_that_could_not_learn_the_filter():
     assert judge([2], outages=[Outage({1}, {2}, 90, 250)]) == []
     for outage in (Outage({1}, {3}, 90, 250), Outage({1}, {2}, 110, 250), Outage({1}, {2}, 90, 150)):

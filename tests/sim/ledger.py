@@ -44,6 +44,10 @@ class Subscription:
     granted: float = math.inf
     ended: float = math.inf
 
+    def covers(self, message):
+        since = self.asked if self.is_trusted and self.granted < math.inf else self.granted
+        return since <= message.sent <= self.ended
+
 
 @dataclass
 class Outage:
@@ -81,10 +85,16 @@ class Ledger:
         self.received[reader][message] = now
         if self.checks_order and len(message.ways) == 1 and not reader.startswith("$share/"):
             latest = self.latest.get((reader, message.ways[0]), message)
-            if latest.number > message.number:
-                self.faults.append("out of order: %s got %s after %s" % (reader, message, latest))
-            else:
+            if latest.number <= message.number:
                 self.latest[reader, message.ways[0]] = message
+            elif not self.may_be_duplicate(reader, message, now):
+                self.faults.append("out of order: %s got %s after %s" % (reader, message, latest))
+
+    def may_be_duplicate(self, reader, message, now):
+        """Whether a failure may have repeated the message, and the reader had not yet subscribed the first time."""
+        return message.qos == 1 and any(outage.overlaps(message.sent, now) for outage in self.outages) and \
+            not any(one.reader == reader and one.covers(message) and matches(one.filter, message.topic)
+                    for one in self.subscriptions)
 
     def could_not_know(self, subscription, message):
         """Whether the publisher's node was out of reach from before SUBACK until the message came."""
@@ -113,12 +123,11 @@ class Ledger:
             if message.acknowledged < math.inf:
                 by_topic[message.topic].append(message)
         for one in self.subscriptions:
-            since = one.asked if one.is_trusted and one.granted < math.inf else one.granted
             for topic, messages in by_topic.items():
                 if not matches(one.filter, topic):
                     continue
                 overtaken = set()       # the ways on which a later message has come
-                for message in reversed([m for m in messages if since <= m.sent <= one.ended]):
+                for message in reversed([m for m in messages if one.covers(m)]):
                     if (self.had_time(one, message) or overtaken.issuperset(message.ways)) and \
                             not self.could_not_know(one, message):
                         yield one, message
