@@ -359,6 +359,26 @@ START_TEST(a_minority_acknowledges_nothing_and_says_why_even_if_a_firewall_reset
 }
 END_TEST
 
+/* The two are a minority, and take the others for dead. A proposal of theirs waits for the disk. */
+START_TEST(nobody_fails_over_if_two_of_five_nodes_meet_first_after_an_outage_of_all_links)
+{
+	for (unsigned i = 0; i < 4 * 8; i++) {
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = i, .n_nodes = 5, .slow_sync_ms = 200});
+		unsigned pair = NODE(0) | NODE(1 + i % 4);
+		int64_t  outage_ms = 4 * SIM_TAKEOVER_AFTER_MS;
+
+		sim_cut(sim, pair, pair, outage_ms);
+		sim_cut(sim, ALL_NODES, ~pair, outage_ms + 100 * (1 + i / 4));
+		RUN(sim, outage_ms);
+		sim_slow_disk(sim, pair, SECONDS);
+		RUN(sim, 10 * SECONDS);
+		SETTLE(sim);
+		ck_assert_msg(sim_get_counts(sim)->n_failovers == 0, "run %u", i);
+	}
+}
+END_TEST
+
 START_TEST(a_node_is_cut_off_while_another_restarts)
 {
 	for (int is_external = 0; is_external < 2; is_external++) {
@@ -638,6 +658,7 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           a_disk_of_two_nodes_is_replaced_and_its_journal_continues_from_the_other_copy,
           two_nodes_fail_over_with_an_external_store, four_nodes_split_two_and_two,
           a_minority_acknowledges_nothing_and_says_why_even_if_a_firewall_resets,
+          nobody_fails_over_if_two_of_five_nodes_meet_first_after_an_outage_of_all_links,
           a_node_is_cut_off_while_another_restarts,
           a_link_that_is_broken_for_a_moment_causes_no_failover,
           of_two_nodes_that_do_not_reach_each_other_one_gives_way,

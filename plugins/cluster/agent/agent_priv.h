@@ -223,6 +223,9 @@ void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
 void agent_post_swap(Agent *agent, const Map *next);
 void agent_flush(Agent *agent);
 
+/* For the built-in store: ends the swaps whose map the voters do not have yet, also in the outbox. */
+void agent_withdraw_swaps(Agent *agent);
+
 /* Updates `alike_version` for agent_get_peers_version(). Call when `latest` or `map` changes. */
 void agent_compare_maps(Agent *agent);
 

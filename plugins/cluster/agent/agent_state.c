@@ -140,6 +140,19 @@ free_letter(void *data)
 }
 
 void
+agent_withdraw_swaps(Agent *agent)
+{
+	for (GList *link = agent->outbox.head, *next; link != NULL; link = next) {
+		next = link->next;
+		if (((const Letter *) link->data)->swap != NULL) {
+			free_letter(link->data);
+			g_queue_delete_link(&agent->outbox, link);
+		}
+	}
+	builtin_withdraw(agent->builtin);
+}
+
+void
 agent_clear_outbox(Agent *agent)
 {
 	g_queue_clear_full(&agent->outbox, free_letter);

@@ -51,7 +51,7 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 
 	/* Withdraw a proposal made in a minority: its "dead" nodes may only have been cut off. */
 	if (!was_heard && agent->roster.is_minority && agent->builtin != NULL)
-		builtin_withdraw(agent->builtin);
+		agent_withdraw_swaps(agent);
 	if (own.id == 0)
 		return true;
 	agent_hear_of_loss(agent, roster_find(&agent->roster, process));
