@@ -15,6 +15,9 @@ VMQ_EXPORT GBytes *vmq_group_get_membership(const char *group);
 /* Follows vmq_group_set_node(). `membership` may be NULL. */
 VMQ_EXPORT void vmq_group_set_membership(VmqAddr sink, const char *group, GBytes *membership);
 
+/* Whether the session has had a shared subscription. Call it on the session's worker. */
+VMQ_EXPORT bool vmq_session_is_member(VmqAddr session);
+
 /* How often a job has come back from members, and how long it waits, as one number; 0: never. `group` is its name. */
 VMQ_EXPORT uint64_t vmq_group_get_returns(const char *group, const VmqMsg *msg);
 VMQ_EXPORT void     vmq_group_set_returns(const char *group, VmqMsg *msg, uint64_t packed);

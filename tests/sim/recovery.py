@@ -62,6 +62,35 @@ def an_idle_cluster_finds_each_single_connection_that_is_forgotten():
         assert not count_failovers(world)
 
 
+@test
+@patiently
+def a_group_misses_nothing_if_its_member_moves_to_a_node_whose_link_to_the_publisher_is_forgotten():
+    for is_connected in True, False:
+        with World(SEED) as world:
+            far, old, new = found(world)
+            ledger = Ledger()
+            source = Client(world, ledger, "source", 1, False, home=far)
+            member = Client(world, ledger, "member", 1, False, "pool", home=old)
+            member.on_online = lambda: member.subscribe("jobs")
+            world.run(1000)
+            for stream in world.network.streams(new.host, far.host):
+                if world.network.sockets[stream] < world.network.sockets[stream.other]:     # `new` has dialled it
+                    stream.is_forgotten = stream.other.is_forgotten = True
+            member.home = new
+            member.leave(0)
+            assert world.run_until(lambda: member.is_online, 1000, step=1)
+            if not is_connected:
+                member.leave(FLOW)
+            for i in range(FLOW // 100):
+                world.after(100 * i, source.publish, "jobs")
+            world.run(FLOW + RECOVERY)
+            assert len(list(ledger.owed())) > 50 and not ledger.missing(), ledger.missing()
+            member.home = old
+            member.leave(0)
+            assert world.run_until(lambda: member.is_online, 1000), "its first move has not ended"
+            assert not ledger.faults, ledger.faults
+
+
 def outlast_outages(n_nodes, lengths, delays, straggle=0):
     """The last node is cut off for `straggle` longer."""
     with World(SEED) as world:

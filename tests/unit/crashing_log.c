@@ -2,7 +2,15 @@
 /* crashing_log.c - mainly the counters and the log for the nodes of crashing.h */
 #include "crashing.h"
 
+#include <internal/membership.h>
 #include <vibemq/log.h>
+
+bool
+vmq_session_is_member(VmqAddr session)
+{
+	(void) session;
+	return false;
+}
 
 bool
 vmq_session_has_segments(const VmqSessionOwner *owner)

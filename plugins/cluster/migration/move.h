@@ -131,6 +131,9 @@ struct Move {
 	/* Set before on_overdue: a node whose marks are missing, interned; NULL: none. */
 	const char *_Atomic missing;
 
+	/* Set before on_arrived: the session has shared subscriptions. */
+	_Atomic bool is_member;
+
 	/* Set before the first event. */
 	VmqStamp       newer; /* of a session that Clean Start has left, as it is newer; 0: none */
 	VmqLeaveResult result;
@@ -151,6 +154,9 @@ struct Move {
 
 	/* Likewise, on the new node: the number of the last part in the stream of the old one. */
 	uint64_t number_there;
+
+	/* Likewise, for a member: see MovesOps.knows_groups. */
+	uint64_t group_change;
 
 	/* After a restart, until its worker goes on: VmqMsg with marks of this node, in their order. */
 	GQueue own_marks;

@@ -2,6 +2,8 @@
 /* move_arrive.c - one session that moves: the new node */
 #include "migration/move_priv.h"
 
+#include <internal/membership.h>
+
 /* So many messages for a session wait for older ones at a journal that has been absent for claim_timeout. */
 #define MAX_HELD 10000
 
@@ -369,6 +371,7 @@ report_when_safe(Move *move)
 		send_done(move);
 	else if (move->phase == PHASE_TRAILING) /* one of the two nodes was started again */
 		send_let_go(move);
+	move->is_member = !vmq_addr_is_none(move->session) && vmq_session_is_member(move->session);
 	vmq_invoke(0, move->events->on_whole, move, NULL);
 	move->safe_mark = vmq_journal_mark();
 	if (move->watch == NULL)

@@ -415,15 +415,6 @@ tell(const Move *move, VmqMsg *msg, uint64_t number, char **nodes, unsigned ling
 	vmq_invoke(move->worker, move_take, news, move_drop);
 }
 
-static void
-tell_arrival(const Move *move, void *peer)
-{
-	g_autoptr(VmqMsg) msg = move_message_new(&(MoveMessage){
-		.type = MOVE_ARRIVED, .number = move->number, .node = vmq_bytes(move->other)});
-
-	((const Moves *) move->moves)->ops->tell_arrival(peer, msg);
-}
-
 void
 moves_expect_marks(const Move *move)
 {
@@ -485,7 +476,7 @@ on_arrived(void *data)
 	if (!move->is_under_way)
 		moves_announce(move);
 	else if (peer != NULL) /* the old node was started again */
-		tell_arrival(move, peer);
+		moves_tell_arrival(move, peer);
 }
 
 static void
@@ -681,8 +672,20 @@ moves_tell_arrivals(Moves *moves, void *peer)
 	g_hash_table_iter_init(&iter, moves->arriving);
 	while (g_hash_table_iter_next(&iter, NULL, &move))
 		if (((const Move *) move)->is_under_way)
-			tell_arrival(move, peer);
+			moves_tell_arrival(move, peer);
 	moves_remind(moves, peer);
+}
+
+void
+moves_tell_members(Moves *moves, void *peer)
+{
+	GHashTableIter iter;
+	Move          *move;
+
+	g_hash_table_iter_init(&iter, moves->arriving);
+	while (g_hash_table_iter_next(&iter, NULL, (gpointer *) &move))
+		if (move->is_under_way && move->is_member)
+			moves_tell_arrival(move, peer);
 }
 
 bool

@@ -51,6 +51,12 @@ typedef struct {
 	void (*tell_arrival)(void *peer, const VmqMsg *msg);
 
 	/*
+	 * Whether the peer has the shared groups of this node, up to the change with this number. 0 is
+	 * replaced by the latest one. If it does not, moves_tell_members() follows when it has.
+	 */
+	bool (*knows_groups)(void *peer, uint64_t *change);
+
+	/*
 	 * Calls func(data) when the peer will not send the message with this number again, also after
 	 * a crash of this node. If the peer is forgotten, `data` is given to g_free().
 	 */
@@ -124,6 +130,9 @@ void moves_have_joined(Moves *moves);
 
 /* The peer has been told the interest of this node: it can set marks. */
 void moves_tell_arrivals(Moves *moves, void *peer);
+
+/* The peer has confirmed shared groups of this node: it can set marks for their members. */
+void moves_tell_members(Moves *moves, void *peer);
 
 /* The peer has ended, and sets no marks. */
 void moves_give_up(Moves *moves, const void *peer);

@@ -247,9 +247,38 @@ moves_take_arrived(Moves *moves, const void *peer, const MoveMessage *arrived)
 
 /* ---- on the new node ---- */
 
-static void
-tell_batch(const Moves *moves, void *peer, const char *old, const GArray *numbers)
+/*
+ * When all marks are set, the old node no longer counts the session as a member of its groups. So a peer must
+ * know the members here before it sets its mark. Unlike filters, groups do not travel over the link of MOVE_ARRIVED.
+ */
+static bool
+may_tell(Move *move, void *peer)
 {
+	return !move->is_member ||
+	       ((const Moves *) move->moves)->ops->knows_groups(peer, &move->group_change);
+}
+
+void
+moves_tell_arrival(Move *move, void *peer)
+{
+	if (!may_tell(move, peer))
+		return;
+
+	g_autoptr(VmqMsg) msg = move_message_new(&(MoveMessage){
+		.type = MOVE_ARRIVED, .number = move->number, .node = vmq_bytes(move->other)});
+
+	((const Moves *) move->moves)->ops->tell_arrival(peer, msg);
+}
+
+static void
+tell_batch(const Moves *moves, void *peer, const char *old, const GPtrArray *batch)
+{
+	g_autoptr(GArray) numbers = g_array_sized_new(FALSE, FALSE, sizeof(uint64_t), batch->len);
+
+	for (guint i = 0; i < batch->len; i++)
+		if (may_tell(batch->pdata[i], peer))
+			g_array_append_val(numbers, ((Move *) batch->pdata[i])->number);
+
 	guint step = moves->ops->is_listed(peer) ? numbers->len : 1;
 
 	for (guint i = 0; i < numbers->len; i += step) {
@@ -271,6 +300,7 @@ announce_batch(Moves *moves)
 	gpointer       peer = g_hash_table_lookup(cluster->peers, old);
 	GHashTableIter iter;
 	Move          *move;
+	g_autoptr(GPtrArray) batch = g_ptr_array_new();
 
 	while ((move = g_queue_peek_head(&moves->unannounced)) != NULL && move->other == old &&
 	       marking->numbers->len < MOVE_MAX_BATCH) {
@@ -279,6 +309,7 @@ announce_batch(Moves *moves)
 		move->is_under_way = true;
 		vmq_counter_add(moves->arrived, 1);
 		marking_add(marking, move);
+		g_ptr_array_add(batch, move);
 		if (move->claim != 0)
 			g_array_append_val(marking->claims, move->claim);
 		if (peer != NULL)
@@ -288,7 +319,7 @@ announce_batch(Moves *moves)
 	}
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		tell_batch(moves, peer, old, marking->numbers);
+		tell_batch(moves, peer, old, batch);
 	set_marks(marking);
 }
 

@@ -89,6 +89,9 @@ const char *moves_keep_session(void *data, const char *client_id, const char *mo
 /* The session is here. All nodes are told in a later turn, together with others. */
 void moves_announce(Move *move);
 
+/* Sends MOVE_ARRIVED for one session, unless the peer has to confirm its shared groups first. */
+void moves_tell_arrival(Move *move, void *peer);
+
 /* MOVE_ARRIVED: this node sets its marks for the old node and the new one. */
 void moves_take_arrived(Moves *moves, const void *peer, const MoveMessage *arrived);
 

@@ -6,6 +6,7 @@
 #include "migration/lender.h"
 #include "ownership/peer_claims.h"
 #include "ownership/takeover.h"
+#include "relay/confirm.h"
 
 /* A node that stops waits so long for a peer that is not listed, and does not say whether a session comes from there. */
 #define ANSWER_MS 1000
@@ -131,6 +132,12 @@ tell_arrival(void *data, const VmqMsg *msg)
 	}
 }
 
+static bool
+knows_groups(void *peer, uint64_t *change)
+{
+	return confirm_ask_groups(((Peer *) peer)->cluster->confirm, peer, change);
+}
+
 static void
 when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data)
 {
@@ -238,6 +245,7 @@ const MovesOps peer_moves_ops = {
 	.get_silence_ms = get_silence_ms,
 	.is_stopping = is_stopping,
 	.tell_arrival = tell_arrival,
+	.knows_groups = knows_groups,
 	.when_received = when_received,
 	.find_former = find_former,
 	.take_back = take_back,
@@ -465,6 +473,12 @@ on_interest_told(Peer *peer, void *moves)
 }
 
 static void
+on_groups_confirmed(Peer *peer, void *moves)
+{
+	moves_tell_members(moves, peer);
+}
+
+static void
 on_ended(Peer *peer, void *moves)
 {
 	if (peer_is_out_of_reach(peer))
@@ -498,6 +512,7 @@ peer_moves_observe(Observers *observers, Moves *moves)
 	observers_add(observers, PEER_EVENT_ACCEPTED, on_accepted, moves);
 	observers_add(observers, PEER_EVENT_DIAL_ENDED, on_dial_ended, moves);
 	observers_add(observers, PEER_EVENT_INTEREST_TOLD, on_interest_told, moves);
+	observers_add(observers, PEER_EVENT_GROUPS_KNOWN, on_groups_confirmed, moves);
 	observers_add(observers, PEER_EVENT_ENDED, on_ended, moves);
 	observers_add(observers, PEER_EVENT_EXPECTED, on_expected, moves);
 	observers_add(observers, PEER_EVENT_FREED, on_freed, moves);

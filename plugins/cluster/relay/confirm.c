@@ -17,6 +17,7 @@ typedef enum { WAY_FILTERS, WAY_GROUPS, N_WAYS } Way;
 typedef struct {
 	uint64_t confirmed;
 	uint64_t overdue; /* it is not waited for until it has confirmed this */
+	uint64_t asked;   /* the lowest open number of confirm_ask_groups(); 0: none */
 } Progress;
 
 typedef struct {
@@ -108,6 +109,21 @@ poll_peer(const Confirm *confirm, const Peer *peer, Progress *ways)
 	}
 }
 
+static bool
+has_confirmed(const Progress *progress, uint64_t number)
+{
+	return progress->confirmed >= number || progress->overdue == UINT64_MAX;
+}
+
+static void
+tell_groups_known(Peer *peer, Progress *progress)
+{
+	if (progress->asked == 0 || !has_confirmed(progress, progress->asked))
+		return;
+	progress->asked = 0;
+	peer_tell(peer, PEER_EVENT_GROUPS_KNOWN);
+}
+
 static void
 on_timer(void *data)
 {
@@ -117,8 +133,10 @@ on_timer(void *data)
 	gpointer       peer, ways;
 
 	g_hash_table_iter_init(&iter, confirm->peers);
-	while (g_hash_table_iter_next(&iter, &peer, &ways))
+	while (g_hash_table_iter_next(&iter, &peer, &ways)) {
 		poll_peer(confirm, peer, ways);
+		tell_groups_known(peer, (Progress *) ways + WAY_GROUPS);
+	}
 	while ((first = g_queue_peek_head(&confirm->waits)) != NULL && try_to_end(confirm, first)) {
 		vmq_ticket_answer(first->ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
 		g_free(g_queue_pop_head(&confirm->waits));
@@ -137,6 +155,28 @@ void
 confirm_note(Confirm *confirm, const char *filter)
 {
 	*find_number(confirm, filter) = ++confirm->last[get_way(filter)];
+}
+
+static Progress *
+find_progress(const Confirm *confirm, const Peer *peer, Way way)
+{
+	return (Progress *) g_hash_table_lookup(confirm->peers, peer) + way;
+}
+
+bool
+confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number)
+{
+	Progress *progress = find_progress(confirm, peer, WAY_GROUPS);
+
+	if (*number == 0)
+		*number = confirm->last[WAY_GROUPS];
+	if (has_confirmed(progress, *number))
+		return true;
+	if (progress->asked == 0 || progress->asked > *number)
+		progress->asked = *number;
+	confirm->wanted[WAY_GROUPS] = MAX(confirm->wanted[WAY_GROUPS], *number);
+	poll_soon(confirm);
+	return false;
 }
 
 VmqVerdict
@@ -176,7 +216,7 @@ on_freed(Peer *peer, void *confirm)
 static void
 expect_again(Confirm *confirm, const Peer *peer, Way way)
 {
-	((Progress *) g_hash_table_lookup(confirm->peers, peer))[way].overdue = 0;
+	find_progress(confirm, peer, way)->overdue = 0;
 	poll_soon(confirm);
 }
 
@@ -190,6 +230,14 @@ static void
 on_dialled(Peer *peer, void *confirm)
 {
 	expect_again(confirm, peer, WAY_GROUPS);
+}
+
+/* A link that was too full for changes of groups has now got all of them, so it can be asked. */
+static void
+on_drained(Peer *peer, void *confirm)
+{
+	if (find_progress(confirm, peer, WAY_GROUPS)->asked != 0)
+		poll_soon(confirm);
 }
 
 static void
@@ -214,6 +262,7 @@ confirm_new(Cluster *cluster)
 	observers_add(cluster->observers, PEER_EVENT_FREED, on_freed, confirm);
 	observers_add(cluster->observers, PEER_EVENT_INTEREST_TOLD, on_filters_told, confirm);
 	observers_add(cluster->observers, PEER_EVENT_DIALLED, on_dialled, confirm);
+	observers_add(cluster->observers, PEER_EVENT_DRAINED, on_drained, confirm);
 	observers_add(cluster->observers, PEER_EVENT_LINKS_CHANGED, on_links_changed, confirm);
 	return confirm;
 }

@@ -121,7 +121,8 @@ groups_update(Groups *groups, const char *name)
 	bool are_alike = membership != NULL && before->membership != NULL
 	                         ? g_bytes_equal(membership, before->membership)
 	                         : membership == before->membership;
-	bool is_joined = now.members.n_connected > 0 && (before->members.n_connected == 0 || !are_alike);
+	bool is_joined = before == &none || (now.members.n_connected > 0 &&
+	                                     (before->members.n_connected == 0 || !are_alike));
 
 	if (are_alike && before->members.n_connected == now.members.n_connected &&
 	    before->members.n_away == now.members.n_away)

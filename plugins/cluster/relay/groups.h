@@ -22,7 +22,7 @@ typedef struct {
 
 void group_state_free(void *state);
 
-/* Sends a GROUPS frame with a change to the peers. `joined`: SUBACK has to wait for that; or NULL. */
+/* Sends a GROUPS frame with a change to the peers. `joined`: SUBACK and moves have to wait for that; or NULL. */
 typedef void (*GroupsTellFunc)(const Cluster *cluster, const GByteArray *frame, const char *joined);
 
 /* False if a peer may have members of which it has not told. */

@@ -13,6 +13,7 @@
 #include "session/will_outcome.h"
 
 #include <internal/long_queues.h>
+#include <internal/membership.h>
 #include <vibemq/log.h>
 
 /* The records of a session are passed in parts of about this size, without the names of its client. */
@@ -552,6 +553,14 @@ vmq_session_add(VmqAddr addr, VmqBytes records)
 		return;
 	add_records(session != NULL && session->left == NULL ? session : NULL, stored);
 	stored_free(image);
+}
+
+bool
+vmq_session_is_member(VmqAddr addr)
+{
+	const Session *session = session_find_at(addr);
+
+	return session != NULL && session->is_member;
 }
 
 void
