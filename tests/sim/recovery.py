@@ -91,6 +91,28 @@ def a_group_misses_nothing_if_its_member_moves_to_a_node_whose_link_to_the_publi
             assert not ledger.faults, ledger.faults
 
 
+@test
+@patiently
+def a_client_gets_no_new_session_while_its_own_is_on_its_way_to_the_frozen_one_of_two_nodes():
+    with World(SEED) as world:
+        old, new = found(world, 2)
+        client = Client(world, Ledger(), "client", 1, False, home=old)
+        world.run(1000)
+        world.network.delays[new.host, old.host] = 200
+        client.home = new
+        client.leave(0)
+        world.run(30)
+        new.change("up", "frozen")
+        assert world.run_until(lambda: "its journal cannot fail over" in old.log(), PATIENCE)
+        client.home = old
+        client.leave(0)
+        other = Client(world, client.ledger, "other", 1, False, home=old)
+        world.run(2000)
+        assert other.is_online and not client.is_online, client.ledger.faults
+        new.change("frozen", "up")
+        assert world.run_until(lambda: client.is_online, FLOW) and not client.ledger.faults, client.ledger.faults
+
+
 def outlast_outages(n_nodes, lengths, delays, straggle=0):
     """The last node is cut off for `straggle` longer."""
     with World(SEED) as world:

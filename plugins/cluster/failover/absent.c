@@ -2,6 +2,7 @@
 /* absent.c - if a dead node cannot fail over, admits the clients that have no session on it */
 #include "failover/absent.h"
 
+#include "migration/moves.h"
 #include "ownership/peer_claims.h"
 #include "relay/entry.h"
 
@@ -69,6 +70,9 @@ take_ids(Absent *absent, GHashTable *ids)
 	absent->journal = 0;
 	if (peer == NULL || ids == NULL || absent->is_void || absent->cluster->stopping)
 		return;
+
+	/* The replica lacks the sessions that are still on their way there. */
+	moves_add_sent(absent->cluster->moves, peer->key, ids);
 	vmq_warn("cluster",
 	         "%s does not answer, and its journal cannot fail over: its %u sessions wait for "
 	         "it, and other clients are served. See `vibemqctl cluster`",

@@ -105,6 +105,9 @@ bool     moves_are_arriving(const Moves *moves);
 /* Whether sessions are moving from this node to that one. */
 bool moves_go_to(const Moves *moves, const char *node);
 
+/* Adds "<client ID>\n<mount point>" to the set for each session that has left for that node. */
+void moves_add_sent(const Moves *moves, const char *node, GHashTable *ids);
+
 /*
  * Takes a message of the peer, if move_message_is() its topic. `number` is its place in the peer's stream;
  * 0: none. The peer must not forget it before the workers of the sessions have written it into the journal.

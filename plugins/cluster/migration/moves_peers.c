@@ -323,6 +323,18 @@ moves_go_to(const Moves *moves, const char *node)
 	return false;
 }
 
+void
+moves_add_sent(const Moves *moves, const char *node, GHashTable *ids)
+{
+	GHashTableIter iter;
+	gpointer       client, move;
+
+	g_hash_table_iter_init(&iter, moves->on_way);
+	while (g_hash_table_iter_next(&iter, &client, &move))
+		if (g_str_equal(((const Move *) move)->other, node))
+			g_hash_table_add(ids, g_strdup(client));
+}
+
 bool
 moves_exist(const Moves *moves)
 {
