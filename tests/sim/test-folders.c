@@ -325,6 +325,23 @@ START_TEST(a_writer_that_has_proposed_to_skip_its_replica_reports_no_loss_if_tha
 }
 END_TEST
 
+START_TEST(a_writer_whose_replica_answers_late_does_not_wait_for_the_store)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .is_external = true});
+	unsigned replica = find_replica(sim, 0);
+
+	sim_freeze(sim, NODE(replica), 2 * SIM_TAKEOVER_AFTER_MS);
+	sim_cut(sim, NODE(0), NODE(replica), 2 * SIM_TAKEOVER_AFTER_MS);
+	sim_end(sim, NODE(0), SIM_KILL, 0);
+	RUN(sim, SIM_TAKEOVER_AFTER_MS / 2);
+	sim_fail_store(sim, THREE, STORE_AWAY, FOREVER);
+	RUN(sim, 3 * SIM_TAKEOVER_AFTER_MS);
+	ck_assert_uint_ne(agent_get_journal(sim_get_agent(sim, 0)), 0);
+	sim_heal(sim);
+	SETTLE(sim);
+}
+END_TEST
+
 START_TEST(a_damaged_replica_waits_for_its_writer_or_for_the_operator)
 {
 	for (unsigned i = 0; i < 2 * 2; i++) {
@@ -404,4 +421,5 @@ UNIT_MAIN("folders", a_damaged_replica_waits_for_its_writer_or_for_the_operator,
           a_folder_from_a_moment_without_a_replica_does_not_go_on_alone,
           a_writer_that_has_offered_its_journal_does_not_open_its_old_copy,
           a_writer_that_has_proposed_to_skip_its_replica_reports_no_loss_if_that_answers,
+          a_writer_whose_replica_answers_late_does_not_wait_for_the_store,
           a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)

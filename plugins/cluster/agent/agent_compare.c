@@ -93,11 +93,8 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
 
-	/*
-	 * We have chosen a node to take over, or disks to skip. Wait, as that proposal may still succeed.
-	 * A skipped disk that had accepted our new writes by then would report them as lost.
-	 */
-	if (comparison->successor != 0 || comparison->skipping_in > agent->map->version)
+	/* We have already chosen a node to take over. Wait, as that proposal may still succeed. */
+	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)
 		*comparison = (Comparison){agent->map->version, .looked_ms = roster->now_ms};

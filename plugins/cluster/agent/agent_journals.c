@@ -143,6 +143,18 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 	         (agent->is_settled && !placement_may_fail_over(&agent->self, agent->map))));
 }
 
+static MapCopies
+find_unskipped(const Agent *agent, const MapJournal *entry)
+{
+	MapCopies disks = {0};
+
+	for (unsigned i = 0; i < entry->in_sync.n; i++)
+		if (entry->in_sync.disks[i] != agent->self.disk &&
+		    map_find_skipped(agent->map, entry->id, entry->in_sync.disks[i]) == NULL)
+			map_copies_add(&disks, entry->in_sync.disks[i]);
+	return disks;
+}
+
 static void
 write_journal(Agent *agent, const MapJournal *entry)
 {
@@ -156,6 +168,7 @@ write_journal(Agent *agent, const MapJournal *entry)
 		if (entry->in_sync.n > 1 && !agent_compare(agent, entry, holding))
 			return;
 		holding->comparison = (Comparison){0};
+		holding->unskipped = find_unskipped(agent, entry);
 		holding->writer = writer_new(entry, &agent->writer_config, &ops, agent);
 		holding->state = MAP_ACTIVE;
 		holding->load = entry->state == MAP_DRAINING ? LOAD_PENDING : LOAD_DONE;

@@ -415,8 +415,7 @@ try_founding(Agent *agent)
 /*
  * Makes acknowledgements wait for the replicas that the map `next` lists. Call it before proposing `next`,
  * because a swap can succeed without our learning of it. If `next` adds a replica, its version is saved in
- * `adding_in`, so that the node still knows of the proposal after a restart. If it skips a copy, the journal
- * stays closed until the outcome is known.
+ * `adding_in`, so that the node still knows of the proposal after a restart.
  */
 static void
 expect_copies(Agent *agent, const Map *next)
@@ -426,13 +425,8 @@ expect_copies(Agent *agent, const Map *next)
 		const MapJournal *entry = map_find_journal(next, holding->journal);
 		const MapJournal *old = map_find_journal(agent->map, holding->journal);
 
-		if (entry == NULL || old == NULL)
+		if (holding->writer == NULL || entry == NULL || old == NULL)
 			continue;
-		if (holding->writer == NULL) {
-			if (holding->comparison.skipped.n > 0 && entry->epoch > old->epoch)
-				holding->comparison.skipping_in = next->version;
-			continue;
-		}
 		for (unsigned k = 0; k < entry->in_sync.n && agent->adding_in != next->version;
 		     k++) {
 			if (!map_copies_has(&old->in_sync, entry->in_sync.disks[k])) {

@@ -412,6 +412,13 @@ is_skip_settled(const Plan *plan, const MapSkipped *skipped)
 		return false;
 
 	/*
+	 * Our proposal to skip this disk has succeeded late. The disk had answered by then, and may have
+	 * accepted our new writes, which it would take for a surplus.
+	 */
+	if (map_copies_has(&holding->unskipped, skipped->disk))
+		return true;
+
+	/*
 	 * Normally the skipped node removes its own mark. We, the writer, remove it if our copy has proved
 	 * unreadable. We also remove it if that node has already replaced its copy with our stream, which
 	 * only versions up to 0.4.0 do.

@@ -47,7 +47,6 @@ typedef struct {
 	/* For the map to record: the disks not compared, and how far the chosen copy reaches. */
 	MapCopies     skipped;
 	ReplicaExtent extent;
-	uint64_t skipping_in; /* the version of the last map that we proposed with them, or 0 */
 } Comparison;
 
 typedef enum {
@@ -64,6 +63,9 @@ typedef struct {
 
 	/* On the writer, this is MAP_ACTIVE until AgentOps.drain is called, then MAP_DRAINING. */
 	MapState state;
+
+	/* On the writer: the listed disks that the map did not mark skipped when the journal was opened. */
+	MapCopies unskipped;
 
 	MapCopies  wanted;
 	Comparison comparison;
