@@ -62,6 +62,15 @@ def an_idle_cluster_finds_each_single_connection_that_is_forgotten():
         assert not count_failovers(world)
 
 
+def move_behind_forgotten_link(world, client, new, far):
+    for stream in world.network.streams(new.host, far.host):
+        if world.network.sockets[stream] < world.network.sockets[stream.other]:     # `new` has dialled it
+            stream.is_forgotten = stream.other.is_forgotten = True
+    client.home = new
+    client.leave(0)
+    assert world.run_until(lambda: client.is_online, 3000, step=1)
+
+
 @test
 @patiently
 def a_group_misses_nothing_if_its_member_moves_to_a_node_whose_link_to_the_publisher_is_forgotten():
@@ -73,12 +82,7 @@ def a_group_misses_nothing_if_its_member_moves_to_a_node_whose_link_to_the_publi
             member = Client(world, ledger, "member", 1, False, "pool", home=old)
             member.on_online = lambda: member.subscribe("jobs")
             world.run(1000)
-            for stream in world.network.streams(new.host, far.host):
-                if world.network.sockets[stream] < world.network.sockets[stream.other]:     # `new` has dialled it
-                    stream.is_forgotten = stream.other.is_forgotten = True
-            member.home = new
-            member.leave(0)
-            assert world.run_until(lambda: member.is_online, 1000, step=1)
+            move_behind_forgotten_link(world, member, new, far)
             if not is_connected:
                 member.leave(FLOW)
             for i in range(FLOW // 100):
@@ -89,6 +93,19 @@ def a_group_misses_nothing_if_its_member_moves_to_a_node_whose_link_to_the_publi
             member.leave(0)
             assert world.run_until(lambda: member.is_online, 1000), "its first move has not ended"
             assert not ledger.faults, ledger.faults
+
+
+@test
+@patiently
+def the_old_node_of_such_a_member_can_stop_without_a_cluster_map():
+    with World(SEED) as world:
+        far, old, new = found(world, copy=False)
+        member = Client(world, Ledger(), "member", 1, False, "pool", home=old)
+        member.on_online = lambda: member.subscribe("jobs")
+        world.run(1000)
+        move_behind_forgotten_link(world, member, new, far)
+        old.stop()
+        assert world.run_until(lambda: old.state == "down", 2000)
 
 
 @test

@@ -676,18 +676,6 @@ moves_tell_arrivals(Moves *moves, void *peer)
 	moves_remind(moves, peer);
 }
 
-void
-moves_tell_members(Moves *moves, void *peer)
-{
-	GHashTableIter iter;
-	Move          *move;
-
-	g_hash_table_iter_init(&iter, moves->arriving);
-	while (g_hash_table_iter_next(&iter, NULL, (gpointer *) &move))
-		if (move->is_under_way && move->is_member)
-			moves_tell_arrival(move, peer);
-}
-
 bool
 moves_have_left(const Moves *moves)
 {

@@ -134,8 +134,8 @@ void moves_have_joined(Moves *moves);
 /* The peer has been told the interest of this node: it can set marks. */
 void moves_tell_arrivals(Moves *moves, void *peer);
 
-/* The peer has confirmed shared groups of this node: it can set marks for their members. */
-void moves_tell_members(Moves *moves, void *peer);
+/* The peer has confirmed a change of shared groups, the lowest one for which it was not told of a member. */
+void moves_tell_members(Moves *moves, void *peer, uint64_t first);
 
 /* The peer has ended, and sets no marks. */
 void moves_give_up(Moves *moves, const void *peer);

@@ -250,12 +250,15 @@ moves_take_arrived(Moves *moves, const void *peer, const MoveMessage *arrived)
 /*
  * When all marks are set, the old node no longer counts the session as a member of its groups. So a peer must
  * know the members here before it sets its mark. Unlike filters, groups do not travel over the link of MOVE_ARRIVED.
+ * Outside the cluster map nobody would finish a move that the old node leaves open when it stops, which loses more.
  */
 static bool
 may_tell(Move *move, void *peer)
 {
-	return !move->is_member ||
-	       ((const Moves *) move->moves)->ops->knows_groups(peer, &move->group_change);
+	const MovesOps *ops = ((const Moves *) move->moves)->ops;
+
+	return !move->is_member || !move->is_agreed || !ops->is_listed(peer) ||
+	       ops->knows_groups(peer, &move->group_change);
 }
 
 void
@@ -288,6 +291,34 @@ tell_batch(const Moves *moves, void *peer, const char *old, const GPtrArray *bat
 
 		moves->ops->tell_arrival(peer, msg);
 	}
+}
+
+void
+moves_tell_members(Moves *moves, void *peer, uint64_t first)
+{
+	g_autoptr(GHashTable) batches = /* by the old node */
+		g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify) g_ptr_array_unref);
+	GHashTableIter iter;
+	Move          *move;
+	gpointer       old;
+	GPtrArray     *batch;
+
+	g_hash_table_iter_init(&iter, moves->arriving);
+	while (g_hash_table_iter_next(&iter, NULL, (gpointer *) &move)) {
+		if (move->group_change < first)
+			continue;
+		if ((batch = g_hash_table_lookup(batches, move->other)) == NULL)
+			g_hash_table_insert(batches, (char *) move->other,
+			                    batch = g_ptr_array_new());
+		g_ptr_array_add(batch, move);
+		if (batch->len == MOVE_MAX_BATCH) {
+			tell_batch(moves, peer, move->other, batch);
+			g_hash_table_remove(batches, move->other);
+		}
+	}
+	g_hash_table_iter_init(&iter, batches);
+	while (g_hash_table_iter_next(&iter, &old, (gpointer *) &batch))
+		tell_batch(moves, peer, old, batch);
 }
 
 /* The first sessions that wait, as long as they are from the same node. */

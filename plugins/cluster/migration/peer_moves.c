@@ -132,10 +132,18 @@ tell_arrival(void *data, const VmqMsg *msg)
 	}
 }
 
-static bool
-knows_groups(void *peer, uint64_t *change)
+static void
+on_groups_confirmed(Peer *peer, uint64_t first)
 {
-	return confirm_ask_groups(((Peer *) peer)->cluster->confirm, peer, change);
+	moves_tell_members(peer->cluster->moves, peer, first);
+}
+
+static bool
+knows_groups(void *data, uint64_t *change)
+{
+	const Peer *peer = data;
+
+	return confirm_ask_groups(peer->cluster->confirm, peer, change, on_groups_confirmed);
 }
 
 static void
@@ -473,12 +481,6 @@ on_interest_told(Peer *peer, void *moves)
 }
 
 static void
-on_groups_confirmed(Peer *peer, void *moves)
-{
-	moves_tell_members(moves, peer);
-}
-
-static void
 on_ended(Peer *peer, void *moves)
 {
 	if (peer_is_out_of_reach(peer))
@@ -512,7 +514,6 @@ peer_moves_observe(Observers *observers, Moves *moves)
 	observers_add(observers, PEER_EVENT_ACCEPTED, on_accepted, moves);
 	observers_add(observers, PEER_EVENT_DIAL_ENDED, on_dial_ended, moves);
 	observers_add(observers, PEER_EVENT_INTEREST_TOLD, on_interest_told, moves);
-	observers_add(observers, PEER_EVENT_GROUPS_KNOWN, on_groups_confirmed, moves);
 	observers_add(observers, PEER_EVENT_ENDED, on_ended, moves);
 	observers_add(observers, PEER_EVENT_EXPECTED, on_expected, moves);
 	observers_add(observers, PEER_EVENT_FREED, on_freed, moves);

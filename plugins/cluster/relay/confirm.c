@@ -17,7 +17,10 @@ typedef enum { WAY_FILTERS, WAY_GROUPS, N_WAYS } Way;
 typedef struct {
 	uint64_t confirmed;
 	uint64_t overdue; /* it is not waited for until it has confirmed this */
-	uint64_t asked;   /* the lowest open number of confirm_ask_groups(); 0: none */
+
+	/* Of confirm_ask_groups(): the lowest open number, or 0. */
+	uint64_t    asked;
+	ConfirmFunc func;
 } Progress;
 
 typedef struct {
@@ -118,10 +121,12 @@ has_confirmed(const Progress *progress, uint64_t number)
 static void
 tell_groups_known(Peer *peer, Progress *progress)
 {
-	if (progress->asked == 0 || !has_confirmed(progress, progress->asked))
+	uint64_t first = progress->asked;
+
+	if (first == 0 || !has_confirmed(progress, first))
 		return;
 	progress->asked = 0;
-	peer_tell(peer, PEER_EVENT_GROUPS_KNOWN);
+	progress->func(peer, first);
 }
 
 static void
@@ -164,7 +169,7 @@ find_progress(const Confirm *confirm, const Peer *peer, Way way)
 }
 
 bool
-confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number)
+confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number, ConfirmFunc func)
 {
 	Progress *progress = find_progress(confirm, peer, WAY_GROUPS);
 
@@ -174,6 +179,7 @@ confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number)
 		return true;
 	if (progress->asked == 0 || progress->asked > *number)
 		progress->asked = *number;
+	progress->func = func;
 	confirm->wanted[WAY_GROUPS] = MAX(confirm->wanted[WAY_GROUPS], *number);
 	poll_soon(confirm);
 	return false;

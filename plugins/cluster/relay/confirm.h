@@ -24,11 +24,14 @@ void     confirm_free(Confirm *confirm); /* accepts NULL */
 /* The peers have just been sent a filter, or a "$share/group/filter", that is new on this node. */
 void confirm_note(Confirm *confirm, const char *filter);
 
+/* `first` is the lowest number for which confirm_ask_groups() has returned false since the last call. */
+typedef void (*ConfirmFunc)(Peer *peer, uint64_t first);
+
 /*
  * Whether the peer has confirmed the groups up to `number`, or cannot echo. A number of 0 is first replaced by the
- * latest one. After false, PEER_EVENT_GROUPS_KNOWN follows when the peer has confirmed them, however late that is.
+ * latest one. After false, `func` is called when the peer has confirmed `first`, however late that is.
  */
-bool confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number);
+bool confirm_ask_groups(Confirm *confirm, const Peer *peer, uint64_t *number, ConfirmFunc func);
 
 /* The hook on_subscribed, after the peers have been sent these filters. */
 VmqVerdict confirm_await(Confirm *confirm, const char *const *filters, VmqTicket ticket);

@@ -26,7 +26,6 @@ typedef enum {
 	PEER_EVENT_LINKS_CHANGED, /* one of its links has come or gone, or it has died or left */
 	PEER_EVENT_HUNG_UP,       /* a link that it had dialled has ended */
 	PEER_EVENT_INTEREST_TOLD, /* it has been sent all filters of this node */
-	PEER_EVENT_GROUPS_KNOWN,  /* see confirm_ask_groups() */
 	PEER_EVENT_ENDED,         /* it is dead or has stopped, and sends nothing more */
 	PEER_N_EVENTS,
 } PeerEvent;
