@@ -366,7 +366,7 @@ START_TEST(nobody_fails_over_if_two_of_five_nodes_meet_first_after_an_outage_of_
 		g_autoptr(Sim) sim =
 			start((SimConfig){.seed = i, .n_nodes = 5, .slow_sync_ms = 200});
 		unsigned pair = NODE(0) | NODE(1 + i % 4);
-		int64_t  outage_ms = 4 * SIM_TAKEOVER_AFTER_MS;
+		int64_t  outage_ms = 200 * SECONDS; /* so that no link survives */
 
 		sim_cut(sim, pair, pair, outage_ms);
 		sim_cut(sim, ALL_NODES, ~pair, outage_ms + 100 * (1 + i / 4));
