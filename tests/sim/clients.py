@@ -152,6 +152,7 @@ class Client:
         if self.is_online and filter not in self.subscriptions:
             id = next(self.ids)
             one = Subscription(self.reader(), filter, self.connection.far_host, self.world.now, is_trusted=not waits)
+            one.n_earlier = len(self.ledger.messages)
             self.ledger.subscriptions.append(one)
             self.subscriptions[filter], self.asked[id] = one, (one, then)
             self.note("subscribes to %s, id %d", filter, id)
@@ -193,6 +194,7 @@ class Client:
             subscription, then = self.asked.pop(packet.id)
             subscription.granted = self.world.now
             if not subscription.is_trusted:
+                subscription.n_earlier = len(self.ledger.messages)
                 then()
 
     def on_publish(self, packet):

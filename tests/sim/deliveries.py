@@ -86,6 +86,7 @@ def judge(received, qos=2, outages=(), **subscription):
 def the_ledger_notices_loss_repetition_and_disorder():
     assert judge([1, 2]) == judge([0, 1, 2]) == judge([1, 2, 1], qos=1) == []
     assert judge([1]) == judge([1, 2], is_trusted=True) == ["missed"]
+    assert judge([2], n_earlier=2) == [] and judge([1], n_earlier=2) == ["missed"]
     assert judge([1, 2, 1]) == ["twice"]
     assert judge([2, 1]) == ["out of order"]
 

@@ -43,10 +43,11 @@ class Subscription:
     is_trusted: bool = False    # the client has published its request without waiting for SUBACK
     granted: float = math.inf
     ended: float = math.inf
+    n_earlier: int = 0          # the messages from before it counts; they can be of the same millisecond
 
     def covers(self, message):
         since = self.asked if self.is_trusted and self.granted < math.inf else self.granted
-        return since <= message.sent <= self.ended
+        return since <= message.sent <= self.ended and message.number >= self.n_earlier
 
 
 @dataclass
