@@ -2,6 +2,7 @@
 /* One journal cannot fail over. Its replica has the session of one client, and is read by a job. */
 #include "failover/absent.h"
 
+#include "migration/moves.h"
 #include "ownership/peer_claims.h"
 #include "relay/entry.h"
 #include "unit.h"
@@ -15,6 +16,7 @@
 static VmqInvokeFunc job_work, job_done;
 static void         *job_data;
 static unsigned      n_told;
+static Peer          dead = {.key = (char *) "key"};
 
 /* ---- what surrounds it ---- */
 
@@ -86,7 +88,15 @@ vmq_journal_copy_foreach_session(const VmqJournalCopy *copy,
 const char *
 peer_get_name(const Peer *peer)
 {
-	return (const char *) peer;
+	return peer == &dead ? "node2" : "another node";
+}
+
+void
+moves_add_sent(const Moves *moves, const char *node, GHashTable *ids)
+{
+	(void) moves;
+	ck_assert_str_eq(node, "key");
+	g_hash_table_add(ids, g_strdup("on its way\n"));
 }
 
 void
@@ -94,6 +104,7 @@ peer_claims_set_absent(Peer *peer, GHashTable *ids)
 {
 	ck_assert_str_eq(peer_get_name(peer), "node2");
 	ck_assert(g_hash_table_contains(ids, "c\n"));
+	ck_assert(g_hash_table_contains(ids, "on its way\n"));
 	n_told++;
 }
 
@@ -117,7 +128,7 @@ begin_to_read(Cluster *cluster)
 	                     .directory = g_array_new(FALSE, FALSE, sizeof(DirectoryEntry)),
 	                     .peers = g_hash_table_new(g_str_hash, g_str_equal)};
 	g_array_append_val(cluster->directory, entry);
-	g_hash_table_insert(cluster->peers, (char *) "key", (char *) "node2");
+	g_hash_table_insert(cluster->peers, (char *) "key", &dead);
 	n_told = 0;
 	absent_tend(absent);
 	return absent;
