@@ -356,8 +356,12 @@ trim(void)
 #define SPARE_MAX_PAUSE_MS   (UINT64_C(24) * 3600 * 1000)
 #define SPARE_BLOCK_PAUSE_MS 4
 
-/* A trim is due when the spare memory has grown by this part of the allocated memory. */
-#define SPARE_DIVISOR 4
+/*
+ * A trim is due when the spare memory has grown by this part of the allocated memory. While the heaps have few free
+ * bytes, a trim is quick, so any growth is enough. Otherwise each thread's heap would keep the memory of its highest peak.
+ */
+#define SPARE_DIVISOR   4
+#define SPARE_FEW_BYTES (16 * 1024 * 1024)
 
 /* Spare memory is resident, but not allocated. One job of vmq_offload() at a time uses these. */
 static int64_t  least_spare_bytes; /* since the last trim, which could not return that much */
@@ -370,10 +374,11 @@ trim_spare(G_GNUC_UNUSED void *unused)
 	struct mallinfo2 heap = mallinfo2();
 	int64_t          allocated = (int64_t) (heap.uordblks + heap.hblkhd);
 	int64_t          spare = (int64_t) read_resident("/proc/self/statm", false) - allocated;
+	int64_t          tolerated = heap.fordblks <= SPARE_FEW_BYTES ? 0 : allocated / SPARE_DIVISOR;
 
 	n_free_blocks = heap.ordblks + heap.smblks;
 	least_spare_bytes = MIN(least_spare_bytes, spare);
-	if (spare - least_spare_bytes > allocated / SPARE_DIVISOR) {
+	if (spare - least_spare_bytes > tolerated) {
 		malloc_trim(0);
 		least_spare_bytes = (int64_t) read_resident("/proc/self/statm", false) - allocated;
 	}

@@ -171,17 +171,17 @@ def an_expired_message_leaves_a_tombstone_that_keeps_an_older_value_out():
 
 # ---- memory after a peak
 
-@test
-@within(600)
-def the_memory_of_a_peak_is_returned_without_a_limit():
+def check_that_a_peak_is_returned(n_lasting, n_brief):
     if is_sanitized():
         skip("sanitizers, which use much of the resident memory")
     with World(SEED) as world:
         node = world.add_node(lambda node: node.settings.update(plugins=[]), workers=1, has_disk=False)
         await_ready(world)
         node.reload(memory_limit=0)
+        publish_all(node, [("lasting/%d" % n, PICTURE) for n in range(n_lasting)], retain=True)
+        world.run(2 * MINUTE)
         base = read_proc(node, "status", "VmRSS")
-        topics = ["state/%d" % n for n in range(400)]
+        topics = ["state/%d" % n for n in range(n_brief)]
         publish_all(node, [(topic, PICTURE) for topic in topics + ["the end of the heap"]], retain=True)
         peak = read_proc(node, "status", "VmRSS") - base
         publish_all(node, [(topic, b"") for topic in topics], retain=True)
@@ -189,6 +189,18 @@ def the_memory_of_a_peak_is_returned_without_a_limit():
         left = read_proc(node, "status", "VmRSS") - base
         figure("%d of %d KiB stay" % (left, peak))
         assert left < peak / 4, (left, peak)
+
+
+@test
+@within(600)
+def the_memory_of_a_peak_is_returned_without_a_limit():
+    check_that_a_peak_is_returned(1, 400)
+
+
+@test
+@within(600)
+def the_memory_of_a_small_peak_is_returned_too():
+    check_that_a_peak_is_returned(400, 60)
 
 
 run()
