@@ -96,6 +96,7 @@ def the_ledger_excuses_disorder_only_for_a_qos_1_message_from_before_suback_and_
     crash = [Outage({2}, {1, 3}, 350)]
     assert judge([1, 0, 2], qos=1, outages=crash) == []
     assert judge([1, 0, 2], qos=1) == judge([1, 0, 2], qos=2, outages=crash) == ["out of order"]
+    assert judge([1, 0, 2], qos=1, outages=[Outage({2}, {1}, 350, may_fail_over=False)]) == ["out of order"]
     assert judge([2, 1], qos=1, outages=crash) == ["out of order"]
     assert judge([1, 0, 2], qos=1, outages=crash, is_trusted=True) == ["out of order"]
 

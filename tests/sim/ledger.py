@@ -57,6 +57,7 @@ class Outage:
     others: set
     began: int
     ended: float = math.inf
+    may_fail_over: bool = True
 
     def parts(self, one, other):
         return one in self.side and other in self.others or other in self.side and one in self.others
@@ -92,8 +93,9 @@ class Ledger:
                 self.faults.append("out of order: %s got %s after %s" % (reader, message, latest))
 
     def may_be_duplicate(self, reader, message, now):
-        """Whether a failure may have repeated the message, and the reader had not yet subscribed the first time."""
-        return message.qos == 1 and any(outage.overlaps(message.sent, now) for outage in self.outages) and \
+        """Whether a crash or failover may have repeated the message, whose original came before the subscription."""
+        return message.qos == 1 and \
+            any(outage.may_fail_over and outage.overlaps(message.sent, now) for outage in self.outages) and \
             not any(one.reader == reader and one.covers(message) and matches(one.filter, message.topic)
                     for one in self.subscriptions)
 

@@ -125,8 +125,8 @@ class Story:
         self.world.run(self.random.randrange(self.random.choice((1000, 6000, 12000))))
 
     @contextlib.contextmanager
-    def outage(self, node, other=None):
-        outage = Outage({node.host}, {other.host} if other else set(HOSTS) - {node.host}, self.world.now)
+    def outage(self, node, other=None, **how):
+        outage = Outage({node.host}, {other.host} if other else set(HOSTS) - {node.host}, self.world.now, **how)
         self.ledger.outages.append(outage)
         yield outage
         outage.ended = self.world.now + REDIAL
@@ -145,7 +145,7 @@ class Story:
         self.stir()
 
     def reset(self, node, other):
-        with self.outage(node, other):
+        with self.outage(node, other, may_fail_over=False):
             self.world.note("links between %s and %s are reset", node.name, other.name)
             streams = self.network.streams(node.host, other.host)
             for stream in self.random.sample(streams, min(len(streams), self.random.randint(1, 4))):
@@ -174,7 +174,7 @@ class Story:
         streams = self.random.sample(streams, self.random.choice((len(streams), self.random.randint(1, len(streams)))))
         directions = self.random.choice(((0, 1), (0, 1), (0,), (1,)))
         self.world.note("a firewall forgets %d connections in the directions %s", len(streams), directions)
-        with self.outage(node), self.no_failover():
+        with self.outage(node, may_fail_over=False), self.no_failover():
             for stream, direction in itertools.product(streams, directions):
                 (stream, stream.other)[direction].is_forgotten = True
             self.stir()
@@ -185,7 +185,7 @@ class Story:
         """No node hears another, as when a switch restarts. One of its ports comes up a little later."""
         with contextlib.ExitStack() as outages, self.no_failover():
             for node in self.world.nodes:
-                outages.enter_context(self.outage(node))
+                outages.enter_context(self.outage(node, may_fail_over=False))
             if len(self.world.nodes) == 2:
                 outages.enter_context(self.no_roaming())
             self.network.cuts, self.network.backs_off = set(itertools.permutations(HOSTS, 2)), True
