@@ -12,12 +12,9 @@ from lib.tap import config, figure, run, test, within
 from lib.wait import wait_until
 
 
-@test
-@within(180)
-@config(behind_proxy=(), max_unsent_bytes="64KiB")
-def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_complete_in_the_end(nodes):
+def change_for_frozen_node(nodes, prefix):
     subscriber = nodes[1].client("s")
-    subscriber.subscribed("first", qos=1)
+    subscriber.subscribed(prefix + "first", qos=1)
     routed(nodes, nodes[2].client("p"), "first")
     subscriber.taken("first")
     filters = ["%04d/" % i + "x" * 60000 for i in range(1000)]
@@ -25,9 +22,9 @@ def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_compl
     try:
         before = nodes[1].resident_kib()
         for i, filter in enumerate(filters):
-            subscriber.subscribed(filter)
+            subscriber.subscribed(prefix + filter)
             if i > 0:
-                subscriber.unsubscribed(filters[i - 1])
+                subscriber.unsubscribed(prefix + filters[i - 1])
             if i % 10 == 0:
                 nodes[1].await_idle()   # changes must not pile up before the thread of the links
         grown = nodes[1].resident_kib() - before
@@ -35,14 +32,28 @@ def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_compl
         nodes[2].thaw()
     figure("120 MB of changes for a frozen node: memory grew %d KiB" % grown)
     assert grown < 30000, "its memory grows with the changes that a frozen node does not read"
-    subscriber.unsubscribed("first")
-    subscriber.subscribed("last", qos=1)
+    subscriber.unsubscribed(prefix + "first")
+    subscriber.subscribed(prefix + "last", qos=1)
     publisher = nodes[2].client("p")
     cluster.await_interest(publisher, "last", timeout=20)
 
     def get_reasons():
         return [publisher.published(topic, b"", 1).reason for topic in ("first", filters[0], filters[-1])]
     wait_until(lambda: get_reasons() == [0x10, 0x10, 0], 10, get_reasons)
+
+
+@test
+@within(180)
+@config(behind_proxy=(), max_unsent_bytes="64KiB")
+def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_complete_in_the_end(nodes):
+    change_for_frozen_node(nodes, "")
+
+
+@test
+@within(180)
+@config(behind_proxy=(), max_unsent_bytes="64KiB")
+def so_do_changes_of_shared_subscriptions(nodes):
+    change_for_frozen_node(nodes, "$share/pool/")
 
 
 @test

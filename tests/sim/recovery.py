@@ -108,6 +108,42 @@ def the_old_node_of_such_a_member_can_stop_without_a_cluster_map():
         assert world.run_until(lambda: old.state == "down", 2000)
 
 
+def overload_link(world, near, far):
+    """With 16 Mbit/s of QoS 0 messages for a link of 2 Mbit/s."""
+    viewer = Client(world, Ledger(), "viewer", 0, True, home=far)
+    viewer.on_online, viewer.on_publish = lambda: viewer.subscribe("pictures"), lambda _: None
+    camera = Client(world, Ledger(), "camera", 0, True, home=near)
+    world.run(1000)
+    world.network.rates = {near.host: 2}
+
+    def film():
+        camera.connection.write(p.publish(5, "pictures", bytes(100000), 0))
+        world.after(50, film)
+    film()
+    assert world.run_until(lambda: "too far behind (max_unsent_bytes)" in near.log(), PATIENCE)
+
+
+@test
+@patiently
+def the_move_of_a_member_ends_although_a_link_of_its_new_node_stays_overloaded():
+    with World(SEED) as world:
+        far, old, new = found(world, max_unsent_bytes="256KiB")
+        ledger = Ledger()
+        source = Client(world, ledger, "source", 1, False, home=far)
+        member = Client(world, ledger, "member", 1, False, "pool", home=old)
+        member.on_online = lambda: member.subscribe("jobs")
+        overload_link(world, new, far)
+        for i in range(FLOW // 100):
+            world.after(100 * i, source.publish, "jobs")
+        for member.home in new, old:
+            member.leave(0)
+            assert world.run_until(lambda: member.is_online, PATIENCE), "its first move has not ended"
+            world.run(500)
+        world.run(FLOW)
+        assert world.run_until(lambda: not ledger.missing(), PATIENCE), ledger.missing()
+        assert len(list(ledger.owed())) > 50 and not ledger.faults, ledger.faults
+
+
 @test
 @patiently
 def a_client_gets_no_new_session_while_its_own_is_on_its_way_to_the_frozen_one_of_two_nodes():
