@@ -6,6 +6,7 @@
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/reserve.h"
+#include "run/worker.h"
 
 #include <fcntl.h>
 #include <malloc.h>
@@ -394,9 +395,18 @@ on_spare_trimmed(G_GNUC_UNUSED void *unused)
 		                               SPARE_MIN_PAUSE_MS, SPARE_MAX_PAUSE_MS));
 }
 
+/* A kept buffer never shrinks, so in the end each one would have the size of the largest output. */
+static void
+free_kept_buffers(G_GNUC_UNUSED void *unused)
+{
+	worker_free_bufs(worker_here());
+}
+
 static void
 on_spare_timer(G_GNUC_UNUSED void *unused)
 {
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, free_kept_buffers, NULL, NULL);
 	vmq_offload(trim_spare, on_spare_trimmed, NULL);
 }
 

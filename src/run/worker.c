@@ -380,7 +380,7 @@ worker_new(unsigned i)
 static void
 worker_free(Worker *worker)
 {
-	buf_pool_clear(&worker->bufs);
+	worker_free_bufs(worker);
 	mailbox_free(worker->mailbox);
 	g_main_context_set_poll_func(worker->context, NULL);
 	g_source_destroy(worker->source);
@@ -536,6 +536,12 @@ void
 worker_give_buf(Worker *worker, Buf *buf)
 {
 	buf_pool_put(&worker->bufs, buf);
+}
+
+void
+worker_free_bufs(Worker *worker)
+{
+	buf_pool_clear(&worker->bufs);
 }
 
 void

@@ -63,6 +63,7 @@ void   worker_count_throttling(Worker *worker, int step); /* adds 1 or -1 slow r
 /* Output buffers, which the worker keeps for the next use: BufPool in base/buf.h. */
 Buf  worker_take_buf(Worker *worker);
 void worker_give_buf(Worker *worker, Buf *buf);
+void worker_free_bufs(Worker *worker);
 
 /* ---- file descriptors ---- */
 
