@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 
+from lib import packet as p
 from lib.daemon import is_sanitized
 from lib.tap import figure, run, skip, test, within
 from sim.device import Device
@@ -171,13 +172,18 @@ def an_expired_message_leaves_a_tombstone_that_keeps_an_older_value_out():
 
 # ---- memory after a peak
 
-def check_that_a_peak_is_returned(n_lasting, n_brief):
+def start_without_limit(world):
     if is_sanitized():
         skip("sanitizers, which use much of the resident memory")
+    node = world.add_node(lambda node: node.settings.update(plugins=[]), workers=1, has_disk=False)
+    await_ready(world)
+    node.reload(memory_limit=0)
+    return node
+
+
+def check_that_a_peak_is_returned(n_lasting, n_brief):
     with World(SEED) as world:
-        node = world.add_node(lambda node: node.settings.update(plugins=[]), workers=1, has_disk=False)
-        await_ready(world)
-        node.reload(memory_limit=0)
+        node = start_without_limit(world)
         publish_all(node, [("lasting/%d" % n, PICTURE) for n in range(n_lasting)], retain=True)
         world.run(2 * MINUTE)
         base = read_proc(node, "status", "VmRSS")
@@ -201,6 +207,24 @@ def the_memory_of_a_peak_is_returned_without_a_limit():
 @within(600)
 def the_memory_of_a_small_peak_is_returned_too():
     check_that_a_peak_is_returned(400, 60)
+
+
+@test
+@within(600)
+def the_output_buffers_of_a_peak_are_returned():
+    with World(SEED) as world:
+        node = start_without_limit(world)
+        readers = [Device(node, "reader%d" % n).wait().subscribe("news").wait() for n in range(30)]
+        publisher = Device(node, "publisher").wait()
+        world.run(2 * MINUTE)
+        base = read_proc(node, "status", "RssAnon")
+        publisher.connection.write(p.publish(5, "news", bytes(500), 0) * 120)
+        assert world.run_until(lambda: all(len(reader.received) == 120 for reader in readers), MINUTE)
+        peak = read_proc(node, "status", "RssAnon") - base
+        world.run(3 * MINUTE)
+        left = read_proc(node, "status", "RssAnon") - base
+        figure("%d of %d KiB stay" % (left, peak))
+        assert peak > 1000 and left < peak / 4, (left, peak)
 
 
 run()
