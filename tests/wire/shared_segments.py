@@ -203,7 +203,13 @@ def the_first_broadcast_without_room_does_not_cost_what_is_on_the_disk(fleet):
         fleet.await_sealing()
         fleet.broker.await_idle()
     fleet.publish("all", 900000)
-    wait_until(lambda: fleet.publish("data", 10) or fleet.broker.logged("queue full: client=device"), 60)
+
+    def has_dropped():
+        fleet.publish("data", 10)
+        fleet.broker.await_idle()
+        fleet.publish("all", 10000)     # the large one alone can stay in memory, without a drop
+        return fleet.broker.logged("queue full: client=device")
+    wait_until(has_dropped, 60)
     fleet.broker.await_idle()
     assert ask(fleet.broker, "client", client=server)[0]["dropped"] == 0
     fleet.wake([server])
