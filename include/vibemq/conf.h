@@ -45,6 +45,8 @@ struct VmqOption {
 	const char        *help;     /* one line */
 	bool               required;
 	bool               reload;   /* SIGHUP may change it while the broker runs */
+	bool               restricts;   /* an empty value is an error, unless it is ${NAME:-} */
+	bool               secret_file; /* errors hide a value that may be the secret instead */
 };
 
 /* Terminates a table of options. */

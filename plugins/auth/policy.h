@@ -41,6 +41,7 @@ typedef struct {
 #define POLICY_OPTIONS                                                                           \
 	{.key = "users",                                                                         \
 	 .type = VMQ_OPTION_STRING,                                                              \
+	 .restricts = true,                                                                      \
 	 .help = "password file, lines of user:hash; see vibemq-passwd(1)",                      \
 	 .reload = true},                                                                        \
 		{.key = "sources",                                                               \
@@ -50,11 +51,13 @@ typedef struct {
 	         .reload = true},                                                                \
 		{.key = "cluster_users",                                                         \
 	         .type = VMQ_OPTION_BOOL,                                                        \
+	         .restricts = true,                                                              \
 	         .fallback = "true",                                                             \
 	         .help = "accept the users of \"vibemqctl user add NAME\"",                      \
 	         .reload = true},                                                                \
 		{.key = "acl",                                                                   \
 	         .type = VMQ_OPTION_STRING,                                                      \
+	         .restricts = true,                                                              \
 	         .help = "file of roles, or an acl_file of mosquitto; without it, every client " \
 	                 "may "                                                                  \
 	                 "do everything",                                                        \

@@ -30,6 +30,7 @@ const VmqOption access_options[] = {
          .reload = true},
 	{.key = "file",
          .type = VMQ_OPTION_STRING,
+         .secret_file = true,
          .required = true,
          .help = "a file with a token in each line",
          .reload = true},

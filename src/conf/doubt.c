@@ -118,9 +118,46 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 	return true;
 }
 
+/* Docker Compose, for one, passes a variable that is not set as an empty one. */
+static bool
+check_restriction(const VmqConf *node, const VmqOption *option, GError **error)
+{
+	if (node->kind != NODE_SCALAR || node->is_optional || node->has_bare_hash ||
+	    (node->text != NULL && node->text[strspn(node->text, " \t\r\n")] != '\0'))
+		return true;
+	node_set_error(node->place, error,
+	               "%s: there is no value, which would remove this restriction: %s. To do "
+	               "without it, %s",
+	               option->key,
+	               node->is_cut ? "a value that begins with \"#\" needs quotes" : "write one",
+	               node->place.line == 0 ? "unset the variable"
+	                                     : "remove the key, or write ${NAME:-} for a variable");
+	return false;
+}
+
+/* The value may be the secret itself. One in Base64 can begin with a slash, and ends with "=". */
+static bool
+check_secret_file(const VmqConf *node, const VmqOption *option, GError **error)
+{
+	const char *text = node->text;
+
+	if (text == NULL || *text == '\0' || g_file_test(text, G_FILE_TEST_EXISTS) ||
+	    (strchr("/.", *text) != NULL && !g_str_has_suffix(text, "=")))
+		return true;
+	node_set_error(
+		node->place, error,
+		"%s: there is no such file: put the secret into a file, and give the "
+		"absolute path of that file. The value is not shown, as it may be the secret",
+		option->key);
+	return false;
+}
+
 bool
 doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 {
+	if ((option->restricts && !check_restriction(value, option, error)) ||
+	    (option->secret_file && !check_secret_file(value, option, error)))
+		return false;
 	/* Who expects a variable to replace the list would keep a token or a peer unawares. */
 	if (value->is_joined && !g_str_equal(option->key, "plugins"))
 		warn(value, option,
@@ -144,9 +181,8 @@ doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 	    strpbrk(value->text, ",;") != NULL)
 		warn(value, option, "this counts as one value",
 		     "; write several as a list: [a, b], or this one in brackets: [\"a,b\"]");
-	if (value->text != NULL)
+	if (value->text != NULL || value->is_optional)
 		return true;
-	/* The default of a switch may turn a guard off. */
 	if (option->type == VMQ_OPTION_BOOL && option->fallback != NULL)
 		warn(value, option, "there is no value, so the default counts: ", option->fallback);
 	if (option->type != VMQ_OPTION_STRING && option->type != VMQ_OPTION_LIST)
@@ -155,7 +191,6 @@ doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 		node_set_error(value->place, error, HASH_NEEDS_QUOTES);
 		return false;
 	}
-	/* Without a default, no value means no file of rights, no token, no list of what is denied. */
 	if (option->fallback == NULL && !option->required)
 		warn(value, option, "there is no value, so this has no effect",
 		     value->is_cut ? "; a value that begins with \"#\" needs quotes"

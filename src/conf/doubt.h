@@ -2,7 +2,7 @@
 /*
  * doubt.h - finds values that are valid YAML, but probably not what was meant
  *
- * "deny: a, b" is one topic, and "acl:" with an unset variable is no restriction at all. What is
+ * "deny: a, b" is one topic, and "acl:" with an empty variable would grant everything. What is
  * almost certainly a mistake is an error; the rest is a warning, once for each value.
  */
 #pragma once

@@ -41,6 +41,7 @@ struct VmqConf {
 	const VmqOption *options; /* of a mapping that was checked */
 	bool             is_added; /* a section that was left out, or a list without a value */
 	bool             is_plain; /* a scalar that was written without quotes */
+	bool             is_optional; /* a scalar that ends with ${NAME:-} */
 	bool             is_cut;   /* a scalar without a value, in whose place a comment begins */
 	bool             has_bare_hash; /* a scalar after which a "#" ends the line */
 	bool             is_joined;     /* a list of several files, with a part from a variable */

@@ -430,6 +430,7 @@ read_scalar(Reader *reader, GError **error)
 	VmqConf *node = node_new_scalar(*text == '\0' && is_plain ? NULL : text, place);
 
 	node->is_plain = is_plain;
+	node->is_optional = g_str_has_suffix((const char *) event->data.scalar.value, ":-}");
 	if (event->data.scalar.style != YAML_LITERAL_SCALAR_STYLE && strstr(text, "--") != NULL)
 		node->unfolded = read_unfolded(reader, place);
 	if (g_str_has_prefix((const char *) event->data.scalar.value, "${") &&

@@ -22,13 +22,19 @@ static const VmqOption role_options[] = {
 	{.key = "subscribe",
          .type = VMQ_OPTION_LIST,
          .help = "filters that the role may subscribe to"},
-	{.key = "deny", .type = VMQ_OPTION_LIST, .help = "filters of topics that are forbidden"},
+	{.key = "deny",
+         .type = VMQ_OPTION_LIST,
+         .restricts = true,
+         .help = "filters of topics that are forbidden"},
 	VMQ_OPTIONS_END,
 };
 
 static const VmqOption user_options[] = {
 	{.key = "name", .type = VMQ_OPTION_STRING, .help = "the user name"},
-	{.key = "prefix", .type = VMQ_OPTION_STRING, .help = "or what user names begin with"},
+	{.key = "prefix",
+         .type = VMQ_OPTION_STRING,
+         .restricts = true,
+         .help = "or what user names begin with"},
 	{.key = "roles", .type = VMQ_OPTION_LIST, .required = true, .help = "names of roles"},
 	VMQ_OPTIONS_END,
 };

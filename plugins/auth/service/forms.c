@@ -265,7 +265,10 @@ const VmqOption form_member_options[] = {
 	{.key = "rename", .type = VMQ_OPTION_STRING, .help = "its new name; empty: it is not sent"},
 	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .help = "its name"},
 	{.key = "value", .type = VMQ_OPTION_STRING, .fallback = "", .help = "its text"},
-	{.key = "value_file", .type = VMQ_OPTION_STRING, .help = "a secret that follows the text"},
+	{.key = "value_file",
+         .type = VMQ_OPTION_STRING,
+         .secret_file = true,
+         .help = "a secret that follows the text"},
 	VMQ_OPTIONS_END,
 };
 

@@ -10,6 +10,7 @@
 const VmqOption emqx_options[] = {
 	{.key = "default_roles",
          .type = VMQ_OPTION_LIST,
+         .restricts = true,
          .help = "the roles of users whose rules do not end with a denial of everything",
          .reload = true},
 	{.key = "superuser_roles",
