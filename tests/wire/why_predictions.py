@@ -81,7 +81,7 @@ def on_terminal(broker, *words):
 
 
 @test
-def a_terminal_shows_unknown_and_a_pipe_keeps_its_columns():
+def a_terminal_and_a_pipe_show_unknown_for_what_only_the_service_knows():
     with Deciding() as service, with_plugin({"name": "auth", "sources": [service.source()]}) as broker:
         words = "may", "publish", "no", "--client", "c", "--user", "ann"
         shown = on_terminal(broker, *words)
@@ -91,7 +91,7 @@ def a_terminal_shows_unknown_and_a_pipe_keeps_its_columns():
             output, warnings = process.communicate()
         assert [row.split() for row in output.splitlines()] == [
             "client user topic allowed service decides service".split(),
-            "c ann no yes yes the HTTP service".split()], output
+            "c ann no unknown yes the HTTP service".split()], output
         assert "was not asked about its login" in warnings, warnings
         assert process.returncode == 0 and not service.questions, warnings
 

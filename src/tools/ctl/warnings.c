@@ -3,7 +3,6 @@
 #include "tools/ctl/warnings.h"
 
 #include "tools/ctl/line.h"
-#include "tools/ctl/terminal.h"
 
 #include <stdio.h>
 
@@ -181,13 +180,10 @@ take_remarks(Warnings *warnings, JsonObject *line)
 		add_once(warnings,
 		         "not checked: ", "its address, although some addresses are banned");
 	add_once(warnings, restricted, line_text(line, "restriction"));
-	/* Scripts read "yes" or "no" in a pipe. */
-	if (terminal_get_width() > 0) {
-		if (line_switch(line, "allowed") && json_object_has_member(line, "login_refused"))
-			json_object_set_string_member(line, "allowed", "cannot connect");
-		else if (needs_service || json_object_has_member(line, "unchecked"))
-			json_object_set_string_member(line, "allowed", "unknown");
-	}
+	if (line_switch(line, "allowed") && json_object_has_member(line, "login_refused"))
+		json_object_set_string_member(line, "allowed", "cannot connect");
+	else if (needs_service || json_object_has_member(line, "unchecked"))
+		json_object_set_string_member(line, "allowed", "unknown");
 	for (size_t i = 0; i < G_N_ELEMENTS(members); i++)
 		json_object_remove_member(line, members[i]);
 }
