@@ -13,7 +13,7 @@
 
 # The addresses at which clients connect. By default only this machine can connect, at 127.0.0.1 and ::1;
 # in a list of your own, localhost:1883 stands for both. To accept clients from anywhere, write
-# 0.0.0.0:1883, or "[::]:1883" for IPv4 and IPv6, and use the plugin auth.
+# 0.0.0.0:1883, or "[::]:1883" for IPv4 and IPv6, and add the plugin auth.
 #listeners:
 #  - address: 127.0.0.1:1883
     # An address can be a Unix socket, such as unix:/run/vibemq/mqtt.sock, to which the broker's user and group
@@ -21,7 +21,7 @@
 #    mode: 0660
     # Encryption: cert and key are PEM files. With client_ca, clients may have certificates, too.
     #tls: { cert: /etc/vibemq/tls/cert.pem, key: /etc/vibemq/tls/key.pem }
-    # WebSocket, for browsers. Any path is accepted, and pages of all sites, unless path and origins are set.
+    # WebSocket, for browsers. Any path is accepted unless path is set; origins lists the sites of its pages.
     # Behind an HTTP proxy, trusted_proxies lists the networks whose X-Forwarded-For names the client.
     #websocket: { path: /mqtt, origins: [https://app.example.org] }
     # Whether a proxy tells the addresses of its clients with the PROXY protocol, and the networks of such
@@ -42,8 +42,9 @@
 #    mount_point:
     # Whether that is plain text. Otherwise %u in it stands for the user name.
 #    literal_mount_point: false
-    # Whether clients without a user name are accepted, if the plugins allow it.
-#    allow_anonymous: true
+    # true admits everybody, unless a plugin such as auth decides. false refuses clients without a user name.
+    # By default, only a listener on loopback admits clients that nothing has checked.
+#    allow_anonymous:
     # Whether clients without a client identifier are assigned one, and how it begins.
 #    allow_empty_client_id: true
 #    assigned_id_prefix: auto-
@@ -339,7 +340,7 @@
     # Where HTTP requests are accepted. Other addresses than loopback need tokens or require_login.
 #    address: 127.0.0.1:9883
     # A file with a token in each line. Who has one may read and change everything, but not see payloads.
-    # Without tokens and require_login, every user of this machine may read all but payloads.
+    # Without tokens, require_login and the plugin auth, every user of this machine may read all but payloads.
 #    token_file:
     # Tokens with a name for the log, and with rights: read, change, payloads, or publish with topics.
 #    tokens:
@@ -381,7 +382,7 @@
     # A file with the secret of the cluster, the same on every node. It encrypts gossip and messages between
     # nodes, and keeps out everybody who does not have it. "openssl rand -base64 32" makes one.
 #    secret_file: /etc/vibemq/cluster.secret
-    # accept and send are the steps in which a running cluster gets a secret.
+    # accept and send are the steps in which a running cluster gets a secret. none lets any machine join.
 #    secret_mode: enforce
     # The addresses for gossip (UDP) and for messages from other nodes (TCP), and the addresses that other
     # nodes should use instead. By default they use the address from which this node reaches them.

@@ -28,9 +28,6 @@ VMQ_EXPORT char *vmq_digest_section(const VmqConf *section, const char *keys);
  */
 VMQ_EXPORT char *vmq_digest_url(const char *url, GPtrArray *hosts);
 
-/* Whether a host, or the address of a listener, is a loopback address or a Unix socket. */
-VMQ_EXPORT bool vmq_digest_is_loopback(const char *address);
-
 /* ---- settings that should be equal on all nodes; control thread ---- */
 
 /* These numbers are sent to other nodes. */

@@ -15,6 +15,16 @@ VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 VMQ_EXPORT VmqBytes vmq_client_get_password(const VmqConnect *connect);
 
 /*
+ * In on_connect: whether the client is a web page that must not be admitted without a password or
+ * token (src/net/transport/websocket.h). The text is the reason for refusing it.
+ */
+VMQ_EXPORT bool vmq_client_is_foreign_page(const VmqConnect *connect);
+
+#define VMQ_FOREIGN_PAGE                                                                       \
+	"it is a page of another site, and has no valid password or token: list that site in " \
+	"websocket.origins of its listener"
+
+/*
  * The subject of the certificate that the listener has verified, as in RFC 2253; else an empty string. Free it.
  * Only for the client of a connection, on its worker.
  */

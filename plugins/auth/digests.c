@@ -5,6 +5,7 @@
 #include "postgresql/pg_pool.h"
 
 #include <internal/digest.h>
+#include <internal/loopback.h>
 #include <vibemq/control.h>
 
 /* The texts of a source that are neither secrets nor paths. Its limits may suit the machine. */
@@ -153,7 +154,7 @@ add_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
 
 	for (unsigned i = 1; i < texts->len; i++) {
 		const VmqConf *own = vmq_conf_at(vmq_conf_get(conf, "listeners"), i - 1);
-		bool is_loopback = vmq_digest_is_loopback(vmq_conf_get_string(own, "address"));
+		bool is_loopback = vmq_address_is_loopback(vmq_conf_get_string(own, "address"));
 
 		if (g_strcmp0(texts->pdata[i], common) != 0)
 			g_ptr_array_add(others,

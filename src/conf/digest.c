@@ -107,14 +107,6 @@ vmq_digest_section(const VmqConf *section, const char *keys)
 }
 /* NOLINTEND(misc-no-recursion) */
 
-bool
-vmq_digest_is_loopback(const char *address)
-{
-	return g_regex_match_simple(
-		"^(unix:|/)|^(localhost|\\[?(::1|(::ffff:)?127[.][\\d.]+)]?)(:\\d+)?$", address,
-		G_REGEX_RAW | G_REGEX_CASELESS, 0);
-}
-
 char *
 vmq_digest_url(const char *url, GPtrArray *hosts)
 {

@@ -254,9 +254,12 @@ add_listener(GString *out, VmqConf *toml, const char *prefix, const char *fallba
 	const char      *address = take(toml, bind, fallback);
 
 	add_pair(out, "  - ", "address", address);
-	if (address != NULL)
-		add_pair(out, "    ", "proxy_protocol", take(toml, proxy, NULL));
-	return address != NULL;
+	if (address == NULL)
+		return false;
+	if (!is_on(toml, "auth.enabled", "false"))
+		add_pair(out, "    ", "allow_anonymous", "true");
+	add_pair(out, "    ", "proxy_protocol", take(toml, proxy, NULL));
+	return true;
 }
 
 static void
@@ -397,12 +400,20 @@ add_bridge(GString *out, VmqConf *bridge)
 		add_forward(out, forward);
 }
 
+#define CLUSTER_NEEDS_SECRET                                                                   \
+	"    # Without a secret, any machine could join, and bypass users and rights. Write\n" \
+	"    # the output of \"openssl rand -base64 32\" into this file on all nodes:\n"       \
+	"    #secret_file: " FOLDER "cluster.secret\n"                                         \
+	"    # Nodes of VibeMQ know no secret. Beside them, write this instead:\n"             \
+	"    #secret_mode: none\n"
+
 static void
 add_plugins(GString *out, VmqConf *toml, bool has_acl)
 {
 	VmqConf    *cluster = get_item(find(toml, "cluster"), 0), *bridge;
 	const char *path = take(toml, "persistence.path", NULL);
 	const char *address = take(toml, "metrics.bind", "0.0.0.0:9090");
+	bool        is_guarded = has_acl || is_on(toml, "auth.enabled", "false");
 	size_t      start;
 
 	add_auth(out, toml, has_acl);
@@ -430,6 +441,7 @@ add_plugins(GString *out, VmqConf *toml, bool has_acl)
 		g_string_append(out, "  - name: cluster\n");
 		add_pair(out, "    ", "enabled", take(cluster, "enabled", "false"));
 		add_rules(out, "    ", cluster, cluster_rules);
+		g_string_append(out, is_guarded ? CLUSTER_NEEDS_SECRET : "    secret_mode: none\n");
 		add_differences(out, "    ", cluster, cluster_differences);
 	}
 }

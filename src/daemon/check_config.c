@@ -3,6 +3,7 @@
 #include "daemon/check_config.h"
 
 #include "daemon/check_addresses.h"
+#include "daemon/listener_guard.h"
 #include "net/tls/certificates.h"
 #include "plugin/plugin.h"
 
@@ -109,7 +110,8 @@ check_config(const char *file, const char *user, BrokerLoad load)
 		      stderr);
 	certificates_begin_config_check();
 	if (conf != NULL && plugins_load(conf, &error) && plugins_check(conf, true, &error) &&
-	    check_addresses_compare(&settings, &error))
+	    check_addresses_compare(&settings, &error) &&
+	    listener_guard_check(conf, &settings, &error))
 		status = check_listeners(&settings, other_user != NULL, &error)
 		                 ? EXIT_SUCCESS
 		                 : broker_exit_status(error);

@@ -17,6 +17,7 @@
 #include "plugin/plugin.h"
 
 #include <internal/control.h>
+#include <internal/loopback.h>
 #include <vibemq/text.h>
 
 /*
@@ -550,12 +551,12 @@ add_listener_digest(void)
 		const SettingsListener *listener = &broker.settings->listeners[i];
 		const ListenerOptions  *options = &listener->options;
 		const TlsSettings      *tls = &listener->layers.tls;
-		bool                    is_reachable = !vmq_digest_is_loopback(listener->address);
+		bool                    is_reachable = !vmq_address_is_loopback(listener->address);
 
 		g_ptr_array_add(kinds,
 		                g_strdup_printf("%d %d %d %d %d %d %d %d %d %d %s", is_reachable,
 		                                is_reachable && listener->layers.has_tls,
-		                                options->allow_anonymous,
+		                                options->anonymous != ANONYMOUS_REFUSED,
 		                                listener->layers.proxy_identifies,
 		                                tls->require_client_cert, tls->identity,
 		                                tls->psk_file != NULL, tls->client_ca != NULL,

@@ -12,6 +12,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/file_watch.c src/daemon/file_watch.h \
 	src/daemon/in_force.c src/daemon/in_force.h \
 	src/daemon/in_use.c src/daemon/in_use.h \
+	src/daemon/listener_guard.c src/daemon/listener_guard.h \
 	src/daemon/notify.c src/daemon/notify.h \
 	src/daemon/old_confs.c src/daemon/old_confs.h \
 	src/daemon/operate.c src/daemon/operate.h \

@@ -8,6 +8,7 @@
 #include "daemon/check_config.h"
 #include "daemon/cmdline.h"
 #include "daemon/in_use.h"
+#include "daemon/listener_guard.h"
 #include "daemon/settings.h"
 #include "daemon/signals.h"
 #include "daemon/version.h"
@@ -38,13 +39,8 @@ load(Settings *settings, GError **error)
 		vmq_conf_free(node_take(conf, "listeners"));
 	if (conf == NULL || !settings_read(conf, settings, error))
 		return NULL;
-	if (port_address != NULL) {
-		settings->listeners[0].address = port_address;
-		settings->listeners[0].options.has_both_loopbacks = true;
-		settings->listeners[0].conf = NULL;
-		settings->n_listeners = 1;
-		settings->has_default_listener = false;
-	}
+	if (port_address != NULL)
+		settings_listen_only_at(settings, port_address);
 	if (stand_in != NULL) {
 		settings->limits.node_memory_limit = settings->limits.memory_limit;
 		settings->limits.memory_limit = 0; /* its node counts its memory */
@@ -92,7 +88,8 @@ run(void)
 	/* A check can wait for ever, as for a file that is a pipe, and it leaves nothing to undo. */
 	signals_allow_stop();
 
-	bool is_valid = plugins_check(conf, false, &error);
+	bool is_valid =
+		plugins_check(conf, false, &error) && listener_guard_check(conf, &settings, &error);
 
 	signals_block();
 	if (!is_valid)
@@ -101,7 +98,7 @@ run(void)
 		vmq_info("broker",
 		         "only clients on this machine can connect, at " SETTINGS_DEFAULT_ADDRESS
 		         "; to let others connect, write \"listeners: [{address: 0.0.0.0:1883}]\" "
-		         "into %s",
+		         "and \"plugins: [{name: auth}]\" into %s",
 		         cmdline.config_file != NULL ? cmdline.config_file
 		                                     : "a file and start with -c FILE");
 	return broker_run(conf, &settings, load);

@@ -290,7 +290,7 @@ operate_apply(const Settings *settings)
 				 .address = g_intern_string(one->address),
 				 .identifies = one->layers.proxy_identifies ||
 		                               one->layers.tls.identity != TLS_IDENTITY_NONE,
-				 .allows_anonymous = one->options.allow_anonymous,
+				 .allows_anonymous = one->options.anonymous != ANONYMOUS_REFUSED,
 				 .uses_name_as_id = one->options.username_as_client_id,
 				 .mounts_user = !one->options.literal_mount_point &&
 		                                mount_names_user(one->options.mount),

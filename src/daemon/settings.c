@@ -9,10 +9,12 @@
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
-#include "net/transport/address.h"
 #include "net/listener/mount.h"
+#include "net/transport/address.h"
 #include "net/transport/unix_socket.h"
+#include "net/transport/websocket.h"
 
+#include <internal/loopback.h>
 #include <string.h>
 
 #define KIB INT64_C(1024)
@@ -51,7 +53,7 @@ static const char *const log_formats[] = {"text", "json", NULL};
 static const VmqOption certificate_options[] = {
 	{.key = "cert", .type = VMQ_OPTION_STRING, .required = true,
 	 .help = "a PEM file with the certificate and those that it was signed with"},
-	{.key = "key", .type = VMQ_OPTION_STRING, .required = true,
+	{.key = "key", .type = VMQ_OPTION_STRING, .secret_file = true, .required = true,
 	 .help = "a PEM file with its private key"},
 	VMQ_OPTIONS_END,
 };
@@ -59,23 +61,23 @@ static const VmqOption certificate_options[] = {
 static const VmqOption tls_options[] = {
 	{.key = "cert", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "a PEM file with the certificate and those that it was signed with"},
-	{.key = "key", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "key", .type = VMQ_OPTION_STRING, .secret_file = true, .reload = true,
 	 .help = "a PEM file with its private key"},
 	{.key = "certificates", .type = VMQ_OPTION_SECTIONS, .section = certificate_options,
 	 .reload = true, .help = "further certificates, for other hosts or other types of keys"},
-	{.key = "client_ca", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "client_ca", .type = VMQ_OPTION_STRING, .restricts = true, .reload = true,
 	 .help = "a PEM file with the authorities that sign certificates of clients"},
-	{.key = "require_client_cert", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
+	{.key = "require_client_cert", .type = VMQ_OPTION_BOOL, .restricts = true, .fallback = "false", .reload = true,
 	 .help = "whether clients without a certificate are refused"},
-	{.key = "identity", .type = VMQ_OPTION_ENUM, .choices = identities, .fallback = "none",
+	{.key = "identity", .type = VMQ_OPTION_ENUM, .restricts = true, .choices = identities, .fallback = "none",
 	 .reload = true, .help = "which name of a client's certificate becomes its user name"},
 	{.key = "ignore_uid", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
 	 .help = "whether the Common Name is the user even if the certificate has another UID"},
-	{.key = "crl", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "crl", .type = VMQ_OPTION_STRING, .restricts = true, .reload = true,
 	 .help = "a PEM file with revoked certificates of clients"},
-	{.key = "psk_file", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "psk_file", .type = VMQ_OPTION_STRING, .secret_file = true, .restricts = true, .reload = true,
 	 .help = "a file with pre-shared keys: a line identity:key for each"},
-	{.key = "min_version", .type = VMQ_OPTION_ENUM, .choices = tls_versions, .fallback = "1.2",
+	{.key = "min_version", .type = VMQ_OPTION_ENUM, .restricts = true, .choices = tls_versions, .fallback = "1.2",
 	 .reload = true, .help = "the lowest version of TLS that clients may use"},
 	{.key = "ciphers", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "the ciphers of TLS 1.2, as a list for OpenSSL; by default its own"},
@@ -87,8 +89,8 @@ static const VmqOption tls_options[] = {
 static const VmqOption websocket_options[] = {
 	{.key = "path", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "the only path that URLs may have, such as /mqtt; by default any"},
-	{.key = "origins", .type = VMQ_OPTION_LIST, .reload = true,
-	 .help = "the sites whose pages may connect, such as https://example.org; by default all"},
+	{.key = "origins", .type = VMQ_OPTION_LIST, .restricts = true, .reload = true,
+	 .help = "the sites whose pages may connect, such as https://example.org; * for all"},
 	{.key = "trusted_proxies", .type = VMQ_OPTION_LIST, .reload = true,
 	 .help = "networks of proxies whose X-Forwarded-For names the client; by default none"},
 	VMQ_OPTIONS_END,
@@ -97,6 +99,8 @@ static const VmqOption websocket_options[] = {
 static const VmqOption listener_table[] = {
 	{.key = "address", .type = VMQ_OPTION_STRING, .required = true,
 	 .help = "the host:port at which clients connect; with port 0 the system chooses one"},
+	{.key = "allow_anonymous", .type = VMQ_OPTION_BOOL, .restricts = true, .reload = true,
+	 .help = "true: clients need no login, unless a plugin asks for one; false: they need a user name"},
 	{.key = "mode", .type = VMQ_OPTION_STRING, .fallback = "0660", .reload = true,
 	 .help = "who may connect to a Unix socket, as for chmod"},
 	{.key = "protocol_versions", .type = VMQ_OPTION_LIST, .choices = mqtt_versions, .reload = true,
@@ -109,9 +113,9 @@ static const VmqOption listener_table[] = {
 	 .help = "whether a proxy tells the addresses of its clients (PROXY protocol)"},
 	{.key = "proxy_identity", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
 	 .help = "whether the Common Name of a certificate that the proxy has verified is the user"},
-	{.key = "from", .type = VMQ_OPTION_LIST, .reload = true,
+	{.key = "from", .type = VMQ_OPTION_LIST, .restricts = true, .reload = true,
 	 .help = "networks of these proxies; by default loopback and private networks"},
-	{.key = "mount_point", .type = VMQ_OPTION_STRING, .reload = true,
+	{.key = "mount_point", .type = VMQ_OPTION_STRING, .restricts = true, .reload = true,
 	 .help = "a prefix for all topics of these clients, such as tenant1/"},
 	{.key = "assigned_id_prefix", .type = VMQ_OPTION_STRING, .fallback = "auto-",
 	 .reload = true, .help = "the beginning of the client identifiers that the broker assigns"},
@@ -558,21 +562,6 @@ check_layers(const VmqConf *conf, const char *key, const LayerSettings *layers, 
 static const char *const private_networks[] = {"127.0.0.0/8",    "10.0.0.0/8", "172.16.0.0/12",
                                                "192.168.0.0/16", "::1",        "fc00::/7"};
 
-/* A browser shows the certificate of its user to each site that asks for it. */
-static void
-warn_of_other_sites(const VmqConf *conf, const LayerSettings *layers)
-{
-	g_autoptr(GError) warning = NULL;
-
-	if (!layers->has_websocket || layers->origins[0] != NULL ||
-	    !layers_use_certificates(layers))
-		return;
-	vmq_conf_set_error(conf, &warning, "websocket",
-	                   "the page of any site can connect as the user whose certificate the "
-	                   "browser has: list your sites in origins");
-	vmq_warn("settings", "%s", warning->message);
-}
-
 static bool
 read_websocket(const VmqConf *conf, LayerSettings *layers, GError **error)
 {
@@ -582,12 +571,10 @@ read_websocket(const VmqConf *conf, LayerSettings *layers, GError **error)
 	    !read_texts(conf, "trusted_proxies", layers->forwarders, LAYERS_MAX_ITEMS, error))
 		return false;
 	if (layers->origins[0] == NULL && is_written(conf, "origins")) {
-		g_autoptr(GError) warning = NULL;
-
-		vmq_conf_set_error(conf, &warning, "origins",
-		                   "is empty, so pages of all sites may connect: list your sites, "
-		                   "or remove it");
-		vmq_warn("settings", "%s", warning->message);
+		vmq_conf_set_error(conf, error, "origins",
+		                   "the list is empty: list your sites, or remove the key. "
+		                   "[\"*\"] admits the pages of all sites");
+		return false;
 	}
 	layers->path = vmq_conf_get_string(conf, "path");
 	if (layers->path != NULL && (layers->path[0] != '/' || strchr(layers->path, '?') != NULL)) {
@@ -595,8 +582,9 @@ read_websocket(const VmqConf *conf, LayerSettings *layers, GError **error)
 		return false;
 	}
 	for (unsigned i = 0; layers->origins[i] != NULL; i++) {
-		if (strstr(layers->origins[i], "://") != NULL &&
-		    !g_str_has_suffix(layers->origins[i], "/"))
+		if (g_str_equal(layers->origins[i], WEBSOCKET_ANY_ORIGIN) ||
+		    (strstr(layers->origins[i], "://") != NULL &&
+		     !g_str_has_suffix(layers->origins[i], "/")))
 			continue;
 		vmq_conf_set_error(conf, error, "origins",
 		                   "must be as browsers send it, such as https://example.org, "
@@ -628,13 +616,25 @@ read_layers(const VmqConf *conf, LayerSettings *layers, GError **error)
 		return false;
 	}
 
-	warn_of_other_sites(conf, layers);
-
 	LayerSettings without_tls = *layers; /* if these cannot be used, it is because of `from` */
 
 	without_tls.has_tls = false;
 	return check_layers(conf, "from", &without_tls, error) &&
 	       check_layers(conf, "tls", layers, error);
+}
+
+/* Behind a proxy, the clients of a loopback address come from anywhere. */
+static void
+derive_trust(SettingsListener *listener)
+{
+	ListenerOptions *options = &listener->options;
+	LayerSettings   *layers = &listener->layers;
+	bool is_local = vmq_address_is_loopback(listener->address) && !layers->has_proxy &&
+	                layers->forwarders[0] == NULL;
+
+	options->is_open = options->anonymous == ANONYMOUS_ALLOWED ||
+	                   (options->anonymous == ANONYMOUS_UNSET && is_local);
+	layers->trusts_loopback = is_local && options->anonymous != ANONYMOUS_ALLOWED;
 }
 
 static bool
@@ -645,9 +645,14 @@ read_listener(const VmqConf *from, SettingsListener *listener, GError **error)
 	listener->conf = from;
 	to->has_tls = is_written(from, "tls");
 	LISTENER_OPTIONS(READ_NUMBER, READ_SWITCH)
-	return read_address(from, listener, error) && read_mode(from, &to->socket_mode, error) &&
-	       read_layers(from, &listener->layers, error) &&
-	       read_protocol_versions(from, to, error) && read_mount_point(from, to, error) &&
+	if (vmq_conf_has(from, "allow_anonymous"))
+		to->anonymous = vmq_conf_get_bool(from, "allow_anonymous") ? ANONYMOUS_ALLOWED
+		                                                           : ANONYMOUS_REFUSED;
+	if (!read_address(from, listener, error) || !read_mode(from, &to->socket_mode, error) ||
+	    !read_layers(from, &listener->layers, error))
+		return false;
+	derive_trust(listener);
+	return read_protocol_versions(from, to, error) && read_mount_point(from, to, error) &&
 	       read_id_prefix(from, to, error);
 }
 
@@ -760,6 +765,17 @@ settings_read(VmqConf *from, Settings *to, GError **error)
 	read_status_file(from, to);
 	to->watch_files = vmq_conf_get(from, "watch_files");
 	return true;
+}
+
+void
+settings_listen_only_at(Settings *settings, const char *loopback)
+{
+	settings->listeners[0].address = loopback;
+	settings->listeners[0].options.has_both_loopbacks = true;
+	settings->listeners[0].conf = NULL;
+	settings->n_listeners = 1;
+	settings->has_default_listener = false;
+	derive_trust(&settings->listeners[0]);
 }
 
 bool

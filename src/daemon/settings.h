@@ -77,6 +77,9 @@ typedef struct {
  */
 bool settings_read(VmqConf *conf, Settings *settings, GError **error);
 
+/* For the flag -p: keeps only the first listener, and gives it this address, which is not copied. */
+void settings_listen_only_at(Settings *settings, const char *loopback);
+
 /* Calls listeners_prepare() for the listener with the number `i`. */
 bool settings_prepare_listener(const Settings *settings, unsigned i, GError **error);
 

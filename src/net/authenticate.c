@@ -119,6 +119,20 @@ deny(Conn *conn, const Answer *answer)
 	}
 }
 
+static void
+leave_to_listener(Conn *conn, GBytes *reply)
+{
+	const char *why = conn_check_without_plugin(conn);
+
+	if (conn->rare->auth_method != NULL)
+		conn_deny(conn, VMQ_REASON_BAD_AUTHENTICATION_METHOD,
+		          "no plugin supports its authentication method");
+	else if (why != NULL)
+		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, why);
+	else
+		succeed(conn, reply);
+}
+
 /* Frees the reply. */
 static void
 handle_answer(Conn *conn, Answer *answer)
@@ -129,11 +143,7 @@ handle_answer(Conn *conn, Answer *answer)
 		conn->exchange->serial = 0; /* the ticket is not valid any more */
 	switch (answer->verdict) {
 	case VMQ_NEXT: /* no plugin has decided */
-		if (conn->rare->auth_method == NULL)
-			succeed(conn, reply);
-		else
-			conn_deny(conn, VMQ_REASON_BAD_AUTHENTICATION_METHOD,
-			          "no plugin supports its authentication method");
+		leave_to_listener(conn, reply);
 		break;
 	case VMQ_ALLOW:
 		succeed(conn, reply);
@@ -246,6 +256,13 @@ VmqBytes
 vmq_client_get_password(const VmqConnect *connect)
 {
 	return bytes_of(get_request(connect)->password);
+}
+
+bool
+vmq_client_is_foreign_page(const VmqConnect *connect)
+{
+	return stream_is_foreign_page(
+		container_of((VmqClient *) connect->client, Conn, client)->stream);
 }
 
 void
@@ -416,6 +433,13 @@ deny_bad_will(Conn *conn, const MqttWill *will)
 	return true;
 }
 
+static bool
+has_secret(const Conn *conn)
+{
+	return bytes_of(conn->request->password).size > 0 || conn->rare->auth_method != NULL ||
+	       conn->rare->name_token != NULL;
+}
+
 static VmqReason
 handle_connect(Conn *conn, const MqttConnect *connect)
 {
@@ -468,6 +492,10 @@ handle_connect(Conn *conn, const MqttConnect *connect)
 	conn->asked = -1;
 	if (client_is_inside(&conn->client)) {
 		conn_allow(conn, NULL);
+		return VMQ_REASON_SUCCESS;
+	}
+	if (stream_is_foreign_page(conn->stream) && !has_secret(conn)) {
+		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, VMQ_FOREIGN_PAGE);
 		return VMQ_REASON_SUCCESS;
 	}
 	begin_exchange(conn);

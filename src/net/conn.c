@@ -20,6 +20,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/logins.h>
 #include <internal/service_name.h>
 #include <vibemq/log.h>
 
@@ -216,19 +217,34 @@ check_anonymous(const Conn *conn)
 	    listener_options(conn->listener)->username_as_client_id)
 		return "no user name, and username_as_client_id of its listener is on";
 	if (conn->client.username != NULL || conn->rare->auth_method != NULL ||
-	    listener_options(conn->listener)->allow_anonymous)
+	    listener_options(conn->listener)->anonymous != ANONYMOUS_REFUSED)
 		return NULL;
 	return "no user name, and allow_anonymous of its listener is off";
+}
+
+const char *
+conn_check_without_plugin(const Conn *conn)
+{
+	if (stream_is_foreign_page(conn->stream))
+		return VMQ_FOREIGN_PAGE;
+	if (listener_options(conn->listener)->is_open ||
+	    stream_get_credential(conn->stream) != NULL || stream_get_user(conn->stream) != NULL)
+		return NULL;
+	return "no plugin has admitted it: add the plugin auth, or allow_anonymous: true to its "
+	       "listener";
 }
 
 bool
 conn_close_if_shut_out(Conn *conn)
 {
-	const TlsKey *key = stream_get_key(conn->stream);
-	const char   *why = key != NULL && !listener_has_key(conn->listener, key)
-	                            ? "its key is not in psk_file any more"
-	                            : check_anonymous(conn);
+	const TlsCredential *credential = stream_get_credential(conn->stream);
+	const char          *why =
+                credential != NULL ? listener_find_revocation(conn->listener, credential) : NULL;
 
+	if (why == NULL)
+		why = check_anonymous(conn);
+	if (why == NULL && conn->state >= CONN_MOVING && conn->client.admitted_by == 0)
+		why = conn_check_without_plugin(conn);
 	if (why == NULL)
 		return false;
 	conn->normal_end = true; /* without its will */

@@ -55,6 +55,7 @@ libnet_la_SOURCES = \
 	src/net/tls/tls_describe.c \
 	src/net/tls/tls_expiry.c \
 	src/net/tls/tls_files.c \
+	src/net/tls/tls_revocation.c \
 	src/net/tls/tls_priv.h \
 	src/net/transport/address.c src/net/transport/address.h \
 	src/net/transport/forwarded.c src/net/transport/forwarded.h \

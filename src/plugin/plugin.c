@@ -387,29 +387,71 @@ is_auth(const VmqHost *host)
 	return g_strcmp0(host->plugin->name, "auth") == 0;
 }
 
-/* `auth` is the first such plugin, or NULL. It is the only one of ours that has these hooks. */
-static void
-warn_of_traps(const VmqHost *host, const VmqHost *auth)
+/* A plugin that was built with older headers has a shorter table. */
+static VmqHooks
+copy_hooks(const VmqHost *host)
 {
 	const VmqHooks *own = host->plugin->hooks;
 	VmqHooks        hooks = {0};
 
-	if (own == NULL || is_auth(host))
+	if (own != NULL)
+		memcpy(&hooks, own, MIN(own->size, sizeof(hooks)));
+	return hooks;
+}
+
+/* The configuration may use one plugin several times, but each time with another name. */
+static VmqHost *
+find_host(const VmqConf *section)
+{
+	const char *name = conf_text(section, "name");
+
+	for (unsigned i = 0; i < n_hosts && name != NULL; i++)
+		if (g_str_equal(hosts[i].name, name))
+			return &hosts[i];
+	return NULL;
+}
+
+/* The first plugin that decides has the last word, so none can refuse what auth has allowed. */
+static bool
+check_order(const VmqConf *conf, GError **error)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+	const char    *auth = NULL;
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		const VmqHost *host = find_host(vmq_conf_at(list, i));
+		VmqHooks       hooks = host != NULL ? copy_hooks(host) : (VmqHooks){0};
+
+		if (hooks.on_connect == NULL && hooks.on_authorize == NULL)
+			continue;
+		if (is_auth(host)) {
+			auth = auth != NULL ? auth : host->name;
+		} else if (auth != NULL) {
+			vmq_conf_set_error(
+				vmq_conf_at(list, i), error, "name",
+				"%s is listed after %s, so its %s would be skipped for what %s "
+				"allows: move it before %s in \"plugins\"; the files in conf.d "
+				"add to the end of that list, in the order of their names",
+				host->name, auth,
+				hooks.on_connect != NULL ? "on_connect" : "on_authorize", auth,
+				auth);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* `auth` is the first such plugin, or NULL. It is the only one of ours that has these hooks. */
+static void
+warn_of_traps(const VmqHost *host, const VmqHost *auth)
+{
+	VmqHooks hooks = copy_hooks(host);
+
+	if (host->plugin->hooks == NULL || is_auth(host))
 		return;
-	memcpy(&hooks, own, MIN(own->size, sizeof(hooks)));
-	if (own->size == 0)
+	if (host->plugin->hooks->size == 0)
 		vmq_warn("plugin", "%s: none of its hooks is called: begin their table with %s",
 		         host->name, "VMQ_HOOKS_INIT");
-	if (auth != NULL && host > auth && (hooks.on_connect != NULL || hooks.on_authorize != NULL))
-		vmq_warn(
-			"plugin",
-			"%s is listed after %s, so its %s is skipped for what %s allows: move it "
-			"before %s in \"plugins\"; the files in conf.d add to the end of that list",
-			host->name, auth->name,
-			hooks.on_authorize == NULL ? "on_connect"
-			: hooks.on_connect == NULL ? "on_authorize"
-						   : "on_connect and on_authorize",
-			auth->name, auth->name);
 	if (auth != NULL && host < auth && hooks.on_connect != NULL && hooks.on_review == NULL)
 		vmq_warn("plugin",
 		         "%s has on_connect but no on_review, so %s cannot stop the queue of a "
@@ -431,7 +473,7 @@ plugins_check(const VmqConf *conf, bool is_all, GError **error)
 	for (unsigned i = 0; i < n_hosts; i++)
 		if (!call_on_check(&hosts[i], conf, hosts[i].section, error))
 			return false;
-	return true;
+	return check_order(conf, error);
 }
 
 bool
@@ -505,18 +547,6 @@ plugins_unload(void)
 
 /* ---- reload ---- */
 
-/* The configuration may use one plugin several times, but each time with another name. */
-static VmqHost *
-find_host(const VmqConf *section)
-{
-	const char *name = conf_text(section, "name");
-
-	for (unsigned i = 0; i < n_hosts && name != NULL; i++)
-		if (g_str_equal(hosts[i].name, name))
-			return &hosts[i];
-	return NULL;
-}
-
 bool
 plugins_check_reload(VmqConf *conf, GError **error)
 {
@@ -532,7 +562,7 @@ plugins_check_reload(VmqConf *conf, GError **error)
 		                     !call_on_check(host, conf, section, error)))
 			return false;
 	}
-	return true;
+	return check_order(conf, error);
 }
 
 /* Of our own plugins only auth keeps clients out. Any other file might. */
@@ -565,6 +595,21 @@ plugins_find_missing_guard(const VmqConf *conf)
 			return name;
 	}
 	return NULL;
+}
+
+bool
+plugins_decide_logins(const VmqConf *conf)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		const VmqHost *host = find_host(vmq_conf_at(list, i));
+		VmqHooks       hooks = host != NULL ? copy_hooks(host) : (VmqHooks){0};
+
+		if (hooks.on_connect != NULL || hooks.on_auth != NULL)
+			return true;
+	}
+	return plugins_find_missing_guard(conf) != NULL;
 }
 
 static void G_GNUC_PRINTF(2, 3) note(GPtrArray *unchanged, const char *format, ...)
@@ -700,12 +745,10 @@ plugins_use(const VmqConf *conf)
 }
 
 static bool
-checks_traffic(const VmqHooks *own)
+checks_traffic(const VmqHost *host)
 {
-	VmqHooks hooks = {0};
+	VmqHooks hooks = copy_hooks(host);
 
-	if (own != NULL)
-		memcpy(&hooks, own, MIN(own->size, sizeof(hooks)));
 	return hooks.on_publish != NULL || hooks.on_subscribe != NULL ||
 	       hooks.on_unsubscribe != NULL;
 }
@@ -727,7 +770,7 @@ plugins_get(unsigned i, const VmqConf *conf, PluginInfo *info)
 	                     .options = host->options,
 	                     .derive = host->derive,
 	                     .is_guard = has_hook && may_guard(host->file),
-	                     .checks_traffic = checks_traffic(hooks),
+	                     .checks_traffic = checks_traffic(host),
 	                     .in_force = (const VmqConf *const *) host->in_force->pdata,
 	                     .section = find_section(host, conf)};
 	return true;

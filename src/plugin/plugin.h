@@ -61,6 +61,9 @@ void plugins_reload(VmqConf *conf, GPtrArray *unchanged);
  */
 const char *plugins_find_missing_guard(const VmqConf *conf);
 
+/* Whether `conf` lists a plugin with on_connect or on_auth, or one that is not loaded and may have them. */
+bool plugins_decide_logins(const VmqConf *conf);
+
 /* Whether a plugin has an option in force from this configuration, which must then stay. */
 bool plugins_use(const VmqConf *conf);
 

@@ -39,7 +39,7 @@ def balanced(n_blocks):
         add_http(node)
         node.settings["plugins"][-1]["address"] = "%s:%d" % (cluster.address(node.i), HTTP_PORT)
         node.settings["listeners"].append({"address": "%s:%d" % (cluster.address(node.i), PROXIED_PORT),
-                                           "proxy_protocol": True, "from": ["127.0.0.0/8"]})
+                                           "proxy_protocol": True, "from": ["127.0.0.0/8"], "allow_anonymous": True})
     nodes.stats = os.path.join(nodes[1].dir, "stats")
     path = write(nodes[1], "haproxy.cfg",
                  "global\n maxconn 100\n stats socket %s\n%s" % (nodes.stats, example(n_blocks)))

@@ -179,11 +179,13 @@ def listeners_limits_and_other_guards_are_compared(nodes):
         {"limits": {**node.settings.get("limits", {}), "max_packet_size": "1024KiB", "memory_limit": "auto"}},
     ], [({"limits": {**node.settings.get("limits", {}), "memory_limit": "1GiB"}}, "limits.memory_limit")] + [
         ({"listeners": [dict(plain, **change)]}, "listener_logins")
-        for change in ({"allow_anonymous": False}, {"mount_point": "a/"})])
+        for change in ({"proxy_protocol": True, "proxy_identity": True, "from": ["127.0.0.1"]}, {"mount_point": "a/"})])
     before = digests(node)
     assert not {"limits.queue_memory", "limits.max_traffic_bytes"} & set(before)
     added, = set(digests(restart_with(node, tiny.section("on_connect", "users")))) - set(before)
     assert added.startswith("plugin.")
+    check(node, node.settings, [{"listeners": [dict(plain, allow_anonymous=True)]}],
+          [({"listeners": [dict(plain, allow_anonymous=False)]}, "listener_logins")])
 
 
 @test

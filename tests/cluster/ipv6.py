@@ -47,7 +47,7 @@ def forbid_ipv6():
 
 @test
 def without_ipv6_in_the_kernel_all_addresses_are_those_of_ipv4():
-    broker = Daemon({"listeners": [{"address": "[::]:0"}]})
+    broker = Daemon({"listeners": [{"address": "[::]:0", "allow_anonymous": True}]})
     try:
         broker.spawn(prepare=forbid_ipv6).await_ready()
         port = re.search(r"listening on 0\.0\.0\.0:(\d+)", broker.log())[1]

@@ -25,7 +25,7 @@ static Listener listener = {.options = {.topic_alias_maximum = UINT16_MAX,
                                         .topic_alias_maximum_out = UINT16_MAX,
                                         .protocol_levels = 1 << 5,
                                         .max_qos = 2,
-                                        .allow_anonymous = true}};
+                                        .is_open = true}};
 
 bool
 listeners_get(G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED ListenerInfo *info)
@@ -51,11 +51,11 @@ listener_options(const Listener *given)
 	return &given->options;
 }
 
-bool
-listener_has_key(const Listener *given, const TlsKey *key)
+const char *
+listener_find_revocation(const Listener *given, const TlsCredential *credential)
 {
-	(void) given, (void) key;
-	return false;
+	(void) given, (void) credential;
+	return NULL;
 }
 
 bool

@@ -4,9 +4,8 @@
 
 #include "mqtt/packet.h"
 
-Listener fake_listener = {.options = {.protocol_levels = 1 << 4 | 1 << MQTT_V5,
-                                      .max_qos = 2,
-                                      .allow_anonymous = true}};
+Listener fake_listener = {
+	.options = {.protocol_levels = 1 << 4 | 1 << MQTT_V5, .max_qos = 2, .is_open = true}};
 
 const ListenerOptions *
 listener_options(const Listener *listener)
@@ -14,11 +13,11 @@ listener_options(const Listener *listener)
 	return &listener->options;
 }
 
-bool
-listener_has_key(const Listener *listener, const TlsKey *key)
+const char *
+listener_find_revocation(const Listener *listener, const TlsCredential *credential)
 {
-	(void) listener, (void) key;
-	return false;
+	(void) listener, (void) credential;
+	return NULL;
 }
 
 bool

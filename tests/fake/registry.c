@@ -134,12 +134,6 @@ vmq_digest_url(G_GNUC_UNUSED const char *url, G_GNUC_UNUSED GPtrArray *hosts)
 	return g_strdup("");
 }
 
-bool
-vmq_digest_is_loopback(G_GNUC_UNUSED const char *address)
-{
-	return false;
-}
-
 void
 vmq_digest_add_hosts(G_GNUC_UNUSED const VmqDigestKind *kind, G_GNUC_UNUSED const char *name,
                      G_GNUC_UNUSED const GPtrArray *hosts)
@@ -243,6 +237,12 @@ vmq_name_reader_set(G_GNUC_UNUSED const VmqNameReader *reader)
 void
 vmq_login_predictor_set(G_GNUC_UNUSED VmqLoginPredictor predictor)
 {
+}
+
+bool
+vmq_client_is_foreign_page(G_GNUC_UNUSED const VmqConnect *connect)
+{
+	return false;
 }
 
 const char *

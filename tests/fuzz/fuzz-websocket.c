@@ -148,7 +148,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	g_autoptr(GString) input = g_string_new(data[0] & 1 ? REQUEST : NULL);
 	g_autoptr(GString) answer = g_string_new(NULL);
-	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins, NULL);
+	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins, false, NULL);
 
 	g_string_append_len(input, (const char *) data + 1, (gssize) size - 1);
 

@@ -75,6 +75,17 @@ class Node(Daemon):
         """Changes its address from the next start on."""
         self.options.update(gossip_addr=gossip_address(i), peer_addr=peer_address(i))
 
+    def write_settings(self):
+        """A node without a secret must say so, unless it is only on loopback."""
+        is_local = all(str(self.options.get(key)).startswith("127.") for key in ("gossip_addr", "peer_addr"))
+        if is_local or self.options.keys() & {"secret_file", "secret_mode"}:
+            return super().write_settings()
+        self.options["secret_mode"] = "none"
+        try:
+            return super().write_settings()
+        finally:
+            del self.options["secret_mode"]
+
     def has_map(self):
         options = self.options
         return ("secret_file" in options and options.get("secret_mode", "enforce") == "enforce"

@@ -67,7 +67,7 @@ def scalar(value):
 
 def inline(value, indent):
     nested = isinstance(value, (dict, list)) and value
-    return "\n" + yaml(value, indent) if nested else " %s\n" % ("[]" if value == [] else scalar(value))
+    return "\n" + yaml(value, indent) if nested else " %s\n" % (str(value) if value in ([], {}) else scalar(value))
 
 
 def die_with_parent():

@@ -28,13 +28,6 @@ def warnings(*sections):
 
 
 @test
-def a_plugin_after_auth_is_told_where_to_move():
-    for hook in "on_connect", "on_authorize":
-        (line,) = warnings(AUTH, section(hook, "mine"))
-        assert re.match("mine is listed after auth, so its %s is skipped.*move it before auth" % hook, line), line
-
-
-@test
 def a_plugin_before_auth_needs_on_review_beside_on_connect():
     (line,) = warnings(section("on_connect", "mine"), AUTH)
     assert line.startswith("mine has on_connect but no on_review"), line

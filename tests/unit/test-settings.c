@@ -105,7 +105,7 @@ START_TEST(the_defaults_of_a_listener_are_those_of_the_manual)
 		ck_assert_uint_eq(listener->options.topic_alias_maximum_out, 65535);
 		ck_assert_uint_eq(listener->options.socket_mode, 0660);
 		ck_assert_ptr_null(listener->options.mount);
-		ck_assert(listener->options.allow_anonymous);
+		ck_assert_int_eq(listener->options.anonymous, ANONYMOUS_UNSET);
 		ck_assert(listener->options.allow_empty_client_id);
 		ck_assert_str_eq(listener->options.id_prefix, "auto-");
 	}
@@ -132,12 +132,12 @@ START_TEST(every_option_of_a_listener_reaches_its_field)
 	ck_assert_uint_eq(listener->options.topic_alias_maximum, 4);
 	ck_assert_uint_eq(listener->options.topic_alias_maximum_out, 5);
 	ck_assert_str_eq(listener->options.mount, "a/b/");
-	ck_assert(!listener->options.allow_anonymous);
+	ck_assert_int_eq(listener->options.anonymous, ANONYMOUS_REFUSED);
 	ck_assert(!listener->options.allow_empty_client_id);
 	ck_assert_str_eq(listener->options.id_prefix, "");
 	ck_assert_uint_eq(settings.listeners[2].options.protocol_levels, 1 << 5);
 	ck_assert_ptr_null(settings.listeners[2].options.mount);
-	ck_assert(settings.listeners[0].options.allow_anonymous);
+	ck_assert_int_eq(settings.listeners[0].options.anonymous, ANONYMOUS_UNSET);
 }
 END_TEST
 

@@ -184,7 +184,7 @@ END_TEST
 static void
 wrap(const char *const *origins)
 {
-	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins, NULL);
+	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins, false, NULL);
 
 	stream_wrap(stream, websocket_accept, settings);
 	websocket_settings_unref(settings);

@@ -16,7 +16,8 @@ IPV4 = bytes([192, 0, 2, 1, 198, 51, 100, 7]) + struct.pack(">HH", 49152, 1883)
 
 
 def daemon(limits=None, **listener):
-    return Daemon({"listeners": [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", **listener}],
+    return Daemon({"listeners": [{"address": "127.0.0.1:0"},
+                                 {"address": "127.0.0.1:0", "allow_anonymous": True, **listener}],
                    **({"limits": limits} if limits else {})})
 
 
@@ -184,14 +185,13 @@ def a_wrong_network_is_an_error():
 
 @test
 def websocket_accepts_any_path_unless_one_is_set():
-    for websocket, statuses in (({"origins": []}, (101, 101, 101)), ({"path": "/ws"}, (404, 404, 101))):
+    for websocket, statuses in (({}, (101, 101, 101)), ({"path": "/ws"}, (404, 404, 101))):
         with daemon(websocket=websocket) as broker:
             for path, status in zip(("/", "/mqtt", "/ws?token=1"), statuses):
                 talk = conversation(broker)
                 talk.send(b"GET %s HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13"
                           b"\r\nSec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\n\r\n" % path.encode())
                 assert talk.socket.recv(4096).startswith(b"HTTP/1.1 %d " % status), (websocket, path)
-            assert bool(broker.logged("origins: is empty, so pages of all sites")) == ("origins" in websocket)
 
 
 run()

@@ -39,10 +39,10 @@ def parts(port, *listeners, http=None, **cluster):
     """Each address without a port gets `port`."""
     plugins = [{"name": "http", "address": "%s:%d" % (http, port)}] if http else []
     if cluster:
-        plugins.append({"name": "cluster", "gossip_addr": ANY, "peer_addr": ANY,
+        plugins.append({"name": "cluster", "gossip_addr": ANY, "peer_addr": ANY, "secret_mode": "none",
                         **{key: "%s:%d" % (host, port) for key, host in cluster.items()}})
     addresses = ["%s:%d" % (host, port) for host in listeners] or [ANY]
-    return {"listeners": [{"address": address} for address in addresses], "plugins": plugins}
+    return {"listeners": [{"address": address, "allow_anonymous": True} for address in addresses], "plugins": plugins}
 
 
 def expect_conflict(settings, owner):

@@ -138,9 +138,10 @@ def characters_that_look_like_others_are_named(folder):
 @test
 def a_switch_without_a_value_is_told(folder):
     for value in "", "#false", "${EMPTY}":
-        found = check(folder, "listeners:\n  - address: 127.0.0.1:1\n    allow_anonymous: %s\n" % value, EMPTY="")
+        found = check(folder, "listeners:\n  - address: 127.0.0.1:1\n    allow_empty_client_id: %s\n" % value,
+                      EMPTY="")
         assert "v.yaml:3:" in found, found
-        assert "allow_anonymous: there is no value, so the default counts: true" in found, found
+        assert "allow_empty_client_id: there is no value, so the default counts: true" in found, found
 
 
 @test
@@ -198,13 +199,6 @@ def a_line_of_an_acl_file_that_means_something_else_is_told(folder):
 
 
 @test
-def keys_of_an_issuer_without_an_audience_are_told(folder):
-    jwt = AUTH + "sources: [jwt: {keys: 'https://127.0.0.1:1/keys'%s}]\n"
-    assert "set audience" in check(folder, jwt % "")
-    assert "set audience" not in check(folder, jwt % ", audience: mqtt")
-
-
-@test
 def a_verdict_of_the_service_that_could_not_count_is_an_error(folder):
     http = AUTH + "sources: [http: {url: 'http://127.0.0.1:1/', %s}]\n"
     assert "add verdict_value" in check(folder, http % "verdict_member: a", 78)
@@ -212,9 +206,9 @@ def a_verdict_of_the_service_that_could_not_count_is_an_error(folder):
 
 
 @test
-def a_restriction_without_a_value_is_told(folder):
-    assert check(folder, AUTH + "acl:\n").count("v.yaml:4:9: acl: there is no value") == 1
-    assert "__ACL: acl: there is no value" in check(folder, AUTH, VIBEMQ__PLUGINS__AUTH__ACL="")
+def an_option_without_a_value_or_a_default_is_told(folder):
+    assert check(folder, "server_reference:\n").count("v.yaml:1:18: server_reference: there is no value") == 1
+    assert "REFERENCE: server_reference: there is no value" in check(folder, "", VIBEMQ__SERVER_REFERENCE="")
     assert check(folder, "limits: # none\nlog:\n  level: # default\n") == ""
 
 
@@ -251,7 +245,11 @@ def toml_is_answered_with_yaml_that_is_valid_and_has_no_password(folder):
     assert answer.count("not translated") == 1 and "Line 8 is not translated: limits.retry_interval" in answer
     (folder / "passwd").write_text("")
     (folder / "acl.yaml").write_text(ACL[1:].replace("\n#", "\n"))
-    check(folder, answer.replace("/etc/vibemq/", ""), STATE_DIRECTORY=str(folder))
+    answer = answer.replace("/etc/vibemq/", "")
+    assert "the cluster has no secret" in check(folder, answer, EX_CONFIG, STATE_DIRECTORY=str(folder))
+    (folder / "cluster.secret").write_text("x" * 32)
+    for choice in "secret_file", "secret_mode":
+        check(folder, answer.replace("#" + choice, choice), STATE_DIRECTORY=str(folder))
     assert "v.yaml:2: this file is TOML" in check(folder, "[log]\nlevel = 'info\n", EX_CONFIG)
 
 
@@ -267,9 +265,16 @@ def translate(folder, toml):
 def toml_keeps_its_defaults_for_persistence_metrics_and_the_cluster(folder):
     assert translate(folder, "[metrics]\nenabled = true\n[[cluster]]\nnode_id = 'a'\n")[0] == (
         '- name: persist - name: http address: "0.0.0.0:9090" token_file: /etc/vibemq/http.token '
-        "- name: cluster enabled: false node_id: a")
+        "- name: cluster enabled: false node_id: a secret_mode: none")
     assert translate(folder, "[persistence]\nenabled = false\n[metrics]\n")[0] == ""
     assert "token_file" not in translate(folder, "[metrics]\nenabled = true\nbind = '[::1]:9090'\n")[0]
+
+
+@test
+def toml_without_users_stays_open(folder):
+    answer = check(folder, "[server]\nbind = '127.0.0.1:1'\nproxy_protocol.enabled = true\n", EX_CONFIG)
+    assert "    allow_anonymous: true\n" in answer, answer
+    check(folder, answer.split("\n", 1)[1], STATE_DIRECTORY=str(folder))
 
 
 @test

@@ -84,7 +84,7 @@ def the_addresses_of_a_name_share_a_chosen_port_and_max_connections():
 def an_address_that_another_listener_names_belongs_to_that_one():
     named = {"address": "localhost:1883"}
     for address, expected in (("[::1]:1883", [2, 0]), ("127.0.0.1:1883", [0, 2]), ("0.0.0.0:1883", [0, 2])):
-        other = {"address": address, "max_qos": 0}
+        other = {"address": address, "max_qos": 0, "allow_anonymous": True}
         with Daemon({"listeners": [named, other]}) as broker:
             assert [best_qos(host) for host in BOTH * 4] == expected * 4, address
             broker.reload(listeners=[named])
@@ -120,7 +120,7 @@ def a_name_that_stands_first_for_loopback_opens_nothing_else():
     ip("add", OUTER + "/32")
     try:
         assert socket.getaddrinfo("machine", 1883)[0][4][0] == "::1"
-        with Daemon({"listeners": [{"address": "machine:1883"}]}):
+        with Daemon({"listeners": [{"address": "machine:1883", "allow_anonymous": True}]}):
             assert listening(1883, ["::1", OUTER]) == ["::1"]
     finally:
         ip("del", OUTER + "/32")

@@ -9,6 +9,7 @@ from lib.cluster import free_port
 from lib.machine import need_ipv6
 from lib.mqtt import Conversation
 from lib.tap import config, covers, run, test, versions
+from lib.tiny import section
 from lib.wait import wait_until
 
 LOCAL = {"address": "127.0.0.1:0"}
@@ -195,11 +196,11 @@ def with_a_topic_alias_maximum_of_zero_the_connack_has_none(broker):
 # ---- user names and client ids
 
 @test
-@config(listeners=two_listeners(allow_anonymous=False))
+@config(listeners=two_listeners(allow_anonymous=False), plugins=[section("on_connect", "a")])
 @versions(4, 5)
 def a_listener_can_require_a_user_name(broker, version):
     expect_refused(broker.open(version, at=1), 0x87, 5)
-    broker.client("named", version, at=1, username="u", password="p").pinged()
+    broker.client("named", version, at=1, username="a=allow", password="p").pinged()
     broker.client("anonymous", version).pinged()
 
 
@@ -327,7 +328,7 @@ def a_topic_that_is_too_long_with_its_mount_point_is_refused(broker):
 def listeners_on_one_port(*hosts):
     """Returns a free port, and a listener at this port for each host."""
     port = free_port(socket.SOCK_STREAM)
-    return port, [{"address": "%s:%d" % (host, port)} for host in hosts]
+    return port, [{"address": "%s:%d" % (host, port), "allow_anonymous": True} for host in hosts]
 
 
 def check_served_at(host, port):
@@ -361,14 +362,14 @@ def the_ipv4_and_ipv6_wildcards_can_share_a_port():
 # ---- reloading
 
 @test
-@config(listeners=two_listeners(max_qos=2))
+@config(listeners=two_listeners(max_qos=2), plugins=[section("on_connect", "a")])
 def a_reload_changes_a_listener_only_for_new_connections(broker):
-    old = broker.client("old", at=1, username="u")  # an anonymous one would be disconnected
+    old = broker.client("old", at=1, username="a=allow")  # an anonymous one would be disconnected
     broker.reload(listeners=two_listeners(max_qos=0, protocol_versions=["5.0"], allow_anonymous=False))
     old.published("a", b"x", 2)
     expect_refused(broker.open(at=1), 0x87, 5)
     expect_refused(broker.open(4, at=1), 0x84, 1)
-    new = broker.client("new", at=1, username="u")
+    new = broker.client("new", at=1, username="a=allow")
     assert new.connack.properties["maximum_qos"] == 0
     broker.client("elsewhere", 4).pinged()
 

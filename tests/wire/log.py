@@ -6,6 +6,7 @@ import signal
 
 from lib import daemon, packet as p
 from lib.tap import config, run, test
+from lib.tiny import section
 from lib.wait import wait_until
 
 PLACE = r"client=%s at 127\.0\.0\.1:\d+"
@@ -57,7 +58,7 @@ def lines_about_clients_can_be_switched_off(broker):
 
 
 @test
-@config(listeners=[{"address": "127.0.0.1:0", "allow_anonymous": False}])
+@config(listeners=[{"address": "127.0.0.1:0", "allow_anonymous": False}], plugins=[section("on_connect", "a")])
 def a_client_that_is_refused_again_and_again_does_not_fill_the_log(broker):
     for _ in range(150):
         conversation = broker.open(version=4)
@@ -65,7 +66,7 @@ def a_client_that_is_refused_again_and_again_does_not_fill_the_log(broker):
         conversation.expect_refused(0x87, 5)
         conversation.drop()
     assert 100 <= count(broker, "info  conn: closed: client=stranger ") < 120
-    broker.client("friend", username="u").pinged()
+    broker.client("friend", username="a=allow").pinged()
     assert count(broker, "connected: client=friend ") == 1, broker.log()
 
 

@@ -137,15 +137,6 @@ def a_status_file_in_a_missing_folder_causes_a_warning(broker):
 
 
 @test
-def certificates_in_browsers_without_a_list_of_sites_cause_a_warning(broker):
-    tls = "    tls: { cert: c.pem, key: c.key, client_ca: ca.pem, identity: cn }\n"
-    for options, is_warned in ("{}", True), ("{ origins: [https://app.example.org] }", False):
-        broker.run(LISTENER + tls + "    websocket: %s\n" % options, "--check-config")
-        assert is_warned == bool(re.search("warn +settings: v.yaml:4:16: websocket: the page of any site can connect as",
-                                           broker.output)), broker.output
-
-
-@test
 def a_very_small_memory_limit_causes_a_warning(broker):
     assert broker.run(LISTENER + "limits: {memory_limit: 4MiB}\n", "--check-config")[0] == 0
     assert re.search("warn +settings: v.yaml:3:24: memory_limit: 4MiB may be too little to let clients in", broker.output), \
@@ -242,17 +233,6 @@ def a_secret_that_cannot_be_used_is_refused(broker):
                                         '"openssl rand -base64 32" prints a good one'),
             ("secret_mode: send", "secret_mode: there is no secret: add secret_file, see vibemq-cluster(7)")):
         broker.refuses(LISTENER + CLUSTER + option + "\n", "v.yaml:5:18: " + complaint)
-
-
-@test
-def a_cluster_without_a_secret_causes_a_warning_unless_only_this_machine_can_reach_it(broker):
-    warning = 'warn +cluster: the nodes have no secret: .* Add "secret_file: /etc/vibemq/cluster.secret"'
-    broker.write("secret", "x" * 32)
-    os.chmod(os.path.join(broker.folder.name, "secret"), 0o600)
-    local = 'gossip_addr: 127.0.0.1:7946\n    peer_addr: "[::1]:7947"'
-    for options, is_warned in (("seeds: []", True), (local, False), ("secret_file: HERE/secret", False)):
-        assert broker.run(LISTENER + CLUSTER + options + "\n", "--check-config")[0] == 0, broker.output
-        assert bool(re.search(warning, broker.output)) == is_warned, broker.output
 
 
 @test

@@ -45,7 +45,7 @@ def a_connection_that_has_sent_data_is_logged(broker):
 
 
 @test
-@config(listeners=[{"address": "127.0.0.1:0", "allow_anonymous": False}], **COUNTS)
+@config(**plugins(section("counts", "counts"), {"name": "auth"}))
 def the_health_check_needs_no_password_and_is_not_logged(broker):
     statuses, before = [], broker.descriptors()
 

@@ -286,7 +286,8 @@ def with_all_listeners(files, **limits):
                  {"proxy_protocol": True}, {"tls": server, "websocket": websocket},
                  {"proxy_protocol": True, "from": ["192.0.2.1"]}, {"tls": {**server, "min_version": "1.3"}},
                  {"max_connections": 1}]
-    return with_control(Daemon({"listeners": [{"address": "127.0.0.1:0", **one} for one in listeners], "workers": 3,
+    listeners = [{"address": "127.0.0.1:0", "allow_anonymous": True, **one} for one in listeners]
+    return with_control(Daemon({"listeners": listeners, "workers": 3,
                                 "limits": {"max_recent_clients": 5000, **limits}}))
 
 

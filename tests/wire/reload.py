@@ -84,7 +84,7 @@ def a_listener_can_be_replaced_by_one_for_all_addresses(broker):
     port = free_port(socket.SOCK_STREAM)
     for _ in range(3):
         for host in ("127.0.0.1", "0.0.0.0", "[::]") if socket.has_ipv6 else ("127.0.0.1", "0.0.0.0"):
-            broker.reload(listeners=[{"address": "%s:%d" % (host, port)}])
+            broker.reload(listeners=[{"address": "%s:%d" % (host, port), "allow_anonymous": True}])
             check_served("127.0.0.1", port)
             if host == "127.0.0.1":
                 check_not_served("127.0.0.2", port)

@@ -297,7 +297,7 @@ def proxied(header):
 
 @test
 def the_address_behind_a_proxy_is_that_of_the_client():
-    with brokers(proxy_protocol=True) as (broker, _):
+    with brokers(proxy_protocol=True, allow_anonymous=True) as (broker, _):
         header = b"PROXY TCP4 192.0.2.77 127.0.0.1 40000 1883\r\n"
         conversation(broker, proxied(header)).connected("c")
         broker.client("c")
@@ -307,7 +307,8 @@ def the_address_behind_a_proxy_is_that_of_the_client():
 
 @test
 def clients_behind_a_proxy_are_limited_by_their_own_address():
-    with Daemon({"listeners": [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "proxy_protocol": True}],
+    with Daemon({"listeners": [{"address": "127.0.0.1:0"},
+                               {"address": "127.0.0.1:0", "proxy_protocol": True, "allow_anonymous": True}],
                  "limits": {"max_connections_per_address": 1}}) as broker:
         def behind(host):
             return proxied(b"PROXY TCP4 %s 127.0.0.1 40000 1883\r\n" % host)
@@ -321,7 +322,8 @@ def clients_behind_a_proxy_are_limited_by_their_own_address():
 
 @test
 def the_limits_per_address_apply_before_tls_begins():
-    with brokers({"max_connections_per_address": 1}, proxy_protocol=True, tls=certified) as (broker, _):
+    with brokers({"max_connections_per_address": 1}, proxy_protocol=True, tls=certified,
+                 allow_anonymous=True) as (broker, _):
         header = b"PROXY TCP4 192.0.2.1 127.0.0.1 %d 8883\r\n"
         refused(broker, "closed: .* at 192.0.2.1:1: it did not begin with TLS", p.connect(5, "c"), proxied(header % 1))
         for port in 2, 3:

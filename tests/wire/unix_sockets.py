@@ -133,7 +133,8 @@ def limits_for_an_ip_address_do_not_apply_to_a_unix_socket():
 
 @test
 def a_proxy_can_connect_to_a_unix_socket():
-    with folder() as path, daemon(path, {"max_connections_per_address": 1}, proxy_protocol=True) as broker:
+    with folder() as path, daemon(path, {"max_connections_per_address": 1}, proxy_protocol=True,
+                                  allow_anonymous=True) as broker:
         def behind(host):
             talk = Conversation(path)
             talk.send(b"PROXY TCP4 %s 127.0.0.1 40000 1883\r\n" % host)

@@ -11,8 +11,8 @@
 #include "postgresql/pg_pool.h"
 #include "service/http_options.h"
 
-#include <internal/digest.h>
 #include <internal/folding.h>
+#include <internal/loopback.h>
 #include <vibemq/plugin.h>
 
 typedef struct {
@@ -340,12 +340,12 @@ static const char *const encodings[] = {"base64", "text", NULL};
 /* clang-format off */
 const VmqOption postgresql_options[] = {
 	OPTION("url", STRING, "the database: postgresql://mqtt@db.example.org/iot", .required = true),
-	OPTION("password_file", STRING, "file with the password for the database"),
-	OPTION("ca", STRING, "file with the authorities that the server's certificate needs"),
+	OPTION("password_file", STRING, "file with the password for the database", .secret_file = true),
+	OPTION("ca", STRING, "file with the authorities that the server's certificate needs", .restricts = true),
 	OPTION("cert", STRING, "file with the broker's certificate for the database"),
-	OPTION("key", STRING, "file with its private key"),
+	OPTION("key", STRING, "file with its private key", .secret_file = true),
 	OPTION("login_query", STRING, "returns a user's password_hash, salt and is_superuser"),
-	OPTION("rights_query", STRING, "returns a client's rules for topics"),
+	OPTION("rights_query", STRING, "returns a client's rules for topics", .restricts = true),
 	OPTION("hash", ENUM, "how password_hash was made", .choices = hashes, .fallback = "auto"),
 	OPTION("iterations", INT, "those of PBKDF2", .min = 1, .max = SALTED_MAX_ITERATIONS),
 	OPTION("salt_position", ENUM, "whether the salt follows or precedes the password",
@@ -532,7 +532,7 @@ postgresql_warn(const VmqConf *conf)
 	g_auto(GStrv) hosts = list_hosts(conf);
 
 	for (char **host = hosts; *host != NULL && !pg_pool_verifies_server(conf); host++)
-		if (**host != '/' && !vmq_digest_is_loopback(*host))
+		if (**host != '/' && !vmq_address_is_loopback(*host))
 			vmq_warn("auth",
 			         "others on the network can read hashes from the database at %s, "
 			         "and "

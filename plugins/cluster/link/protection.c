@@ -4,6 +4,7 @@
 
 #include "gossip/envelope.h"
 
+#include <internal/loopback.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -17,8 +18,7 @@
 /* In this order each mode is more secure than the one before. */
 typedef enum { MODE_PLAIN, MODE_ACCEPT, MODE_SEND, MODE_ENFORCE } Mode;
 
-const char *const protection_modes[] = {"accept", "send", "enforce",
-                                        NULL}; /* from MODE_ACCEPT on */
+const char *const protection_modes[] = {"none", "accept", "send", "enforce", NULL};
 
 /* Why something is refused. Each reason has a log rate limit of its own. */
 typedef enum { REFUSED_PLAIN, REFUSED_ENCRYPTED, REFUSED_KEY, REFUSED_FORGED, N_REFUSALS } Refusal;
@@ -60,7 +60,7 @@ read_mode(const VmqConf *conf)
 
 	if (vmq_conf_get_string(conf, "secret_file") == NULL)
 		return MODE_PLAIN;
-	while (!g_str_equal(text, protection_modes[mode - MODE_ACCEPT]))
+	while (!g_str_equal(text, protection_modes[mode]))
 		mode++;
 	return mode;
 }
@@ -79,13 +79,41 @@ read_secret(const VmqConf *conf, Secret *secret, GError **error)
 	return false;
 }
 
-static bool
-is_reachable(const VmqConf *conf, const char *key)
+/* The key of an address at which other machines may reach this node, or NULL. */
+static const char *
+find_reachable(const VmqConf *conf)
 {
-	NodeAddress address;
+	if (!vmq_address_is_loopback(vmq_conf_get_string(conf, "gossip_addr")))
+		return "gossip_addr";
+	return !vmq_address_is_loopback(vmq_conf_get_string(conf, "peer_addr")) ? "peer_addr"
+	                                                                        : NULL;
+}
 
-	return node_address_parse(vmq_conf_get_string(conf, key), &address) &&
-	       !node_address_is_loopback(&address);
+static bool
+check_mode(const VmqConf *conf, GError **error)
+{
+	bool        has_file = vmq_conf_has(conf, "secret_file");
+	bool        is_none = g_str_equal(vmq_conf_get_string(conf, "secret_mode"), "none");
+	const char *key = find_reachable(conf);
+
+	if (has_file && is_none)
+		vmq_conf_set_error(conf, error, "secret_mode",
+		                   "none contradicts secret_file: remove secret_mode to use the "
+		                   "secret, or secret_file to do without");
+	else if (!has_file && !is_none && vmq_conf_has(conf, "secret_mode"))
+		vmq_conf_set_error(conf, error, "secret_mode",
+		                   "there is no secret: add secret_file, see vibemq-cluster(7)");
+	else if (!has_file && !is_none && key != NULL)
+		vmq_conf_set_error(conf, error, NULL,
+		                   "the cluster has no secret, so any machine that reaches %s (%s) "
+		                   "could join it, and read and publish every message: add "
+		                   "\"secret_file: /etc/vibemq/cluster.secret\", see "
+		                   "vibemq-cluster(7). To let any machine join, write "
+		                   "\"secret_mode: none\"",
+		                   vmq_conf_get_string(conf, key), key);
+	else
+		return true;
+	return false;
 }
 
 bool
@@ -95,11 +123,8 @@ protection_check(const VmqConf *conf, GError **error)
 	Secret      secret;
 	struct stat status;
 
-	if (path == NULL && vmq_conf_has(conf, "secret_mode")) {
-		vmq_conf_set_error(conf, error, "secret_mode",
-		                   "there is no secret: add secret_file, see vibemq-cluster(7)");
+	if (!check_mode(conf, error))
 		return false;
-	}
 	if (!read_secret(conf, &secret, error))
 		return false;
 	if (secret.is_unclean)
@@ -114,13 +139,6 @@ protection_check(const VmqConf *conf, GError **error)
 		         "all users of this machine can read %s: chmod o-r it, and chgrp it to the "
 		         "broker's group",
 		         path);
-	if (path == NULL && (is_reachable(conf, "gossip_addr") || is_reachable(conf, "peer_addr")))
-		vmq_warn("cluster",
-		         "the nodes have no secret: whoever reaches %s or %s can read and publish "
-		         "every message. Add \"secret_file: /etc/vibemq/cluster.secret\" to the "
-		         "options of this plugin, see vibemq-cluster(7)",
-		         vmq_conf_get_string(conf, "gossip_addr"),
-		         vmq_conf_get_string(conf, "peer_addr"));
 	return true;
 }
 
@@ -295,8 +313,7 @@ use(Protection *protection, Mode mode, const Secret *secret)
 		return;
 	name_key(secret->keys[0].id, name);
 	vmq_info("cluster", "secret_file has %u key%s, the first one is %s; secret_mode is %s",
-	         secret->n_lines, secret->n_lines == 1 ? "" : "s", name,
-	         protection_modes[mode - MODE_ACCEPT]);
+	         secret->n_lines, secret->n_lines == 1 ? "" : "s", name, protection_modes[mode]);
 }
 
 /* clang-format off */

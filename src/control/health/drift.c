@@ -6,6 +6,7 @@
 #include "core/core.h"
 #include "net/transport/address.h"
 
+#include <internal/loopback.h>
 #include <internal/survey.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -123,7 +124,7 @@ vmq_digest_add_hosts(const VmqDigestKind *kind, const char *name, const GPtrArra
 
 	for (unsigned i = 0; i < hosts->len; i++) {
 		const char      *host = hosts->pdata[i];
-		bool             is_loopback = vmq_digest_is_loopback(host);
+		bool             is_loopback = vmq_address_is_loopback(host);
 		bool             needs_brackets = *host != '[' && strchr(host, ':') != NULL;
 		g_autofree char *address =
 			g_strdup_printf(needs_brackets ? "[%s]:0" : "%s:0", host);

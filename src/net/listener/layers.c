@@ -20,13 +20,6 @@ struct Layers {
 	bool               proxy_identifies;
 };
 
-bool
-layers_use_certificates(const LayerSettings *settings)
-{
-	return settings->proxy_identifies ||
-	       (settings->tls.client_ca != NULL && settings->tls.identity != TLS_IDENTITY_NONE);
-}
-
 static bool
 check_proxy_identity(const LayerSettings *settings, GError **error)
 {
@@ -82,8 +75,9 @@ layers_new(const LayerSettings *settings, GError **error)
 		is_good = (layers->tls = tls_context_new(&tls, error)) != NULL;
 	}
 	if (is_good && settings->has_websocket)
-		layers->websocket = websocket_settings_new(settings->path, settings->origins,
-		                                           layers->forwarders);
+		layers->websocket =
+			websocket_settings_new(settings->path, settings->origins,
+		                               settings->trusts_loopback, layers->forwarders);
 	if (!is_good)
 		g_clear_pointer(&layers, layers_free);
 	return layers;
@@ -143,12 +137,6 @@ bool
 layers_trust_forwarder(const Layers *layers, const char *address)
 {
 	return layers != NULL && networks_contain(layers->forwarders, address);
-}
-
-bool
-layers_have_key(const Layers *layers, const TlsKey *key)
-{
-	return layers->tls != NULL && tls_context_has_key(layers->tls, key);
 }
 
 const VmqTls *

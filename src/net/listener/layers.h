@@ -23,14 +23,13 @@ typedef struct {
 	TlsCertificate certificates[LAYERS_MAX_CERTIFICATES];
 
 	bool        has_websocket;
+	bool        trusts_loopback; /* see websocket_settings_new() */
 	const char *path; /* NULL: any */
 	const char *origins[LAYERS_MAX_ITEMS + 1];
 	const char *forwarders[LAYERS_MAX_ITEMS + 1]; /* whose X-Forwarded-For counts */
 } LayerSettings;
 
 typedef struct Layers Layers;
-
-bool layers_use_certificates(const LayerSettings *settings); /* for the names of users */
 
 /* Reads the files that the settings name. NULL with `error` if one cannot be used. */
 Layers *layers_new(const LayerSettings *settings, GError **error);
@@ -46,8 +45,6 @@ bool layers_have_proxy(const Layers *layers); /* accepts NULL */
 
 /* Whether X-Forwarded-For counts if it comes from this address. Accepts NULL. */
 bool layers_trust_forwarder(const Layers *layers, const char *address);
-
-bool layers_have_key(const Layers *layers, const TlsKey *key);
 
 const VmqTls *layers_get_tls(const Layers *layers); /* NULL: there is none */
 

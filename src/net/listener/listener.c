@@ -466,10 +466,12 @@ listener_options(const Listener *listener)
 	return atomic_load_explicit(&listener->options, memory_order_acquire);
 }
 
-bool
-listener_has_key(const Listener *listener, const TlsKey *key)
+const char *
+listener_find_revocation(const Listener *listener, const TlsCredential *credential)
 {
-	return layers_have_key(atomic_load_explicit(&listener->layers, memory_order_acquire), key);
+	const Layers *layers = atomic_load_explicit(&listener->layers, memory_order_acquire);
+
+	return tls_context_find_revocation(layers_get_tls(layers), credential);
 }
 
 bool
@@ -495,7 +497,7 @@ Listener *
 listener_inside(void)
 {
 	static ListenerOptions options = {
-		.max_qos = 2, .allow_anonymous = true, .protocol_levels = 1 << MQTT_V5};
+		.max_qos = 2, .is_open = true, .protocol_levels = 1 << MQTT_V5};
 	static Listener inside = {.fd = -1, .options = &options};
 
 	inside.address = g_intern_static_string(CLIENT_INSIDE);

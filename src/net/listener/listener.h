@@ -32,17 +32,20 @@
 	       "topic aliases that the broker uses for each client") \
 	SWITCH(literal_mount_point, "false", \
 	       "whether the mount point is plain text, also where it looks like a placeholder") \
-	SWITCH(allow_anonymous, "true", \
-	       "whether clients without a user name may ask the plugins for access") \
 	SWITCH(allow_empty_client_id, "true", \
 	       "whether clients without a client identifier are assigned one") \
 	SWITCH(username_as_client_id, "false", \
 	       "whether a client's user name replaces its client identifier")
 /* clang-format on */
 
+/* The option allow_anonymous. */
+typedef enum { ANONYMOUS_UNSET, ANONYMOUS_ALLOWED, ANONYMOUS_REFUSED } AnonymousRule;
+
 /* vibemqd.yaml(5), section listeners. */
 typedef struct {
 	LISTENER_OPTIONS(FIELD_NUMBER, FIELD_SWITCH)
+	AnonymousRule anonymous;
+	bool          is_open; /* it admits clients that neither a plugin nor TLS has checked */
 	uint8_t     protocol_levels; /* a bit for each version of MQTT: 1 << 3, 1 << 4, 1 << 5 */
 	bool        has_tls;
 	bool        has_both_loopbacks; /* its address is 127.0.0.1, and it listens at ::1, too */
@@ -106,10 +109,12 @@ void listeners_close(void);
 void listeners_free(void);
 
 const ListenerOptions *listener_options(const Listener *listener);
-bool                   listener_has_key(const Listener *listener, const TlsKey *key);
 bool                   listener_has_proxy(const Listener *listener);
 bool                   listener_trusts_forwarder(const Listener *listener, const char *address);
 const char            *listener_address(const Listener *listener); /* as configured, interned */
+
+/* Why the listener does not accept this certificate or key any more; NULL: it still does. */
+const char *listener_find_revocation(const Listener *listener, const TlsCredential *credential);
 
 /* The listener of clients inside this process. It has no socket, and all they ask for is allowed. */
 Listener *listener_inside(void);

@@ -661,10 +661,16 @@ stream_get_certificate(const VmqStream *stream)
 	return stream->transport != NULL ? transport_get_certificate(stream->transport) : NULL;
 }
 
-const TlsKey *
-stream_get_key(const VmqStream *stream)
+const TlsCredential *
+stream_get_credential(const VmqStream *stream)
 {
-	return stream->transport != NULL ? stream->transport->key : NULL;
+	return stream->transport != NULL ? stream->transport->credential : NULL;
+}
+
+bool
+stream_is_foreign_page(const VmqStream *stream)
+{
+	return stream->transport != NULL && stream->transport->is_foreign_page;
 }
 
 const char *

@@ -59,7 +59,9 @@ void stream_forget_address(VmqStream *stream);
  */
 const char *stream_get_user(const VmqStream *stream);
 
-const TlsKey *stream_get_key(const VmqStream *stream); /* NULL: the client has used none */
+const TlsCredential *stream_get_credential(const VmqStream *stream); /* NULL: it has used none */
+
+bool stream_is_foreign_page(const VmqStream *stream); /* see net/transport/websocket.h */
 
 /* Returns NULL if the other end has shown none. It is valid until the stream is closed. */
 const Certificate *stream_get_certificate(const VmqStream *stream);

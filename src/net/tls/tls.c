@@ -22,11 +22,6 @@
 #define RECORDS_AT_ONCE    64
 #define BYTES_WITHOUT_DATA (16 * 1024)
 
-struct TlsKey {
-	char   *identity;
-	GBytes *bytes; /* belongs to the context of the connection */
-};
-
 typedef struct {
 	Transport   transport;
 	Transport  *lower;
@@ -40,7 +35,7 @@ typedef struct {
 	bool        has_received;   /* anything at all */
 	bool        is_health_check; /* as its first bytes show */
 	bool        is_complete;    /* the handshake */
-	TlsKey      key;            /* the one that the connecting end uses */
+	TlsCredential credential;     /* of the connecting end */
 	char       *user;
 
 	/* What a client has offered. OpenSSL forgets a certificate that it refuses. */
@@ -511,7 +506,7 @@ find_user(const Tls *tls)
 	if (tls->context->identity == TLS_IDENTITY_NONE)
 		return NULL;
 	if (cert == NULL)
-		return has_used_key(tls->ssl) ? g_strdup(tls->key.identity) : NULL;
+		return has_used_key(tls->ssl) ? g_strdup(tls->credential.identity) : NULL;
 	if (has_rival_uid(tls))
 		return NULL;
 	return tls->context->identity == TLS_IDENTITY_CN ? tls_get_common_name(cert)
@@ -664,8 +659,9 @@ tls_handshake(Transport *transport)
 	tls->is_complete = true;
 	transport->wants_room = false;
 	transport->user = tls->user;
-	if (tls->key.bytes != NULL && has_used_key(tls->ssl))
-		transport->key = &tls->key;
+	if (SSL_get0_peer_certificate(tls->ssl) != NULL ||
+	    (tls->credential.key != NULL && has_used_key(tls->ssl)))
+		transport->credential = &tls->credential;
 	transport->has_unread = SSL_has_pending(tls->ssl);
 	return 0;
 }
@@ -700,7 +696,7 @@ tls_close(Transport *transport)
 	SSL_free(tls->ssl);
 	vmq_tls_free(tls->context);
 	buf_free(&tls->encrypted);
-	g_free(tls->key.identity);
+	g_free(tls->credential.identity);
 	g_free(tls->user);
 	X509_free(tls->offered);
 	g_free(tls->offered_key);
@@ -736,17 +732,10 @@ copy_key(Tls *tls, const char *identity, uint8_t *into, unsigned room)
 	if (size == 0 || size > room)
 		return 0;
 	memcpy(into, data, size);
-	g_free(tls->key.identity);
-	tls->key = (TlsKey){g_strdup(identity), bytes};
+	g_free(tls->credential.identity);
+	tls->credential.identity = g_strdup(identity);
+	tls->credential.key = bytes;
 	return (unsigned) size;
-}
-
-bool
-tls_context_has_key(const VmqTls *context, const TlsKey *key)
-{
-	GBytes *bytes = g_hash_table_lookup(context->keys, key->identity);
-
-	return bytes != NULL && g_bytes_equal(bytes, key->bytes);
 }
 
 static unsigned
@@ -783,6 +772,7 @@ wrap(Transport *lower, VmqTls *context)
 	tls->lower = lower;
 	tls->context = tls_context_ref(context);
 	tls->ssl = SSL_new(context->ssl->pdata[0]);
+	tls->credential.ssl = tls->ssl;
 	BIO_set_data(bio, tls);
 	BIO_set_init(bio, 1);
 	SSL_set_bio(tls->ssl, bio, bio);

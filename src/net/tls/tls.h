@@ -90,7 +90,11 @@ VmqTls *tls_context_succeed(VmqTls *next, VmqTls *present, uint64_t memory_limit
 /* A warning about the first name in a list of ciphers that has no effect, to be freed; or NULL. */
 char *tls_doubt_ciphers(const char *list, bool is_1_3);
 
-bool tls_context_has_key(const VmqTls *context, const TlsKey *key);
+/*
+ * Why `context`, which may be NULL, does not accept a certificate or key that an earlier context has
+ * accepted; NULL: it does. Expired certificates stay accepted. The result is static.
+ */
+const char *tls_context_find_revocation(const VmqTls *context, const TlsCredential *credential);
 
 /*
  * Returns the seconds until the first certificate expires that the other end needs, or the last

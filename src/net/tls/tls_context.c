@@ -164,6 +164,8 @@ make_context(TlsIdentity identity)
 	context->ssl = g_ptr_array_new_with_free_func(free_ssl);
 	context->keys = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                      (GDestroyNotify) g_bytes_unref);
+	context->authorities = g_ptr_array_new();
+	context->revocations = g_ptr_array_new();
 	context->bio = tls_bio_method();
 	context->expiry = context->client_ca = TLS_NO_EXPIRY;
 	context->identity = identity;
@@ -225,6 +227,8 @@ tls_context_new(const TlsSettings *settings, GError **error)
 		           load_certificate(context, ssl, &settings->certificates[i], error)) &&
 		          load_trust(context, ssl, settings, error);
 	}
+	if (is_good)
+		tls_list_trust(context, settings->crl != NULL);
 	if (is_good && settings->psk_file != NULL)
 		is_good = tls_read_shared_keys(context->keys, settings->psk_file, error);
 	if (is_good && may_resume)
@@ -366,6 +370,8 @@ vmq_tls_free(VmqTls *context)
 		return;
 	g_ptr_array_unref(context->ssl);
 	g_hash_table_unref(context->keys);
+	g_ptr_array_unref(context->authorities);
+	g_ptr_array_unref(context->revocations);
 	g_free(context->connect_identity);
 	g_free(context->server_name);
 	g_free(context->checksum);

@@ -41,10 +41,18 @@ void tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start);
 void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
 bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
 
+struct TlsCredential {
+	const SSL *ssl;      /* has the verified chain of a certificate */
+	char      *identity; /* of a pre-shared key; NULL: there is none */
+	GBytes    *key;      /* belongs to the context of the connection */
+};
+
 struct VmqTls {
 	gatomicrefcount refs;
 	GPtrArray      *ssl;              /* an SSL_CTX for each certificate */
 	GHashTable     *keys;             /* pre-shared keys by identity: GBytes */
+	GPtrArray      *authorities;      /* X509 of client_ca, which belong to the first SSL_CTX */
+	GPtrArray      *revocations;      /* likewise X509_CRL */
 	char           *connect_identity; /* of the key that a connecting end uses, or NULL */
 	char *server_name; /* of the server to connect to; NULL: it is an address, or none */
 	BIO_METHOD     *bio;
@@ -72,6 +80,9 @@ bool tls_refuse(GError **error, const char *option, const char *value);
 
 /* For SSL_CTX_set_cert_verify_callback(): also keeps the certificate, so that a refusal can name it. */
 int tls_verify_client(X509_STORE_CTX *chain, void *unused);
+
+/* Fills `authorities` and `revocations`. OpenSSL's store cannot be listed while handshakes use it. */
+void tls_list_trust(VmqTls *context, bool has_crl);
 
 /* For SSL_CTX_set_cert_cb(); `data` is a VmqTls with several certificates. */
 int tls_choose_certificate(SSL *ssl, void *data);

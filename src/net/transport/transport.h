@@ -18,7 +18,7 @@
 #include <sys/uio.h>
 
 typedef struct Transport Transport;
-typedef struct TlsKey    TlsKey; /* a pre-shared key, with its identity */
+typedef struct TlsCredential TlsCredential; /* a certificate or a pre-shared key */
 
 typedef struct x509_st Certificate; /* OpenSSL's X509 */
 
@@ -68,7 +68,8 @@ struct Transport {
 	int                 fd;     /* to be watched */
 	bool        has_unread;     /* read() has more, although the descriptor may not be ready */
 	bool        wants_room;     /* the handshake waits until the descriptor can be written to */
-	bool        has_own_address; /* this transport has found `address`, not one below it */
+	bool        is_foreign_page : 1; /* see websocket.h */
+	bool        has_own_address : 1; /* this transport has found `address`, not one below it */
 	uint8_t     trouble;         /* TransportTrouble */
 	const char *why; /* of a failure, when errno does not say enough: a static string */
 
@@ -79,7 +80,7 @@ struct Transport {
 	const char *address; /* "192.0.2.1:49152": that of the socket, unless a proxy tells one */
 	const char *user;    /* of its certificate or pre-shared key */
 
-	const TlsKey *key; /* that the client has proved */
+	const TlsCredential *credential; /* that the client has proved */
 };
 
 static inline const Certificate *
@@ -102,6 +103,6 @@ transport_inherit(Transport *transport, const Transport *lower)
 		transport->address = lower->address;
 	if (lower->user != NULL)
 		transport->user = lower->user;
-	if (lower->key != NULL)
-		transport->key = lower->key;
+	if (lower->credential != NULL)
+		transport->credential = lower->credential;
 }

@@ -9,11 +9,13 @@
 
 #include <errno.h>
 
+#include <internal/loopback.h>
 #include <vibemq/http.h>
 
 struct WebsocketSettings {
 	char     *path;    /* NULL: any */
 	char    **origins; /* NULL-terminated */
+	bool      trusts_loopback;
 	Networks *forwarders;
 };
 
@@ -412,9 +414,31 @@ is_allowed_origin(const WebsocketSettings *settings, const VmqHttpRequest *reque
 	if (settings->origins[0] == NULL || !vmq_http_next_field(request, "Origin", &origin))
 		return true;
 	for (char **one = settings->origins; *one != NULL; one++)
-		if (vmq_http_equals_fold(origin, *one))
+		if (g_str_equal(*one, WEBSOCKET_ANY_ORIGIN) || vmq_http_equals_fold(origin, *one))
 			return true;
 	return false;
+}
+
+/* On loopback the Host field proves nothing: any site can point a name of its own to 127.0.0.1. */
+static bool
+is_foreign_page(const Websocket *websocket, const VmqHttpRequest *request)
+{
+	const Transport *lower = websocket->lower;
+	VmqBytes         field = {0}, own = {0};
+
+	if (websocket->settings->origins[0] != NULL ||
+	    !vmq_http_next_field(request, "Origin", &field))
+		return false;
+
+	g_autofree char *origin = g_strndup((const char *) field.data, field.size), *host = NULL;
+	const char      *slashes = strstr(origin, "://");
+
+	if (lower->credential != NULL || lower->user != NULL)
+		return slashes == NULL || !vmq_http_get_host(request, &own) ||
+		       !vmq_http_equals_fold(own, slashes + strlen("://"));
+	return websocket->settings->trusts_loopback &&
+	       !(g_uri_split_network(origin, G_URI_FLAGS_ENCODED, NULL, &host, NULL, NULL) &&
+	         vmq_address_is_loopback(host));
 }
 
 static bool
@@ -530,6 +554,7 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	                        protocol != NULL ? protocol : "", protocol != NULL ? "\r\n" : "");
 
 	buf_append(&websocket->own, response, strlen(response));
+	websocket->transport.is_foreign_page = is_foreign_page(websocket, request);
 	return true;
 }
 
@@ -621,6 +646,8 @@ websocket_handshake(Transport *transport)
 
 	const char *why = transport->why;
 
+	if (transport->is_foreign_page)
+		transport->user = NULL;
 	transport->wants_room = !send_own(websocket);
 	/* If the client has left without waiting for the response, its frames can still be read. */
 	if (transport->wants_room && (errno == EAGAIN || !websocket->is_open))
@@ -670,7 +697,9 @@ websocket_close(Transport *transport)
 static const Certificate *
 websocket_get_certificate(const Transport *transport)
 {
-	return transport_get_certificate(((const Websocket *) transport)->lower);
+	const Websocket *websocket = (const Websocket *) transport;
+
+	return transport->is_foreign_page ? NULL : transport_get_certificate(websocket->lower);
 }
 
 static const TransportOps websocket_ops = {
@@ -698,11 +727,13 @@ websocket_accept(Transport *lower, void *settings)
 /* ---- settings ---- */
 
 WebsocketSettings *
-websocket_settings_new(const char *path, const char *const *origins, Networks *forwarders)
+websocket_settings_new(const char *path, const char *const *origins, bool trusts_loopback,
+                       Networks *forwarders)
 {
 	WebsocketSettings *settings = g_atomic_rc_box_new0(WebsocketSettings);
 
 	settings->path = g_strdup(path);
+	settings->trusts_loopback = trusts_loopback;
 	settings->forwarders = networks_ref(forwarders);
 	settings->origins = origins != NULL ? g_strdupv((char **) origins) : g_new0(char *, 1);
 	return settings;

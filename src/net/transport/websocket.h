@@ -15,12 +15,21 @@
 /* vibemqd.yaml(5), websocket of a listener. Immutable. */
 typedef struct WebsocketSettings WebsocketSettings;
 
+#define WEBSOCKET_ANY_ORIGIN "*"
+
 /*
- * `path`: NULL for any. `origins`: NULL-terminated; NULL or empty: pages of any origin may connect.
+ * `path`: NULL for any. `origins`: NULL-terminated; pages of other origins are refused.
  * `forwarders`: the proxies whose X-Forwarded-For counts, or NULL. Copies or references all.
+ *
+ * If `origins` is NULL or empty, all pages may connect. But a browser lends each of them its place
+ * in the network and its user's certificate, so some are marked with Transport.is_foreign_page, and
+ * have neither a certificate nor a user:
+ *
+ * - with a certificate, a page whose origin is not the host that it connects to;
+ * - otherwise, with `trusts_loopback`, a page that does not come from this machine.
  */
 WebsocketSettings *websocket_settings_new(const char *path, const char *const *origins,
-                                          Networks *forwarders);
+                                          bool trusts_loopback, Networks *forwarders);
 WebsocketSettings *websocket_settings_ref(WebsocketSettings *settings);
 void               websocket_settings_unref(WebsocketSettings *settings); /* accepts NULL */
 

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/listener_guard.h"
+
+#include "conf/conf.h"
+#include "plugin/plugin.h"
+
+static bool
+requires_credential(const LayerSettings *layers)
+{
+	return layers->tls.require_client_cert || layers->tls.psk_file != NULL ||
+	       layers->proxy_identifies;
+}
+
+static const char *
+explain(const SettingsListener *listener)
+{
+	if (listener->options.anonymous == ANONYMOUS_REFUSED)
+		return ", so any user name and password would do";
+	if (listener->layers.tls.client_ca != NULL)
+		return " without a certificate";
+	if (listener->layers.has_proxy || listener->layers.forwarders[0] != NULL)
+		return " through its proxy";
+	return "";
+}
+
+bool
+listener_guard_check(const VmqConf *conf, const Settings *settings, GError **error)
+{
+	if (plugins_decide_logins(conf))
+		return true;
+	for (unsigned i = 0; i < settings->n_listeners; i++) {
+		const SettingsListener *listener = &settings->listeners[i];
+
+		if (listener->options.is_open || requires_credential(&listener->layers))
+			continue;
+		g_set_error(error, CONF_ERROR, 0,
+		            "nothing checks who connects to %s%s: %sadd \"- name: auth\" to "
+		            "\"plugins\" and create users, see vibemq-auth(7). To admit everybody, "
+		            "write \"allow_anonymous: true\" in this listener",
+		            listener->address, explain(listener),
+		            listener->layers.tls.client_ca != NULL
+		                    ? "set \"require_client_cert: true\", or "
+		                    : "");
+		conf_prefix_place(listener->conf, "address", error);
+		return false;
+	}
+	return true;
+}
