@@ -367,6 +367,7 @@ dist_check_SCRIPTS += tests/wire/certificates.py
 dist_check_SCRIPTS += tests/wire/certified.py
 dist_check_SCRIPTS += tests/wire/chosen_names.py
 dist_check_SCRIPTS += tests/wire/client_events.py
+dist_check_SCRIPTS += tests/wire/closed_access.py
 dist_check_SCRIPTS += tests/wire/closed_folders.py
 dist_check_SCRIPTS += tests/wire/combined_rights.py
 dist_check_SCRIPTS += tests/wire/config_check.py

@@ -116,7 +116,13 @@ decide(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 			return policy->service->connect(policy->service, connect, ticket);
 		return VMQ_ALLOW;
 	}
-	return ask_sources(policy, connect, ticket);
+
+	VmqVerdict verdict = ask_sources(policy, connect, ticket);
+
+	if (verdict == VMQ_ALLOW && connect->checked_by == CHECKED_BY_NOBODY &&
+	    vmq_client_is_foreign_page(connect))
+		return source_deny(connect, VMQ_REASON_NOT_AUTHORIZED, VMQ_FOREIGN_PAGE);
+	return verdict;
 }
 
 /* ---- hooks ---- */
@@ -217,6 +223,21 @@ ask_denials(const Policy *policy, const Acl *acl, const Rights *own, VmqAccess *
 	return VMQ_DENY;
 }
 
+/* NULL if the client has none, or if they only restrict and do not deny this access. */
+static const Rights *
+get_token_rights(const VmqAccess *access)
+{
+	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
+
+	if (own == NULL || !own->only_restricts)
+		return own;
+
+	FilterNames names = get_names(access->client);
+
+	names.mount = vmq_client_get_mount(access->client);
+	return rights_deny_kind(own, access->kind, access->topic, &names) ? own : NULL;
+}
+
 /* `acl` is that of the policy, perhaps with the roles of an account. */
 typedef VmqVerdict (*AclFunc)(const Policy *policy, const Acl *acl, VmqAccess *access);
 
@@ -224,7 +245,7 @@ static VmqVerdict
 ask_grants(G_GNUC_UNUSED const Policy *policy, const Acl *acl, VmqAccess *access)
 {
 	const FilterNames names = get_names(access->client);
-	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
+	const Rights     *own = get_token_rights(access);
 
 	return acl_grants(acl, own, access->kind, access->topic, &names) ? VMQ_ALLOW : VMQ_NEXT;
 }
@@ -233,7 +254,7 @@ static VmqVerdict
 ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 {
 	FilterNames       names = get_names(access->client);
-	const Rights *own = source_get_login_rights(access) == NULL ? access->client_data : NULL;
+	const Rights     *own = get_token_rights(access);
 	bool              had_token =
 		access->has_lost_data ||
 		(access->is_absent && policy_may_have_token_rights(policy, names.username));

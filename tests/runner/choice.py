@@ -33,7 +33,7 @@ ESSENTIAL = (
     # Without these, `main` would pass although acknowledged data can be lost, or a stranger gets in.
     "tests/cluster/last_value.py", "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py",
     "tests/sim/acknowledgements.py", "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/scram.py",
-    "tests/wire/service_habits.py", "tests/wire/shelf.py", "tests/wire/tls.py",
+    "tests/wire/service_habits.py", "tests/wire/shelf.py", "tests/wire/tls.py", "tests/wire/closed_access.py",
 )
 
 # They read files, run scripts, or measure what a sanitizer would change.

@@ -35,6 +35,9 @@ PROMISES = {
     "wire/database_rows.py": "plugins/auth/postgresql/{pg_rows,postgresql}.c",
     "plugins/{subscribe_hook,hooks,examples}.py":
         "src/net/{conn_filters,conn_in,conn_subacks,connect}.c src/session/{subscriptions.c,for_plugins.h}",
+    "wire/closed_access.py": "src/{daemon/listener_guard,net/authenticate,net/transport/websocket,plugin/plugin}.c "
+                             "src/conf/doubt.c plugins/{cluster/link/protection,auth/token/tokens}.c",
+    "wire/removed_keys.py": "src/net/tls/tls_revocation.c",
     "plugins/publish_guards.py": "src/{core/publish_hook,session/receive}.c",
 }
 

@@ -92,12 +92,12 @@ def a_bad_token_reaches_no_other_source():
 
 
 @test
-def the_acl_claim_causes_a_warning_or_denies_also_without_the_mount_point():
+def the_acl_claim_of_emqx_is_refused_or_denies_also_without_the_mount_point():
     acl = [{"permission": permission, "action": "all", "topic": topic}
            for permission, topic in (("deny", "secret/#"), ("deny", "t/key"), ("allow", "t/#"))]
     with started(mount_point="t/") as broker:
-        broker.client("c", username=make_token(acl=acl))
-        assert broker.logged("is ignored.*acl_claim: acl")
+        expect_refused(broker, make_token(acl=acl), 0x86)
+        assert broker.logged("a list needs allow_emqx_acl"), broker.log()
         broker.settings["plugins"][0]["sources"][0]["jwt"].update(acl_claim="acl", allow_emqx_acl=True)
         broker.reload()
         client = broker.client("d", username=make_token(acl=acl))

@@ -23,6 +23,7 @@ typedef struct {
 	/* By VmqAccessKind: a token denies all that it does not grant, whoever else grants it. */
 	bool is_closed[2];
 
+	bool only_restricts;   /* a closed token whose grants add nothing to the other rights */
 	bool is_from_emqx_api; /* a role whose filters were written without a mount point */
 } Rights;
 

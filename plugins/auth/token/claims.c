@@ -125,6 +125,8 @@ Claims *
 claims_read(JsonObject *object, const ClaimRules *rules, const char **why)
 {
 	const char *username = json_get_string(object, rules->user_claim);
+	JsonNode   *acl =
+		json_object_get_member(object, rules->acl_claim != NULL ? rules->acl_claim : "acl");
 	g_autoptr(Claims) claims = g_new0(Claims, 1);
 
 	*why = claims_find_mismatch(object, rules->issuer, rules->audience);
@@ -132,11 +134,16 @@ claims_read(JsonObject *object, const ClaimRules *rules, const char **why)
 		return NULL;
 	if (username == NULL || *username == '\0')
 		*why = "the token has no user name (user_claim)";
-	else if (rules->acl_claim != NULL)
-		claims->rights =
-			read_acl_claim(json_object_get_member(object, rules->acl_claim), rules, why);
+	else if (acl != NULL || rules->acl_claim != NULL)
+		claims->rights = read_acl_claim(acl, rules, why);
 	if (*why != NULL)
 		return NULL;
+	/* The operator has not said that tokens may grant anything. */
+	if (claims->rights != NULL && rules->acl_claim == NULL) {
+		claims->rights->only_restricts = true;
+		claims->rights->is_closed[VMQ_ACCESS_PUBLISH] = true;
+		claims->rights->is_closed[VMQ_ACCESS_SUBSCRIBE] = true;
+	}
 	claims->username = g_strdup(username);
 	return g_steal_pointer(&claims);
 }

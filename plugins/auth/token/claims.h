@@ -13,7 +13,7 @@
 /* The options of a source of tokens. */
 typedef struct {
 	const char *user_claim;
-	const char *acl_claim;         /* NULL: tokens say nothing about rights */
+	const char *acl_claim;         /* NULL: a claim "acl" only takes rights away */
 	const char *issuer, *audience; /* NULL: any */
 	const char *clientid_claim;    /* NULL: a token is for any client identifier */
 	bool        allows_emqx_acl;
@@ -21,7 +21,7 @@ typedef struct {
 
 typedef struct {
 	char   *username;
-	Rights *rights; /* NULL: tokens say nothing about rights */
+	Rights *rights; /* NULL: the token says nothing about rights */
 } Claims;
 
 /* NULL with *why, a static string, if the token is for somebody else or a claim is not valid. */

@@ -151,6 +151,7 @@ jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result)
 	g_autoptr(JsonObject) claims = read_part(payload, (size_t) (dot - payload));
 
 	result->is_signed = true;
+	result->has_public_key = signature_has_public_keys(algorithm);
 	result->why = claims != NULL ? check_times(claims, now_s, &result->expires_s)
 	                             : "the token's claims are not a JSON object";
 	return result->why == NULL ? g_steal_pointer(&claims) : NULL;

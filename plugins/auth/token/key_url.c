@@ -364,7 +364,4 @@ key_url_warn(const VmqConf *conf)
 		         "whoever is on the way to %s can replace the keys for tokens: use https",
 		         target.host);
 	request_target_clear(&target);
-	if (!vmq_conf_has(conf, "audience"))
-		vmq_warn("auth", "the keys of a URL also verify the tokens that their issuer makes "
-		                 "for other services: set audience");
 }

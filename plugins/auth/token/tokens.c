@@ -7,6 +7,7 @@
 #include "token/key_url.h"
 #include "common/wall_clock.h"
 
+#include <internal/rights_service.h>
 #include <vibemq/log.h>
 
 #include <string.h>
@@ -19,6 +20,7 @@ typedef struct {
 	Keys      *keys;  /* of files */
 	KeyUrl    *url;   /* NULL: there is none */
 	ClaimRules rules; /* owns its strings */
+	bool       has_secret;
 	bool shares_issuer; /* with a later source, which has other keys or another audience */
 } Tokens;
 
@@ -35,6 +37,7 @@ const VmqOption tokens_options[] = {
          .help = "file with public keys: PEM, or a JSON Web Key Set; or the URL of such a set"},
 	{.key = "ca",
          .type = VMQ_OPTION_STRING,
+         .restricts = true,
          .help = "file with the authorities that the certificate of that URL needs"},
 	{.key = "refresh",
          .type = VMQ_OPTION_DURATION,
@@ -56,6 +59,7 @@ const VmqOption tokens_options[] = {
          .help = "how long the broker waits for the keys of a URL"},
 	{.key = "secret",
          .type = VMQ_OPTION_STRING,
+         .secret_file = true,
          .help = "file with a shared secret, for HS256, HS384 and HS512"},
 	{.key = "user_claim",
          .type = VMQ_OPTION_STRING,
@@ -63,15 +67,23 @@ const VmqOption tokens_options[] = {
          .help = "the claim that has the user name"},
 	{.key = "acl_claim",
          .type = VMQ_OPTION_STRING,
+         .restricts = true,
          .help = "the claim that has lists of topic filters: publish, subscribe and deny"},
 	{.key = "clientid_claim",
          .type = VMQ_OPTION_STRING,
+         .restricts = true,
          .help = "the claim that must equal the client identifier"},
 	{.key = "allow_emqx_acl",
          .type = VMQ_OPTION_BOOL,
          .help = "acl_claim may have the rules of EMQX; by default only with clientid_claim"},
-	{.key = "issuer", .type = VMQ_OPTION_STRING, .help = "what the claim iss must be"},
-	{.key = "audience", .type = VMQ_OPTION_STRING, .help = "what the claim aud must contain"},
+	{.key = "issuer",
+         .type = VMQ_OPTION_STRING,
+         .restricts = true,
+         .help = "what the claim iss must be"},
+	{.key = "audience",
+         .type = VMQ_OPTION_STRING,
+         .restricts = true,
+         .help = "what the claim aud must contain"},
 	VMQ_OPTIONS_END,
 };
 
@@ -99,6 +111,30 @@ is_for_another(const Tokens *tokens, VmqConnect *connect, VmqBytes token)
 	if (why != NULL && connect->why == NULL)
 		source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
 	return why != NULL;
+}
+
+/*
+ * A provider signs the tokens of other services with the same keys, so a token that names an audience
+ * must name ours (RFC 7519, 4.1.3). Tokens that are signed with `secret` are the operator's own.
+ */
+static bool
+has_unknown_audience(const Tokens *tokens, const JwtResult *result, JsonObject *object)
+{
+	JsonNode *audience = json_object_get_member(object, "aud");
+
+	if (audience == NULL || tokens->rules.audience != NULL ||
+	    (tokens->has_secret && !result->has_public_key))
+		return false;
+	if (tokens->shares_issuer) /* a later source may have this audience */
+		return true;
+
+	g_autofree char *text = json_to_string(audience, FALSE);
+
+	vmq_warn_limited(60000, "auth",
+	                 "a token is refused because it has the audience %s: if that is this "
+	                 "broker, write it into \"audience\" of the jwt source",
+	                 text);
+	return true;
 }
 
 static VmqVerdict
@@ -131,6 +167,11 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 
 		return verdict == VMQ_DENY && tokens->shares_issuer ? VMQ_NEXT : verdict;
 	}
+	if (object != NULL && has_unknown_audience(tokens, &result, object)) {
+		source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
+		            "the token has an audience (aud), but its jwt source has none");
+		return tokens->shares_issuer ? VMQ_NEXT : VMQ_DENY;
+	}
 
 	const char *why = result.why;
 	g_autoptr(Claims) claims =
@@ -143,11 +184,8 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 		                             vmq_client_get_id(connect->client));
 	if (why != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
-	if (tokens->rules.acl_claim == NULL && json_object_has_member(object, "acl"))
-		vmq_warn_limited(
-			600000, "auth",
-			"the claim \"acl\" of a token is ignored, unlike in EMQX: to apply "
-			"it, set acl_claim: acl, and allow_emqx_acl for EMQX's format");
+	if (claims->rights != NULL && claims->rights->only_restricts)
+		vmq_client_set_narrowed(connect);
 	connect->username = claims->username;
 	connect->client_data = g_steal_pointer(&claims->rights);
 	connect->free_client_data = rights_free;
@@ -226,13 +264,13 @@ tokens_new(const VmqConf *conf, GError **error)
 		g_str_equal(vmq_conf_get_string(conf, "from"), "username");
 	tokens->keys = g_steal_pointer(&keys);
 	tokens->url = url;
+	tokens->has_secret = vmq_conf_has(conf, "secret");
 	tokens->rules = (ClaimRules){
 		.user_claim = g_strdup(vmq_conf_get_string(conf, "user_claim")),
 		.acl_claim = g_strdup(vmq_conf_get_string(conf, "acl_claim")),
 		.issuer = g_strdup(vmq_conf_get_string(conf, "issuer")),
 		.audience = g_strdup(vmq_conf_get_string(conf, "audience")),
 		.clientid_claim = g_strdup(vmq_conf_get_string(conf, "clientid_claim")),
-		/* Earlier releases refuse such tokens, so only a new option lets them in. */
 		.allows_emqx_acl = vmq_conf_has(conf, "allow_emqx_acl")
 	                                   ? vmq_conf_get_bool(conf, "allow_emqx_acl")
 	                                   : vmq_conf_has(conf, "clientid_claim"),

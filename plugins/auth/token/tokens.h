@@ -16,7 +16,7 @@ extern const VmqOption tokens_options[];
 /*
  * Reads the section `jwt` and the files that it names; NULL with `error` if one of them is wrong.
  *
- * With acl_claim, the `client_data` of a client is the Rights in its token.
+ * The `client_data` of a client is the Rights in its token, if that has any.
  */
 Source *tokens_new(const VmqConf *conf, GError **error);
 
