@@ -16,3 +16,4 @@ EXTRA_DIST += tests/released/0b1a7578
 EXTRA_DIST += tests/released/a9b1fecd tests/released/archives.py
 EXTRA_DIST += tests/released/b74f9bee tests/released/settings.py tests/released/bridged.py
 EXTRA_DIST += tests/released/ca54bcd7 tests/released/subscriber.c
+EXTRA_DIST += tests/released/75b572f7
