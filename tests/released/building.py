@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""building.py - the libraries that were enough for 0.1.0 are still enough"""
+"""building.py - the broker builds and runs without the optional libraries"""
 import contextlib
 import os
 import pathlib

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""derived.py - the same settings give the same names and digests as in a release
+"""derived.py - the same settings give the same names and digests as in the last release
 
 Nodes store these values, or compare them in a rolling upgrade: see docs/internals/derived-names.md. If a test here
-fails, change the code, and never the recorded value. A new setting may have a new digest of its own.
+fails, change the code, and never the recorded value. A new setting may have a new digest of its own. A new default
+may change a digest if upgrade-steps.yaml lists it, but never a stored name.
 """
 import contextlib
 import functools
@@ -18,19 +19,13 @@ from lib.exports import Hook
 from lib.machine import need_ipv6
 from lib.pair import Secured
 from lib.secure import Authority
-from lib.tap import run, skip, test
-from lib.users import HASH
+from lib.tap import diagnose, run, skip, test
 from lib.wait import wait_until
 from released.releases import RECORD, for_releases, path
-from released.settings import each_variant, make_files, read, write
+from released.settings import FILES, each_variant, make_files, read, read_upgraded, write
+from released.steps import assert_listed
 
 CLOSED = "127.83.0.1", 11883    # it is a part of the digests
-FILES = {
-    "passwd": "ann:%s\nbob:%s\n" % (HASH, HASH),
-    "roles.yaml": "roles: [{name: a, publish: [x, y/%u], subscribe: [z/#], deny: [z/1]}, {name: b, publish: [b]}]\n"
-                  "users: [{name: ann, roles: [a, b]}, {prefix: b, roles: [b]}]\n",
-    "mosquitto.acl": "topic read all\npattern write by/%c\nuser ann\ntopic a/#\ntopic deny a/b\n",
-}
 
 
 def recorded(release, name, value):
@@ -69,15 +64,19 @@ def check_digests(authority, release, name):
     for file, text in (files if RECORD else recorded(release, name + "-digests.json", None)["files"]).items():
         write(authority.path(file), text)
     with closed_port() as closed:
-        found = each_variant(authority, read(path(release, name + ".yaml")), closed, find_values)
+        found = each_variant(authority, read_upgraded(release, name + ".yaml"), closed, find_values)
     changes = [{key: value for key, value in one.items() if value != found[0].get(key)} for one in found]
     record = recorded(release, name + "-digests.json", {"files": files, "first": found[0], "variants": changes})
+    differences = {}
     for i, (now, change) in enumerate(zip(found, record["variants"])):
         then = {**record["first"], **change}
-        wrong = {key: (then[key], now.get(key)) for key in then if then[key] != now.get(key)}
-        assert not wrong, "in variant %d, the release and this build have %s" % (i, wrong)
+        assert now["notes"] == then["notes"], "in variant %d, bridges would not find their stored notes" % i
+        differences.update({key: (i, then[key], now.get(key)) for key in then if then[key] != now.get(key)})
         added = [key for key in now.keys() - then.keys() if not now[key].endswith("rule 0")]
         assert not added, "the release lacks %s, so these must be VMQ_DIGEST_OPTIONAL" % added
+    for key, values in differences.items():
+        diagnose("%s in variant %d was %s, and is %s" % (key, *values))
+    assert_listed(name + "-digests.json", differences)
 
 
 @for_releases("options-digests.json")
@@ -101,7 +100,7 @@ def g_str_hash(text):
 
 
 @test
-def the_names_that_depend_on_the_machine_are_derived_as_in_0_8_0(authority):
+def the_names_that_depend_on_the_machine_are_derived_as_before(authority):
     """These are a bridge's default client identifier, and the mark of a boot in an export's label."""
     nodes, journal = Secured(secured=True, n=1), pathlib.Path(authority.path("journal"))
     mark = (g_str_hash(read("/proc/sys/kernel/random/boot_id")) + g_str_hash("node1") | 1) % 2 ** 24

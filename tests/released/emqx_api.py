@@ -16,6 +16,7 @@ from lib.tap import run
 from lib.users import PASSWORD, login
 from released.archives import restore
 from released.releases import RECORD, for_releases, path
+from released.steps import assert_listed
 
 # Archives have these lists, so they do not change. Each has the filters of FILTERS that its user may subscribe to.
 FILTERS = "a/1", "a/key", "own/closed", "other", "$SYS/x"
@@ -139,7 +140,8 @@ def each_route_answers_with_the_same_status_and_members(_, release):
     if RECORD:
         record.write_text("\n".join(found) + "\n", encoding="utf-8")
     released = set(record.read_text(encoding="utf-8").splitlines())
-    assert len(released) > len(REQUESTS) and released <= set(found), sorted(released - set(found))
+    assert len(released) > len(REQUESTS)
+    assert_listed("emqx-answers.txt", released - set(found))
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""names.py - the flags, commands, routes, metrics and $SYS topics of a release are still there
+"""names.py - the flags, commands, routes, metrics and $SYS topics of the last release are still there
 
 Each line of names.txt is a kind and a name. The test collects the names that today's programs have, from a running
 cluster of two nodes with all plugins.
@@ -14,16 +14,17 @@ import os
 import re
 import subprocess
 
-from lib import cluster, packet as p, tiny
+from lib import cluster, packet as p
 from lib.control import ask, with_control
 from lib.daemon import BUILD, Daemon
 from lib.exports import Hook
 from lib.layers import conversation, tls
 from lib.pair import Secured
 from lib.secure import Authority
-from lib.tap import PATIENCE, run, test, within
+from lib.tap import PATIENCE, run
 from lib.wait import wait_until
 from released.releases import RECORD, SOURCE, for_releases, path
+from released.steps import assert_listed, listed
 
 TOKEN = "0123456789abcdef0123456789abcdef"
 PROGRAMS = [os.path.join(BUILD, name) for name in
@@ -149,24 +150,9 @@ def every_name_is_still_there(nodes, release):
     with open(path(release, "names.txt"), encoding="utf-8") as file:
         released = set(file.read().splitlines())
     assert len(released) > 100
-    wait_until(lambda: found.update(present(nodes)) or released <= found, 10, lambda: str(sorted(released - found)))
-
-
-@test
-@within(90)
-def each_command_that_is_newer_than_0_8_0_yields_to_a_plugin(nodes):
-    """A plugin for an earlier release may have a command of that name: see VMQ_COMMAND_YIELDS."""
-    def listed():
-        return [line for line in ask(nodes[1], "commands") if line["type"] == "command"]
-
-    with open(path("b74f9bee", "names.txt"), encoding="utf-8") as file:
-        old = file.read().splitlines()
-    new = [line["command"] for line in listed() if "command " + line["command"] not in old]
-    nodes[1].stop()
-    nodes[1].settings["plugins"] += [{"name": "own-" + name, "file": tiny.path("own_config"), "command": name}
-                                     for name in new]
-    nodes[1].start()
-    assert new and [line.get("plugin") for line in listed() if line["command"] in new] == ["own-" + n for n in new]
+    wanted = released - listed("names.txt")
+    wait_until(lambda: found.update(present(nodes)) or wanted <= found, 10, lambda: str(sorted(wanted - found)))
+    assert_listed("names.txt", released - found)
 
 
 def breaks(then, now, where=""):
@@ -195,10 +181,10 @@ def the_document_of_the_api_offers_all_that_it_did(nodes, release):
             file.write(text)
     with lzma.open(path(release, "openapi.json.xz")) as file:
         released = json.load(file)
-    found = list(breaks(released, json.loads(text)))
-    assert not found, found
+    found = set(breaks(released, json.loads(text)))
+    assert_listed("openapi.json.xz", map(str.strip, found))
     for old, new in ('/ban"', '/bar"'), ('"minLength"', '"maxLength"'), ('"boolean"', '"string"'):
-        assert any(breaks(released, json.loads(text.replace(old, new)))), old
+        assert set(breaks(released, json.loads(text.replace(old, new)))) - found, old
 
 
 run(given=running)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""plugins.py - plugins that were written or compiled for a release still work"""
+"""plugins.py - plugins that were written or compiled for the last release still work"""
 import contextlib
 import glob
 import os
@@ -11,7 +11,6 @@ import tempfile
 from lib import packet as p
 from lib.daemon import BUILD, Daemon
 from lib.tap import run, test, within
-from lib.wait import wait_until
 from lib.web import add_http, fetch
 from released.releases import HERE, SOURCE, for_releases, unpack
 
@@ -114,16 +113,13 @@ def every_function_is_there_with_the_same_type(folder, release):
 def no_member_has_moved_and_no_constant_has_changed(folder, release):
     headers = headers_of(release, folder)
     includes, text = read_headers(headers)
-    # src/plugin/abi3.c translates these two; their members must still be there.
-    translated = ("VmqDraft", "VmqAccess") if "VMQ_ABI_VERSION 3u" in text else ()
     members = list(members_of(text))
     values = ["sizeof(((%s *) 0)->%s)" % member for member in members]
-    values += ["offsetof(%s, %s)" % member for member in members if member[0] not in translated]
+    values += ["offsetof(%s, %s)" % member for member in members]
     values += re.findall(r"\bVMQ_\w+", "".join(re.findall(r"^typedef enum \{.*?\}", text, re.M | re.S)))
     values += re.findall(r"^#define (?!VMQ_ABI_VERSION)(VMQ_\w+) +(?:\d|UINT)", text, re.M)
     # Plugins allocate these without saying how large they are, so they cannot grow unnoticed.
-    values += ["sizeof(%s)" % struct for struct in ("VmqOption", "VmqGrant", "VmqStreamEvents", "VmqPlugin", "VmqDraft")
-               if struct not in translated]
+    values += ["sizeof(%s)" % name for name in ("VmqOption", "VmqGrant", "VmqStreamEvents", "VmqPlugin", "VmqDraft")]
     lines = "".join('printf("%s = %%lld\\n", (long long) (%s));\n' % (value, value) for value in values)
     source = write(folder, "%s#include <stdio.h>\nint main(void) {\n%s}\n" % (includes, lines))
     program, printed = os.path.join(folder, "check"), []
@@ -133,60 +129,7 @@ def no_member_has_moved_and_no_constant_has_changed(folder, release):
     assert len(printed[0]) > 150 and printed[0] == printed[1], sorted(printed[0] ^ printed[1])
 
 
-# ---- the names that only 9fd5fe8 had ----
-
-def check_hooks(broker):
-    client = broker.open()
-    client.connect("anna", properties={"authentication_method": "twice"})
-    client.expect(p.AUTH)
-    client.send(p.auth(0x18, {"authentication_method": "twice"}))
-    client.expect(p.CONNACK, reason=0)
-    wait_until(lambda: broker.logged("renamed: forgot twice"), 10, broker.log)
-    client.expect(p.PUBACK, id=client.publish("secret", b"", 1), reason=0x87)
-    client.subscribed("anna")
-    client.publish("rewrite", b"original")
-    client.expect_publish("anna", b"not a plugin")
-
-
-def check_functions(broker):
-    witness, other = broker.client("witness"), broker.client("other")
-    witness.subscribed("answer")
-    other.published("kept/a", b"x", 1, retain=True)
-    other.published("elsewhere", b"x", 1, retain=True)
-    for what, answers in ((b"retained", [b"kept/a"]), (b"gate", [b"open"]), (b"gate", [b"shut"]),
-                          (b"count", [b"vibemq_held_back_total 5", b"vibemq_held_up_total 7"]), (b"hold", [b"held"])):
-        other.publish("do", what)
-        for answer in answers:
-            witness.expect_publish("answer", answer)
-    witness.pinged()        # there is one worker, and it has had a turn in which to hold the client
-    witness.pinged()
-    other.publish("answer", b"read at last")
-    witness.expect_quiet()
-    witness.expect_quiet()
-    witness.publish("do", b"let go")
-    witness.expect_publish("answer", b"let go")
-    witness.expect_publish("answer", b"read at last")
-
-
-def check_renamed(folder, headers):
-    built = compiled(folder, os.path.join(HERE, "renamed.c"), headers)
-    section = {"name": "renamed", "path": built, "file": "not a plugin"}
-    with Daemon({"workers": 1, "plugins": [section]}) as broker:
-        check_hooks(broker)
-        check_functions(broker)
-
-
-@test
-@within(90)
-def the_earlier_names_work_with_the_headers_of_today(folder):
-    check_renamed(folder, TODAY)
-
-
-@test
-@within(90)
-def the_earlier_names_work_as_they_were_compiled(folder):
-    check_renamed(folder, headers_of("9fd5fe8", folder))
-
+# ---- `path` as the name of a plugin's file ----
 
 @test
 def a_reload_may_replace_path_by_file(_):
@@ -203,7 +146,7 @@ def the_path_of_persist_is_its_folder_whatever_its_name(folder):
         assert glob.glob(os.path.join(journal, "*.wal"))
 
 
-# ---- what 0.9.0 has added ----
+# ---- subscription hooks and labelled counters ----
 
 def check_subscriber(folder, headers):
     built = compiled(folder, os.path.join(HERE, "subscriber.c"), headers)
@@ -233,10 +176,9 @@ def subscription_hooks_and_labels_work_with_the_headers_of_today(folder):
     check_subscriber(folder, TODAY)
 
 
-@test
-@within(90)
-def subscription_hooks_and_labels_work_as_they_were_compiled(folder):
-    check_subscriber(folder, headers_of("ca54bcd7", folder))
+@for_releases("source.tar.xz")
+def subscription_hooks_and_labels_work_as_they_were_compiled(folder, release):
+    check_subscriber(folder, headers_of(release, folder))
 
 
 # ---- our own plugins ----

@@ -1,15 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """settings.py - runs brokers with the recorded configurations of a release"""
+import glob
 import os
 import re
 import shutil
 
 from lib import cluster
 from lib.daemon import Daemon
+from lib.users import HASH
 from lib.wait import wait_until
-from released.releases import unpack
+from released.releases import path, unpack
+from released.steps import edited
 
 CHOICE = re.compile(r"<([^<>\s]*\|[^<>\s]*)>")
+# The files that defaults.yaml and hosts.yaml name.
+FILES = {
+    "passwd": "ann:%s\nbob:%s\n" % (HASH, HASH),
+    "roles.yaml": "roles: [{name: a, publish: [x, y/%u], subscribe: [z/#], deny: [z/1]}, {name: b, publish: [b]}]\n"
+                  "users: [{name: ann, roles: [a, b]}, {prefix: b, roles: [b]}]\n",
+    "mosquitto.acl": "topic read all\npattern write by/%c\nuser ann\ntopic a/#\ntopic deny a/b\n",
+}
 
 
 def read(name):
@@ -24,10 +34,24 @@ def write(name, text):
     return name
 
 
-def make_files(authority, release):
-    """The files that the configurations name. Returns the folder with the sources of the release."""
+def read_upgraded(release, name, without=None):
+    """A recorded configuration, after all edits of the upgrade steps except `without`."""
+    return edited(name, read(path(release, name)), without)
+
+
+def unpack_upgraded(authority, release, without=None):
+    """The same for the configurations that came with the release. Returns their names below the folder `source`."""
     source = unpack(release, "source.tar.xz", authority.path("source"))
-    shutil.copy(os.path.join(source, "plugins", "auth", "acl.yaml"), authority.dir)
+    names = sorted(os.path.relpath(file, source) for file in glob.glob(source + "/**/*.yaml", recursive=True))
+    for name in names:
+        write(os.path.join(source, name), edited(name, read(os.path.join(source, name)), without))
+    return names
+
+
+def make_files(authority, release):
+    """The files that the configurations name."""
+    unpack_upgraded(authority, release)
+    shutil.copy(authority.path("source/plugins/auth/acl.yaml"), authority.dir)
     authority.certificate("server")
     authority.revoke()
     authority.run("pkey", "-in", "server.key", "-pubout", "-out", "public.pem")
@@ -38,7 +62,6 @@ def make_files(authority, release):
     write(authority.path("device.token"), "00112233445566778899aabbccddeeff\n")
     for name in ("admin.token", "console.token"):
         write(authority.path(name), "fedcba9876543210fedcba9876543210\n")
-    return source
 
 
 class FromText(Daemon):
@@ -61,13 +84,17 @@ def variants(text):
         yield CHOICE.sub(lambda found, i=i: found[1].split("|")[i % len(found[1].split("|"))], text)
 
 
-def each_variant(authority, text, closed, look=lambda _: None):
-    """Fills in the @NAMES@, and starts a broker with each variant. Returns what look() finds at each."""
+def fill_in(authority, text, closed):
     for name, value in (("DIR", authority.dir), ("PLUGINS", Daemon.plugin_dir), ("CLOSED", closed),
                         ("GOSSIP", cluster.gossip_address(1)), ("PEER", cluster.peer_address(1))):
         text = text.replace("@%s@" % name, value)
+    return text
+
+
+def each_variant(authority, text, closed, look=lambda _: None):
+    """Fills in the @NAMES@, and starts a broker with each variant. Returns what look() finds at each."""
     found = []
-    for i, variant in enumerate(variants(text)):
+    for i, variant in enumerate(variants(fill_in(authority, text, closed))):
         status = authority.path("status%d" % i)
         with FromText(variant.replace(authority.path("status"), status), status) as broker:
             wait_until(broker.is_ready, 10, broker.log)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* subscriber.c - a plugin with the hooks, functions and labelled counters that 0.9.0 has added */
+/* subscriber.c - a plugin with the hooks and functions for subscriptions, and labelled counters */
 #include <vibemq/plugin.h>
 
 typedef struct {

@@ -1,0 +1,13 @@
+# What the last release accepted, and this version does not. There is one entry for each step under "Before you upgrade"
+# in NEWS, with the title of that step. If a recorded file of the release shows the difference, name it below the title:
+#
+#   Title of a step that no recorded file shows:
+#   Title of another step:
+#     options.yaml: {"old text": "new text"}        # the edit that the step demands; the old text must occur once
+#     contrib/docker/vibemqd.yaml: {"old": "new"}   # the same for a configuration in source.tar.xz
+#     defaults-digests.json: [limits.max_inflight]  # what is gone or has changed; README.md lists these files
+#
+# A test fails for an edit without which the configuration is valid, and for a listed item that has not changed.
+
+Keep an edited vibemqd.yaml:
+Stop all nodes if they are older than 0.9.1:
