@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""upgrade.py - three nodes of an earlier commit are upgraded one by one, and go back, while clients check messages
+"""upgrade.py - three nodes of the last release are upgraded one by one, and go back, while clients check messages
 
 `./dev upgrade COMMIT` runs this, with the build tree of that commit in VMQ_OLD_BUILDDIR.
 """
 import contextlib
 import itertools
 import os
-import pathlib
 import random
 import re
 import socket
@@ -20,22 +19,17 @@ from lib.daemon import BUILD, Daemon
 from lib.dead_nodes import Nodes, await_known
 from lib.digests import digests
 from lib.exports import Hook, flood
-from lib.guide import TOP
 from lib.keyed import LARGE, ON_DISK, Devices, await_jobs, await_on_disk, hire
 from lib.mqtt import Closed
 from lib.pools import Worker, publish_jobs, work_until
 from lib.proxy import Proxy
-from lib.tap import diagnose, run, skip, test, within
+from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 from released import bridged
+from released.steps import listed
 
 OLD_BUILD = os.environ["VMQ_OLD_BUILDDIR"]
-OLD_VERSION, NEW_VERSION = (
-    tuple(map(int, re.search(r"AC_INIT\(\[vibemq\], \[(\d+)\.(\d+)", file.read_text(encoding="utf-8")).groups()))
-    for file in (pathlib.Path(OLD_BUILD).parent / "configure.ac", TOP / "configure.ac"))
-SKIPS_A_RELEASE = NEW_VERSION > (OLD_VERSION[0], OLD_VERSION[1] + 1)
-HAS_EXPORTS = os.path.exists(os.path.join(OLD_BUILD, ".libs", "export.so"))
-HAS_KEYED_GROUPS = OLD_VERSION >= (0, 2)
+CHANGED_DIGESTS = listed("defaults-digests.json")       # by new defaults, which NEWS announces
 KEYED_MEMBER = {"filters": ("$share/keyed/jobs/#",), "expiry": 3600}
 
 serials = itertools.count()
@@ -87,10 +81,6 @@ def install(node, tree):
     node.binary, node.plugin_dir = os.path.join(tree, "vibemqd"), os.path.join(tree, ".libs")
 
 
-def is_before_0_5(node):
-    return OLD_VERSION < (0, 5) and node.binary == os.path.join(OLD_BUILD, "vibemqd")
-
-
 class Shop(Hook):
     """A webhook that takes longer for an order than a drain takes for a step."""
 
@@ -99,7 +89,7 @@ class Shop(Hook):
         self.answer = lambda _: time.sleep(0.15) or (200, b"")
 
     def order(self, node, n):
-        orders = [str(next(serials)) for _ in range(n if HAS_EXPORTS else 0)]
+        orders = [str(next(serials)) for _ in range(n)]
         client = node.client("", timeout=60)
         flood(client, "orders", map(str.encode, orders))
         client.disconnect()
@@ -112,15 +102,14 @@ class Shop(Hook):
 
 
 def drain(nodes, node):
-    """Before 0.5.0, a drain stalls an export on that node. Returns the orders, which then come after the stop."""
+    """Returns the orders that the export has written during the drain."""
     other = nodes.without(node)[0]
     nodes.shop.expect(nodes.shop.order(other, 1), may_repeat=True)      # the export has settled on a node
-    has_export = HAS_EXPORTS and any(line.get("queueing") for line in node.answer("exports"))
+    has_export = any(line.get("queueing") for line in node.answer("exports"))
     ask(node, "drain")
     node.is_open = False
     orders = nodes.shop.order(other, 8)
-    if not (has_export and is_before_0_5(node)):
-        nodes.shop.expect(orders, may_repeat=False)
+    nodes.shop.expect(orders, may_repeat=False)
     wait_until(lambda: node.status()["clients"] == 0, 60, "the end of the drain")
     diagnose("%s is drained%s" % (node.name, ", and has the export" if has_export else ""))
     return orders
@@ -130,21 +119,19 @@ def drain(nodes, node):
 def keyed_backlog(nodes, node):
     """Jobs wait at the node while it ends. Each of their groups has one busy member at another node.
 
-    With QoS 2, each job comes once. Before 0.5.0, a member's node could put the backlog before older jobs.
+    With QoS 2, each job comes once.
     """
     topic, jobs, homes = "keyed/%d" % next(serials), list(range(200)), nodes.without(node)
     members = {Worker(home, "%s/%d" % (topic, i), 20, filters=("$share/keyed%d/%s" % (i, topic),)): home
-               for i, home in enumerate(homes * 4 if HAS_KEYED_GROUPS else [])}
+               for i, home in enumerate(homes * 4)}
     for home in homes:
         await_known(home, node)
-    if members:
-        publish_jobs(node.client(topic, timeout=60), jobs, 2, topic)
+    publish_jobs(node.client(topic, timeout=60), jobs, 2, topic)
     yield
     work_until(members, lambda: all(len(set(one.jobs)) == len(jobs) for one in members))
     for member, home in members.items():
         member.work()
-        got = sorted(member.jobs) if is_before_0_5(home) else member.jobs
-        assert got == jobs, "a member at %s got the jumps %s" % (home.name, find_jumps(got))
+        assert member.jobs == jobs, "a member at %s got the jumps %s" % (home.name, find_jumps(member.jobs))
         leave(member)
 
 
@@ -160,27 +147,26 @@ def old_nodes(_):
     for node in nodes.nodes:
         node.settings["plugins"].append(bridged.bridge_to(hub_address, name="hub"))
         node.settings["workers"] = 4
-        if HAS_KEYED_GROUPS:
-            node.settings["limits"] = {**node.settings["limits"],
-                                       "groups": [{"name": "keyed*", "strategy": "by_publisher"}]}
-        if HAS_EXPORTS:
-            node.settings["plugins"].append(
-                {"name": "export", "to": [{"name": "shop", "topics": ["orders"], "webhook": nodes.shop.url}]})
+        node.settings["limits"] = {**node.settings["limits"],
+                                   "groups": [{"name": "keyed*", "strategy": "by_publisher"}]}
+        node.settings["plugins"].append(
+            {"name": "export", "to": [{"name": "shop", "topics": ["orders"], "webhook": nodes.shop.url}]})
         install(node, OLD_BUILD)
     with nodes.shop, nodes.hub, Proxy(hub_address, nodes.hub.addresses[0]) as nodes.line, nodes:
+        expected = tuple("the nodes differ in %s (" % line["title"]
+                         for line in ask(nodes[1], "digests-here", node=nodes[1].name)
+                         if line["setting"] in CHANGED_DIGESTS)
         yield nodes
         for node in nodes.nodes:
-            warning = re.search("the nodes differ.*", node.whole_log())
-            if not warning and not SKIPS_A_RELEASE:
-                warning = re.search(".* more than one release apart.*", node.whole_log())
-            assert not warning, "%s: %s" % (node.name, warning[0])
+            for warning in re.findall("the nodes differ.*|.* more than one release apart.*", node.whole_log()):
+                assert warning.startswith(expected), "%s: %s" % (node.name, warning)
 
 
 def compare_digests(nodes):
     """The nodes warn only of a difference that lasts, and this upgrade may be faster."""
-    tables = [digests(node) for node in nodes.nodes if OLD_VERSION >= (0, 8)]
+    tables = [digests(node) for node in nodes.nodes]
     for one, other in itertools.combinations(tables, 2):
-        different = [key for key in one.keys() & other.keys() if one[key] != other[key]]
+        different = [key for key in (one.keys() & other.keys()) - CHANGED_DIGESTS if one[key] != other[key]]
         assert not different, "the nodes differ in %s" % different
 
 
@@ -247,8 +233,6 @@ def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
 @test
 @within(600)
 def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
-    if nodes[1].status()["version"].startswith("0.1."):
-        skip("0.1.0 cannot read queues on disk")
     for node in nodes.nodes:
         restart_with(BUILD, nodes, node)
     readers, numbers = {"backend": "jobs/#", "worker": "$share/pool/jobs/#"}, list(range(1500))
@@ -294,8 +278,7 @@ def a_bridge_keeps_the_retained_changes_of_an_outage_that_lasts_the_whole_upgrad
         old_ids = bridged.note_ids(nodes[1])
         for node in nodes.nodes:
             restart_with(BUILD, nodes, node)
-        kept_ids = old_ids if OLD_VERSION >= (0, 8) else set()
-        wait_until(lambda: all(bridged.note_ids(node) & old_ids == kept_ids for node in nodes.nodes), 30, "renaming")
+        wait_until(lambda: all(bridged.note_ids(node) >= old_ids for node in nodes.nodes), 30, "the notes")
 
 
 def upgrade_with_outages(nodes, order):
@@ -322,15 +305,13 @@ def a_bridge_at_a_new_node_forwards_the_retained_changes_of_old_nodes(nodes):
 
 
 def found_keyed_group(nodes):
-    if OLD_VERSION < (0, 5):
-        skip("before 0.5.0, a backlog that moves can lose its order")
     for node in nodes.nodes:
         node.reload(limits={**node.settings["limits"], **ON_DISK})
     leave(hire(nodes, nodes[1], **KEYED_MEMBER))
 
 
 def send_some_retained(nodes, devices, n):
-    """Each node has one device. Up to 0.6.0, only the retained jobs get a stamp."""
+    """Each node has one device."""
     for node in nodes.nodes:
         for _ in range(10):
             devices.send(node, node.name, n // 10 - 1)
