@@ -47,3 +47,4 @@ EXTRA_DIST += docs/internals/moves.md
 EXTRA_DIST += docs/internals/queues.md
 EXTRA_DIST += docs/internals/relay.md
 EXTRA_DIST += docs/internals/shared-subscriptions.md
+EXTRA_DIST += docs/internals/stored-formats.md

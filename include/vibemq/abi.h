@@ -6,9 +6,9 @@
  * The version of the structs and functions in these headers. The broker loads plugins that were
  * compiled with version 3 or 5, and refuses all others.
  *
- * Functions, types and hooks are added without a new version. Nothing is removed, and no member of
- * a struct moves. A struct that plugins allocate, such as VmqDraft, grows only with a new version,
- * and the broker then translates for the earlier ones.
+ * Functions, types and hooks are added without a new version. Within a version, no member of a
+ * struct moves, and no struct that plugins allocate grows, such as VmqDraft. A plugin that follows
+ * the manual of the last release keeps working, unless NEWS has an upgrade step for it.
  */
 #define VMQ_ABI_VERSION 5u
 
