@@ -114,7 +114,7 @@ def collect(names):
     for path, text in messages:
         yield from (Advice(path, command, False) for command in in_message(text, names))
     for path in find("README.md", "docs/**/*.md", "contrib/**/README.md", "contrib/helm/*/templates/NOTES.txt",
-                     "contrib/helm/*/values.yaml", "etc/*.yaml", "contrib/debian/*.yaml"):
+                     "contrib/helm/*/values.yaml", "etc/*.yaml"):     # not contrib/debian/*.yaml: see HACKING.md
         text = read(path) if path.suffix != ".yaml" else re.sub(r"(?m)^ +", "", read(path))
         yield from (Advice(path, *found) for found in in_markdown(text))
     for path in find("man/*.[1-8]"):
