@@ -15,7 +15,7 @@
 /* A member that is 0 or false is not in the journal. */
 typedef struct {
 	uint64_t id;      /* the journal's ID in the cluster map */
-	uint64_t cluster; /* the ID of that cluster; versions up to 0.4.0 do not store it */
+	uint64_t cluster; /* the ID of that cluster; old journals lack it */
 
 	/* The node has stopped cleanly as a member, and had acknowledged this much. */
 	VmqJournalExtent stopped_at;

@@ -25,7 +25,7 @@ VMQ_EXPORT bool vmq_replica_salvage(const VmqReplicasOps *ops, void *handle, Vmq
 /*
  * A *watermark* is a unit without records at the end of a commit. It says that all units up to the
  * previous watermark were acknowledged. So a copy of a journal shows whether it matters that
- * another copy lacks its end. Versions up to 0.4.0 store watermarks, and otherwise ignore them.
+ * another copy lacks its end.
  */
 typedef struct {
 	VmqJournalExtent last;         /* The last watermark is here. */

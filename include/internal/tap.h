@@ -15,12 +15,12 @@ VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *exclude
 /* Whether a message is the copy of one with QoS 0, for which no publisher waits. Any worker. */
 VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);
 
-/* A dead letter that is sent again has this bit in the label's digit for the QoS. 0.2.0 ignores it. */
+/* A dead letter that is sent again has this bit in the label's digit for the QoS. */
 #define VMQ_TAP_RESENT 4
 
 /*
- * Since 0.4.0, 16 more digits follow the label. They say how the wall clock was set when the message arrived: 24 bits
- * stand for the node and this boot of its machine, and 40 have the wall clock minus the uptime, in seconds.
+ * 16 more digits follow the label, except in old data. They say how the wall clock was set when the message arrived:
+ * 24 bits stand for the node and this boot of its machine, and 40 have the wall clock minus the uptime, in seconds.
  * Until the machine boots again, that node can therefore tell how far its clock has been set since.
  *
  * `time_ns` and `then` are from a label; `then` is 0 if it lacks these digits. Any thread.

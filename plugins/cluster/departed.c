@@ -10,7 +10,7 @@
 
 #define COMMAND "failover-members-here"
 
-/* Right after a start, a link may not be up yet, so the question is repeated. Nodes of 0.9.0 always fail. */
+/* Right after a start, a link may not be up yet, so the question is repeated. */
 #define MAX_FAILURES 10
 
 static struct {

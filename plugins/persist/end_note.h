@@ -5,8 +5,7 @@
  * Without this note, a log that has lost its last commits or files looks like one that a crash has
  * interrupted. The note names only what is synced, so it may be old, torn or missing at any time.
  *
- * It is in the folder's lock file, behind the process ID. Versions up to 0.4.0 truncate that file,
- * so the note never describes a log that they have replaced. Numbers are little-endian:
+ * It is in the folder's lock file, behind the process ID. Numbers are little-endian:
  *
  *	 0  "VME1", where 1 is the version
  *	 4  CRC-32C of the rest, in 32 bits

@@ -22,8 +22,8 @@ typedef struct {
 	bool         is_restored;
 	VmqEventKind kind;
 	VmqLogLevel  level;
-	uint64_t     count;  /* lost messages, or the commands that the event stands for */
-	uint64_t     id;     /* the same in its copies and later versions; 0: 0.3.0 has saved it */
+	uint64_t     count; /* lost messages, or the commands that the event stands for */
+	uint64_t     id;    /* the same in its copies and later versions; 0: an old file lacks it */
 	uint64_t     serial; /* grows with each own event of this run; 0: it is another one */
 	char         origin[TIMELINE_ORIGIN_BYTES + 1]; /* the node of a copy; empty: this one */
 	char         subject[TIMELINE_SUBJECT_BYTES + 1];

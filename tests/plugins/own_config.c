@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_config.c - a plugin for 0.5.0, which was free to name a command "config", or as its option says */
+/* own_config.c - a plugin with a command that is named "config", or as its option says */
 #include <vibemq/control.h>
 #include <vibemq/plugin.h>
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""service_options.py - check_passwordless and send_group, which restore the questions of version 0.4.0"""
+"""service_options.py - check_passwordless and send_group, which change what the HTTP service is asked"""
 import contextlib
 import itertools
 import shutil

@@ -5,7 +5,7 @@
  * The state consists of "VMQN", the format (one byte: 1), the disk ID, Agent.adding_in, the ID and
  * epoch of Agent.carried, the node's name, the latest map, the vote, and a checksum (store/wire.h).
  * If the node has ever given up a journal because its disk was full, three fields of Room (agent_priv.h)
- * follow the vote. Versions up to 0.5.0 ignore them.
+ * follow the vote.
  */
 #include "agent/agent_priv.h"
 #include "store/map_codec.h"

@@ -7,7 +7,7 @@
  * what is not reported yet, and keeps the rest in the group's queue.
  *
  * A node whose members are all behind with a burst says so. Others then pass on to it the jobs of other
- * nodes only if their own members take nothing for seconds. Versions before 0.9.0 ignore that.
+ * nodes only if their own members take nothing for seconds.
  *
  * Too much credit does no harm: the surplus waits in the receiver's queue, from where any member can get
  * it. So whenever links or members change, the sender simply guesses that there is some.

@@ -101,7 +101,7 @@ run_here(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 void
 aside_warn(VmqAnswer *answer, const GPtrArray *lines, bool is_deletable)
 {
-	/* Any other line is "keep", or the error of a node that is silent or of an earlier release. */
+	/* Any other line is "keep", or the error of a node that is silent. */
 	for (unsigned i = 0; i < lines->len; i++)
 		is_deletable &= json_object_has_member(lines->pdata[i], "folder");
 	for (unsigned i = 0; i < lines->len; i++) {

@@ -6,7 +6,7 @@
  * each node asks all nodes for theirs, with the internal command "digests-here". A difference that
  * lasts is logged, and becomes a warning or a problem of the health status.
  *
- * Only nodes that answer are compared. Stand-ins and earlier releases lack the command.
+ * Only nodes that answer are compared. Stand-ins lack the command.
  *
  * Threads: the control thread.
  */

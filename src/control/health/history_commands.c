@@ -260,7 +260,6 @@ put_own_event(VmqAnswer *answer, const TimelineEvent *event)
 	if (series[event->kind] != NULL && event->count > 1)
 		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " %s)",
 		                       event->count, series[event->kind]);
-	/* 0.3.0 ignores the type "copy". */
 	put_row(answer, is_copy ? "copy" : "event",
 	        &(Row){.at_ms = history_get_time(event),
 	               .count = (int64_t) event->count,
@@ -355,7 +354,7 @@ compare_versions(gconstpointer a, gconstpointer b)
 	return one->is_copy - other->is_copy;
 }
 
-/* A node that has gone back to 0.3.0 has forgotten its ids, so text and time must identify the original. */
+/* Events in an old file have no id, so text and time must identify the original. */
 static bool
 match_original(GArray *rows, unsigned first_of_node, const Row *copy)
 {

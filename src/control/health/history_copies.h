@@ -3,7 +3,7 @@
  * history_copies.h - copies events about message losses and health to the other nodes
  *
  * The copies let operators see these events after this node has died. They are sent with the
- * internal command "timeline-copy", which nodes of version 0.3.0 answer with an error.
+ * internal command "timeline-copy".
  *
  * There are no periodic retries. Events that no node has confirmed are sent again with the next new
  * event, or when a link to another node has changed.

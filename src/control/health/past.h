@@ -11,8 +11,8 @@
  *     copy    MS  KIND  LEVEL  COUNT  SUBJECT  TEXT  ID  NODE
  *     minute  NUMBER  FIGURE...
  *
- * A line "copy" holds an event of another node. Version 0.3.0 knows neither these lines nor the
- * field ID. MS counts milliseconds since 1970, and NUMBER counts minutes since then.
+ * A line "copy" holds an event of another node. Old files lack the field ID.
+ * MS counts milliseconds since 1970, and NUMBER counts minutes since then.
  *
  * Threads: one at a time.
  */
@@ -36,7 +36,7 @@ typedef enum {
 	/* The peak number of queued and in-flight messages. All other figures are sums. */
 	FIGURE_WAITING,
 
-	/* FIGURE_CLIENT_MS of all nodes, as this node has counted it. Versions before 0.5.0 lack it. */
+	/* FIGURE_CLIENT_MS of all nodes, as this node has counted it. Old files lack it. */
 	FIGURE_CLUSTER_CLIENT_MS,
 
 	N_FIGURES,

@@ -5,8 +5,8 @@
  * A ban is an entry of the registry, "ban/KIND/NAME", so it is in force on all nodes, with or without a
  * plugin that checks passwords. When one comes, each worker closes the connections that it concerns.
  *
- * The ban of a client at one mount point is "ban/client-at/NAME/MOUNT", with NAME escaped as in a URL; nodes
- * before 0.3.0 ignore it. That of a client at no mount point has the usual key, so that they enforce it.
+ * The ban of a client at one mount point is "ban/client-at/NAME/MOUNT", with NAME escaped as in a URL.
+ * That of a client at no mount point has the usual key.
  *
  * Threads: control, unless a function says otherwise.
  */

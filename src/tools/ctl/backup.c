@@ -397,7 +397,7 @@ take(Backup *backup, const char *socket, GError **error)
 	       finish(backup, error);
 }
 
-/* The backup is good even if this fails, as it does at a node of 0.7.0 or with a full disk. */
+/* The backup is good even if this fails, as it does with a full disk. */
 static void
 record_time(const Nodes *nodes)
 {

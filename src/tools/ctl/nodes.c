@@ -150,7 +150,7 @@ nodes_collect_answer(Connection *connection, JsonObject *request, GError **error
 	return NULL;
 }
 
-/* The answer is ignored, as a broker of 0.9.0 lacks the command. */
+/* The answer is ignored: the command has its result already. */
 void
 nodes_end_audit(const Nodes *nodes, const char *error)
 {
