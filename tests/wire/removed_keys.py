@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""removed_keys.py - pre-shared keys and certificates that a reload removes or revokes, and the clients that have used them"""
+"""removed_keys.py - pre-shared keys and certificates that a reload removes or revokes, and their clients"""
 import pathlib
 import socket
 import subprocess

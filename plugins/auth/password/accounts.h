@@ -5,7 +5,7 @@
  * They are entries of the registry (<vibemq/registry.h>), with lists that are separated by commas:
  *
  *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles;
- *			console=LIST, which 0.2.0 ignores, and drops when it changes the user;
+ *			console=LIST with its rights in the console;
  *			changed_s=TIME if the user has set its own password, which hardly moves the stamp
  *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST, and emqx=true if emqx_api has written it
  *

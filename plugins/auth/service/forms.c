@@ -80,7 +80,7 @@ struct Form {
 	Dialect     dialect; /* with the operator's encoding and allow_204 */
 	VerdictRule rule;
 	bool        ignores_body;
-	bool        bare_4xx_abstains;    /* 0.4.0 did not ask about certified clients */
+	bool        bare_4xx_abstains;    /* check_certified is not written */
 	JsonObject *members[N_ASK_KINDS]; /* each name to its fact, or to "=" and a constant */
 	GPtrArray  *headers[N_ASK_KINDS]; /* of lines, which NULL ends */
 };

@@ -205,7 +205,7 @@ http_warn_of_certified(const Source *source, const char *listener)
 		vmq_warn("auth",
 		         "the HTTP service can refuse clients that a certificate or pre-shared key "
 		         "identifies at listener %s: write check_certified: false to let them in "
-		         "without a question, as 0.4.0 did, or true to let them in only if the "
+		         "without a question, or true to let them in only if the "
 		         "service allows or ignores them",
 		         listener);
 }
