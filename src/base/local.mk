@@ -12,7 +12,7 @@ libbase_la_LIBADD = $(GLIB_LIBS)
 
 # For programs and tests that link the code of a plugin, which otherwise finds the reader in the daemon.
 noinst_LTLIBRARIES += libtext.la
-libtext_la_SOURCES = src/base/text.c src/base/denial.c src/base/nearest.c
+libtext_la_SOURCES = src/base/loopback.c src/base/text.c src/base/denial.c src/base/nearest.c
 libtext_la_LIBADD = $(GLIB_LIBS)
 
 noinst_LTLIBRARIES += libjson.la
