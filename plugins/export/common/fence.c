@@ -74,7 +74,8 @@ intersect(GString *both, const char *a, const char *b)
 	return a == b || *(a != NULL ? a : b) == '#'; /* "x/#" also matches "x". */
 }
 
-bool
+/* Returns whether the export can get a message that is published within `filter`. */
+static bool
 fence_receives(const Settings *settings, const char *filter)
 {
 	g_autoptr(GString) scratch = g_string_new(NULL);

@@ -24,9 +24,6 @@ char *fence_find_loop(const GPtrArray *all, unsigned index);
 /* Returns the position, from 1 on, of a + at which no filter of `topics` has a wildcard, or 0. */
 unsigned fence_find_fixed_level(const Settings *settings);
 
-/* Returns whether the export can get a message that is published within `filter`. */
-bool fence_receives(const Settings *settings, const char *filter);
-
 /*
  * The filter chat/# also matches its parent, chat. Returns whether the export reads that parent.
  * It then has `publishes_below`, and a result on the parent becomes a dead letter.

@@ -89,7 +89,15 @@ append_payload(Writer *writer, Form form, VmqBytes bytes)
 }
 
 static VmqBytes
-get_text(const Column *column, const Item *item)
+get_name(const Item *item, ClientName which, GString *scratch)
+{
+	VmqBytes name = item_get_client_name(item, which, scratch);
+
+	return name.size > 0 ? name : null;
+}
+
+static VmqBytes
+get_text(const Column *column, const Item *item, GString *scratch)
 {
 	switch (column->source) {
 	case SOURCE_ID:
@@ -97,9 +105,9 @@ get_text(const Column *column, const Item *item)
 	case SOURCE_TOPIC:
 		return item->topic;
 	case SOURCE_CLIENT_ID:
-		return item->client_id.size > 0 ? item->client_id : null;
+		return get_name(item, NAME_CLIENT_ID, scratch);
 	case SOURCE_USERNAME:
-		return item->username.size > 0 ? item->username : null;
+		return get_name(item, NAME_USER, scratch);
 	case SOURCE_QOS:
 		return (VmqBytes){(const uint8_t *) &"0123"[item->qos], 1};
 	default:
@@ -232,9 +240,9 @@ append_row(Writer *writer, const Rows *rows, Item *item, const bool *rejected)
 		else if (column->source >= SOURCE_PAYLOAD)
 			fits = !rejected[i] && append_payload(writer, column->form, item->payload);
 		else if (rejected[i])
-			append_as_ascii(writer->out, get_text(column, item));
+			append_as_ascii(writer->out, get_text(column, item, writer->scratch));
 		else
-			append_text(writer->out, get_text(column, item));
+			append_text(writer->out, get_text(column, item, writer->scratch));
 		if (rejected[i] || (!fits && column->source == SOURCE_PICK))
 			item_note_unfit(item, column->name);
 		if (!fits) {

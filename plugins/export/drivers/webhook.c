@@ -135,11 +135,14 @@ add_headers_of_rule(Request *request, const Item *item)
 static void
 fill_bare(Request *request, const Item *item, bool has_type)
 {
+	g_autoptr(GString) scratch = g_string_new(NULL);
+
 	text_append(request->body, item->payload);
 	if (!has_type)
 		add_escaped(request, "Content-Type", find_content_type(item), "/+;= \"");
 	add_escaped(request, "mqtt-topic", item->topic, "/$:");
-	add_escaped(request, "mqtt-client-id", item->client_id, "/$:");
+	add_escaped(request, "mqtt-client-id", item_get_client_name(item, NAME_CLIENT_ID, scratch),
+	            "/$:");
 }
 
 /* False: it is binary. JSON is only mended where no value changes. */

@@ -11,6 +11,8 @@
 #	define SQLITE_RESULT_SUBTYPE 0x1000000
 #endif
 
+typedef void (*SqlFunction)(sqlite3_context *context, int argc, sqlite3_value **argv);
+
 bool
 sql_function_is_allowed(const char *name)
 {
@@ -180,46 +182,42 @@ sql_trim(sqlite3_context *context, G_GNUC_UNUSED int argc, G_GNUC_UNUSED sqlite3
 	sqlite3_result_error(context, SQL_NO_TRIM, -1);
 }
 
-/* ---- json_set() and json_insert() ---- */
+/* ---- json_set(), json_insert() and json_valid() ---- */
 
-/*
- * SQLite recurses for each level of a path that these functions create, so a long path from a
- * payload would overflow the stack. Our versions check the path, and then call SQLite's on a second
- * connection, where they are not replaced.
- */
+/* A statement on a second connection, where SQLite's own functions are not replaced. */
 typedef struct {
 	const char   *sql;
 	sqlite3      *db;
 	sqlite3_stmt *statement;
-} Setter;
+} Builtin;
 
 static void
-setter_free(void *data)
+builtin_free(void *data)
 {
-	Setter *setter = data;
+	Builtin *builtin = data;
 
-	sqlite3_finalize(setter->statement);
-	sqlite3_close(setter->db);
-	g_free(setter);
+	sqlite3_finalize(builtin->statement);
+	sqlite3_close(builtin->db);
+	g_free(builtin);
 }
 
 static bool
-setter_prepare(Setter *setter)
+builtin_prepare(Builtin *builtin)
 {
-	if (setter->db == NULL &&
-	    sqlite3_open_v2(":memory:", &setter->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
+	if (builtin->db == NULL &&
+	    sqlite3_open_v2(":memory:", &builtin->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
 	                    NULL) != SQLITE_OK)
-		g_clear_pointer(&setter->db, sqlite3_close);
-	if (setter->db != NULL && setter->statement == NULL)
-		sqlite3_prepare_v2(setter->db, setter->sql, -1, &setter->statement, NULL);
-	return setter->statement != NULL;
+		g_clear_pointer(&builtin->db, sqlite3_close);
+	if (builtin->db != NULL && builtin->statement == NULL)
+		sqlite3_prepare_v2(builtin->db, builtin->sql, -1, &builtin->statement, NULL);
+	return builtin->statement != NULL;
 }
 
 /* Applies one path and its value. Returns the new document, or NULL after setting the error. */
 static sqlite3_value *
-setter_apply(Setter *setter, sqlite3_context *context, sqlite3_value *json, sqlite3_value **pair)
+set_member(Builtin *builtin, sqlite3_context *context, sqlite3_value *json, sqlite3_value **pair)
 {
-	sqlite3_stmt  *statement = setter->statement;
+	sqlite3_stmt  *statement = builtin->statement;
 	sqlite3_value *result = NULL;
 	int            code = SQLITE_NOMEM;
 
@@ -236,7 +234,7 @@ setter_apply(Setter *setter, sqlite3_context *context, sqlite3_value *json, sqli
 	if (code == SQLITE_ROW)
 		result = sqlite3_value_dup(sqlite3_column_value(statement, 0));
 	if (code != SQLITE_ROW && code != SQLITE_NOMEM)
-		sqlite3_result_error(context, sqlite3_errmsg(setter->db), -1);
+		sqlite3_result_error(context, sqlite3_errmsg(builtin->db), -1);
 	else if (result == NULL)
 		sqlite3_result_error_nomem(context);
 	sqlite3_reset(statement);
@@ -258,10 +256,14 @@ find_forgery(sqlite3_value *given, sqlite3_value *result)
 	return json_disambiguate(unused, text);
 }
 
+/*
+ * SQLite recurses for each level of a path that json_set() or json_insert() creates, so a long path
+ * from a payload would overflow the stack. This version checks the path first.
+ */
 static void
 sql_set(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	Setter        *setter = sqlite3_user_data(context);
+	Builtin       *builtin = sqlite3_user_data(context);
 	sqlite3_value *json = NULL;
 
 	if (argc < 3 || argc % 2 == 0) {
@@ -269,13 +271,13 @@ sql_set(sqlite3_context *context, int argc, sqlite3_value **argv)
 		                     "json_set() and json_insert() need a path and a value", -1);
 		return;
 	}
-	if (!setter_prepare(setter)) {
+	if (!builtin_prepare(builtin)) {
 		sqlite3_result_error_nomem(context);
 		return;
 	}
 	for (int i = 1; i < argc; i += 2) {
 		sqlite3_value *next =
-			setter_apply(setter, context, i == 1 ? argv[0] : json, argv + i);
+			set_member(builtin, context, i == 1 ? argv[0] : json, argv + i);
 
 		sqlite3_value_free(json);
 		if ((json = next) == NULL)
@@ -294,15 +296,42 @@ sql_set(sqlite3_context *context, int argc, sqlite3_value **argv)
 	sqlite3_value_free(json);
 }
 
-static bool
-add_setter(sqlite3 *db, const char *name, const char *sql)
+/*
+ * Before 3.42, SQLite's json_valid() returns 0 if it runs out of memory. This version calls
+ * json_type(), which has different errors for that and for invalid JSON.
+ */
+static void
+sql_json_valid(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
 {
-	Setter *setter = g_new(Setter, 1);
+	Builtin *builtin = sqlite3_user_data(context);
 
-	*setter = (Setter){.sql = sql};
-	return sqlite3_create_function_v2(db, name, -1,
+	if (!builtin_prepare(builtin)) {
+		sqlite3_result_error_nomem(context);
+		return;
+	}
+
+	sqlite3_stmt *statement = builtin->statement;
+	int           code = sqlite3_bind_value(statement, 1, argv[0]);
+
+	if (code == SQLITE_OK)
+		code = sqlite3_step(statement);
+	if (code == SQLITE_NOMEM)
+		sqlite3_result_error_nomem(context);
+	else
+		sqlite3_result_int(context, code == SQLITE_ROW && sqlite3_column_int(statement, 0));
+	sqlite3_reset(statement);
+	sqlite3_clear_bindings(statement);
+}
+
+static bool
+replace_builtin(sqlite3 *db, const char *name, int n_arguments, SqlFunction run, const char *sql)
+{
+	Builtin *builtin = g_new(Builtin, 1);
+
+	*builtin = (Builtin){.sql = sql};
+	return sqlite3_create_function_v2(db, name, n_arguments,
 	                                  SQLITE_UTF8 | SQLITE_SUBTYPE | SQLITE_RESULT_SUBTYPE,
-	                                  setter, sql_set, NULL, NULL, setter_free) == SQLITE_OK;
+	                                  builtin, run, NULL, NULL, builtin_free) == SQLITE_OK;
 }
 
 bool
@@ -311,7 +340,7 @@ sql_functions_add(sqlite3 *db, QueryNotes *notes)
 	static const struct {
 		const char *name;
 		int         n_arguments;
-		void (*run)(sqlite3_context *context, int argc, sqlite3_value **argv);
+		SqlFunction run;
 	} functions[] = {
 		{"level", 2, sql_level},     {"base64", 1, sql_base64},
 		{"number", 1, sql_number},   {"instr", 2, sql_instr},
@@ -326,6 +355,11 @@ sql_functions_add(sqlite3 *db, QueryNotes *notes)
 		                            SQLITE_UTF8, notes, functions[i].run, NULL,
 		                            NULL) != SQLITE_OK)
 			return false;
-	return add_setter(db, "json_set", "SELECT json_set(?1, ?2, iif(?4, json(?3), ?3))") &&
-	       add_setter(db, "json_insert", "SELECT json_insert(?1, ?2, iif(?4, json(?3), ?3))");
+	return replace_builtin(db, "json_set", -1, sql_set,
+	                       "SELECT json_set(?1, ?2, iif(?4, json(?3), ?3))") &&
+	       replace_builtin(db, "json_insert", -1, sql_set,
+	                       "SELECT json_insert(?1, ?2, iif(?4, json(?3), ?3))") &&
+	       (sqlite3_libversion_number() >= 3042000 ||
+	        replace_builtin(db, "json_valid", 1, sql_json_valid,
+	                        "SELECT json_type(?1) IS NOT NULL"));
 }
