@@ -512,6 +512,17 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 {
 	const char *name = engine->settings->name;
 
+	if (engine->settings->query_error != NULL) {
+		g_autofree char *remedy = g_strdup_printf(
+			"the log names the mistake; repair the query, reload, and run "
+			"`vibemqctl dead-letters resend '" VMQ_TAP_PREFIX "%s'`",
+			name);
+
+		vmq_health_report(
+			health, VMQ_DEGRADED, "export", remedy,
+			"the query of the export %s is wrong, so its messages become dead letters",
+			name);
+	}
 	if (engine_get_queueing(engine) == QUEUEING_ELSEWHERE)
 		return;
 	if (engine->settings->n_threads > 1 && vmq_now_ms() < engine->threads_warning_end_ms) {

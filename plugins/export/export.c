@@ -118,6 +118,11 @@ update_engines(Plugin *plugin)
 		Settings *settings = plugin->settings->pdata[i];
 
 		vmq_certificates_add_file("export", settings->name, settings->cert);
+		if (settings->query_error != NULL)
+			vmq_error("export",
+			          "%s: its messages become dead letters until the query is "
+			          "repaired: %s",
+			          settings->name, settings->query_error);
 		if (g_ptr_array_find_with_equal_func(engines, settings->name, has_name, &at)) {
 			engine_reload(engines->pdata[at], settings);
 			g_ptr_array_add(engines, g_ptr_array_steal_index(engines, at));

@@ -19,9 +19,12 @@ noinst_LTLIBRARIES += librules.la
 librules_la_SOURCES = \
 	plugins/export/common/driver.c plugins/export/common/driver.h \
 	plugins/export/common/fence.c plugins/export/common/fence.h \
+	plugins/export/rules/comparisons.c plugins/export/rules/comparisons.h \
 	plugins/export/rules/mistakes.c plugins/export/rules/mistakes.h \
 	plugins/export/rules/query.h \
 	plugins/export/rules/rule.c plugins/export/rules/rule.h \
+	plugins/export/rules/sql_aliases.c plugins/export/rules/sql_aliases.h \
+	plugins/export/rules/sql_patterns.h \
 	plugins/export/rules/sql_text.c plugins/export/rules/sql_text.h
 librules_la_CFLAGS = $(EXPORT_CFLAGS) $(SQLITE_CFLAGS)
 librules_la_LIBADD = $(SQLITE_LIBS)

@@ -37,6 +37,19 @@ def with_only_a_url_a_table_is_made(db):
 
 @test
 @within(90)
+def the_row_of_a_client_event_names_its_client(db):
+    broker = Exporter(postgresql=db.url, topics=["$SYS/brokers/+/clients/+/+"])
+    broker.settings["client_events"] = True
+    with broker:
+        broker.await_line(queueing=True)
+        broker.client('de"vice', username="ann").disconnect()
+        broker.client("guest").disconnect()
+        broker.await_line(exported=4)
+    assert db.sql("SELECT client_id, username FROM out ORDER BY 1") == [('de"vice', "ann")] * 2 + [("guest", None)] * 2
+
+
+@test
+@within(90)
 def any_topic_and_payload_stays_data(db):
     raw = [b"ON", b"", b"NaN", b'"\\ud800"', b"a\0b", b'"\xff"', b'"\\u0000"', b"1e999999", b"[" * 9000 + b"]" * 9000,
            b"\\.\n", b"\\N", b"[1,]", b"01", b"{} {}", bytes(range(256)) * 4000]

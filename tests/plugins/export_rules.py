@@ -48,6 +48,8 @@ def mistakes_are_named_with_their_place(hook):
             ({"webhook": hook.url, "headers": ["X-Key: 1"], "select": sql('SELECT 1 AS "header:x-key"')},
              "sets itself"),
             ({"influx": hook.url, "select": sql('SELECT 1 AS "header:a"')}, "only for Kafka"),
+            ({"webhook": hook.url, "select": "SELECT id FROM message WHERE payload > 80"},
+             r"select: .*write number\(payload\)"),
             ({"republish": "#"}, "must not begin"), ({"republish": "$SYS/a"}, "must not begin"),
             ({"republish": "b", "topics": ["a"], "username": "u"}, "not for republish"),
             ({"republish": "b/#", "topics": ["a"]}, "out_topic"), ({"republish": "b"}, r"loop \(out -> out\)"),
@@ -59,7 +61,7 @@ def mistakes_are_named_with_their_place(hook):
 @test
 def likely_mistakes_cause_warnings(_):
     for options, words in (({"topics": ["$SYS/brokers/+/clients/+/+"], "republish": "online/+"}, "level 2 .* with #"),
-                           ({"select": "SELECT topic FROM message WHERE data->'n' > 3;"}, "compare with ->>"),
+                           ({"select": "SELECT topic FROM message WHERE data->'n' > '3';"}, "compare with ->>"),
                            ({"topics": ["in/#"], "republish": "out/+/+"}, None)):
         status, text = check_config(**{"topics": ["in/+"], "republish": "out/+", **options})
         assert status == 0 and (re.search(words, text) if words else "warn" not in text.lower()), text
@@ -70,7 +72,7 @@ def likely_mistakes_cause_warnings(_):
 
 @test
 def a_query_sets_the_body_and_headers_of_a_request(hook):
-    select = sql("""SELECT data->'n' AS n, 'x/' || topic AS out_topic, data->>'h' AS "header:X-Unit",
+    select = sql("""SELECT data->'n' AS n, 'x/' || topic AS out_topic, data->'h' AS "header:X-Unit",
                     data->>'t' AS "header:content-type" FROM message WHERE data->>'n' > 0""")
     with Exporter(webhook=hook.url, select=select) as broker:
         next_letter = broker.watch_dead_letters()
@@ -89,7 +91,7 @@ def a_query_sets_the_body_and_headers_of_a_request(hook):
 
 @test
 def a_query_sets_the_key_and_headers_of_a_record(_):
-    select = sql('SELECT data->>\'k\' AS out_key, \'new\' AS out_topic, qos AS "header:q" FROM message')
+    select = sql('SELECT data->\'k\' AS out_key, \'new\' AS out_topic, qos AS "header:q" FROM message')
     with Kafka() as kafka, Exporter(kafka=kafka.brokers, select=select) as broker:
         broker.send(b'{"k":"one"}', b"2")
         broker.await_line(exported=2)
@@ -113,6 +115,35 @@ def the_backlog_and_dead_letters_get_the_query_of_the_last_good_reload(hook):
         vibemqctl(broker, "dead-letters", "resend", "$export/out")
         broker.await_line(exported=6, backlog=0)
         assert hook.events() == list(range(6)), hook.events()
+
+
+@test
+def a_wrong_comparison_stops_neither_a_start_nor_a_reload_and_loses_nothing(hook):
+    def await_health(words):
+        wait_until(lambda: words in str(ask(broker, "health")), 25, lambda: ask(broker, "health"))
+
+    select = "SELECT payload AS out_payload FROM message WHERE %s"
+    with Exporter(webhook=hook.url, topics=["a"], select=select % "payload > 80", max_refusals=1) as broker:
+        assert broker.logged(r"out: its messages become dead letters .*write number\(payload\)")
+        await_health("the query of the export out is wrong")
+        assert ask(broker, "health")[0]["cause"] == "export"
+        assert "would become a dead letter" in vibemqctl(broker, "export", "try", "out", "--topic=a", status=1)
+        broker.send(b"9", b"95")
+        broker.await_line(dead_letters=2, backlog=0)
+
+        broker.exports.append({"name": "other", "topics": ["b"], "republish": "c"})
+        broker.export["select"] = select % "topic = 'a/#'"
+        broker.write_settings()
+        vibemqctl(broker, "reload")
+        broker.await_line("other", queueing=True)
+        broker.send(b"96")
+        broker.await_line(dead_letters=3, exported=0, skipped=0, backlog=0)
+
+        broker.change(select=select % "number(payload) > 80")
+        assert "is wrong" not in str(ask(broker, "health"))
+        vibemqctl(broker, "dead-letters", "resend", "$export/out")
+        broker.await_line(exported=2, skipped=1, dead_letters_waiting=0)
+        assert hook.events() == [95, 96], hook.events()
 
 
 @test

@@ -141,7 +141,7 @@ def folded_comments_and_topics_of_events_cause_warnings():
       WHERE qos = 1
 """ % hook.url)
         with broker:
-            for words in (r"events: topics has \$events.*/connected", "events: .*format: payload", "folded: .*comment",
+            for words in (r"events: topics has \$events.*/connected", "folded: .*comment",
                           "folded: republish has no placeholders"):
                 assert broker.logged(words)
             assert "comment" in tried(broker, "warning", export="folded")[0]["warning"]

@@ -38,6 +38,24 @@ def a_webhook_is_signed_and_keeps_its_identifier_and_body():
 
 
 @test
+def a_webhook_gets_the_kind_and_the_client_of_an_event():
+    rewritten = {"select": "SELECT 'new' AS out_topic, 1 AS n", "format": "event"}
+    for options in ({}, rewritten, {"format": "payload"}):
+        with Hook() as hook:
+            broker = Exporter(webhook=hook.url, topics=["$SYS/brokers/+/clients/+/+"], **options)
+            broker.settings["client_events"] = True
+            with broker:
+                broker.await_line(queueing=True)
+                broker.client('de"vice', username="ann").disconnect()
+                broker.await_line(exported=2)
+            if options.get("format") == "payload":
+                assert [one.headers["mqtt-client-id"] for one in hook.requests] == ["de%22vice"] * 2
+                continue
+            assert [(one["event"], one["clientid"], one["username"]) for one in hook.events()] == [
+                ("client.connected", 'de"vice', "ann"), ("client.disconnected", 'de"vice', "ann")], hook.events()
+
+
+@test
 def a_webhook_uses_its_method():
     with Hook() as hook, Exporter(webhook=hook.url, format="payload") as broker:
         for n, options in enumerate(({}, {"method": "PUT"}, {"method": "PATCH", "batch": True}), 1):

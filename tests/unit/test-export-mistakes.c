@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The warnings for queries that hardly do what their author wants, and none for correct ones. */
+/* The warnings and errors for queries that hardly do what their author wants, and none for correct ones. */
 #include "unit.h"
 
 #include "rules/mistakes.h"
@@ -24,12 +24,6 @@ check_warnings(const char *select, const char *expected)
 START_TEST(warnings_have_the_corrected_text)
 {
 	static const char *const cases[][2] = {
-		{"WHERE payload > 80", "*write number(payload) > 80"},
-		{"WHERE \"payload\">=.5", "*write number(payload) >=.5"},
-		{"WHERE qos AND -1.5 <> m.data", "*write -1.5 <> number(m.data)"},
-		{"WHERE data NOT BETWEEN 1 AND 2", "*number(data) NOT BETWEEN 1 AND 2"},
-		{"WHERE payload IN (0, 1)", "*number(payload) IN (0, 1)"},
-		{"SELECT payload AS v FROM message WHERE v = 1", "*number(v) = 1"},
 		{"WHERE length(payload) > 8 OR 2 * payload > 8 OR 8 < data->>0", ""},
 		{"WHERE payload = '1' OR topic = 'it''s (payload > 1' -- or data > 1", ""},
 		{"SELECT data->>'e' AS Event FROM message WHERE event = 'a'", "*message.Event"},
@@ -52,15 +46,11 @@ START_TEST(warnings_have_the_corrected_text)
 		{"WHERE substr(CAST(payload AS BLOB), 1, 1) = x'68'", ""},
 		{"SELECT unpack(unhex(ifnull(payload, 'a')), 0, 'Int16BE') AS a",
 	         "unpack() has no type 'Int16BE'*le'"},
-		{"WHERE topic = 't/#'", "no topic equals 't/#'*"},
 		{"WHERE unbase64(data->>'d')->>'t' > 5", "*binary JSON*AS TEXT)"},
 		{"SELECT json_extract(unhex(payload), '$.t') AS t", "*binary JSON*"},
 		{"SELECT unhex(payload) AS f FROM message WHERE f->>'t' > 5", "*binary JSON*"},
 		{"SELECT f->'t' AS t FROM (SELECT unhex(payload) f FROM message)", "*binary JSON*"},
 		{"SELECT f->'t' AS t FROM (SELECT CAST(unhex(data->>'d') AS TEXT) AS f)", ""},
-		{"WHERE topic IN ('t/+', 'u')", "no topic equals 't/+'*"},
-		{"WHERE level(topic, 2) > 100", "*write number(level(topic, 2)) > 100"},
-		{"WHERE 7 = properties->>'n'", "*write 7 = number(properties->>'n')"},
 		{"WHERE level(topic, 2) = '7' OR number(level(topic, 2)) = 7", ""},
 		{"SELECT unpack(data->>'d', 0, 'int8') AS a", "*unpack(unbase64(*"},
 		{"SELECT unpack(payload, 0, 'int16be') / 100 AS a", "*such as 10.0"},
@@ -116,40 +106,6 @@ check_all_warnings(const char *const *selects, size_t n, const char *expected)
 #define CHECK_MISTAKE(wrong, expected, right)                      \
 	(check_all_warnings(wrong, G_N_ELEMENTS(wrong), expected), \
 	 check_all_warnings(right, G_N_ELEMENTS(right), ""))
-
-START_TEST(json_text_in_the_topic_is_recognised)
-{
-	static const char *const wrong[] = {
-		"SELECT 'r/' || (data->'room') AS out_topic FROM message",
-		"SELECT qos, m.data -> 'a' -> 0 \"OUT_TOPIC\", id FROM message m",
-		"SELECT data->'room' || '/t' AS out_topic",
-		"SELECT 'r/' || (json(payload)->'r') AS out_topic",
-		"SELECT 'r/' || lower(coalesce(data->'a', 'b')) AS out_topic",
-		"SELECT replace(data->'a', ' ', '_') AS out_topic",
-		"SELECT CASE WHEN qos THEN data->'a' ELSE 'b' END AS out_topic",
-		"SELECT 'r/' || r AS out_topic FROM (SELECT data->'r' AS r FROM message)",
-		"WITH a AS (SELECT 'r/' || (data->'r') t FROM message) SELECT a.t AS out_topic",
-	};
-	static const char *const right[] = {
-		"SELECT data->'a' AS a, 'r/' || (data->'b'->>'c') AS out_topic, data->'d' AS d",
-		"SELECT (data->'a')->>'b' AS out_topic",
-		"SELECT 'r/' || (coalesce(data->'a', data->'b')->>'c') AS out_topic",
-		"SELECT data->'a' AS value, value AS out_topic FROM message, json_each(data)",
-		"SELECT CAST(qos AS TEXT) AS out_topic FROM (SELECT qos, data->'a' AS text)",
-		"SELECT iif(data->'a' IS NULL, 'a', 'b') AS out_topic",
-		"SELECT 'n/' || json_array_length(data->'a') || number(data->'b') AS out_topic",
-		"SELECT CAST(data->'a' AS INTEGER) || (1 + (data->'b')) AS out_topic",
-		"SELECT replace(data->'a', '\"', '') AS out_topic",
-		"SELECT data->'level' AS level, level(topic, 2) AS out_topic FROM message",
-		"SELECT data->'t' AS topic, m.topic AS out_topic FROM message m",
-		"SELECT r->>'a' AS out_topic FROM (SELECT data->'r' AS r FROM message)",
-		"WITH a AS (SELECT 1), b AS (SELECT data->'b' AS b) SELECT 'c' AS out_topic",
-		"SELECT data->'a' AS out_payload, 'out_topic' AS b",
-	};
-
-	CHECK_MISTAKE(wrong, "*out_topic*->>*", right);
-}
-END_TEST
 
 START_TEST(a_division_that_drops_the_fraction_is_recognised)
 {
@@ -286,8 +242,162 @@ START_TEST(only_so_many_aliases_are_followed)
 }
 END_TEST
 
+/* ---- errors ---- */
+
+/* `expected` is a pattern for the error. It is empty for a right query. */
+static void
+check_error(const char *query, const char *expected)
+{
+	g_autofree char *why = NULL;
+	g_autofree char *select = g_strconcat(g_regex_match_simple("^(SELECT|WITH) ", query, 0, 0)
+	                                              ? ""
+	                                              : "SELECT id FROM message WHERE ",
+	                                      query, NULL);
+	g_autoptr(Rule) rule = rule_new(&settings, select, &why);
+
+	ck_assert_msg(rule != NULL, "%s\ngives %s", select, why);
+
+	const char *error = rule_get_error(rule) != NULL ? rule_get_error(rule) : "";
+
+	ck_assert_msg(g_pattern_match_simple(expected, error), "%s\ngives \"%s\"", select, error);
+}
+
+START_TEST(a_comparison_with_one_result_for_all_values_is_an_error)
+{
+	static const char *const conditions[] = {
+		"payload > 80",
+		"\"payload\">=.5",
+		"80 < payload",
+		"qos AND -1.5 <> message.data",
+		"(payload) = (1)",
+		"NOT((payload <= 0x10))",
+		"payload IS NOT 1",
+		"payload = true",
+		"data NOT BETWEEN 1 AND 2",
+		"payload IN (0, 1)",
+		"payload NOT IN ('ON', 1)",
+		"CASE payload WHEN 1 THEN 1 END",
+		"iif(payload > 80, 1, 0) AND payload > 80",
+		"payload > 80 OR payload < -80",
+		"payload > 2 * 40",
+		"payload > number(data->>'limit')",
+		"payload > 80 AND number(payload) < 100",
+		"payload = 1 AND level(topic, 2) = '1'",
+		"payload = 0 AND unpack(payload, 0, 'int8')",
+		"payload > 80 /* hot */ AND EXISTS (SELECT 1 FROM json_each(data))",
+		"trim(payload) > 80",
+		"substr(payload, 1, 2) > 80",
+		"strftime('%H', 'now') >= 8",
+		"level(topic, 2) = 100",
+		"7 = properties->>'n'",
+		"data->'deg' > 30",
+		"data -> '$.a'\n>30",
+		"30 <= data->'a'->0",
+		"(data->'deg') != 30",
+		"data->>'a'->'b' BETWEEN 1 AND 2",
+		"json(payload)->'deg' > 30",
+		"data->'on' = true",
+		"data->'state' = 'on'",
+		"'True' <> data->'state'",
+		"data->'state' IN ('on', 'off')",
+		"unhex(payload) = 'ON'",
+		"unbase64(data->>'d') > 3",
+		"topic = 'a/#'",
+		"'a/+/b' == topic",
+		"topic != '#'",
+		"topic LIKE 'a/+/%'",
+		"topic NOT GLOB 'a/#'",
+		"topic =~ 'a/+'",
+		"topic IN ('a', 'b/+')",
+		"level(topic, 2) = '+'",
+	};
+	static const char *const queries[] = {
+		"SELECT data->'deg' > 30 AS is_hot FROM message",
+		"SELECT data->'deg' AS deg FROM message WHERE deg > 30",
+		"SELECT payload v FROM message WHERE 1 = v",
+		"SELECT number(payload) AS payload FROM message WHERE payload > 80",
+		"SELECT id FROM (SELECT * FROM message) WHERE payload > 80",
+		"SELECT id FROM (SELECT id, payload FROM message) WHERE payload > 80",
+		"WITH m AS (SELECT data->'deg' AS deg FROM message) SELECT deg FROM m WHERE m.deg "
+		"> 30",
+		"SELECT 1 AS a FROM message WHERE data->'a' > 1 UNION SELECT 2",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(conditions); i++)
+		check_error(conditions[i], "the query compares *");
+	for (unsigned i = 0; i < G_N_ELEMENTS(queries); i++)
+		check_error(queries[i], "the query compares *");
+}
+END_TEST
+
+START_TEST(the_error_says_what_to_write)
+{
+	check_error("80 < level(topic,\n2)",
+	            "* level(topic, 2) with 80, *write number(level(topic, 2))");
+	check_error("data->'a' = 'on'", "* data->'a' with 'on', *write ->> instead");
+	check_error("unhex(payload) = 'ON'", "*write CAST(unhex(payload) AS TEXT)*");
+	check_error("topic = 'a/#'", "* topic with 'a/#', *into topics or exclude*");
+}
+END_TEST
+
+START_TEST(a_right_query_has_no_error)
+{
+	static const char *const conditions[] = {
+		"number(payload) > 80 AND number(data->'a') > 30 AND data->>'a' > 30",
+		"length(payload) > 8 OR 2 * payload > 8 OR payload + 0 > 8 OR 8 < data->>0",
+		"80 < payload * 1 OR 80 < (payload) + 0 OR 1 = payload > '5' OR 1 < payload & 3",
+		"CAST(payload AS REAL) > 80 AND CAST(data->'a' AS INTEGER) > 3",
+		"payload = 1 || '' OR payload = (2) || 'a' OR payload = 3 -> '$'",
+		"payload = '1' OR topic = 'it''s (payload > 1' -- or data > 1",
+		"payload = qos OR timestamp > payload OR topic = 5",
+		"payload = 1 OR payload = '1'",
+		"payload IN (0, 1, '0', '1')",
+		"CASE payload WHEN 1 THEN 1 WHEN '1' THEN 1 END",
+		"CASE qos WHEN 0 THEN payload WHEN 1 THEN data->'a' WHEN 2 THEN 1 END",
+		"payload IS TRUE OR data->'on' IS NOT FALSE OR data->'a' IS NOT NULL",
+		"data->'on' = true OR data->'on' = 'true'",
+		"data->'s' = 'on' OR data->>'s' = 'on'",
+		"data->'a' IN ('true', 'null', '\"on\"', '-1.5', '[]', '{}') OR data->'a' <> ''",
+		"data->'a' = 'TRUE' COLLATE NOCASE OR data->'a' LIKE '%on%'",
+		"data->'a'->>'b' > 30 AND 30 < data->'a'->>'b' AND (data->'a')->>0 = 1",
+		"data->'a' = data->'b' AND json_array_length(data->'a') = 2",
+		"data->'a' + 0 > 30 AND -(data->'a') < 3 AND data->0 = '1'",
+		"json_extract(data, '$.a') > 3 AND json_type(data->'a') = 'text'",
+		"number(level(topic, 2)) = 7 OR level(topic, 2) = '7' OR level(payload, 1) = '+'",
+		"strftime('%s', 'now') - 5 > 0 AND instr(topic, '#') = 0",
+		"unhex(payload) = x'01' OR CAST(unhex(payload) AS TEXT) = 'ON'",
+		"topic NOT LIKE '%#%' AND topic GLOB 'a/[^#]*' AND topic LIKE 'a#_b' ESCAPE '#'",
+		"data->>'topic' = 'a/#' OR payload = 'a/#' OR 'a/#' LIKE topic",
+	};
+	static const char *const queries[] = {
+		"SELECT number(payload) AS v FROM message WHERE v > 80",
+		"SELECT 5 AS payload WHERE payload > 3",
+		"SELECT payload FROM (SELECT number(payload) AS payload FROM message) WHERE "
+		"payload > 80",
+		"SELECT data FROM (SELECT data->>'a' \"data\" FROM message) WHERE 80 < data",
+		"SELECT 1 AS a FROM (SELECT number(payload) 'payload' FROM message) WHERE payload "
+		"> 80",
+		"SELECT 1 AS a FROM (SELECT data->>'f' AS topic FROM message) WHERE topic = 'a/#'",
+		"WITH m(payload) AS (VALUES (5)) SELECT 1 AS a FROM m WHERE payload > 3",
+		"WITH m(data) AS (SELECT qos FROM message) SELECT 1 AS a FROM m WHERE data > 0",
+		"SELECT 1 AS a FROM (SELECT payload FROM message UNION SELECT 5) WHERE payload = 5",
+		"SELECT data->'q' AS qos FROM message WHERE qos > 0",
+		"SELECT data->'a' AS value FROM message, json_each(data) WHERE value > 3",
+		"SELECT data->'a' AS v FROM (SELECT data, qos AS v FROM message) WHERE v > 0",
+		"SELECT v FROM (SELECT number(v) AS v FROM (SELECT payload AS v FROM message)) "
+		"WHERE v > 3",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(conditions); i++)
+		check_error(conditions[i], "");
+	for (unsigned i = 0; i < G_N_ELEMENTS(queries); i++)
+		check_error(queries[i], "");
+}
+END_TEST
+
 UNIT_MAIN("export-mistakes", only_so_many_aliases_are_followed, warnings_have_the_corrected_text,
-          usual_mistakes_are_recognised, json_text_in_the_topic_is_recognised,
+          usual_mistakes_are_recognised, a_comparison_with_one_result_for_all_values_is_an_error,
+          the_error_says_what_to_write, a_right_query_has_no_error,
           a_division_that_drops_the_fraction_is_recognised,
           a_member_that_unpack_gets_without_decoding_is_recognised,
           small_letters_that_are_compared_with_hex_are_recognised)

@@ -65,6 +65,8 @@ apply(const char *select, VmqBytes payload)
 		if (!text_equals(item->topic, topic))
 			g_string_printf(out, "%.*s ", (int) item->topic.size, item->topic.data);
 		text_append(out, item->payload);
+		if (item->rewrite->output.key.data != NULL)
+			text_append(g_string_append(out, " key="), item_get_key(item, false));
 		describe_properties(out, item->properties);
 		describe_properties(out, item_get_headers(item));
 		item_restore(item);
@@ -149,7 +151,7 @@ START_TEST(values_keep_their_kind)
 	check("SELECT topic FROM message WHERE 0", "", "skipped");
 	check("SELECT value FROM message, json_each(data)", "[1,2]", "failed: *second row*");
 	check("SELECT sum(value) AS n FROM message, json_each(data)", "[1,2]", "{\"n\":3}");
-	check("SELECT 'x' AS out_key FROM message", "as it is", "as it is");
+	check("SELECT 'x' AS out_key FROM message", "as it is", "as it is key=x");
 	check("SELECT x'41' AS OUT_PAYLOAD, 'z' AS out_topic", "", "z A");
 	check("SELECT '' AS out_payload", "1", "");
 	check("SELECT NULL AS out_payload", "", "failed: the column out_payload is NULL");
@@ -158,6 +160,125 @@ START_TEST(values_keep_their_kind)
 	check("SELECT payload AS out_topic FROM message", "a\n", "failed: *control*");
 	check("SELECT payload AS \"header:A\", NULL AS \"header:B\" FROM message", "1", "1 A=1");
 	check("SELECT payload AS \"header:A\" FROM message", "1\r\nB: 2", "failed: *control*");
+}
+END_TEST
+
+#define ROOM "{\"r\":\"K\\u00fcche\",\"n\":3.50,\"on\":true,\"q\":\"\\\"a\\\"\",\"none\":null}"
+
+/* Checks the expression as a topic, a key and a header. NULL expects a dead letter. */
+static void
+check_plain_text(const char *expression, const char *from, const char *expected)
+{
+	static const char *const places[][3] = {{"out_topic", "", " {\"x\":1}"},
+	                                        {"out_key", "{\"x\":1} key=", ""},
+	                                        {"\"header:X-a.b\"", "{\"x\":1} X-a.b=", ""}};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(places); i++) {
+		g_autofree char *select =
+			g_strdup_printf("SELECT %s AS %s, data->'n' IS NOT NULL AS x FROM %s",
+		                        expression, places[i][0], from);
+		g_autofree char *result = g_strconcat(places[i][1], expected, places[i][2], NULL);
+
+		check(select, ROOM, expected != NULL ? result : "failed: *write ->> instead");
+	}
+}
+
+START_TEST(a_string_loses_its_quotes_in_a_topic_a_key_and_a_header)
+{
+	static const char *const rooms[] = {
+		"data->'r'",
+		"message.data -> '$.r'",
+		"json(payload)->'r'",
+		"data->('r' || '')",
+		"coalesce(data->'a', data->'r')",
+		"CAST(data->'r' AS TEXT)",
+		"CASE WHEN qos THEN data->'r' WHEN 1 THEN 'a' END",
+		"(SELECT data->'r')",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(rooms); i++)
+		check_plain_text(rooms[i], "message", "Küche");
+	check_plain_text("data->'r'", "message ORDER BY qos", "Küche");
+	check_plain_text("r", "(SELECT data, data->'r' AS r FROM message LIMIT 1)", "Küche");
+	check_plain_text("data->'q'", "message", "\"a\"");
+	check("SELECT data->'r' AS out_topic, data->'q' AS out_key, data->'r' AS out_payload FROM "
+	      "message",
+	      ROOM, "Küche \"K\\u00fcche\" key=\"a\"");
+	check("SELECT data->'none' AS out_key, data->'none' AS \"header:a\" FROM message", ROOM,
+	      ROOM);
+	check("SELECT data->'none' AS out_topic FROM message", ROOM, "failed: *is NULL");
+	check("SELECT data->0 AS \"header:a\" FROM message", "[\"a\\r\\nB: 1\"]",
+	      "failed: *control*");
+	check("SELECT data->0 AS out_topic FROM message", "[\"a/\\u0023\"]", "failed: *wildcard*");
+}
+END_TEST
+
+START_TEST(quotes_of_the_arrow_within_a_text_make_a_dead_letter)
+{
+	static const char *const wrong[] = {
+		"'r/' || (data->'r')",
+		"data->'$.\"r\"' || '/t'",
+		"data->'r' || '/' || (data->'r')",
+		"'r/' || lower(coalesce(json(payload)->'r', 'b'))",
+		"'r/' || replace(data->'r', ' ', '_')",
+		"CASE WHEN qos THEN 'r/' || (data->'r') WHEN 1 THEN 'a' END",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(wrong); i++)
+		check_plain_text(wrong[i], "message", NULL);
+	check_plain_text("'r/' || r", "(SELECT data, data->'r' AS r FROM message)", NULL);
+	check_plain_text("m.t", "(SELECT data, 'r/' || (data->'r') t FROM message) m", NULL);
+}
+END_TEST
+
+START_TEST(quotes_that_are_meant_stay)
+{
+	static const char *const cases[][2] = {
+		{"data->>'q'", "\"a\""},
+		{"'r/' || (data->>'q')", "r/\"a\""},
+		{"'\"' || (data->>'r') || '\"'", "\"Küche\""},
+		{"'\"' || (data->'n') || '\"'", "\"3.50\""},
+		{"'W/\"' || (data->'n') || '\"'", "W/\"3.50\""},
+		{"replace(data->'r', '\"', '') || (data->>'q')", "K\\u00fcche\"a\""},
+		{"json_quote(data->>'r')", "\"Küche\""},
+		{"json_quote(data->'q')", "\"\\\"a\\\"\""},
+		{"json_object('n', data->'n')", "{\"n\":3.50}"},
+		{"'{\"r\":' || (data->'r') || '}'", "{\"r\":\"K\\u00fcche\"}"},
+		{"'r/' || (data->'n') || '/' || (data->'on')", "r/3.50/true"},
+		{"'r/' || ((data->'q')->>'$')", "r/\"a\""},
+		{"iif(data->'a' IS NULL, data->>'q', 'b')", "\"a\""},
+		{"CASE data->'on' WHEN 'true' THEN data->>'q' END", "\"a\""},
+		{"number(data->'n') || (data->>'q')", "3.5\"a\""},
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(cases); i++)
+		check_plain_text(cases[i][0], "message", cases[i][1]);
+}
+END_TEST
+
+START_TEST(a_rule_with_a_wrong_comparison_neither_sends_nor_skips)
+{
+	check("SELECT id FROM message WHERE payload > 80", "9", "failed: *write number(payload)");
+	check("SELECT id FROM message WHERE topic = 'a/#'", "9", "failed: *wildcards*");
+}
+END_TEST
+
+START_TEST(json_valid_gives_no_wrong_answer_without_memory)
+{
+	g_autofree char *large = repeat("[0", ",0", 4000000, "]");
+
+	check_value("json_valid(payload)", "[1]", "1");
+	check_value("json_valid(payload)", "null", "1");
+	check_value("json_valid(payload) + json_valid('') + json_valid('{a:1}')", "[1", "0");
+	check_value("ifnull(json_valid(data), 0)", "ON", "0");
+
+	/* Newer versions of SQLite need less memory. */
+	g_autofree char *found =
+		apply("SELECT json_valid(payload) AS x FROM message", vmq_bytes(large));
+
+	ck_assert_msg(g_str_equal(found, "{\"x\":1}") ||
+	                      g_str_has_suffix(found, "64 MiB of memory"),
+	              "%s", found);
 }
 END_TEST
 
@@ -555,7 +676,11 @@ START_TEST(a_loop_is_found_exactly_if_a_topic_can_come_back)
 }
 END_TEST
 
-UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind, our_functions_work,
+UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind,
+          a_string_loses_its_quotes_in_a_topic_a_key_and_a_header,
+          quotes_of_the_arrow_within_a_text_make_a_dead_letter, quotes_that_are_meant_stay,
+          a_rule_with_a_wrong_comparison_neither_sends_nor_skips,
+          json_valid_gives_no_wrong_answer_without_memory, our_functions_work,
           a_skip_is_suspicious_if_the_query_misses_something, payloads_of_python_and_c_are_read,
           binary_payloads_are_decoded, wrong_queries_are_refused,
           unpack_reads_the_extreme_values_of_each_type, a_payload_cannot_forge_a_member,

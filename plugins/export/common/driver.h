@@ -35,7 +35,8 @@ typedef struct {
 	char         *name, *target, *dead_letter_topic;
 	char         *destination; /* The SQL table, InfluxDB measurement or Kafka topic. */
 	char        **topics, **excluded;
-	char         *select; /* The query (rule.h). */
+	char         *select;      /* The query (rule.h). */
+	char         *query_error; /* See rule_get_error(). */
 
 	/* The entries of the option `headers` (HTTP) or `properties` (Kafka). */
 	char **extras;

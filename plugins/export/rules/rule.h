@@ -29,6 +29,12 @@ void  rule_free(Rule *rule);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Rule, rule_free)
 
 /*
+ * Returns why the query is certainly wrong (comparisons.h), or NULL. Such a rule fails for every
+ * message, so that it neither sends a wrong result nor skips anything.
+ */
+const char *rule_get_error(const Rule *rule);
+
+/*
  * Gives an open item its output (item.h), or else FATE_SKIPPED or FATE_FAILED. Returns false if
  * the query was cancelled, which leaves the item unchanged.
  */

@@ -83,6 +83,22 @@ sql_text_fetch(const SqlText *text, const GMatchInfo *match, int group)
 	return g_strndup(text->sql + MAX(start, 0), (size_t) (end - start));
 }
 
+char *
+sql_text_mark(const SqlText *text, const char *pattern)
+{
+	char *mask = g_strdup(text->mask);
+	g_autoptr(GMatchInfo) match = sql_text_search(text, "'(_*)'");
+
+	for (int start = 0; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_autofree char *string = sql_text_fetch(text, match, 1);
+
+		if (*string != '\0' && sql_mask_has(string, "%s", pattern) &&
+		    g_match_info_fetch_pos(match, 1, &start, NULL))
+			mask[start] = 'a';
+	}
+	return mask;
+}
+
 /* As in LIKE 't%' */
 static bool
 has_start_of_python_word(const SqlText *text)

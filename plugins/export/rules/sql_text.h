@@ -28,5 +28,8 @@ bool        sql_mask_has(const char *mask, const char *format, ...) G_GNUC_PRINT
 /* Returns a copy of the part of the query that this group has matched in the mask. */
 char *sql_text_fetch(const SqlText *text, const GMatchInfo *match, int group);
 
+/* Returns a copy of the mask, in which each string whose content matches the pattern is 'a__'. */
+char *sql_text_mark(const SqlText *text, const char *pattern);
+
 /* Returns whether the query expects Python's True, False or None as a text. */
 bool sql_text_has_python_word(const SqlText *text);
