@@ -1,7 +1,7 @@
 # vibemqd.yaml - configuration of vibemqd(8), described in vibemqd.yaml(5)
 #
-# The options below are commented out. Those of the broker have their default values; for plugins, some
-# values are examples, and the manual pages have further options. To change an option, remove the "#"
+# The options below are commented out. Most have their default values; a few, and some of the
+# plugins, have examples. The manual pages have further options. To change an option, remove the "#"
 # from its line and from the line of its section.
 #
 # Files in the folder conf.d beside this file are merged into it, in the order of their names. A value
@@ -25,9 +25,9 @@
     # Behind an HTTP proxy, trusted_proxies lists the networks whose X-Forwarded-For names the client.
     #websocket: { path: /mqtt, origins: [https://app.example.org] }
     # Whether a proxy tells the addresses of its clients with the PROXY protocol, and the networks of such
-    # proxies. By default these are loopback and private networks.
+    # proxies, such as [10.0.0.0/8]. By default these are loopback and private networks.
 #    proxy_protocol: false
-#    from:
+#    from: []
     # Whether the user name is the Common Name of a certificate that such a proxy has verified.
 #    proxy_identity: false
     # The versions of MQTT that clients of this listener may use.
@@ -38,13 +38,13 @@
 #    max_qos: 2
 #    topic_alias_maximum: 65535
 #    topic_alias_maximum_out: 65535
-    # A prefix for all topics of the clients of this listener, such as tenant1/.
-#    mount_point:
+    # A prefix for all topics of the clients of this listener; by default none.
+#    mount_point: tenant1/
     # Whether that is plain text. Otherwise %u in it stands for the user name.
 #    literal_mount_point: false
     # true admits everybody, unless a plugin such as auth decides. false refuses clients without a user name.
     # By default, only a listener on loopback admits clients that nothing has checked.
-#    allow_anonymous:
+#    allow_anonymous: false
     # Whether clients without a client identifier are assigned one, and how it begins.
 #    allow_empty_client_id: true
 #    assigned_id_prefix: auto-
@@ -248,7 +248,7 @@
 # The plugins (restart), in the order in which they are asked. By default there are none. The name is that
 # of a file in the folder of plugins. For a file elsewhere, add its path: FILE.
 #plugins:
-  # Users and their rights: vibemq-auth(7). Without this plugin every client may do everything. `users` and
+  # Users and their rights: vibemq-auth(7). Without it, a client that may connect may do everything. `users` and
   # `acl` also take the password_file and the acl_file of mosquitto.
 #  - name: auth
 #    users: /etc/vibemq/passwd
@@ -341,7 +341,7 @@
 #    address: 127.0.0.1:9883
     # A file with a token in each line. Who has one may read and change everything, but not see payloads.
     # Without tokens, require_login and the plugin auth, every user of this machine may read all but payloads.
-#    token_file:
+#    token_file: /etc/vibemq/http.token
     # Tokens with a name for the log, and with rights: read, change, payloads, or publish with topics.
 #    tokens:
       #- { name: anna, file: /etc/vibemq/anna.token, rights: [read, change, payloads] }

@@ -180,6 +180,7 @@ def listeners_limits_and_other_guards_are_compared(nodes):
     ], [({"limits": {**node.settings.get("limits", {}), "memory_limit": "1GiB"}}, "limits.memory_limit")] + [
         ({"listeners": [dict(plain, **change)]}, "listener_logins")
         for change in ({"proxy_protocol": True, "proxy_identity": True, "from": ["127.0.0.1"]}, {"mount_point": "a/"})])
+    node.reload(listeners=[plain])
     before = digests(node)
     assert not {"limits.queue_memory", "limits.max_traffic_bytes"} & set(before)
     added, = set(digests(restart_with(node, tiny.section("on_connect", "users")))) - set(before)

@@ -12,6 +12,7 @@ from lib.accounts import try_login
 from lib.cluster import Cluster, gossip_address
 from lib.control import vibemqctl
 from lib.dead_nodes import crash, find_session, leave_session, publish, take
+from lib.digests import restart_with
 from lib.guide import TOP
 from lib.tap import run, skip, test, within
 from lib.wait import wait_until
@@ -26,7 +27,7 @@ def make_secret(etc):
     subprocess.run(["sh", "-ec", command.replace("-g vibemq", "-g %d" % os.getgid()).replace(ETC, etc)], check=True)
 
 
-def configure(node, etc, has_passwords=False):
+def configure(node, etc):
     try:
         import yaml
     except ImportError:
@@ -34,10 +35,6 @@ def configure(node, etc, has_passwords=False):
     (listing,) = re.findall(r"(?s)```yaml\n(.*?)```", FIRST_SECTION)
     listing = re.sub(r"node(\d):7946", lambda seed: gossip_address(int(seed[1])), listing).replace(ETC, etc)
     node.settings.update(yaml.safe_load(listing))
-    if has_passwords:
-        files = {name: yaml.safe_load(line) for line, name in re.findall(r"echo '(.*)' >\S+/(\w+)", FIRST_SECTION)}
-        assert files["listeners"] == {"listeners": [{"address": "0.0.0.0:1883"}]}, files
-        node.settings["plugins"] += files["passwords"]["plugins"]
     plugins = {plugin["name"]: plugin for plugin in node.settings["plugins"]}
     plugins["persist"]["path"] = os.path.join(node.dir, "data")
     plugins["cluster"].update({key: node.options[key] for key in ("node_id", "gossip_addr", "peer_addr")})
@@ -67,8 +64,13 @@ def only_the_user_that_was_created_at_one_node_can_connect_to_another():
         make_secret(etc)
         nodes = Cluster()
         for node in nodes.nodes:
-            configure(node, etc, has_passwords=True)
+            configure(node, etc)
         with nodes:
+            import yaml
+            files = {name: yaml.safe_load(line) for line, name in re.findall(r"echo '(.*)' >\S+/(\w+)", FIRST_SECTION)}
+            assert files["listeners"] == {"listeners": [{"address": "0.0.0.0:1883"}]}, files
+            for node in nodes.nodes[:2]:
+                restart_with(node, *files["passwords"]["plugins"])
             (command,) = re.findall(r"(?m)^    vibemqctl (.*)", FIRST_SECTION)
             password = vibemqctl(nodes[1], *command.split()).split()[-1]
             wait_until(lambda: try_login(nodes[2], "alice", password) == 0, 20, nodes[2].log)

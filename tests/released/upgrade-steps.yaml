@@ -9,5 +9,17 @@
 #
 # A test fails for an edit without which the configuration is valid, and for a listed item that has not changed.
 
+Set the audience of a provider's tokens:
+Open the listeners of a plugin that only refuses:
+List the sites of your web pages:
+Say who may connect to a network listener:
+  contrib/cluster/node1.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
+  contrib/docker/vibemqd.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
+Give the cluster a secret:
+Remove restrictions that have no value:
+Move plugins that decide before auth:
+Check the claim acl in your tokens:
+Keep an old authority until its devices have new certificates:
+Expect "unknown" from may-publish and may-subscribe:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:

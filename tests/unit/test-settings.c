@@ -121,7 +121,7 @@ START_TEST(every_option_of_a_listener_reaches_its_field)
 		"  topic_alias_maximum: 4\n  topic_alias_maximum_out: 5\n"
 		"  mount_point: a/b/\n  allow_anonymous: false\n"
 		"  allow_empty_client_id: false\n  assigned_id_prefix: ''\n"
-		"- {address: '127.0.0.1:3', protocol_versions: 5, mount_point: ''}\n",
+		"- {address: '127.0.0.1:3', protocol_versions: 5, mount_point: '${VMQ_UNSET:-}'}\n",
 		&settings);
 	const SettingsListener *listener = &settings.listeners[1];
 
@@ -214,11 +214,12 @@ END_TEST
 START_TEST(an_empty_list_of_proxies_is_not_the_default)
 {
 	Settings settings;
-	g_autoptr(VmqConf) root = read_settings(
-		"listeners:\n- {address: 'a:1', proxy_protocol: true, from: []}\n"
-		"- {address: 'a:2', proxy_protocol: true}\n"
-		"- address: 'a:3'\n  proxy_protocol: true\n  from:\n  protocol_versions:\n",
-		&settings);
+	g_autoptr(VmqConf) root =
+		read_settings("listeners:\n- {address: 'a:1', proxy_protocol: true, from: []}\n"
+	                      "- {address: 'a:2', proxy_protocol: true}\n"
+	                      "- address: 'a:3'\n  proxy_protocol: true\n  from: ${VMQ_UNSET:-}\n"
+	                      "  protocol_versions:\n",
+	                      &settings);
 
 	ck_assert_ptr_null(settings.listeners[0].layers.proxies[0]);
 	for (unsigned i = 1; i < 3; i++)

@@ -159,20 +159,20 @@ def a_line_that_is_more_or_less_than_a_token_is_told(folder):
 def a_denial_that_would_deny_nothing_is_told(folder):
     for line, why in (("deny: #", "with the quotes"), ("deny: # # all", "with the quotes"),
                       ("deny: [#]", "with the quotes"), ("deny: [a, #]", "with the quotes"),
+                      ("deny:", "no value"), ("deny: ~", "no value"), ("deny: #/a", "needs quotes"),
                       ("deny: a, b", "as a list"), ("deny: [a,\u00a0b]", "no-break space")):
         found = check_role(folder, line, EX_CONFIG)
         assert "acl:4:" in found and why in found, (line, found)
     for line in ("deny:\n      - a\n      - #", "deny:\n      - a\n      - # all"):
         assert "acl:6:" in (found := check_role(folder, line, EX_CONFIG)) and "quotes" in found, found
-    for line, why in (("deny:", "no value"), ("deny: ~", "no value"), ("deny: ${UNSET:-}", "no value"),
-                      ("deny: #/a", "needs quotes"), ("deny: a,b", "one value"), ("deny: a\n      b", "one value"),
+    for line, why in (("deny: a,b", "one value"), ("deny: a\n      b", "one value"),
                       ("deny: ['a, b']", "one value"), ("deny: |\n      a\n", "one value"), ("deny: 'a '", "a space"),
                       ("deny: a/*", "no wildcard"), ("deny: a/b*", "no wildcard"), ("deny: a/ #", "remove the space"),
                       ("deny: a/{username}/#", "%u"), ('deny: "a,b"', "one value"), ("deny: 'a;b'", "one value")):
         found = check_role(folder, line, 0)
         assert found.count("acl:4:") == 1 and why in found, (line, found)
     for line in ("deny: []", "deny: '#'", "deny: a/#", "deny: ['living room/#']", "deny: #\n      - a",
-                 "deny: a/ # with the slash", "deny: ['a,b']"):
+                 "deny: ${UNSET:-}", "deny: a/ # with the slash", "deny: ['a,b']"):
         assert "acl:" not in check_role(folder, line, 0), line
 
 

@@ -81,9 +81,9 @@ def a_listener_with_an_invalid_address_is_refused(broker):
 
 @test
 def pre_shared_keys_and_certificates_need_separate_listeners(broker):
-    for certificate in ("cert: c.pem, key: c.key", "certificates: [{ cert: c.pem, key: c.key }]",
+    for certificate in ("cert: c.pem, key: ./c.key", "certificates: [{ cert: c.pem, key: ./c.key }]",
                         "client_ca: ca.pem, require_client_cert: true"):
-        broker.refuses(LISTENER + "    tls: { psk_file: keys, %s }\n" % certificate,
+        broker.refuses(LISTENER + "    tls: { psk_file: ./keys, %s }\n" % certificate,
                        "v.yaml:3:22: psk_file: cannot be used together with certificates: give each a listener")
 
 
@@ -248,7 +248,7 @@ def a_host_name_with_a_comma_causes_a_warning_that_names_the_option(broker):
             (export % 'webhook: "https://ann:a,b@a.test/c,d?e,f"', None),
             (export % 'kafka: "a.test:9092,b.test:9092"', None),
             (export % 'postgresql: "postgresql://a.test,b.test/db"', None),
-            (CLUSTER + 'seeds: ["a.test,b.test:7946"]', "seeds: .*comma"),
+            (CLUSTER + 'seeds: ["a.test,b.test:7946"]\n    secret_mode: none', "seeds: .*comma"),
             ('server_reference: "a.test:1883,b.test:1883"', "server_reference: .*comma")):
         assert broker.run(LISTENER + text + "\n", "--check-config")[0] == 0, broker.output
         found = re.findall(r"warn .*v\.yaml:\d+:\d+: (.*comma.*)", broker.output)
@@ -279,9 +279,10 @@ def an_address_in_use_fails_with_status_1(broker):
 
 @test
 def the_check_opens_addresses_and_looks_up_seeds(broker):
-    status, output = broker.run("listeners: [{address: 192.0.2.1:1883}]\n", "--check-config")
+    status, output = broker.run("listeners: [{address: 192.0.2.1:1883, allow_anonymous: true}]\n", "--check-config")
     assert status == 1 and output.startswith("v.yaml:1:23: address: cannot listen on 192.0.2.1:1883: "), output
-    assert broker.run(LISTENER + CLUSTER + "seeds: [nowhere.invalid:7946]\n", "--check-config")[0] == 0
+    assert broker.run(LISTENER + CLUSTER + "seeds: [nowhere.invalid:7946]\n    secret_mode: none\n",
+                      "--check-config")[0] == 0
     assert "v.yaml:5:12: seeds: nowhere.invalid:7946 does not resolve on this machine now" in broker.output, broker.output
 
 

@@ -188,7 +188,7 @@ def the_alert_fires_for_many_refusals_or_lasting_ones_and_then_ends():
 
 
 @test
-def an_authority_is_replaced_as_the_guide_says_and_only_a_ban_disconnects():
+def an_authority_is_replaced_as_the_guide_says():
     with Authority() as old, Authority() as new:
         new.run("req", "-x509", "-key", "ca.key", "-subj", "/O=Works/CN=new", "-out", "ca.pem")
         issue(old, "meter")
@@ -211,6 +211,9 @@ def an_authority_is_replaced_as_the_guide_says_and_only_a_ban_disconnects():
             assert (line["certificate_subject"], line["certificate_issuer"]) == ("CN=meter", "O=Works,CN=new")
             assert round(line["certificate_expires_s"] / 86400) == 2
             assert re.search("certificate issuer +CN=test authority", vibemqctl(broker, "client", "a"))
+            broker.reload()
+            for client in clients:
+                client.pinged()
             broker.client("plain")
             assert "certificate" not in vibemqctl(broker, "client", "plain")
             trust(new, revoked=["meter"])
@@ -218,9 +221,6 @@ def an_authority_is_replaced_as_the_guide_says_and_only_a_ban_disconnects():
             for files in old, new:
                 knock(broker, tls(context_of(files, "meter", old)), Websocket)
             await_count(broker, 2)
-            for client in clients:
-                client.pinged()
-            vibemqctl(broker, "ban", "--user", "meter")
             for client in clients:
                 client.expect(p.DISCONNECT)
 

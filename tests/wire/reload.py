@@ -17,6 +17,7 @@ from lib.wait import wait_until
 LOCAL = {"address": "127.0.0.1:0"}
 ELSEWHERE = {"address": "127.0.0.2:0"}
 NAMED = dict(LOCAL, allow_anonymous=False)
+ADMITS = [tiny.section("on_connect", "a")]      # the user "a=allow"
 KEPT = "only a restart can change these, which stay as they are: "
 CHECK = "; before you restart, run `vibemqd --check-config -c FILE`\n"
 
@@ -40,7 +41,7 @@ def check_anonymous_refused(broker, at=0):
     conversation = broker.open(at=at)
     conversation.connect("anonymous")
     conversation.expect_refused(0x87, 5)
-    broker.client("named", at=at, username="u").pinged()
+    broker.client("named", at=at, username="a=allow").pinged()
 
 
 def check_served(host, port, client_id="c"):
@@ -107,7 +108,7 @@ def another_process_cannot_take_a_port(broker):
 
 
 @test
-@config(listeners=[NAMED])
+@config(listeners=[NAMED], plugins=ADMITS)
 def a_listener_that_cannot_be_opened_changes_nothing(broker):
     """The new one that comes first is closed again."""
     port = free_port(socket.SOCK_STREAM)
@@ -122,7 +123,7 @@ def a_listener_that_cannot_be_opened_changes_nothing(broker):
 
 
 @test
-@config(listeners=[dict(ELSEWHERE, allow_anonymous=True), NAMED])
+@config(listeners=[dict(ELSEWHERE, allow_anonymous=True), NAMED], plugins=ADMITS)
 def options_apply_to_the_listener_with_the_same_address_in_any_order(broker):
     for listeners in ([NAMED, ELSEWHERE], [NAMED], [dict(ELSEWHERE, max_qos=1), NAMED]):
         for _ in range(2):
@@ -133,9 +134,9 @@ def options_apply_to_the_listener_with_the_same_address_in_any_order(broker):
 
 
 @test
-@config(listeners=[LOCAL])
+@config(listeners=[LOCAL], plugins=ADMITS)
 def anonymous_clients_are_disconnected_when_their_listener_wants_a_user_name(broker):
-    anonymous, named = broker.client("anonymous"), broker.client("named", username="u")
+    anonymous, named = broker.client("anonymous"), broker.client("named", username="a=allow")
     broker.reload(listeners=[NAMED])
     anonymous.expect_closed(0x87)
     named.pinged()

@@ -57,7 +57,7 @@ def no_listener_opens_before_the_plugin_that_guards_it(broker):
                       [dict(first, max_connections=5)]):
         text, status = reload(broker, listeners=listeners)
         assert status == 1 and "restart the broker" in text, (listeners, text)
-    assert reload(broker, listeners=[{"max_qos": 2, "allow_anonymous": "yes", **first}])[1] == 0
+    assert reload(broker, listeners=[{"max_qos": 2, "allow_empty_client_id": "yes", **first}])[1] == 0
     assert reload(broker, listeners=both, plugins=[broker.options, {"name": "export"}])[1] == 0 and is_open(port)
     assert reload(broker, listeners=[first], plugins=[broker.options, AUTH])[1] == 0
     wait_until(lambda: not is_open(port), 10)
