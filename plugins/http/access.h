@@ -47,7 +47,7 @@ typedef struct {
 
 	bool requires_login;
 
-	/* That or tokens are set, or were since the start. False: everybody on this machine may read. */
+	/* That or tokens are set, or were since the start. False: only this machine is answered. */
 	bool needs_token;
 } Access;
 

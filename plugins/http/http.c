@@ -52,6 +52,19 @@ has_tokens(const Http *http)
 	return http->access->needs_token;
 }
 
+/*
+ * Who asks without a token or a login; NULL: such a request is refused. The plugin auth keeps
+ * the users of this machine out, unless one of the two options for them is set.
+ */
+static const Holder *
+get_everybody(const Http *http)
+{
+	bool is_opened = http->trusts_proxies || http->everybody.rights & ACCESS_PAYLOADS;
+
+	return !has_tokens(http) && (vmq_operators_get() == NULL || is_opened) ? &http->everybody
+	                                                                       : NULL;
+}
+
 /* ---- answers that need to know how this node is ---- */
 
 typedef struct {
@@ -414,7 +427,7 @@ answer_locally(const Asked *asked, const Route *route)
 
 /* NULL: the request has no valid token. The holder of a login is put into `login`. */
 static const Holder *
-find_holder(const Http *http, const VmqHttpRequest *request, Holder *login)
+find_holder(const Http *http, const Route *route, const VmqHttpRequest *request, Holder *login)
 {
 	const Holder *holder = access_find(http->access, access_get_token(request));
 
@@ -425,7 +438,12 @@ find_holder(const Http *http, const VmqHttpRequest *request, Holder *login)
 
 	if (state == LOGIN_VALID)
 		return login;
-	return state == LOGIN_NONE && !has_tokens(http) ? &http->everybody : NULL;
+	if (state == LOGIN_ENDED)
+		return NULL;
+	/* A Prometheus on this machine cannot log in. */
+	if (route != NULL && route->answer == answer_metrics && !has_tokens(http))
+		return &http->everybody;
+	return get_everybody(http);
 }
 
 /*
@@ -436,8 +454,7 @@ static bool
 token_has_rights(const char *token, unsigned rights)
 {
 	const Holder *holder = token != NULL ? access_find(running->access, vmq_bytes(token))
-	                       : has_tokens(running) ? NULL
-	                                             : &running->everybody;
+	                                     : get_everybody(running);
 
 	return ((holder != NULL ? holder->rights : 0) & rights) == rights;
 }
@@ -447,9 +464,10 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 {
 	g_auto(Holder) login = {0};
 	Http        *http = data;
-	Asked        asked = {http, exchange, request, {0}, find_holder(http, request, &login)};
+	Asked        asked = {http, exchange, request, {0}, NULL};
 	const Route *route = find_route(&asked);
 
+	asked.holder = find_holder(http, route, request, &login);
 	/* A change of the password ends its own token, and must still be answered. */
 	if (asked.holder == &login && route != NULL && route->answer != answer_password)
 		exchange_set_guard(exchange, login_is_valid, login.token);
@@ -471,10 +489,11 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 	         login_find(request, &login) == LOGIN_ENDED)
 		login_refuse(exchange, access_get_refusal(request), LOGIN_HAS_ENDED);
 	else if (!route->is_public && asked.holder == NULL)
-		exchange_refuse(exchange, access_get_refusal(request),
-		                "WWW-Authenticate: Bearer\r\n",
-		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
-		                "option token_file or tokens, or of /login");
+		exchange_refuse(
+			exchange, access_get_refusal(request), "WWW-Authenticate: Bearer\r\n",
+			"this needs \"Authorization: Bearer TOKEN\", with a token of the "
+			"option token_file or tokens, or of /login; \"vibemqctl user console "
+			"NAME --rights read\" lets a user log in");
 	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
 		exchange_refuse(exchange, "403 Forbidden", "", access_explain(asked.holder));
 	else if (!has_tokens(http) && (!route->is_public || route->answer == answer_login) &&
@@ -498,7 +517,7 @@ get_json_limit(void *data, const VmqHttpRequest *request)
 		return emqx_get_body_limit(http->access, request, http->max_body_size);
 	if (route->answer == answer_login || route->answer == answer_password)
 		return LOGIN_BODY_BYTES;
-	if (find_holder(http, request, &login) == NULL)
+	if (find_holder(http, route, request, &login) == NULL)
 		return 1;
 	return http->max_body_size;
 }
@@ -742,15 +761,24 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 	set_tls(http, tls);
 	running = http;
 	access_warn(http->access);
-	vmq_info("http", "http%s://%s%s", http->has_tls ? "s" : "",
-	         server_get_address(http->server),
-	         has_tokens(http) ? ""
-	                          : ": everybody on this machine may read; for changes, set "
-	                            "token_file");
+	vmq_info("http", "http%s://%s", http->has_tls ? "s" : "", server_get_address(http->server));
 	return http;
 }
 
-static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check, .on_reload = on_reload};
+/* The plugin auth may start after this one. */
+static void
+on_started(void *state)
+{
+	if (get_everybody(state) != NULL)
+		vmq_info("http", "everybody on this machine may read; for changes, set token_file");
+	else if (!has_tokens(state))
+		vmq_info("http",
+		         "the console and the API need a login: \"vibemqctl user console NAME "
+		         "--rights read\" allows it for a user");
+}
+
+static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check, .on_started = on_started,
+                               .on_reload = on_reload};
 
 VMQ_OWN_PLUGIN;
 VMQ_PLUGIN_DEFINE(http, "metrics, health checks, commands and a console over HTTP", options,

@@ -211,8 +211,25 @@ def a_browser_with_a_proof_signs_in_while_strangers_wait(broker):
 
 @test
 @within(240)
-def without_tokens_a_user_signs_in_to_change_and_signs_out(broker):
+def without_tokens_the_login_page_says_how_to_get_a_user(broker):
     del broker.options["tokens"]
+    restart_with(broker, {"name": "auth"})
+    browser = get_browser()
+    browser.open("http://%s:%d/" % broker.address())
+    browser.sees(".login", "vibemqctl user console NAME --rights read")
+    look(browser, "login-without-tokens")
+    add_operator(broker, "anna")
+    browser.submit(".by-password", user="anna", password=PASSWORD)
+    browser.sees("#account", "may only read")
+    browser.click("#account button", "Sign out")
+    browser.sees(".login")
+
+
+@test
+@within(240)
+def where_this_machine_may_read_a_user_signs_in_to_change_and_signs_out(broker):
+    del broker.options["tokens"]
+    broker.options["trust_proxies"] = True
     restart_with(broker, {"name": "auth"})
     add_operator(broker, "anna", "change")
     browser = open_page(broker, "Users")

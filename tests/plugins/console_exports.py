@@ -287,7 +287,7 @@ def the_overview_has_the_last_backup_and_one_banner_for_a_failing_database(_):
     site = Secured(secured=True)
     database = {"url": "host=" + site.nodes[0].dir, "login_query": "SELECT $username AS password_hash"}
     for node in site.nodes:
-        node.settings["plugins"] += [{"name": "http", "address": "127.0.0.1:0"},
+        node.settings["plugins"] += [{"name": "http", "address": "127.0.0.1:0", "trust_proxies": True},
                                      {"name": "auth", "allow_anonymous": True, "sources": [{"postgresql": database}]}]
     with site:
         cluster.await_whole(site.nodes)

@@ -26,7 +26,8 @@ HEAD += b"Content-Type: application/json\r\n"
 
 def given(one):
     broker = Broker(**{"has_token": True, **one.config})
-    broker.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+    if "token_file" in broker.options:
+        broker.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
     return with_control(broker)
 
 

@@ -257,7 +257,7 @@ def a_browser_may_leave_and_the_broker_may_stop_while_passwords_are_checked(brok
 def without_tokens_a_login_works_on_this_machine_and_with_require_login_everywhere(broker):
     add_operator(broker, "anna", "change")
     token, foreign = log_in(broker, "anna"), ({"Host": "mq.test"}, {"X-Forwarded-Proto": "https"})
-    assert [call(broker, "kick", {"client": "x"}, one)[0] for one in ("", token, token + "x")] == [403, 200, 401]
+    assert [call(broker, "kick", {"client": "x"}, one)[0] for one in ("", token, token + "x")] == [401, 200, 401]
     for fields in foreign:
         assert attempt(broker, "anna", **fields)[0] == call(broker, "status", token=token, **fields)[0] == 403
     assert broker.ask("/metrics")[0] == 200
@@ -267,6 +267,32 @@ def without_tokens_a_login_works_on_this_machine_and_with_require_login_everywhe
         assert broker.ask("/metrics")[0] == 401
         for fields in foreign:
             assert attempt(broker, "anna", **fields)[0] == call(broker, "status", token=token, **fields)[0] == 200
+
+
+@test
+def without_tokens_only_health_checks_metrics_and_the_files_of_the_console_need_no_login(broker):
+    for _ in range(2):
+        for path in "/api/clients", "/api/v1/find", "/api/v1/user-list", "/api/v1/openapi.json", "/whoami":
+            for token in None, TOKEN:
+                status, text = broker.ask(path, token=token)
+                assert status == 401 and "vibemqctl user console" in text, (path, status, text)
+        for path in "/", "/console/login.js", "/health/live", "/health/ready", "/metrics":
+            assert broker.ask(path)[0] == 200, path
+        assert broker.ask("/metrics", Via="1.1 proxy")[0] == broker.ask("/metrics", Host="mq.test")[0] == 403
+        assert broker.logged("the console and the API need a login")
+        broker.stop()
+        broker.settings["plugins"].reverse()
+        broker.start()
+
+
+@test
+def without_tokens_show_payloads_and_trust_proxies_let_this_machine_read_without_a_login(broker):
+    for option in "show_payloads", "trust_proxies":
+        for is_set, status in (True, 200), (False, 401):
+            broker.options[option] = is_set
+            broker.reload()
+            assert broker.ask("/api/v1/find")[0] == status, option
+            assert call(broker, "kick", {"client": "x"}, "")[0] == (403 if is_set else 401)
 
 
 @test
