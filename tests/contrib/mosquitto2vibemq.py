@@ -47,6 +47,7 @@ def a_small_file_is_translated_completely(folder):
     assert_equal(result.yaml, """
 listeners:
   - address: 192.0.2.10:1883
+    allow_anonymous: true
 limits:
   max_queued_messages: 500
 sys_interval: 30s
@@ -77,6 +78,7 @@ def the_configuration_of_debian_and_its_include_dir_are_translated(folder):
     assert_equal(result.yaml, """
 listeners:
   - address: "[::]:1883"
+    allow_anonymous: true
 limits:
   max_queued_messages: 0
 plugins:
@@ -99,6 +101,7 @@ def listeners_with_settings_of_their_own_are_translated(folder):
 listeners:
   - address: 127.0.0.1:1883
     max_connections: 0
+    allow_anonymous: true
   - address: "[::]:1884"
     allow_empty_client_id: false
     max_connections: 1000
@@ -127,7 +130,6 @@ limits:
 plugins:
   - name: auth
     allow_anonymous: true
-    disconnect_on_password_change: true
     listeners:
       - address: 127.0.0.1:1883
         allow_unknown_users: true
@@ -174,7 +176,6 @@ def listeners_keep_their_own_password_files_and_acl_files(folder):
     assert_equal(result.yaml.replace(folder, "").partition("plugins:\n")[2], """
   - name: auth
     users: /a
-    disconnect_on_password_change: true
     listeners:
       - address: "[::1]:3"
         users: /b
@@ -288,6 +289,7 @@ listeners:
       cert: /tls/server.pem
       key: /tls/server.key
       min_version: 1.3
+    allow_anonymous: true
   - address: "[::1]:2"
     tls:
       cert: /tls/server.pem
@@ -297,11 +299,14 @@ listeners:
       require_client_cert: true
       identity: cn
       ignore_uid: true
+    allow_anonymous: true
   - address: "[::1]:3"
     tls:
       cert: /tls/server.pem
       key: /tls/server.key
-    websocket: {}
+    websocket:
+      origins: ["*"]
+    allow_anonymous: true
 """)
     assert "cafile: note: clients show no certificates" in result.messages[0], result.messages
     assert "use_identity_as_username: if a certificate has several" in result.messages[1], result.messages
@@ -321,6 +326,7 @@ listeners:
       identity: cn
       ciphers: PSK-AES128-CCM:DEFAULT
       ciphers_tls13: TLS_AES_128_GCM_SHA256
+    allow_anonymous: true
 """ % folder)
     assert result.status == 0
 
@@ -335,8 +341,10 @@ listeners:
   - address: "[::1]:1"
     websocket:
       origins: [https://a.example.org, https://b.example.org:8443]
+    allow_anonymous: true
   - address: "[::1]:2"
     proxy_protocol: true
+    allow_anonymous: true
 """)
     assert "m.conf:6: http_dir: vibemqd serves no files" in result.messages and result.status == 1
 
@@ -347,7 +355,9 @@ def unix_sockets_are_translated(folder):
     assert_equal(result.yaml, """
 listeners:
   - address: unix:/run/mosquitto/m.sock
+    allow_anonymous: true
   - address: unix:%s/m.sock
+    allow_anonymous: true
 """ % folder)
     assert "m.conf:4: listener: port 0 needs the path of a Unix socket; the listener is left out" in result.messages
 
@@ -384,8 +394,10 @@ def without_a_listener_only_this_machine_can_connect(folder):
 listeners:
   - address: 127.0.0.1:1883
     topic_alias_maximum: 3
+    allow_anonymous: true
   - address: "[::1]:1883"
     topic_alias_maximum: 3
+    allow_anonymous: true
 """)
     assert result.status == 0
 
@@ -394,7 +406,7 @@ listeners:
 def the_default_of_allow_anonymous_is_that_of_mosquitto_2(folder):
     closed, auth = "    allow_anonymous: false\n", "plugins:\n  - name: auth\n"
     for conf, wanted in (("listener 1 ::1\n", closed + auth),
-                         ("listener 1 ::1\nallow_anonymous true\n", ""),
+                         ("listener 1 ::1\nallow_anonymous true\n", "    allow_anonymous: true\n"),
                          ("port 1\nbind_address ::1\n", closed + auth),
                          ("per_listener_settings true\nallow_anonymous true\nlistener 1 ::1\n", closed + auth)):
         write(folder, "m.conf", conf)
@@ -413,6 +425,7 @@ def values_are_converted_without_a_change_of_meaning(folder):
 listeners:
   - address: "[::1]:1"
     assigned_id_prefix: "a b"
+    allow_anonymous: true
 limits:
   session_expiry_max: 36h
   keep_alive_max: 0s

@@ -201,11 +201,11 @@ listeners:
     allow_anonymous: false
   - address: "[::1]:2"
     assigned_id_prefix: guest-
+    allow_anonymous: true
 plugins:
   - name: auth
     users: /passwd
     allow_anonymous: true
-    disconnect_on_password_change: true
     listeners:
       - address: "[::1]:2"
         users: /passwd
@@ -255,7 +255,7 @@ def the_size_of_packets_is_that_of_the_version(folder):
 
 @test
 @within(60)
-def large_messages_ipv6_and_every_websocket_path_work_by_default(folder):
+def large_messages_ipv6_and_every_websocket_path_and_origin_work_by_default(folder):
     need_ipv6()
     ports = set()
     while len(ports) < 2:
@@ -274,7 +274,7 @@ def large_messages_ipv6_and_every_websocket_path_work_by_default(folder):
         writer.drop()
         for path in "/", "/ws":
             browser = broker.open(at=1)
-            browser.socket = Websocket(browser.socket, path)
+            browser.socket = Websocket(browser.socket, path, fields="Origin: https://site.example\r\n")
             browser.connected("browser")
 
 

@@ -307,8 +307,6 @@ class Conversion:
         section: Section = {"name": "auth", **common}
         if any(listener.is_anonymous for listener in self.kept()):
             section["allow_anonymous"] = True
-        if any("users" in listener.files for listener in self.kept()):
-            section["disconnect_on_password_change"] = True
         others: list[str] = []
         for listener in self.kept():
             own: Section = {} if listener.files == common else {**listener.files}

@@ -311,11 +311,10 @@ class Listener:
             if self.left_out is None:       # else it may only follow from the first reason
                 self.leave_out(self.line, str(why))
         if self.is_websocket:
-            self.plain["websocket"] = {"origins": self.origins} if self.origins else {}
+            self.plain["websocket"] = {"origins": self.origins or ["*"]}
         else:
             self.report.unused(self.lines, ("websockets_origin",), "the protocol of the listener is not websockets")
-        if not self.is_anonymous:
-            self.plain["allow_anonymous"] = False
+        self.plain["allow_anonymous"] = self.is_anonymous
 
     def set_default_aliases(self, version: str) -> int:
         """mosquitto sends no topic aliases before 2.1. Returns the most in one direction."""
