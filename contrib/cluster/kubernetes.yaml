@@ -16,6 +16,7 @@ data:
   vibemqd.yaml: |
     listeners:
       - address: "[::]:1883" # IPv4 and IPv6
+        allow_anonymous: true # whoever reaches the Service may use every topic
     control:
       path: /run/vibemq/control.sock
     limits:
@@ -103,7 +104,7 @@ spec:
       port: 7947
       targetPort: peer
 ---
-# Clients connect to this service. For clients outside of Kubernetes, make its type LoadBalancer.
+# Clients connect to this service. For clients outside of Kubernetes, add passwords, and make its type LoadBalancer.
 apiVersion: v1
 kind: Service
 metadata:

@@ -170,6 +170,10 @@ def render(server, values, *words):
     return by_name(server.helm("template", "vibemq", CHART, *words, values=values))
 
 
+def config_of(server, values):
+    return yaml.safe_load(render(server, values)["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"])
+
+
 def pod_of(objects):
     return objects["StatefulSet", "vibemq"]["spec"]["template"]
 
@@ -286,9 +290,26 @@ def the_users_of_the_chart_are_read_beside_other_sources(server):
     own, other, tokens = {"users": "/run/secrets/users/passwd"}, {"users": "/more"}, {"jwt": {"keys": "/keys"}}
     for options, sources in (({"sources": [tokens]}, [own, tokens]), ({"sources": [tokens, own]}, [tokens, own]),
                              (other, [own, other])):
-        files = render(server, {"auth": {"existingSecret": "a", "options": options}})["ConfigMap", "vibemq"]["data"]
-        auth = yaml.safe_load(files["vibemqd.yaml"])["plugins"][0]
+        auth = config_of(server, {"auth": {"existingSecret": "a", "options": options}})["plugins"][0]
         assert auth["sources"] == sources and "users" not in auth, auth
+
+
+@test
+def listeners_are_opened_only_without_auth(server):
+    values = {"tls": {"secretName": "tls"}, "websocket": {"enabled": True},
+              "config": {"listeners": [{"address": "[::]:1884"}, {"address": "[::]:1885", "allow_anonymous": False}]}}
+    for auth, default in ({}, None), (OPEN, True):
+        listeners = config_of(server, {**values, **auth})["listeners"]
+        assert [one.get("allow_anonymous") for one in listeners] == [default] * 5 + [False], listeners
+
+
+@test
+def a_new_salt_for_a_plain_password_disconnects_nobody(server):
+    option = "disconnect_on_password_change"
+    plain, hashed = {"name": "a", "password": "b"}, {"name": "c", "passwordHash": "$y$hash"}
+    for auth, wanted in (({}, None), ({"users": [hashed]}, None), ({"users": [plain, hashed]}, False),
+                         ({"users": [plain], "options": {option: True}}, True)):
+        assert config_of(server, {"auth": auth})["plugins"][0].get(option) is wanted, auth
 
 
 @test
@@ -306,13 +327,19 @@ def notes(server, values):
 
 
 @test
+def the_notes_say_how_to_log_in_at_a_console_without_a_token(server):
+    local = {"console": {"access": "loopback"}}
+    assert "vibemqctl user console" in notes(server, local)
+    assert "vibemqctl user console" not in notes(server, {**local, **OPEN}) + notes(server, {})
+
+
+@test
 def an_option_wins_over_the_value_beside_it_and_the_notes_warn(server):
     for plugin, name, value, option, wins in (
             ("auth", "allowAnonymous", True, "allow_anonymous", False), ("auth", "acl", {"roles": []}, "acl", "/a"),
             ("cluster", "replicas", 2, "replicas", 1), ("cluster", "existingSecret", "a", "secret_file", "/b")):
         values = {plugin: {name: value, "options": {option: wins}}}
-        config = yaml.safe_load(render(server, values)["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"])
-        assert [one[option] for one in config["plugins"] if one["name"] == plugin] == [wins]
+        assert [one[option] for one in config_of(server, values)["plugins"] if one["name"] == plugin] == [wins]
         said = notes(server, values)
         assert "WARNING: %s.%s has no effect" % (plugin, name) in said and "need no password" not in said, said
         assert "WARNING" not in notes(server, {plugin: {name: value}})

@@ -29,11 +29,12 @@ cluster:
   options: {}
 
 auth:
-  # false: every client may connect, and do everything.
+  # false: every client may connect, and do everything. Each listener then gets allow_anonymous: true.
   enabled: true
   allowAnonymous: false
   # Each has a name, and a password or a passwordHash from vibemq-passwd(1). A password gets another salt
-  # each time the chart is rendered, so tools such as Argo CD need passwordHash.
+  # each time the chart is rendered, so tools such as Argo CD need passwordHash. While any user has a plain
+  # password, disconnect_on_password_change is off, so clients stay connected when their password changes.
   users: []
   # Instead of users: a Secret with a password file as the key passwd.
   existingSecret: ""
@@ -74,7 +75,7 @@ service:
 # The console, the API and the metrics, on port 9883.
 console:
   # token: it has a Service of its own, and asks for a token.
-  # loopback: only `kubectl port-forward` reaches it, and changes need a login.
+  # loopback: only `kubectl port-forward` reaches it. With auth it needs a login; without, it is read-only.
   access: token
   # A Secret with two different tokens of at least 32 characters: the key token has all rights, and the key
   # metrics only reads. Default: one is generated, and kept over upgrades.

@@ -24,6 +24,10 @@
     {{- $_ := set $auth "acl" "/etc/vibemq/acl.yaml" -}}
     {{- $watched = append $watched $auth.acl -}}
   {{- end -}}
+  {{- /* Each upgrade salts a plain password anew, which the broker cannot tell from a changed password. */ -}}
+  {{- range $v.auth.users -}}
+    {{- if not .passwordHash }}{{ $_ := set $auth "disconnect_on_password_change" false }}{{ end -}}
+  {{- end -}}
   {{- $auth = mergeOverwrite $auth (deepCopy $v.auth.options) -}}
   {{- /* The chart's users come first, unless the options give them a place. */ -}}
   {{- if and (or $v.auth.users $v.auth.existingSecret) (not (contains "\"users\":\"/run/secrets/users/" (toJson $auth))) -}}
@@ -80,6 +84,11 @@
 {{- $config = mergeOverwrite $config $more -}}
 {{- range $key, $own := dict "listeners" $listeners "plugins" $plugins "watch_files" $watched -}}
   {{- $_ := set $config $key (concat $own (get $more $key | default list)) -}}
+{{- end -}}
+{{- if not $v.auth.enabled -}}
+  {{- range $config.listeners -}}
+    {{- if and (kindIs "map" .) (not (hasKey . "allow_anonymous")) }}{{ $_ := set . "allow_anonymous" true }}{{ end -}}
+  {{- end -}}
 {{- end -}}
 {{- toYaml $config -}}
 {{- end }}
