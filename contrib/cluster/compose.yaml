@@ -39,7 +39,7 @@ services:
   node1:
     <<: *node
     ports:
-      - "1883:1883"
+      - "127.0.0.1:1883:1883"
       - "127.0.0.1:9883:9883"
     volumes:
       - ./node1.yaml:/etc/vibemq/vibemqd.yaml:ro
@@ -58,7 +58,7 @@ services:
         condition: service_started
     tmpfs: [/var/lib/vibemq, /run/vibemq]
     ports:
-      - "1886-1895:1883"
+      - "127.0.0.1:1886-1895:1883"
     volumes:
       - ./node2.yaml:/etc/vibemq/vibemqd.yaml:ro
       - secret:/run/secrets/vibemq:ro
@@ -68,7 +68,7 @@ services:
   node2-proxy:
     build: ./proxy
     ports:
-      - "1884:1883"
+      - "127.0.0.1:1884:1883"
     depends_on:
       - node2
     restart: unless-stopped
@@ -76,7 +76,7 @@ services:
   node3:
     <<: *node
     ports:
-      - "1885:1883"
+      - "127.0.0.1:1885:1883"
       - "127.0.0.1:9885:9883"
     volumes:
       - ./node3.yaml:/etc/vibemq/vibemqd.yaml:ro

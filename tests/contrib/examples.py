@@ -150,11 +150,11 @@ def the_node_that_changes_its_name_has_no_disk_and_stops_first():
 
 
 @test
-def compose_publishes_no_port_of_the_cluster():
-    """Nobody but the nodes needs them, and the ports that Docker publishes bypass the firewall."""
+def compose_publishes_no_port_of_the_cluster_and_the_others_on_loopback():
+    """The nodes admit every client, and the ports that Docker publishes bypass the firewall."""
     for name, service in documents("compose.yaml")[0]["services"].items():
         for port in service.get("ports", ()):
-            assert port.endswith(":1883") or port.startswith("127.0.0.1:") and port.endswith(":9883"), (name, port)
+            assert port.startswith("127.0.0.1:") and port.endswith((":1883", ":9883")), (name, port)
 
 
 @test

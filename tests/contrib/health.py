@@ -126,7 +126,7 @@ def check_without_port(broker, socket):
 @test
 def a_broker_without_a_plain_listener_is_healthy_until_it_hangs(broker):
     broker.stop()
-    broker.settings["listeners"][0]["proxy_protocol"] = True
+    broker.settings["listeners"][0].update(proxy_protocol=True, allow_anonymous=True)
     with_control(broker).start()
     wait_until(lambda: check_without_port(broker, broker.control) == (0, ""), 30, "a check that passes")
     assert not broker.logged("conn: closed"), broker.log()
