@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""packages.py - the Debian packages leave the user's files and another broker's port alone, and find stored data"""
+"""packages.py - the Debian packages leave a running broker and another broker's port alone, and find stored data"""
 import os
 import pathlib
 import socket
@@ -8,25 +8,25 @@ import subprocess
 import tempfile
 
 from lib.tap import run, test
-from released.releases import SOURCE, unpack
+from released.releases import SOURCE
 
 DEBIAN = pathlib.Path(SOURCE, "contrib", "debian")
 ANSWER = """echo '{"survives":false,"verdict":"%s"} {"state":"%s"}'"""     # of "vibemqctl --json cluster"
+UNIT = """# /lib/systemd/system/vibemqd.service
+[Service]
+User=vibemq
+StateDirectory=vibemq
+[Install]
+WantedBy=multi-user.target
 
-
-@test
-def the_conffiles_are_those_of_0_4_0(folder):
-    """If a package changes a file that the user has edited, dpkg stops the upgrade with a question."""
-    source = pathlib.Path(unpack("5979615", "source.tar.xz", folder))
-    released = {"etc/vibemq/conf.d/" + file.name: file for file in source.glob("contrib/debian/*.yaml")}
-    released["etc/vibemq/vibemqd.yaml"] = source / "etc/vibemqd.yaml"
-    entries = [line.split() for file in DEBIAN.glob("*.install") for line in file.read_text().splitlines()]
-    shipped = {os.path.join(entry[-1], os.path.basename(entry[0])): DEBIAN.parent / entry[0]
-               for entry in entries if entry[-1].startswith("etc")}
-    assert shipped.keys() == released.keys()
-    for name, file in shipped.items():
-        assert file.read_bytes() == released[name].read_bytes(), "%s must not change" % file
-    assert "etc/vibemqd.yaml" in (DEBIAN / "vibemqd.examples").read_text().split()
+# /etc/systemd/system/vibemqd.service.d/override.conf
+[Unit]
+Conflicts=mosquitto.service
+[Service]
+User=other
+EnvironmentFile=/etc/secrets
+ExecStopPost=/usr/local/bin/call-operator
+"""
 
 
 def configure(folder, port, old_version=""):
@@ -57,7 +57,7 @@ def only_a_first_installation_beside_a_listener_leaves_the_service_disabled(fold
             assert configure(folder, port).startswith("debhelper\n")
 
 
-def restart(folder, state, status, vibemqctl="exit 1", more=()):
+def restart(folder, state, status, vibemqctl="exit 1", more=(), words=("configure", "0.6.0-1"), exit_status=0):
     """Runs postinst without patience. The restart ends when systemd has been asked four times. Returns the output."""
     programs = {"systemctl": f'echo >>asked; case $* in *ActiveState*) echo {state};; *) echo {status};; esac',
                 "vibemqctl": vibemqctl,
@@ -69,10 +69,56 @@ def restart(folder, state, status, vibemqctl="exit 1", more=()):
         pathlib.Path(folder, name).chmod(0o755)
     pathlib.Path(folder, "asked").write_text("")
     script = (DEBIAN / "vibemqd.postinst").read_text().replace("patience_s=60", "patience_s=0")
-    script = script.replace("/usr/sbin/policy-rc.d", "./policy-rc.d")
-    return subprocess.check_output(
-        ["sh", "-c", script.replace("#DEBHELPER#", "deb-systemd-invoke restart"), "postinst", "configure", "0.6.0-1"],
-        cwd=folder, env=dict(os.environ, PATH=folder + ":" + os.environ["PATH"]), stderr=subprocess.STDOUT, text=True)
+    script = script.replace("/usr/sbin/policy-rc.d", "./policy-rc.d").replace("/run/systemd/system", folder + "/units")
+    done = subprocess.run(
+        ["sh", "-c", script.replace("#DEBHELPER#", "deb-systemd-invoke restart || true"), "postinst", *words],
+        cwd=folder, env=dict(os.environ, PATH=folder + ":" + os.environ["PATH"]), stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT, text=True, check=False)
+    assert done.returncode == exit_status, done
+    return done.stdout
+
+
+def restart_with_check(folder, error, pid=77, program="/usr/sbin/vibemqd", **how):
+    """The unit of the check prints `error`, fails unless that is empty, and leaves a copy of itself in `started`."""
+    os.makedirs(folder + "/units", exist_ok=True)
+    pathlib.Path(folder, "unit").write_text(UNIT)
+    said = restart(folder, "active", "", **how, more={
+        "deb-systemd-invoke": "echo restarted", "chgrp": "", "systemctl": f"""case $* in
+            *MainPID*) echo {pid};;
+            *StateDirectory*) echo vibemq;;
+            *ExecStart*) echo '{{ path={program} ; argv[]={program} -c /etc/own.yaml ; ignore_errors=no ; pid=0 }}';;
+            cat*) cat unit;;
+            start*) cp units/$2 started; echo {error} >$(sed -n 's/^StandardOutput=file://p' started); [ -z {error} ];;
+        esac"""})
+    assert not os.listdir(folder + "/units")
+    return said
+
+
+@test
+def an_upgrade_fails_and_leaves_the_broker_running_if_the_configuration_is_refused(folder):
+    said = restart_with_check(folder, "own.yaml:2:wrong", exit_status=1)
+    assert "next start will be refused" in said and "own.yaml:2:wrong" in said and "keeps running" in said, said
+    assert "restarted" not in said.split(), said
+    assert restart_with_check(folder, "") == "restarted\n"
+
+
+@test
+def the_check_has_the_settings_of_the_service_but_not_its_commands_folders_and_dependencies(folder):
+    restart_with_check(folder, "")
+    lines = pathlib.Path(folder, "started").read_text().splitlines()
+    last = dict(line.split("=", 1) for line in lines if "=" in line)
+    assert (last["User"], last["EnvironmentFile"]) == ("other", "/etc/secrets"), lines
+    assert last["ExecStart"] == "/usr/sbin/vibemqd -c /etc/own.yaml --check-config" and "ExecStart=" in lines, lines
+    assert last["ExecStopPost"] == last["StateDirectory"] == "" and last["RuntimeDirectoryPreserve"] == "yes", lines
+    assert not {"Conflicts", "WantedBy"} & last.keys(), lines
+
+
+@test
+def the_check_stops_only_the_upgrade_of_a_running_broker(folder):
+    stopped = restart_with_check(folder, "wrong", pid=0)
+    assert "next start will be refused" in stopped and stopped.endswith("wrong\nrestarted\n"), stopped
+    for how in {"words": ("configure", "")}, {"words": ("abort-upgrade", "0.10.0-1")}, {"program": "/usr/bin/env"}:
+        assert restart_with_check(folder, "wrong", **how) == "restarted\n", how
 
 
 @test

@@ -43,10 +43,17 @@ def new_host(stack, name="node1"):
     return host
 
 
-def install(host, folder="build/deb"):
+def install_command(folder="build/deb"):
     """Over the same version, dpkg takes all the steps of an upgrade."""
-    command = from_readme(r"    (apt install .*)").replace("build/deb", folder)
-    return host.run(command + " --yes --reinstall --allow-downgrades")
+    return from_readme(r"    (apt install .*)").replace("build/deb", folder) + " --yes --reinstall --allow-downgrades"
+
+
+def install(host, folder="build/deb"):
+    return host.run(install_command(folder))
+
+
+def main_process(host):
+    return host.run("systemctl -q is-active vibemqd; systemctl show --value -p MainPID vibemqd")
 
 
 def override(host, text):
@@ -133,9 +140,9 @@ def the_cluster_of_the_readme_outlasts_late_disks_and_an_upgrade(stack):
         reboot_with_late_disk(*hosts)
         await_sound(hosts)
         for host in hosts:
-            process = host.run("systemctl show -p MainPID vibemqd")
+            process = main_process(host)
             assert WARNING not in install(host)
-            assert host.run("systemctl -q is-active vibemqd; systemctl show -p MainPID vibemqd") != process
+            assert main_process(host) != process
             await_sound(hosts)
 
 
@@ -172,11 +179,54 @@ def a_broker_with_data_grows_to_three_nodes_as_the_guide_says(stack):
 
 @test
 @within(300)
-def an_upgrade_names_the_mistake_that_keeps_the_broker_from_starting(stack):
+def an_upgrade_names_the_mistake_that_keeps_a_stopped_broker_from_starting(stack):
     host = new_host(stack)
     assert "journalctl" not in install(host)
     host.write("/etc/vibemq/conf.d/tuning.yaml", "limits: {max_inflihgt: 64}\n")
+    host.run("systemctl stop vibemqd")
     assert "max_inflihgt" in install(host)
+
+
+@test
+@within(300)
+def an_upgrade_fails_and_leaves_the_broker_running_until_its_configuration_is_accepted(stack):
+    host = new_host(stack)
+    install(host)
+    process = main_process(host)
+    host.write("/etc/vibemq/conf.d/network.yaml", "listeners: [{address: 0.0.0.0:1884, allow_anonymous: false}]\n")
+    with keeping_messages(host):
+        failed = host.attempt(install_command())
+        assert failed.returncode != 0 and "next start will be refused" in failed.stdout, failed.stdout
+        assert "network.yaml:1" in failed.stdout and main_process(host) == process, failed.stdout
+        host.run("vibemqctl health; systemctl --failed | grep -q vibemqd && exit 1; rm /etc/vibemq/conf.d/network.yaml")
+        host.run("dpkg --configure -a")
+        assert host.run("dpkg --audit") == "" and main_process(host) != process
+
+
+@test
+@within(300)
+def an_upgrade_checks_with_the_user_the_variables_and_the_credentials_of_the_service(stack):
+    host = new_host(stack)
+    install(host)
+    host.run("""groupadd keys; umask 077; echo WORKERS=2 >/etc/default/broker
+                echo secret | vibemq-passwd -c /root/passwd anna; install -m 640 -g keys /root/passwd /etc/passwords""")
+    host.write("/etc/vibemq/conf.d/own.yaml", """
+workers: ${WORKERS}
+listeners: [{address: "${ADDRESS}"}, {address: "unix:/run/vibemq/mqtt.sock"}]
+plugins:
+  - name: auth
+    sources:
+      - users: /etc/passwords
+      - users: ${CREDENTIALS_DIRECTORY}/passwd
+      - users: /run/credentials/vibemqd.service/passwd
+""")
+    override(host, "[Service]\nSupplementaryGroups=keys\nEnvironmentFile=/etc/default/broker\n"
+                   "Environment=ADDRESS=0.0.0.0:1884\nLoadCredential=passwd:/root/passwd\n")
+    host.run("systemctl restart vibemqd")
+    assert "refused" not in install(host)
+    host.run("chgrp root /etc/passwords")
+    assert "/etc/passwords" in host.attempt(install_command()).stdout
+    host.run("mosquitto_pub -u anna -P secret --unix /run/vibemq/mqtt.sock -q 1 -t lamp -m on")
 
 
 @test
