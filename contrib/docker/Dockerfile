@@ -96,7 +96,7 @@ CMD ["/usr/sbin/mosquitto", "-c", "/mosquitto/config/mosquitto.conf"]
 FROM runtime AS vibemq
 
 COPY contrib/docker/vibemqd.yaml /etc/vibemq/
-COPY contrib/docker/vibemqd.yaml contrib/docker/start /usr/lib/vibemq/
+COPY contrib/docker/start /usr/lib/vibemq/
 
 # Sessions and messages, which survive a restart. Give the volume a name to use it in another container,
 # for example of a newer image: docker run -v vibemq:/var/lib/vibemq

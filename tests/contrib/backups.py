@@ -28,7 +28,8 @@ class Site(Reader):
         self.name, self.prefix = "vibemq-" + os.urandom(6).hex(), prefix
         self.compose = "%s -p %s" % (COMPOSE, self.name)
         self.save("compose.yaml", json.dumps(
-            {"services": {"broker": {"image": IMAGE, "container_name": self.name, "network_mode": "none"}}}))
+            {"services": {"broker": {"image": IMAGE, "container_name": self.name, "network_mode": "none",
+                                     "environment": {"VIBEMQ_ALLOW_ANONYMOUS": "true"}}}}))
 
     def shell(self, command):
         prefix = self.prefix.replace("vibemq", self.name).replace("docker compose", self.compose)

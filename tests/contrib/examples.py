@@ -63,7 +63,7 @@ def host_ports(service):
 
 @test
 def the_configurations_of_the_nodes_are_accepted():
-    for path in ("cluster/node1.yaml", "cluster/node2.yaml", "cluster/node3.yaml", "docker/vibemqd.yaml"):
+    for path in ("cluster/node1.yaml", "cluster/node2.yaml", "cluster/node3.yaml"):
         with open(os.path.join(TOP, "contrib", path), encoding="utf-8") as file:
             assert_accepted(file.read())
 
@@ -74,7 +74,7 @@ def the_image_accepts_the_variables_for_a_raspberry_pi():
         variables = dict(re.findall(r"`(VIBEMQ__\w+)=(\w+)`", file.read()))
     assert variables
     with open(os.path.join(TOP, "contrib/docker/vibemqd.yaml"), encoding="utf-8") as file:
-        assert_accepted(file.read(), **variables)
+        assert_accepted(file.read(), **{"VIBEMQ_ALLOW_ANONYMOUS": "true", **variables})
 
 
 @test

@@ -12,6 +12,7 @@ from lib.tap import run, test, within
 from lib.wait import wait_until
 
 IMAGE = os.environ.get("VIBEMQ_IMAGE", "vibemq")
+OPEN = "--env=VIBEMQ_ALLOW_ANONYMOUS=true"
 
 
 def docker(*words):
@@ -33,8 +34,8 @@ def kill(name):
 
 
 @contextlib.contextmanager
-def healthy_container(*options):
-    started = docker("run", "-d", "--network", "none", *options, IMAGE)
+def healthy_container(*options, access=(OPEN,)):
+    started = docker("run", "-d", "--network", "none", *access, *options, IMAGE)
     assert started.returncode == 0, started.stdout
     name = started.stdout.split()[-1]
     try:
@@ -61,9 +62,10 @@ def with_only_a_tls_listener_and_no_control_it_is_healthy_and_takes_commands(fol
     subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=broker -keyout key -out cert".split(),
                    cwd=folder, capture_output=True, check=True)
     pathlib.Path(folder, "vibemqd.yaml").write_text(
-        "listeners: [{address: 0.0.0.0:8883, tls: {cert: /etc/vibemq/cert, key: /etc/vibemq/key}}]\n")
+        "listeners: [{address: 0.0.0.0:8883, tls: {cert: /etc/vibemq/cert, key: /etc/vibemq/key}}]\n"
+        "plugins: [{name: auth}]\n")
     subprocess.run(["chmod", "-R", "a+rX", folder], check=True)
-    with healthy_container("-v", folder + ":/etc/vibemq:ro") as name:
+    with healthy_container("-v", folder + ":/etc/vibemq:ro", access=()) as name:
         assert "8883" in docker("exec", name, "vibemqctl", "listeners").stdout
 
 
@@ -95,7 +97,7 @@ def another_user_takes_over_the_volumes_of_a_killed_container_after_the_advised_
     listeners = "--env=VIBEMQ__LISTENERS=[{address: 'unix:/run/vibemq/mqtt.sock'}]"
     with healthy_container(listeners) as old:
         kill(old)
-        once = ("run", "--rm", "--network=none", "--volumes-from", old)
+        once = ("run", "--rm", "--network=none", OPEN, "--volumes-from", old)
         done = docker(*once, "--user=1000:1001", IMAGE)
         advice = re.search('run "(chown -R 1000:1001 .*?)"', done.stdout)
         assert done.returncode != 0 and advice, done
@@ -117,27 +119,24 @@ def the_socket_of_a_killed_container_does_not_make_a_broker_without_one_unhealth
 @within(60)
 def a_second_container_leaves_the_socket_of_a_running_broker_alone(_):
     with healthy_container() as name:
-        assert "is in use" in docker("run", "--rm", "--network=none", "--volumes-from", name, IMAGE).stdout
+        assert "is in use" in docker("run", "--rm", "--network=none", OPEN, "--volumes-from", name, IMAGE).stdout
         assert "healthy" in docker("exec", name, "vibemqctl", "health").stdout
 
 
 @test
 @within(60)
 def a_data_folder_of_another_user_gets_an_error_with_chown(folder):
-    done = docker("run", "--rm", "--network=none", "-v", folder + ":/var/lib/vibemq", IMAGE)
+    done = docker("run", "--rm", "--network=none", OPEN, "-v", folder + ":/var/lib/vibemq", IMAGE)
     assert done.returncode == 78 and "chown -R 1883:1883 '/var/lib/vibemq'" in done.stdout, done
 
 
 @test
 @within(60)
-def it_does_not_start_beside_a_mosquitto_conf_that_asks_for_passwords(folder):
-    os.chmod(folder, 0o755)
-    pathlib.Path(folder, "mosquitto.conf").write_text("listener 1883\nallow_anonymous false\n")
-    mount = ("-v", folder + ":/mosquitto/config:ro")
-    done = docker("run", "--rm", "--network", "none", *mount, IMAGE)
-    assert done.returncode == 78 and "vibemq:mosquitto" in done.stdout, done
-    with healthy_container(*mount, "-e", "VIBEMQ_IGNORE_MOSQUITTO_CONF=true"):
-        pass
+def it_starts_only_if_it_is_told_who_may_connect(_):
+    done = docker("run", "--rm", "--network=none", IMAGE)
+    assert done.returncode == 78 and "VIBEMQ_ALLOW_ANONYMOUS=false" in done.stdout, done
+    with healthy_container(access=["--env=VIBEMQ_ALLOW_ANONYMOUS=false"]) as name:
+        assert docker("exec", name, "vibemqctl", "user", "add", "anna", "--generate").returncode == 0
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

@@ -1,118 +1,133 @@
 # SPDX-License-Identifier: Apache-2.0
-"""image_start.py - the entry point of the ordinary image opens no door that a mounted mosquitto.conf keeps closed
+"""image_start.py - the entry point of the ordinary image admits everybody only on request
 
-The script runs with its paths moved below a folder, and with a program that prints its arguments in place of vibemqd.
+The script runs with its paths moved below a folder. The image's listener is moved to loopback, where the PROXY protocol
+makes it one that other machines can reach.
 """
 import os
 import pathlib
 import re
-import shutil
+import shlex
 import subprocess
-import tempfile
 
+from lib import packet as p
+from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add
+from lib.daemon import Daemon
 from lib.tap import run, test
+from lib.users import PASSWORD
 
 DOCKER = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"], "contrib/docker")
-OPEN = "listener 1883\nallow_anonymous true\n"
-CLOSED = "listener 1883\nallow_anonymous false\npassword_file /mosquitto/config/passwd\n"
+CONFIG = "etc/vibemq/vibemqd.yaml"
+OWN_CONFIG = "listeners: [{address: '127.0.0.1:0', proxy_protocol: true, allow_anonymous: true}]\n"
 
 
-class Image(tempfile.TemporaryDirectory):
+class Image(Daemon):
+    def __init__(self):
+        super().__init__()
+        self.control = self.dir + "/run/vibemq/control.sock"
+        self.write("run/vibemq/status", "")
+        self.write(CONFIG, (DOCKER / "vibemqd.yaml").read_text()
+                   .replace("0.0.0.0:1883", "127.0.0.1:0\n    proxy_protocol: true")
+                   .replace("name: http", "name: http\n    address: 127.0.0.1:0"))
+        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|run)\b)", self.dir, (DOCKER / "start").read_text()))
+        # Otherwise root would check the configuration as the user vibemq, if this machine has it.
+        self.write("vibemqd", '#!/bin/sh\n[ "$1 $(id -u)" != "--check-config 0" ] || set -- "$@" --user root\n'
+                              'exec %s "$@"\n' % Daemon.binary).chmod(0o755)
+
     def __enter__(self):
-        self.root = pathlib.Path(self.name)
-        self.root.chmod(0o755)
-        self.config = str(self.root / "etc/vibemq/vibemqd.yaml")
-        for path in ("etc/vibemq/vibemqd.yaml", "usr/lib/vibemq/vibemqd.yaml"):
-            self.write(path, (DOCKER / "vibemqd.yaml").read_text())
-        self.write("vibemqd", '#!/bin/sh\necho started "$@"\n').chmod(0o755)
-        script = (DOCKER / "start").read_text()
-        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|etc|usr|run)\b)", self.name, script))
         return self
 
-    def write(self, path, content):
-        file = self.root / path
+    def write(self, path, text):
+        file = pathlib.Path(self.dir, path)
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(content.encode() if isinstance(content, str) else content)
+        file.write_text(text)
         return file
 
-    def mount(self, content):
-        return self.write("mosquitto/config/mosquitto.conf", content)
+    def write_settings(self):
+        return os.path.join(self.dir, CONFIG)
 
-    def start(self, *words, **variables):
-        """Returns "silent", "warns" or "refuses"."""
-        words = words or ("-c", self.config)
-        done = subprocess.run([shutil.which("bash"), str(self.root / "start"), *words], capture_output=True, text=True,
-                              env={"PATH": self.name + ":/usr/bin:/bin", **variables}, check=False,
-                              user=65534 if os.geteuid() == 0 else None)
-        assert done.stderr == "" or done.stderr.count("\n") == 1 and "vibemq:mosquitto" in done.stderr, done.stderr
-        if done.returncode != 0:
-            assert done.stdout == "" and done.stderr != "", done
-            return "refuses"
-        assert done.stdout == "started %s\n" % " ".join(words), done
-        return "warns" if done.stderr else "silent"
+    def set_variables(self, **variables):
+        variables.update(PATH=self.dir + ":/usr/bin:/bin", STATE_DIRECTORY=self.dir + "/data",
+                         RUNTIME_DIRECTORY=os.path.dirname(self.control), VMQ_PLUGIN_DIR=self.plugin_dir)
+        words = ["env", *map("=".join, variables.items()), "bash", self.dir + "/start"]
+        self.binary = self.write("run-container", '#!/bin/sh\nexec %s "$@"\n' % shlex.join(words))
+        self.binary.chmod(0o755)
 
+    def restart(self, **variables):
+        self.stop()
+        self.set_variables(**variables)
+        return self.start()
 
-@test
-def without_a_mosquitto_conf_the_broker_just_starts(image):
-    assert image.start() == "silent"
+    def refusal(self, *words, status=78, **variables):
+        self.set_variables(**variables)
+        done = subprocess.run([self.binary, *(words or ("-c", self.write_settings()))], capture_output=True, text=True,
+                              timeout=60, check=False)
+        assert done.returncode == status, done
+        return done.stderr
 
-
-@test
-def a_file_that_allows_anonymous_clients_causes_a_warning(image):
-    image.write("conf.d/a.conf", "allow_anonymous true")
-    for text in (OPEN, "\ufeff" + OPEN.replace("\n", "\r\n"), "allow_anonymous\ttrue # why not\nlistener 1883",
-                 "#allow_anonymous false\n" + OPEN + "listener 9001\n", "per_listener_settings true\n" + OPEN * 2,
-                 "listener 1883\nlistener_allow_anonymous true\n", "listener 1883\ninclude_dir %s/conf.d" % image.root):
-        image.mount(text)
-        assert image.start() == "warns", text
+    def answer(self, **login):
+        client = self.open(5)
+        client.socket.sendall(b"PROXY TCP4 192.0.2.7 192.0.2.1 49152 1883\r\n")
+        client.connect("", **login)
+        return client.expect(p.CONNACK).reason
 
 
 @test
-def every_other_file_keeps_the_open_broker_from_starting(image):
-    image.write("conf.d/a.conf", "allow_anonymous false")
-    for text in (CLOSED, "", "listener 1883\n", "listener 1883\n# allow_anonymous true\n", OPEN + CLOSED,
-                 "per_listener_settings true\n" + OPEN + "listener 8883\n", OPEN.replace("true", "ture"),
-                 "per_listener_settings true\nallow_anonymous true\nlistener 1883\n", CLOSED.encode("utf-16"),
-                 OPEN + "listener 8883\nlistener_allow_anonymous false\n", OPEN + "include_dir /none\n",
-                 OPEN + "include_dir %s/conf.d\n" % image.root):
-        image.mount(text)
-        assert image.start() == image.start("--config=" + image.config) == "refuses", text
+def without_the_variable_or_auth_it_names_the_safe_choice_first(image):
+    for variables in {}, {"VIBEMQ_ALLOW_ANONYMOUS": ""}:
+        assert re.findall(r"VIBEMQ_ALLOW_ANONYMOUS=(\w+)", image.refusal(**variables)) == ["false", "true"]
+        image.write("etc/vibemq/conf.d/a.yaml", "plugins:\n#  - name: auth\n  - name: sparkplug\n")
 
 
 @test
-def so_does_a_file_that_cannot_be_read(image):
-    file = image.mount(OPEN)
-    for closed in (file, file.parent):
-        closed.chmod(0)
-        assert image.start() == "refuses"
-        closed.chmod(0o755)
+def another_mistake_is_reported_by_the_broker(image):
+    image.write("etc/vibemq/conf.d/a.yaml", "plugins: [{name: auth, user: a}]\n")
+    said = image.refusal()
+    assert "a.yaml:1" in said and "VIBEMQ_ALLOW_ANONYMOUS" not in said, said
 
 
 @test
-def a_broker_with_auth_or_with_a_configuration_of_its_own_starts(image):
-    image.mount(CLOSED)
-    assert image.start(VIBEMQ__PLUGINS__AUTH__USERS="/passwd") == "warns"
-    assert image.start(VIBEMQ__PLUGINS="[{name: auth}, {name: persist}]") == "warns"
-    assert image.start("--version") == image.start("--check-config", "-c", image.config) == "warns"
-    image.write("etc/vibemq/conf.d/a.yaml", "plugins:\n#  - name: auth\n  - name: authors\n")
-    assert image.start() == "refuses"
-    image.write("etc/vibemq/conf.d/a.yaml", "plugins:\n  - name: auth # users\n")
-    assert image.start() == "warns"
+def true_admits_everybody_unless_auth_refuses(image):
+    for value in "true", "True":
+        assert image.restart(VIBEMQ_ALLOW_ANONYMOUS=value).answer() == LET_IN
+        assert "warn" not in image.log(), image.log()
+    image.write("etc/vibemq/conf.d/a.yaml", "plugins: [{name: auth}]\n")
+    assert image.restart(VIBEMQ_ALLOW_ANONYMOUS="true").answer() == NOT_AUTHORIZED
+
+
+@test
+def false_asks_for_passwords_also_with_a_mounted_configuration(image):
+    for user in "anna", "ben":
+        add(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false"), user)
+        assert image.answer() == NOT_AUTHORIZED and image.answer(username=user, password="invented") == BAD_PASSWORD
+        assert image.answer(username=user, password=PASSWORD) == LET_IN
+        image.write(CONFIG, OWN_CONFIG)
+
+
+@test
+def any_other_value_is_an_error(image):
+    for value in "yes", "1", "ture", " true":
+        assert "must be false" in image.refusal(VIBEMQ_ALLOW_ANONYMOUS=value)
+
+
+@test
+def a_mounted_configuration_decides_without_the_variable(image):
+    for is_open, reason in ("false", NOT_AUTHORIZED), ("true", LET_IN):
+        image.write("etc/vibemq/conf.d/a.yaml", "plugins: [{name: auth, allow_anonymous: %s}]\n" % is_open)
+        assert image.restart().answer() == reason and not image.logged("warn +settings"), image.log()
     image.write("etc/vibemq/conf.d/a.yaml", "")
-    image.write("etc/vibemq/vibemqd.yaml", "listeners: [{address: 0.0.0.0:1883}]\n")
-    assert image.start() == "warns"
+    image.write(CONFIG, OWN_CONFIG)
+    assert image.restart().answer() == LET_IN and "has no effect" not in image.log()
+    assert "has no effect" in image.restart(VIBEMQ_ALLOW_ANONYMOUS="true").log()
 
 
 @test
-def a_variable_turns_the_check_off(image):
-    image.mount(CLOSED)
-    assert image.start(VIBEMQ_IGNORE_MOSQUITTO_CONF="true") == "silent"
-    assert image.start(VIBEMQ_IGNORE_MOSQUITTO_CONF="false") == "refuses"
+def a_mosquitto_conf_and_the_command_of_mosquitto_are_answered_with_the_other_image(image):
+    assert "vibemq:mosquitto" not in image.refusal()
+    image.write("mosquitto/config/mosquitto.conf", "listener 1883\nallow_anonymous true\n")
+    assert "vibemq:mosquitto" in image.refusal()
+    for words in ("mosquitto", "-c", "/a.conf"), ("/usr/sbin/mosquitto",):
+        assert "no command mosquitto" in image.refusal(*words, status=64)
 
 
-@test
-def the_command_of_mosquitto_is_answered_with_the_other_image(image):
-    assert image.start("mosquitto", "-c", "/a.conf") == image.start("/usr/sbin/mosquitto") == "refuses"
-
-
-run(given=lambda _: Image(prefix="vibemq-"))
+run(given=lambda _: Image())
