@@ -26,6 +26,7 @@ class Image(Daemon):
         super().__init__()
         self.control = self.dir + "/run/vibemq/control.sock"
         self.write("run/vibemq/status", "")
+        self.write(self.log_path, "")
         self.write(CONFIG, (DOCKER / "vibemqd.yaml").read_text()
                    .replace("0.0.0.0:1883", "127.0.0.1:0\n    proxy_protocol: true")
                    .replace("name: http", "name: http\n    address: 127.0.0.1:0"))
