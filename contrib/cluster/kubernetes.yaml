@@ -19,8 +19,6 @@ data:
         allow_anonymous: true # whoever reaches the Service may use every topic
     control:
       path: /run/vibemq/control.sock
-    limits:
-      hide_outages: true # during an outage, clients wait instead of getting an error
     drain_timeout: 60s
     watch_files: [/run/secrets/vibemq/cluster.secret]
     plugins:

@@ -2,9 +2,6 @@ listeners:
   - address: 0.0.0.0:1883
     allow_anonymous: true # no passwords, so compose.yaml publishes the port on 127.0.0.1 only
 
-limits:
-  hide_outages: true # during an outage, clients wait instead of getting an error
-
 drain_timeout: 25s # to hand over the sessions; compose.yaml waits longer
 
 control:

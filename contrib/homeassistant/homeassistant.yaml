@@ -14,7 +14,5 @@ plugins:
   - name: persist
 
 limits:
-  # Devices wait during a restart or while the disk is full, and get no error that they would take as final.
-  hide_outages: true
   # Zigbee2MQTT describes all its devices in one message.
   max_packet_size: 16MiB

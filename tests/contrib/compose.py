@@ -187,7 +187,7 @@ def vibemqctl_the_console_and_the_drain_work():
                 assert connection.getresponse().status == status
         client = project.client(node1, "connected")
         project.compose("exec", "-T", "node1", "/usr/lib/vibemq/drain", "1")
-        client.expect_end()     # without a DISCONNECT, as the examples set hide_outages
+        client.expect_end()     # without a DISCONNECT
 
 
 run()

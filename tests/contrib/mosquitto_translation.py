@@ -15,7 +15,7 @@ TOP = os.environ.get("VMQ_TOP_SRCDIR", os.getcwd())
 PROGRAM = os.path.join(TOP, "contrib/mosquitto2vibemq/mosquitto2vibemq")
 FILES = os.path.join(TOP, "tests/contrib/mosquitto")
 DEFAULT_LIMITS = ("  max_packet_size: 268435455", "  max_packet_size: 2000000", "  max_inflight: 20",
-                  "  max_queued_bytes: 0", "  max_topic_levels: 200", "  hide_outages: true",
+                  "  max_queued_bytes: 0", "  max_topic_levels: 200",
                   "  max_inflight_bytes: 0", "  max_name_size: 0", "  max_connect_size: 1MiB",
                   "    topic_alias_maximum: 10", "    topic_alias_maximum_out: 0", "    topic_alias_maximum_out: 10")
 

@@ -30,7 +30,7 @@ from lib.wait import wait_until
 MANIFEST = os.path.join(TOP, "contrib/cluster/kubernetes.yaml")
 OPEN = {"auth": {"enabled": False}}
 LIKE_MANIFEST = {**OPEN, "cluster": {"existingSecret": "vibemq-cluster"}, "console": {"access": "loopback"},
-                 "autoscaling": {"enabled": True}, "config": {"limits": {"hide_outages": True}}}
+                 "autoscaling": {"enabled": True}}
 EVERYTHING = {
     "auth": {"users": [{"name": "alice", "password": "a: \"b\" $c"}],
              "acl": {"roles": [{"name": "all", "publish": ["#"], "subscribe": ["#"]}], "authenticated": ["all"]}},

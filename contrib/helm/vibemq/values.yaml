@@ -169,7 +169,6 @@ serviceAccount:
   annotations: {}
 
 # More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are appended.
-# Most clients need limits: {hide_outages: true} to outlast an outage; see docs/clients.md.
 config: {}
 
 # The pods meet the Pod Security Standard "restricted".

@@ -44,10 +44,9 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
     "retain_available": ("retained_available", values.boolean),
 }
 
-# The limits of mosquitto where those of vibemqd differ. mosquitto sends no reason code when it restarts or its disk is
-# full, so its clients may take one as final.
+# The limits of mosquitto where those of vibemqd differ.
 DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_inflight_bytes": 0, "max_topic_levels": 200, "max_name_size": 0,
-                           "max_connect_size": "1MiB", "hide_outages": True}
+                           "max_connect_size": "1MiB"}
 
 # Options that no client notices, and the note about them.
 HARMLESS = {
