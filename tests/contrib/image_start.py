@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""image_start.py - the entry point of the ordinary image admits everybody only on request
+"""image_start.py - the entry point of the ordinary image admits everybody only on request, and keeps data
 
 The script runs with its paths moved below a folder. The image's listener is moved to loopback, where the PROXY protocol
 makes it one that other machines can reach.
@@ -11,7 +11,7 @@ import shlex
 import subprocess
 
 from lib import packet as p
-from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add
+from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, users
 from lib.daemon import Daemon
 from lib.tap import run, test
 from lib.users import PASSWORD
@@ -120,6 +120,27 @@ def a_mounted_configuration_decides_without_the_variable(image):
     image.write(CONFIG, OWN_CONFIG)
     assert image.restart().answer() == LET_IN and "has no effect" not in image.log()
     assert "has no effect" in image.restart(VIBEMQ_ALLOW_ANONYMOUS="true").log()
+
+
+@test
+def a_single_broker_with_a_mounted_configuration_keeps_its_data(image):
+    for user, plugins in (("anna", "plugins:\n#  - name: cluster\n"),
+                          ("ben", "plugins: [{name: persist, path: %s/other}]\n" % image.dir)):
+        image.write(CONFIG, OWN_CONFIG + plugins)
+        add(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false"), user)
+        assert users(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false")) == [user]
+
+
+@test
+def a_node_of_a_cluster_gets_no_journal_that_it_has_not_asked_for(image):
+    cluster = "[{name: cluster, gossip_addr: '127.0.0.1:0', peer_addr: '127.0.0.1:0'}]"
+    line = "plugins: %s\n" % cluster
+    addresses = {"VIBEMQ__PLUGINS__CLUSTER__%s_ADDR" % kind: "127.0.0.1:0" for kind in ("GOSSIP", "PEER")}
+    for in_file, in_folder, variables in ((line, "", {}), ("", line, {}), ("", "", {"VIBEMQ__PLUGINS": cluster}),
+                                          ("", "", addresses)):
+        image.write(CONFIG, OWN_CONFIG + in_file)
+        image.write("etc/vibemq/conf.d/nodes.yml", in_folder)
+        assert "plugin: cluster" in image.restart(**variables).log() and "plugin: persist" not in image.log()
 
 
 @test
