@@ -22,6 +22,7 @@ EXTRA_DIST += \
 	contrib/debian/copyright \
 	contrib/debian/export.yaml \
 	contrib/debian/http.yaml \
+	contrib/debian/not-installed \
 	contrib/debian/persist.yaml \
 	contrib/debian/rules \
 	contrib/debian/source/format \

@@ -21,6 +21,7 @@ RUN cd .. && ./bootstrap && cd build \
  && make -s -j"$(nproc)" \
  && make -s install-strip DESTDIR=/out \
  && rm -rf /out/usr/share \
+ && (cd /out && rm -r etc/vibemq/conf.d) \
  && find /out -name '*.la' -delete
 
 

@@ -10,16 +10,18 @@ import re
 import subprocess
 import tempfile
 
-from lib.daemon import BUILD
+from lib.daemon import BUILD, Daemon
 from lib.tap import run, test
 
 TOP = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"])
 SHIPPED = (TOP / "etc/vibemqd.yaml").read_bytes()
+PERSIST = "conf.d/persist.yaml"
 
 
-def make(root, target):
+def make(root, target, *variables):
     """Returns the path of the configuration. With -o, make does not renew the Makefile under other tests."""
-    subprocess.run(["make", "-s", "-C", BUILD, "-o", "Makefile", "DESTDIR=" + root, "sysconfdir=/etc", target],
+    subprocess.run(["make", "-s", "-C", BUILD, "-o", "Makefile", "DESTDIR=" + root, "sysconfdir=/etc", *variables,
+                    target],
                    env=dict(os.environ, MAKEFLAGS=""), stdout=subprocess.DEVNULL, check=True)
     return pathlib.Path(root, "etc/vibemq/vibemqd.yaml")
 
@@ -29,7 +31,49 @@ def an_unchanged_file_comes_and_goes(root):
     file = make(root, "install-data-local")
     assert file.read_bytes() == SHIPPED and file.stat().st_mode & 0o777 == 0o644
     for _ in range(2):
-        assert not make(root, "uninstall-local").exists()
+        assert not os.listdir(make(root, "uninstall-local").parent)
+
+
+@test
+def a_first_installation_keeps_messages_over_a_restart(root):
+    make(root, "install-data-local", "DESTDIR=", "sysconfdir=" + root + "/etc", "localstatedir=" + root + "/var",
+         "systemdsystemunitdir=")
+    file = pathlib.Path(root, "etc/vibemq/vibemqd.yaml")
+    file.write_text("listeners: [{address: '127.0.0.1:0'}]\n")
+    broker = Daemon()
+    broker.write_settings = lambda: str(file)
+    with broker:
+        broker.client("writer").published("lamp", b"on", 1, retain=True)
+        broker.stop()
+        reader = broker.start().client("reader")
+        reader.subscribed("lamp")
+        reader.expect_publish("lamp", b"on")
+    assert os.listdir(root + "/var/lib/vibemq")
+
+
+@test
+def with_the_unit_the_data_is_in_the_folder_that_systemd_makes(root):
+    persist = make(root, "install-data-local", "systemdsystemunitdir=/lib/systemd/system").parent / PERSIST
+    assert persist.read_bytes() == (TOP / "contrib/debian/persist.yaml").read_bytes()
+    assert persist.stat().st_mode & 0o777 == 0o644 and os.listdir(root) == ["etc"]
+
+
+@test
+def an_existing_configuration_neither_gains_nor_loses_persist(root):
+    file = make(root, "install-data-local")
+    persist, own = file.parent / PERSIST, file.parent / "conf.d/own.yaml"
+    own.write_text("workers: 3\n")
+    assert not make(root, "uninstall-local").exists() and persist.exists()
+    persist.unlink()
+    assert make(root, "install-data-local").exists() and not persist.exists()
+    own.unlink()
+    assert make(root, "install-data-local").exists() and not persist.exists()
+
+
+@test
+def the_images_and_the_packages_leave_that_file_out(_):
+    assert "rm -r etc/vibemq/conf.d" in (TOP / "contrib/docker/Dockerfile").read_text()
+    assert "etc/vibemq/" + PERSIST in (TOP / "contrib/debian/not-installed").read_text().split()
 
 
 @test
