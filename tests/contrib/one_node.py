@@ -21,8 +21,8 @@ from lib.wait import wait_until
 IMAGE = os.environ.get("VIBEMQ_IMAGE", "vibemq")
 MOSQUITTO_IMAGE = os.environ.get("VIBEMQ_MOSQUITTO_IMAGE", "vibemq:mosquitto")
 PREFIX = re.sub(r"[^a-z0-9]+", "-", IMAGE.lower())      # of what this test makes in Docker
-EDIT = r"sed -i 's/^limits:/&\n  max_inflight: 77/' conf.d/one-node.yaml"
-SHOW = "vibemqctl config limits.max_inflight"
+EDIT = r"sed -i 's/^plugins:/sys_interval: 77s\n&/' conf.d/one-node.yaml"
+SHOW = "vibemqctl config sys_interval"
 
 # Without a terminal, exec needs -T.
 DOCKER = """docker() {
