@@ -66,6 +66,7 @@ def form_cluster(stack):
     for host in hosts:
         install(host)
         host.write(from_readme(r"`(/etc/vibemq/conf\.d/.*?)`"), from_readme(r"(?s)```yaml\n(.*?)```"))
+        host.run(from_readme(r"((?:    echo .*\n)+)"))
         host.write("/etc/vibemq/conf.d/test-clients.yaml", "plugins: [{name: auth, allow_anonymous: true}]\n")
     hosts[0].run(from_readme(r"    (openssl rand .*)"))
     secret = from_readme(r"secret_file: /(\S+)")
