@@ -88,7 +88,7 @@ def a_bridge_that_would_be_less_secure_is_left_out(folder):
                   "bridge_cafile a\nbridge_ciphers AES256-SHA", "bridge_cafile", "bridge_tls_use_os_certs yes",
                   "bridge_cafile a\nbridge_certfile b", "address mqtts://a", "remote_password a", "connection a"):
         result = translated(folder, OPEN + BRIDGE + lines)
-        assert_equal(result.yaml, 'listeners:\n  - address: "[::1]:1"\nplugins: []')
+        assert_equal(result.yaml, 'listeners:\n  - address: "[::1]:1"\n    allow_anonymous: true\nplugins: []')
         assert result.status == 1 and any("the bridge is left out" in one for one in result.messages), lines
     result.check(folder)
 
