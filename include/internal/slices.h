@@ -19,6 +19,13 @@
  */
 VMQ_EXPORT void vmq_retained_set_origin(const char *origin);
 
+/*
+ * All other nodes have the tombstones that this one had at this time of vmq_now_ms(). The age of a
+ * tombstone counts only up to that time. INT64_MAX, as at the start: there is no other node.
+ */
+#define VMQ_NEVER_CONFIRMED (INT64_MIN / 2)
+VMQ_EXPORT void vmq_retained_set_confirmed(int64_t until_ms);
+
 /* The part of the topic times VMQ_PART_SLICES, plus its slice in that part. */
 VMQ_EXPORT unsigned vmq_retained_slice(VmqBytes topic);
 

@@ -32,6 +32,7 @@
 #include "relay/groups.h"
 #include "relay/interest.h"
 #include "relay/peer.h"
+#include "relay/tombstones.h"
 #include "restart.h"
 #include "store/coordinator.h"
 #include "subscribers.h"
@@ -445,6 +446,8 @@ on_gossip_timer(void *data)
 		member_note_gossip(cluster->member, NULL);
 	FOR_EACH_PEER (peer, cluster)
 		peer_check_gossip(peer);
+	if (tombstones_update(cluster->tombstones, cluster))
+		restart_write_note(cluster);
 	if (now_ms >= cluster->compare_ms) {
 		cluster->compare_ms = now_ms + COMPARE_INTERVAL_MS;
 		FOR_EACH_PEER (peer, cluster)
@@ -638,6 +641,7 @@ cluster_exit(void *data)
 	udp_free(cluster->udp);
 	protection_free(cluster->protection);
 	observers_free(cluster->observers);
+	g_free(cluster->tombstones);
 	g_free(cluster->node_id);
 	g_free(cluster);
 }
@@ -684,6 +688,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 		backlogs_do_without_member(cluster);
 	vmq_set_node_id(cluster->host, is_stand_in ? cluster->key : cluster->node_id);
 	vmq_retained_set_origin(cluster->key);
+	vmq_retained_set_confirmed(VMQ_NEVER_CONFIRMED);
 	return true;
 }
 
@@ -740,6 +745,7 @@ cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 	cluster->pending_links = g_ptr_array_new_with_free_func((GDestroyNotify) link_free);
 	cluster->on_peer_changed = on_peer_changed;
 	cluster->observers = observers_new();
+	cluster->tombstones = tombstones_new();
 	if (!vmq_conf_get_bool(conf, "enabled")) {
 		vmq_info("cluster", "not enabled: this node is on its own");
 		return cluster;

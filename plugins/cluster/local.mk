@@ -56,6 +56,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/relay/peer_drain.c \
 	plugins/cluster/relay/accepted.c plugins/cluster/relay/accepted.h \
 	plugins/cluster/relay/dialler.c plugins/cluster/relay/dialler.h \
+	plugins/cluster/relay/tombstones.c plugins/cluster/relay/tombstones.h \
 	plugins/cluster/relay/fate.c plugins/cluster/relay/fate.h \
 	plugins/cluster/relay/filters.c plugins/cluster/relay/filters.h \
 	plugins/cluster/relay/inbox.c plugins/cluster/relay/inbox.h \

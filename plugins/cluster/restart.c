@@ -4,6 +4,7 @@
 
 #include "relay/early.h"
 #include "relay/groups.h"
+#include "relay/tombstones.h"
 
 #include <string.h>
 
@@ -11,7 +12,10 @@
 
 #define SELF_NAME "cluster/self"
 
-/* What the journal notes about this node. Little endian; other versions have fewer or more members. */
+/*
+ * What the journal notes about this node. Little endian; older versions have fewer members.
+ * The result of tombstones_get_bytes() follows.
+ */
 typedef struct {
 	uint64_t process, first_number;
 } Note;
@@ -41,6 +45,10 @@ restart_restore(Cluster *cluster, const VmqKeptSink *kept)
 		cluster->link.process = GUINT64_FROM_LE(note.process);
 		cluster->first_number = cluster_number_after(GUINT64_FROM_LE(note.first_number),
 		                                             cluster->first_number);
+		if (kept->note.size > sizeof(note))
+			tombstones_restore(cluster->tombstones,
+			                   (VmqBytes){kept->note.data + sizeof(note),
+			                              kept->note.size - sizeof(note)});
 	}
 }
 
@@ -48,17 +56,31 @@ restart_restore(Cluster *cluster, const VmqKeptSink *kept)
 static const VmqSinkOps self_ops = {0};
 
 void
-restart_remember(Cluster *cluster)
+restart_write_note(const Cluster *cluster)
 {
 	Note note = {.process = GUINT64_TO_LE(cluster->link.process),
 	             .first_number = GUINT64_TO_LE(cluster->first_number)};
 
+	if (vmq_addr_is_none(cluster->self))
+		return;
+
+	g_autoptr(GByteArray) bytes = g_byte_array_new();
+	VmqBytes given_up = tombstones_get_bytes(cluster->tombstones);
+
+	g_byte_array_append(bytes, (const uint8_t *) &note, sizeof(note));
+	g_byte_array_append(bytes, given_up.data, (guint) given_up.size);
+	vmq_sink_note(cluster->self, (VmqBytes){bytes->data, bytes->len}, false);
+}
+
+void
+restart_remember(Cluster *cluster)
+{
 	if (!vmq_journal_exists())
 		return;
 	cluster_add_capability(cluster, CLUSTER_CAP_JOURNAL);
 	cluster->self = vmq_sink_open(&self_ops, cluster);
 	vmq_sink_keep(cluster->self, SELF_NAME);
-	vmq_sink_note(cluster->self, (VmqBytes){(const uint8_t *) &note, sizeof(note)}, false);
+	restart_write_note(cluster);
 	cluster->journal_watch = vmq_journal_watch_new(on_safe, cluster);
 	vmq_journal_identity_add((JournalIdentity){.id = cluster->journal});
 }

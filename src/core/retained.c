@@ -14,6 +14,8 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include <vibemq/log.h>
+
 typedef struct {
 	GList   link;     /* its data is the message */
 	int64_t since_ms; /* monotonic: when the topic was cleared, as far as this node knows */
@@ -35,7 +37,9 @@ struct Retained {
 
 	TurnTask        sweep;
 	RetainedCursor *sweep_cursor; /* NULL: no sweep is running */
-	_Atomic int64_t ttl_ms;       /* of the last sweep; 0: there was none */
+	int64_t         confirmed_ms; /* retained_set_confirmed() */
+	int64_t         cutoff_ms;    /* The sweep removes what was cleared until then. */
+	_Atomic int64_t forgotten_ms; /* the latest cutoff so far */
 };
 
 static void
@@ -56,6 +60,8 @@ retained_new(unsigned max_messages)
 	store->max_messages = max_messages;
 	store->tombstone_of = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	store->sweep.run = on_sweep;
+	store->confirmed_ms = INT64_MAX;
+	store->forgotten_ms = INT64_MIN;
 	return store;
 }
 
@@ -270,7 +276,7 @@ needs_tombstone(const VmqMsg *msg, const VmqMsg *old)
 static bool
 is_overdue(const Retained *store, const VmqMsg *tombstone)
 {
-	return store->ttl_ms != 0 && cleared_ms(tombstone) <= clock_monotonic_ms() - store->ttl_ms;
+	return tombstone->repeat != VMQ_REPEAT_NO && cleared_ms(tombstone) <= store->forgotten_ms;
 }
 
 typedef enum { MSG_NEW, MSG_STAMPED, MSG_RESTORED, MSG_WILL } MsgKind;
@@ -707,7 +713,7 @@ sweep_some(Retained *store)
 	for (guint i = 0; i < some->len; i++) {
 		const VmqMsg *msg = some->pdata[i];
 
-		if (dead_since(store, msg) <= now_ms - store->ttl_ms)
+		if (dead_since(store, msg) <= store->cutoff_ms)
 			remove_if_current(store, msg, NULL);
 		else
 			remove_if_expired(store, msg, now_ms);
@@ -731,12 +737,58 @@ on_sweep(TurnTask *task)
 }
 
 void
+retained_set_confirmed(Retained *store, int64_t until_ms)
+{
+	store->confirmed_ms = until_ms;
+}
+
+/* The tombstones that wait for another node may take this part of limits.memory_limit. */
+#define WAITING_DIVISOR 16
+
+/* The same without a limit. */
+#define WAITING_BYTES ((uint64_t) 64 * 1024 * 1024)
+
+/* Returns the time up to which the age of tombstones counts. */
+static int64_t
+find_end_of_ageing(Retained *store, int64_t ttl_ms)
+{
+	int64_t now_ms = clock_monotonic_ms();
+
+	if (store->confirmed_ms >= now_ms)
+		return now_ms;
+
+	uint64_t limit = core_limits()->memory_limit;
+	uint64_t most = limit != 0 ? limit / WAITING_DIVISOR : WAITING_BYTES;
+
+	scanlock_read(&store->lock);
+	const Tombstone *oldest = store->tombstones.head != NULL
+	                                  ? container_of(store->tombstones.head, Tombstone, link)
+	                                  : NULL;
+	bool             is_full = store->tombstone_bytes > most;
+	bool             has_old = oldest != NULL && oldest->since_ms <= now_ms - ttl_ms;
+
+	scanlock_done(&store->lock);
+	if (!is_full)
+		return store->confirmed_ms;
+	if (has_old && store->confirmed_ms < now_ms - ttl_ms)
+		vmq_warn_limited(
+			3600000, "retained",
+			"the records of cleared topics take over %" G_GUINT64_FORMAT " KiB, so "
+			"those older than retained_tombstone_ttl are dropped, although a node "
+			"may have missed them. When it returns, it can bring cleared retained "
+			"messages back: start it soon, or raise limits.memory_limit",
+			most / 1024);
+	return now_ms;
+}
+
+void
 retained_sweep(Retained *store, int64_t ttl_ms)
 {
 	if (store->sweep_cursor != NULL)
 		return;
 	store->sweep_cursor = retained_cursor_new(NULL, RETAINED_ALL);
-	store->ttl_ms = ttl_ms;
+	store->cutoff_ms = find_end_of_ageing(store, ttl_ms) - ttl_ms;
+	store->forgotten_ms = MAX(store->forgotten_ms, store->cutoff_ms);
 	on_sweep(&store->sweep);
 }
 

@@ -107,8 +107,12 @@ GPtrArray *retained_collect(Retained *store, const char *filter, uint64_t newest
 /*
  * Removes expired messages, and the tombstones of what was cleared or expired `ttl_ms` ago. This
  * continues in later turns of this worker. Does nothing while an earlier call has not finished.
+ *
+ * The time after retained_set_confirmed() does not count, unless the tombstones take more than a
+ * 16th of limits.memory_limit, or 64 MiB without a limit.
  */
 void retained_sweep(Retained *store, int64_t ttl_ms);
+void retained_set_confirmed(Retained *store, int64_t until_ms); /* see <internal/slices.h> */
 
 unsigned retained_count(Retained *store); /* messages without tombstones and $SYS */
 

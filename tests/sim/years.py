@@ -170,6 +170,105 @@ def an_expired_message_leaves_a_tombstone_that_keeps_an_older_value_out():
         assert not any(map(has_pictures, nodes))
 
 
+# ---- a node that returns after retained_tombstone_ttl; a minute stands for the default of a day
+
+def start_pair(world, has_secret=True, has_disk=True, **limits):
+    def prepare(node):
+        node.settings["retained_tombstone_ttl"] = "1m"
+        node.settings["limits"].update(limits)
+        node.settings["plugins"][0].update(dead_node_grace_period="1m", seeds=node.settings["plugins"][0]["seeds"][:2])
+        if not has_secret:
+            del node.settings["plugins"][0]["secret_file"]
+        node.prepare = prepare
+    nodes = [world.add_node(prepare, workers=1, has_disk=has_disk) for _ in range(2)]
+    await_ready(world)
+    publish_all(nodes[1], [("command", b"open"), ("lasting", b"x")], retain=True)
+    world.run(3 * MINUTE)
+    return nodes
+
+
+def clear(node, *topics):
+    """With QoS 0, so that no spool keeps the message for the other node."""
+    device = Device(node, "publisher").wait()
+    for topic in topics:
+        device.publish(topic, 0, b"", retain=True)
+    node.world.run(1000)
+    device.leave()
+
+
+def count_repeats(nodes):
+    return sum(count(node, "cluster_retained_sent_total") for node in nodes)
+
+
+def check_return(nodes):
+    """The command stays cleared. Then both nodes forget it: a new node gets only one message from each."""
+    world = nodes[0].world
+    world.run(MINUTE)
+    assert [find_retained(node) for node in nodes] == [["lasting"]] * 2
+    world.run(5 * MINUTE)
+    before = count_repeats(nodes)
+    world.run(3 * MINUTE)
+    assert count_repeats(nodes) == before
+    new = world.add_node(nodes[0].prepare, workers=1, has_disk=False)
+    world.run(30000)
+    assert find_retained(new) == ["lasting"] and 1 <= count_repeats(nodes) - before <= 2
+
+
+def check_long_absence(has_secret):
+    with World(SEED) as world:
+        stays, away = nodes = start_pair(world, has_secret)
+        away.kill()
+        world.run(10000)
+        clear(stays, "command")
+        world.run(5 * MINUTE)
+        restart(stays)
+        world.run(5 * MINUTE)
+        away.start()
+        check_return(nodes)
+
+
+@test
+@within(600)
+def a_node_that_could_not_fail_over_brings_back_no_cleared_message():
+    check_long_absence(has_secret=True)
+
+
+@test
+@within(600)
+def nor_does_a_node_without_a_map_that_was_given_up():
+    check_long_absence(has_secret=False)
+
+
+@test
+@within(600)
+def nor_does_a_node_without_a_disk_that_was_frozen():
+    with World(SEED) as world:
+        stays, away = nodes = start_pair(world, has_secret=False, has_disk=False)
+        away.change("up", "frozen")
+        world.run(6 * MINUTE)
+        assert "peer node2 is gone" in stays.log(), stays.log()
+        clear(stays, "command")
+        world.run(5 * MINUTE)
+        away.change("frozen", "up")
+        check_return(nodes)
+
+
+@test
+@within(600)
+def tombstones_for_an_absent_node_take_a_sixteenth_of_the_memory_limit():
+    warning = "the records of cleared topics take over"
+    with World(SEED) as world:
+        stays, away = start_pair(world, has_secret=False, memory_limit="512MiB")
+        away.kill()
+        topics = ["%d/%s" % (n, "x" * 60000) for n in range(600)]
+        clear(stays, *topics[:500])
+        world.run(4 * MINUTE)
+        assert warning not in stays.log()
+        clear(stays, *topics[500:])
+        world.run(4 * MINUTE)
+        assert stays.log().count(warning) == 1, stays.log()
+
+
 # ---- memory after a peak
 
 def start_without_limit(world):

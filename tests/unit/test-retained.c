@@ -8,6 +8,8 @@
 #include "run/worker.h"
 #include "unit.h"
 
+#include <internal/slices.h>
+
 static Retained *store;
 
 static void
@@ -568,6 +570,20 @@ START_TEST(a_forgotten_tombstone_does_not_come_back_from_another_node)
 	repeat_clearing("missed", stamp);
 	repeat_clearing("young", stamp + ((VmqStamp) 1 << 16));
 	expect(NULL, "missed= young=");
+
+	/* For an absent node it keeps and takes old ones, but none that it has forgotten. */
+	static Limits no_limits;
+
+	core.limits = &no_limits;
+	retained_set_confirmed(store, VMQ_NEVER_CONFIRMED);
+	fake_clock_advance(3 * DAY_MS);
+	retained_sweep(store, 10000);
+	repeat_clearing("t", stamp);
+	repeat_clearing("other", stamp + ((VmqStamp) 1 << 16));
+	expect(NULL, "missed= other= young=");
+	retained_set_confirmed(store, clock_monotonic_ms());
+	retained_sweep(store, 10000);
+	expect(NULL, "");
 	teardown();
 }
 END_TEST

@@ -6,6 +6,7 @@
 #include "relay/filters.h"
 #include "relay/outbox.h"
 #include "relay/peer_groups.h"
+#include "relay/tombstones.h"
 
 /* Messages are kept this long for a node without any sign of life. */
 #define SILENCE_MS 300000
@@ -122,6 +123,8 @@ check_left(Peer *peer)
 	         "peer %s has stopped and holds no more data, so this node does not wait for its "
 	         "return",
 	         peer->name);
+	tombstones_keep_for(peer->cluster->tombstones,
+	                    peer); /* its journal still has retained messages */
 	peer_set_kind(peer, peer->rules->is_extended, false);
 	outbox_write_note(peer->outbox, false);
 	peer_tell(peer, PEER_EVENT_ENDED);
@@ -158,6 +161,15 @@ is_lost(const Peer *peer)
 	return vmq_now_ms() - peer->last_link_ms >= SILENCE_MS;
 }
 
+/* A node without a journal keeps its retained messages while it is frozen or cut off. */
+static bool
+may_keep_retained(const Peer *peer)
+{
+	return peer->rules->survives ||
+	       (peer->rules->is_extended && !peer->said_goodbye &&
+	        !dialler_has_met(peer->dialler, DIAL_ADDRESS_TAKEN) && !refuses_connections(peer));
+}
+
 void
 peer_check_fate(Peer *peer)
 {
@@ -169,6 +181,8 @@ peer_check_fate(Peer *peer)
 	if (is_lost(peer)) {
 		vmq_log(peer_loss_level(peer), "cluster",
 		        "peer %s is gone: messages for it are no longer kept", peer->name);
+		if (may_keep_retained(peer))
+			tombstones_keep_for(peer->cluster->tombstones, peer);
 		peer_forget_groups(peer);
 		peer_drop_messages(peer, false);
 		outbox_set_keeping(peer->outbox, KEEPING_NOTHING);

@@ -21,6 +21,14 @@ struct Push {
 	PushState state;
 	bool      is_final;
 
+	/*
+	 * A push is confirmed when the next one over the same link is complete. The peer has asked for
+	 * that, usually a minute later, so it has not ended before it could store the first.
+	 */
+	int64_t started_ms,
+		last_started_ms; /* the latter is of the last complete one over this link */
+	int64_t confirmed_ms;
+
 	/* A bit for each slice that is not known to be the same at the peer. */
 	uint8_t  differs[VMQ_RETAINED_PARTS][VMQ_PART_SLICES / 8];
 	uint8_t  doubted[VMQ_RETAINED_PARTS]; /* the parts in the next question, or the open one */
@@ -81,6 +89,7 @@ push_start(Push *push, const Frame *sums)
 	if (push->state != PUSH_IDLE)
 		return;
 	set_state(push, push->cluster->is_draining ? PUSH_LAST : PUSH_RUNNING);
+	push->started_ms = vmq_now_ms();
 	accepted_get_sums(push->cluster, link, own_sums);
 	for (unsigned i = 0; i < VMQ_RETAINED_PARTS; i++) {
 		uint64_t sum = sums != NULL ? frame_get_sum(sums, i) : 0;
@@ -235,6 +244,8 @@ push_continue(Push *push)
 	          push->n_sent);
 	if (push->state == PUSH_LAST && peer_is_listed(push->peer))
 		confirm_push(push);
+	push->confirmed_ms = MAX(push->confirmed_ms, push->last_started_ms);
+	push->last_started_ms = push->started_ms;
 	set_state(push, PUSH_IDLE);
 	if (link_can(link, "pushed")) {
 		g_autoptr(GByteArray) frame = g_byte_array_new();
@@ -255,6 +266,13 @@ push_reset(Push *push)
 {
 	set_state(push, PUSH_IDLE);
 	push->is_final = false;
+	push->last_started_ms = VMQ_NEVER_CONFIRMED;
+}
+
+int64_t
+push_get_confirmed_ms(const Push *push)
+{
+	return push->confirmed_ms;
 }
 
 bool
@@ -275,6 +293,7 @@ push_new(Peer *peer)
 	Push *push = g_new(Push, 1);
 
 	*push = (Push){peer, peer->cluster, .timer = vmq_timer_new(on_push_timer, push)};
+	push->confirmed_ms = push->last_started_ms = VMQ_NEVER_CONFIRMED;
 	push->found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
 	return push;
 }

@@ -28,5 +28,8 @@ void push_continue(Push *push); /* the link may have room */
 void push_reset(Push *push);    /* it has ended */
 bool push_is_running(const Push *push);
 
+/* The last time whose retained messages and tombstones the peer is known to have, or VMQ_NEVER_CONFIRMED. */
+int64_t push_get_confirmed_ms(const Push *push);
+
 /* Whether the peer has all retained messages of this draining journal, once its spool is empty. */
 bool push_is_final(const Push *push);

@@ -44,6 +44,7 @@ typedef struct Seeds      Seeds;
 typedef struct StandIn    StandIn;
 typedef struct Store      Store;
 typedef struct Takeover   Takeover;
+typedef struct Tombstones Tombstones;
 typedef struct Udp        Udp;
 
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
@@ -161,6 +162,7 @@ struct Cluster {
 	bool         stopping;
 	bool         is_early; /* published messages are kept for peers that are not known yet */
 	bool         is_ready; /* see readiness.h; never set when there are no seeds */
+	Tombstones  *tombstones;
 	Gossip      *gossip; /* NULL in a stand-in */
 	Observers   *observers;
 	Udp         *udp;
