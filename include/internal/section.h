@@ -9,3 +9,10 @@ VMQ_EXPORT const VmqConf *vmq_conf_get_written(const VmqConf *conf, const char *
 
 /* For on_check(): whether every listener has a mount point. */
 VMQ_EXPORT bool vmq_all_listeners_mount(void);
+
+/*
+ * For on_check(): the section has `sync: 1s`; sessions can move to other nodes. If a configuration has
+ * both, the later call returns false and sets `error`.
+ */
+VMQ_EXPORT bool vmq_check_late_sync(const VmqConf *section, GError **error);
+VMQ_EXPORT bool vmq_check_moving_sessions(GError **error);

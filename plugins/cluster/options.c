@@ -10,6 +10,7 @@
 #include "store/coordinator.h"
 
 #include <internal/control.h>
+#include <internal/section.h>
 #include <internal/stream.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -283,6 +284,8 @@ check_conf(const VmqConf *conf, GError **error)
 			"to their clients: set copy and move_sessions, too");
 		return false;
 	}
+	if (check_moves_sessions(conf) && !vmq_check_moving_sessions(error))
+		return false;
 	if (has_secret(conf) && is_on(conf, "copy", false) && !check_has_map(conf))
 		vmq_warn("cluster", "there are no replicas, because `copy` needs move_sessions and "
 		                    "secret_mode: enforce");

@@ -17,6 +17,7 @@
 #include <internal/damage.h>
 #include <internal/full_disk.h>
 #include <internal/own_plugin.h>
+#include <internal/section.h>
 #include <internal/segment.h>
 #include <internal/timeline.h>
 #include <vibemq/journal.h>
@@ -210,6 +211,12 @@ is_left_to_service(const char *path, const char *parent)
 	       vmq_checks_all() && stat(DEFAULT_PATH, &status) != 0;
 }
 
+static bool
+syncs_late(const VmqConf *conf)
+{
+	return !g_str_equal(vmq_conf_get_string(conf, "sync"), "always");
+}
+
 /* The folder itself may be missing. */
 static bool
 on_check(const VmqConf *conf, GError **error)
@@ -219,6 +226,8 @@ on_check(const VmqConf *conf, GError **error)
 	struct stat      status;
 	const char      *wrong = NULL;
 
+	if (syncs_late(conf) && !vmq_check_late_sync(conf, error))
+		return false;
 	if (is_left_to_service(path, parent))
 		return true;
 	if (stat(path, &status) == 0)
@@ -699,7 +708,7 @@ open_shelf(const Store *store, const VmqConf *conf, GError **error)
 static void *
 init(VmqHost *host, const VmqConf *conf, GError **error)
 {
-	bool   is_lazy = strcmp(vmq_conf_get_string(conf, "sync"), "always") != 0;
+	bool   is_lazy = syncs_late(conf);
 	Store *store = g_new(Store, 1);
 
 	*store = (Store){

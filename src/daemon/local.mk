@@ -7,6 +7,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/auto_limits.c src/daemon/auto_limits.h \
 	src/daemon/broker.c src/daemon/broker.h \
 	src/daemon/check_addresses.c src/daemon/check_addresses.h \
+	src/daemon/check_sync.c src/daemon/check_sync.h \
 	src/daemon/check_config.c src/daemon/check_config.h \
 	src/daemon/drain.c src/daemon/drain.h \
 	src/daemon/file_watch.c src/daemon/file_watch.h \

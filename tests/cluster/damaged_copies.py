@@ -148,7 +148,7 @@ def lose_end(nodes, short, late):
     roll_back(short)
     start_with_one_late(nodes, late)
     for node in nodes.nodes:
-        await_output(node, "health", "are lost.* while %s was away.*`sync: 1s`, or a faulty disk" % late.name, DEGRADED)
+        await_output(node, "health", "are lost.* while %s was away.*a faulty disk" % late.name, DEGRADED)
     await_aside(late, b"surplus")
     take(find_session(late, "c"), *MESSAGES)
 
@@ -451,17 +451,6 @@ def give_way_to_shorter_journal(nodes, *surplus):
 @within(180)
 def a_damaged_replica_gives_way_to_a_shorter_journal_and_is_set_aside(nodes):
     give_way_to_shorter_journal(nodes, b"surplus 1", b"surplus 2", b"surplus 3")
-
-
-@test
-@within(180)
-def with_lazy_syncs_even_the_last_commit_of_a_damaged_replica_is_reported(nodes):
-    nodes.crash(*nodes.nodes)
-    for node in nodes.nodes:
-        node.settings["plugins"][-1]["sync"] = "1s"
-    start_together(*nodes.nodes)
-    assert nodes[1].logged("`sync: 1s` is meant for a single broker"), nodes[1].log()
-    give_way_to_shorter_journal(nodes, b"surplus")
 
 
 @test

@@ -136,47 +136,6 @@ def nothing_is_lost_if_a_copy_of_its_folder_starts_while_a_member_stands_still(n
 
 
 @test
-@within(180)
-def nothing_is_lost_with_the_last_second_that_a_disk_lacks(nodes):
-    nodes.crash(*nodes.nodes)
-    nodes[1].settings["plugins"][-1]["sync"] = "1s"
-    start_together(*nodes.nodes)
-    await_whole(nodes.nodes)
-    leave_session(nodes[1], "c", qos=2)
-    publish(nodes[1], b"1", b"2")
-    nodes.crash(*nodes.nodes)
-    start_together(*nodes.nodes)
-    take(find_session(nodes[1], "c"), b"1", b"2")
-    await_no_remains(nodes.nodes)
-
-
-def sync_each_second(nodes):
-    nodes.crash(*nodes.nodes)
-    for node in nodes.nodes:
-        node.settings["plugins"][-1]["sync"] = "1s"
-    start_together(*nodes.nodes)
-    await_whole(nodes.nodes)
-
-
-@test
-@within(240)
-def a_disk_that_lacks_the_beginning_of_a_new_journal_is_no_new_disk(nodes):
-    """A crash costs the disks their last second, so the nodes begin new journals. The next one comes at once."""
-    sync_each_second(nodes)
-    leave_session(nodes[1], "c", qos=2)
-    sent = []
-    for _ in range(3):
-        for node in nodes.nodes:
-            sent.append(b"%d" % len(sent))
-            publish(node, sent[-1])
-        nodes.crash(*nodes.nodes)
-        start_together(*nodes.nodes)
-        for node in nodes.nodes:
-            assert "new disk" not in node.whole_log(), node.whole_log()
-    take(find_session(nodes[1], "c"), *sent)
-
-
-@test
 @within(240)
 def a_crash_while_a_new_journal_replaces_the_former_one_makes_no_new_disk(nodes):
     """The former one stays in the map, as it waits for a node that stands still. There is no room to keep it."""
@@ -202,22 +161,6 @@ def a_crash_while_a_new_journal_replaces_the_former_one_makes_no_new_disk(nodes)
     nodes[1].start()
     assert not nodes[1].logged("new disk"), nodes[1].log()
     find_session(nodes[1], "c")
-
-
-@test
-@within(180)
-def a_disk_that_lacks_the_last_second_waits_for_a_replica_that_was_killed(nodes):
-    sync_each_second(nodes)
-    replica = replica_of(nodes, nodes[1])
-    third, = nodes.without(nodes[1], replica)
-    leave_session(nodes[1], "c", qos=2)
-    publish(nodes[1], b"1", b"2")
-    nodes.crash(nodes[1], replica)
-    nodes[1].spawn()
-    await_hold(nodes[1], "replica")
-    await_map(nodes[1], lambda map: map.members[replica.name]["state"] == "dead")
-    replica.start()
-    take(find_session(third, "c"), b"1", b"2")
 
 
 @test

@@ -3,6 +3,9 @@
 """power_cut.py - nodes that keep their journal on disk, and are killed and started again"""
 import contextlib
 import os
+import re
+import signal
+import subprocess
 
 from lib import packet as p
 from lib.cluster import Cluster, all_retained, await_interest, await_mesh, await_settled, retained
@@ -109,17 +112,32 @@ def a_retained_message_for_a_node_that_was_away_arrives_once(cluster):
     reader.expect_quiet()
 
 
+def check_config(node):
+    return subprocess.run([node.binary, "--check-config", "-c", node.write_settings()], capture_output=True, text=True,
+                          env=dict(os.environ, VMQ_PLUGIN_DIR=node.plugin_dir), check=False)
+
+
 @test
-def only_a_node_of_a_cluster_warns_of_lazy_syncs(cluster):
-    node, warning = cluster[1], "warn .*`sync: 1s` is meant for a single broker.*whole sessions"
-    assert not node.logged(warning), node.log()
-    persist = node.settings["plugins"][-1]
+def sync_1s_is_refused_where_sessions_can_move(cluster):
+    node, refusal = cluster[1], "sync.*1s is not allowed in a cluster whose sessions move"
+    options, persist = node.settings["plugins"][0], node.settings["plugins"][-1]
+    options["move_sessions"], persist["sync"] = True, "1s"
+    node.write_settings()
+    node.signal(signal.SIGHUP)
+    wait_until(lambda: node.logged(refusal), 20, node.log)
+    assert not node.logged("reloaded$"), node.log()
+    persist["sync"] = "always"
+    node.reload()
+    node.stop()
     persist["sync"] = "1s"
-    node.kill()
-    node.start()
-    wait_until(lambda: node.logged(warning), 20, node.log)
-    with Daemon({"plugins": [dict(persist, path=os.path.join(node.dir, "single"))]}) as single:
-        assert not single.logged(warning), single.log()
+    for plugins in [options, persist], [persist, options]:
+        with contextlib.closing(Daemon({"plugins": plugins})) as other:
+            result = check_config(other)
+            assert result.returncode != 0 and re.search(refusal, result.stderr), result
+            assert other.spawn().wait_exit() != 0 and other.logged(refusal), other.log()
+    for change in {"enabled": False}, {"move_sessions": False}:
+        with Daemon({"plugins": [{**options, **change}, persist]}) as other:
+            assert check_config(other).returncode == 0 and not other.logged("1s"), other.log()
 
 
 run(given=nodes_on_disk)

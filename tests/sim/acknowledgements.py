@@ -75,10 +75,9 @@ def await_ready(*nodes):
     expect(nodes[0].world, lambda: all("broker: ready" in node.log() for node in nodes), "the nodes are ready", 250)
 
 
-def start(world, n_nodes, workers=1, sync="always", **settings):
+def start(world, n_nodes, workers=1, **settings):
     def prepare(node):
         node.settings.update(settings)
-        node.settings["plugins"][1]["sync"] = sync
         if n_nodes == 1:
             del node.settings["plugins"][0]
     nodes = [world.add_node(prepare, workers=workers, has_disk=True) for _ in range(n_nodes)]
@@ -230,12 +229,6 @@ def answers_of_a_node_wait_for_its_disk(world):
 @test
 def answers_of_a_node_wait_for_its_replica(world):
     check_answers(Copy(start(world, 3)[0], is_replica=True))
-
-
-@test
-def a_node_that_syncs_once_a_second_still_waits_for_its_replica(world):
-    node = start(world, 3, sync="1s")[0]
-    Copy(node, is_replica=True).delays_connack(node, "client")
 
 
 @test
@@ -594,7 +587,7 @@ def a_queue_keeps_the_messages_of_a_segment_whose_sync_fails(world):
 
 @test
 def a_segment_is_deleted_when_neither_the_disk_nor_the_replica_names_it(world):
-    node = start(world, 3, sync="1s", limits={"queue_memory": "1MiB"})[0]
+    node = start(world, 3, limits={"queue_memory": "1MiB"})[0]
     for is_replica in False, True:
         pile_up(node, lambda: list_segments(node))
         copy = Copy(node, is_replica)

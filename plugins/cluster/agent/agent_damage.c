@@ -152,7 +152,8 @@ report_surplus_on(const Agent *agent, const char *name)
 		agent,
 		"acknowledged messages or other changes are lost: a journal went on from "
 		"a copy without its end while %s was away or could not read its longer copy, "
-		"which is now in aside-*. The cause is a crash with `sync: 1s`, or a faulty disk",
+		"which is now in aside-*. The cause is a faulty disk, or an old copy of a data "
+		"folder",
 		name);
 }
 
