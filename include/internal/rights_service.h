@@ -66,6 +66,7 @@ typedef enum {
 	VMQ_ASK_FOR_REVIEW,    /* its messages are queued meanwhile */
 	VMQ_ASK_STILL_GRANTED, /* a recheck of a subscription, for which nothing waits */
 	VMQ_ASK_STILL_REFUSED, /* the same for a withdrawn one */
+	VMQ_ASK_AHEAD,         /* about a later packet: a yes proves that the service works */
 } VmqAskPurpose;
 
 /* How the broker treats the rulings on one client. */

@@ -19,6 +19,9 @@
 /* One turn reads about this many bytes more. */
 #define STEP_BYTES ((size_t) 16 * 1024)
 
+/* conn_look_ahead() decodes at most this many packets. */
+#define LOOK_PACKETS 4096
+
 /* The other pauses mean that memory is short, or that the answers to these packets would pile up. */
 static bool
 may_read_ahead(const Conn *conn)
@@ -42,6 +45,25 @@ measure_packet(VmqBytes bytes)
 	    !reader_take(&in, size, &body))
 		return 0;
 	return (size_t) (body.data - bytes.data) + size;
+}
+
+void
+conn_look_ahead(Conn *conn, MqttType type, ConnAheadFunc func, void *data)
+{
+	VmqBytes   rest = stream_get_kept(conn->stream);
+	MqttPacket packet;
+	size_t     used;
+	VmqReason  reason;
+
+	for (unsigned i = 0; i < LOOK_PACKETS && rest.size > 0 &&
+	                     mqtt_decode(rest, conn->client.protocol, conn->max_packet_in, &packet,
+	                                 &used, &reason) == MQTT_DECODED;
+	     i++) {
+		if (packet.type == type)
+			func(conn, &packet, data);
+		rest = (VmqBytes){rest.data + used, rest.size - used};
+		worker_take_steps(worker_here(), 1);
+	}
 }
 
 /* Returns whether the packet may overtake, and has been processed. */

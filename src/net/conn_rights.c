@@ -8,11 +8,39 @@
 #include "net/conn_priv.h"
 
 #include "core/message.h"
+#include "mqtt/decode.h"
+#include "mqtt/topic.h"
+#include "net/listener/mount.h"
 #include "net/pings.h"
 #include "session/inspect.h"
 
+/* Only the first filters of each SUBSCRIBE are candidates for an early question. */
+#define LATER_FILTERS 16
+
 static void
-on_wake(void *data)
+add_later_filters(const Conn *conn, VmqBytes filters, LaterTopics *later)
+{
+	MqttSubscription asked;
+
+	for (unsigned i = 0;
+	     i < LATER_FILTERS && mqtt_subscribe_next(&filters, conn->client.protocol, &asked);
+	     i++) {
+		g_autofree char *filter = mount_filter(conn->mount, asked.filter);
+
+		if (filter != NULL && mqtt_filter_is_valid(vmq_bytes(filter)))
+			later_topics_add(later, g_steal_pointer(&filter),
+			                 MIN(asked.qos, conn->max_qos), false);
+	}
+}
+
+static void
+add_later_subscribe(Conn *conn, const MqttPacket *packet, void *later)
+{
+	add_later_filters(conn, packet->subscribe.filters, later);
+}
+
+static void
+resume(void *data)
 {
 	Conn *conn = data;
 
@@ -21,12 +49,79 @@ on_wake(void *data)
 		worker_at_turn_end(worker_here(), TURN_WORK, &conn_change_rare(conn)->next_turn);
 }
 
+/*
+ * A filter whose question has failed closes the connection, and would close the next one, too. So this
+ * asks about a later filter first. Returns whether the connection waits for that.
+ */
+static bool
+ask_about_later_filter(Conn *conn)
+{
+	Inquiry           *inquiry = conn_get_inquiry(conn);
+	const Subscribing *work = conn->rare->subscribing;
+
+	if (work == NULL || !conn_is_patient(conn) || conn_has_left(conn) ||
+	    !inquiry_has_just_failed(inquiry) || inquiry_is_retry(inquiry))
+		return false;
+
+	LaterTopics *later = inquiry_begin_ahead(inquiry, VMQ_ACCESS_SUBSCRIBE);
+	VmqBytes     all = buf_bytes(&work->filters);
+
+	if (later == NULL)
+		return false;
+	add_later_filters(conn, (VmqBytes){all.data + all.size - work->n_unruled, work->n_unruled},
+	                  later);
+	conn_look_ahead(conn, MQTT_SUBSCRIBE, add_later_subscribe, later);
+	return inquiry_ask_ahead(inquiry, later, resume);
+}
+
+static void
+on_wake(void *conn)
+{
+	if (!ask_about_later_filter(conn))
+		resume(conn);
+}
+
 /* For a client that has gone. Bytes that are still in its socket may end with DISCONNECT. */
 static bool
 is_will_due(const Conn *conn)
 {
 	return session_inspect(conn->session).has_will && stream_ends_within(conn->stream, 0) &&
 	       pings_count_packets(conn->stream, MQTT_DISCONNECT) == 0;
+}
+
+/* Without the mount point. Empty: the packet breaks the protocol. */
+static VmqBytes
+find_topic(const Conn *conn, const MqttPublish *publish)
+{
+	uint16_t alias = publish->properties.topic_alias;
+
+	if (publish->topic.size > 0 || !mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS) ||
+	    alias == 0 || alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
+		return publish->topic;
+	return vmq_bytes(conn->rare->aliases[alias - 1]);
+}
+
+static void
+add_later_topic(Conn *conn, const MqttPacket *packet, void *later)
+{
+	VmqBytes topic = find_topic(conn, &packet->publish);
+	Buf      mounted = {0};
+
+	if (topic.size > 0 && mount_topic(conn->mount, &topic, &mounted) && !topic_is_sys(topic))
+		later_topics_add(later, g_strndup((const char *) topic.data, topic.size),
+		                 packet->publish.qos, packet->publish.retain);
+	buf_free(&mounted);
+}
+
+static void
+ask_about_later_topic(Conn *conn, Inquiry *inquiry)
+{
+	LaterTopics *later = inquiry_begin_ahead(inquiry, VMQ_ACCESS_PUBLISH);
+
+	if (later == NULL)
+		return;
+	conn_look_ahead(conn, MQTT_PUBLISH, add_later_topic, later);
+	inquiry_ask_ahead(inquiry, later, NULL);
 }
 
 VmqRuling
@@ -44,8 +139,11 @@ conn_decide_then(Conn *conn, VmqAccess *access, InquiryWake wake)
 	VmqRuling ruling = inquiry_decide(
 		inquiry, access, is_patient ? VMQ_ASK_PATIENTLY : VMQ_ASK_FOR_PACKET, wake);
 
-	if (ruling == VMQ_RULING_UNKNOWN)
-		conn_pause(conn, PAUSE_RIGHTS);
+	if (ruling != VMQ_RULING_UNKNOWN)
+		return ruling;
+	if (is_patient && inquiry_is_retry(inquiry))
+		ask_about_later_topic(conn, inquiry);
+	conn_pause(conn, PAUSE_RIGHTS);
 	return ruling;
 }
 
@@ -53,18 +151,6 @@ VmqRuling
 conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
 {
 	return conn_decide_then(conn, access, may_ask ? on_wake : NULL);
-}
-
-/* Without the mount point. Empty: the packet breaks the protocol. */
-static VmqBytes
-find_topic(const Conn *conn, const MqttPublish *publish)
-{
-	uint16_t alias = publish->properties.topic_alias;
-
-	if (publish->topic.size > 0 || !mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS) ||
-	    alias == 0 || alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
-		return publish->topic;
-	return vmq_bytes(conn->rare->aliases[alias - 1]);
 }
 
 /* What the broker itself refuses is denied without a question. */

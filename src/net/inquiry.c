@@ -8,6 +8,7 @@
 #include "run/worker.h"
 #include "session/rights/rights.h"
 
+#include <vibemq/hash.h>
 #include <vibemq/log.h>
 
 /* A revalidation that has failed goes on after a pause, which doubles each time. */
@@ -26,6 +27,13 @@ typedef struct {
 	const char   *why;
 } Question;
 
+struct LaterTopics {
+	guint       failed_topic; /* as in Inquiry */
+	GHashTable *seen;         /* the hashes of the other topics; NULL: the question was asked */
+	Question    chosen;
+	VmqAsker   *asker; /* its own, so that a wrong no of a failing service is not cached */
+};
+
 struct Inquiry {
 	const VmqClient *client;
 	void            *conn;
@@ -39,6 +47,11 @@ struct Inquiry {
 	Question *on_its_way; /* NULL: none is */
 	int64_t   failed_ms;  /* 0: the last answer was a useful one */
 	bool      is_retry;   /* the last question for a packet is to be asked again */
+
+	/* Hashes of the last topic of a packet without a yes, and of the last with one; 0: none. */
+	guint        failed_topic;
+	guint        allowed_topics[2]; /* to subscribe, and to publish */
+	LaterTopics *ahead;             /* NULL: no early question is on its way */
 
 	Session *revalidated; /* NULL: no revalidation is going on */
 	TurnTask revalidation;
@@ -63,6 +76,7 @@ forget_all(Inquiry *inquiry)
 	g_clear_pointer(&inquiry->of_packet.topic, g_free);
 	g_clear_pointer(&inquiry->of_revalidation.topic, g_free);
 	inquiry->on_its_way = NULL;
+	memset(inquiry->allowed_topics, 0, sizeof(inquiry->allowed_topics));
 }
 
 static void
@@ -94,6 +108,18 @@ wake_connection(Inquiry *inquiry)
 		wake(inquiry->conn);
 }
 
+static guint
+hash_topic(const char *topic)
+{
+	return vmq_str_hash(topic) | 1;
+}
+
+static void
+note_yes(Inquiry *inquiry, const Question *question)
+{
+	inquiry->allowed_topics[question->kind == VMQ_ACCESS_PUBLISH] = hash_topic(question->topic);
+}
+
 /* The revalidation comes first, since it ends, and the client's packets may not. */
 static void
 on_ruling(void *data, VmqRuling ruling, const char *why)
@@ -101,6 +127,10 @@ on_ruling(void *data, VmqRuling ruling, const char *why)
 	Inquiry *inquiry = data;
 
 	g_assert(inquiry->on_its_way != NULL);
+	if (ruling == VMQ_RULING_ALLOW)
+		note_yes(inquiry, inquiry->on_its_way);
+	else if (inquiry->on_its_way == &inquiry->of_packet)
+		inquiry->failed_topic = hash_topic(inquiry->of_packet.topic);
 	if (inquiry->on_its_way == &inquiry->of_packet)
 		inquiry->is_retry = ruling == VMQ_RULING_UNKNOWN;
 	if (ruling == VMQ_RULING_UNKNOWN) /* the connection asks again when it wakes */
@@ -214,6 +244,90 @@ bool
 inquiry_is_retry(const Inquiry *inquiry)
 {
 	return inquiry->is_retry;
+}
+
+/* ---- an early question about a later packet ---- */
+
+LaterTopics *
+inquiry_begin_ahead(Inquiry *inquiry, VmqAccessKind kind)
+{
+	guint allowed = inquiry->allowed_topics[kind == VMQ_ACCESS_PUBLISH];
+
+	if (inquiry->ahead != NULL || inquiry->service == NULL ||
+	    (allowed != 0 && allowed != inquiry->failed_topic))
+		return NULL;
+
+	LaterTopics later = {.failed_topic = inquiry->failed_topic,
+	                     .seen = g_hash_table_new(NULL, NULL),
+	                     .chosen.kind = kind};
+
+	return g_memdup2(&later, sizeof(later));
+}
+
+/* Later topics may fail or be denied, too. So each attempt chooses one of them at random. */
+void
+later_topics_add(LaterTopics *later, char *topic, uint8_t qos, bool retain)
+{
+	guint hash = hash_topic(topic);
+
+	if (hash == later->failed_topic || !g_hash_table_add(later->seen, GUINT_TO_POINTER(hash)) ||
+	    g_random_int_range(0, (gint32) g_hash_table_size(later->seen)) != 0) {
+		g_free(topic);
+		return;
+	}
+	g_free(later->chosen.topic);
+	later->chosen.topic = topic;
+	later->chosen.qos = qos;
+	later->chosen.retain = retain;
+}
+
+static void
+end_ahead(Inquiry *inquiry)
+{
+	g_autofree LaterTopics *later = g_steal_pointer(&inquiry->ahead);
+
+	if (later == NULL)
+		return;
+	if (later->asker != NULL)
+		inquiry->service->free(later->asker);
+	g_free(later->chosen.topic);
+}
+
+static void
+on_ruling_ahead(void *data, VmqRuling ruling, G_GNUC_UNUSED const char *why)
+{
+	Inquiry *inquiry = data;
+
+	if (ruling == VMQ_RULING_ALLOW)
+		note_yes(inquiry, &inquiry->ahead->chosen);
+	end_ahead(inquiry);
+	if (inquiry->on_its_way == NULL)
+		wake_connection(inquiry);
+}
+
+bool
+inquiry_ask_ahead(Inquiry *inquiry, LaterTopics *later, InquiryWake wake)
+{
+	const VmqRightsService *service = inquiry->service;
+	VmqAccess               access = {.client = inquiry->client,
+	                                  .kind = later->chosen.kind,
+	                                  .topic = later->chosen.topic,
+	                                  .qos = later->chosen.qos,
+	                                  .retain = later->chosen.retain};
+
+	g_assert(inquiry->ahead == NULL);
+	g_clear_pointer(&later->seen, g_hash_table_unref);
+	inquiry->ahead = later;
+	if (access.topic == NULL || hooks_look_up(NULL, &access) != VMQ_RULING_UNKNOWN ||
+	    is_refused_anyway(rights_strip_group(access))) {
+		end_ahead(inquiry);
+		return false;
+	}
+	if (wake != NULL)
+		inquiry->wake = wake;
+	service->ask(service->state, &later->asker, &access, VMQ_ASK_AHEAD, on_ruling_ahead,
+	             inquiry);
+	return true;
 }
 
 /* ---- the revalidation of the session ---- */
@@ -333,6 +447,7 @@ inquiry_free(Inquiry *inquiry)
 {
 	if (inquiry->asker != NULL)
 		inquiry->service->free(g_steal_pointer(&inquiry->asker));
+	end_ahead(inquiry);
 	g_clear_pointer(&inquiry->recheck, recheck_free);
 	forget_all(inquiry);
 	worker_cancel(worker_here(), &inquiry->revalidation);

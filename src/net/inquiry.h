@@ -3,8 +3,8 @@
  * inquiry.h - the questions of one connection to the rights service (<internal/rights_service.h>)
  *
  * They come from the client's next packet, and from the revalidation of its session
- * (session/rights/rights.h). Only one is on its way at a time. A reload voids all that the service has said, and
- * the question that is on its way.
+ * (session/rights/rights.h). Only one is on its way at a time, besides that of inquiry_ask_ahead().
+ * A reload voids all that the service has said, and the question that is on its way.
  *
  * Owner:   the connection.        Threads: it does not move to another worker with that.
  */
@@ -29,6 +29,22 @@ void     inquiry_free(Inquiry *inquiry);
  */
 VmqRuling inquiry_decide(Inquiry *inquiry, VmqAccess *access, VmqAskPurpose purpose,
                          InquiryWake wake);
+
+/*
+ * The service may fail for one topic only. Its plugin can tell that from an outage only after a yes
+ * for another topic, and the packets with other topics wait behind the failing one. So the connection
+ * collects their topics, and asks about one of them early. The answer decides on no packet.
+ */
+typedef struct LaterTopics LaterTopics;
+
+/* After a failed question. NULL: there was such a yes, or the last early question is still on its way. */
+LaterTopics *inquiry_begin_ahead(Inquiry *inquiry, VmqAccessKind kind);
+
+/* Takes ownership of `topic`, which has its mount point. */
+void later_topics_add(LaterTopics *later, char *topic, uint8_t qos, bool retain);
+
+/* Frees `later`. Returns whether it has asked; then wake() follows, unless that is NULL. */
+bool inquiry_ask_ahead(Inquiry *inquiry, LaterTopics *later, InquiryWake wake);
 
 /* What is known without a question, for an operator. `inquiry` may be NULL. */
 VmqRuling inquiry_peek(const Inquiry *inquiry, VmqAccess *access);

@@ -310,7 +310,7 @@ take_answer(VmqAsker *asker, const Query *query)
 		ruling = VMQ_RULING_NOT_FOUND;
 	} else if (query->answer == RIGHTS_MAYBE_AWAY) {
 		ruling = VMQ_RULING_MAYBE_AWAY;
-	} else if (!text->is_review) {
+	} else if (!text->is_review && !text->is_ahead) {
 		ruling = handle_failure(asker, query, &access);
 	}
 	if (ruling == VMQ_RULING_UNKNOWN)
@@ -398,13 +398,15 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	                         .kind = access->kind,
 	                         .qos = access->qos,
 	                         .retain = access->retain,
-	                         .is_review = !is_for_packet,
+	                         .is_review = !is_for_packet && purpose != VMQ_ASK_AHEAD,
+	                         .is_ahead = purpose == VMQ_ASK_AHEAD,
 	                         .is_recheck = purpose == VMQ_ASK_STILL_GRANTED};
-	query->text.was_granted = is_for_packet
-	                                  ? answers_find_last_yes(asker->answers, access, &ends_ms)
-	                                  : purpose != VMQ_ASK_STILL_REFUSED;
+	query->text.was_granted =
+		is_for_packet ? answers_find_last_yes(asker->answers, access, &ends_ms)
+			      : query->text.is_review && purpose != VMQ_ASK_STILL_REFUSED;
 	query->is_in_grace = is_for_packet && is_in_grace(asker, access);
-	query->delays_grace = purpose == VMQ_ASK_FOR_REVIEW && asker->grace_ms > 0;
+	query->delays_grace =
+		(purpose == VMQ_ASK_FOR_REVIEW || purpose == VMQ_ASK_AHEAD) && asker->grace_ms > 0;
 	/* Other failures are repeated for RETRY_MS, whatever their cause is. */
 	query->text.needs_cause = query->is_patient || (is_for_packet && !query->text.was_granted);
 	query->text.blocks_client = query->is_patient && !query->is_in_grace;

@@ -42,6 +42,7 @@ typedef struct {
 	uint8_t       qos;
 	bool          retain;
 	bool          is_review;     /* it is about a subscription or will that the session has */
+	bool          is_ahead;      /* VMQ_ASK_AHEAD */
 	bool          is_recheck;    /* of a subscription that delivers meanwhile */
 	bool          was_granted;   /* as in Question */
 	bool          needs_cause;   /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
