@@ -77,7 +77,7 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "levels of a topic or topic filter") \
 	SWITCH(unasked_pingresp, "true", \
 	       "whether a slowed client gets PINGRESP when its PINGREQ may be too far behind") \
-	SWITCH(hide_outages, "false", \
+	SWITCH(hide_outages, "true", \
 	       "whether a client waits or is only disconnected in an outage, and gets no code") \
 	SWITCH(allow_control_characters, "false", \
 	       "whether topics and properties of messages may contain control characters") \

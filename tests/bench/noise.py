@@ -34,9 +34,13 @@ class Client(contextlib.AbstractContextManager):
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.unread, self.unsent = bytearray(), bytearray(p.connect(
                 5, name, not lasts, properties={"session_expiry_interval": 86400 * lasts, "receive_maximum": WINDOW}))
-            self.connack = self.expect(p.CONNACK)
-            if self.connack.reason not in (SERVER_BUSY, SERVER_UNAVAILABLE) or time.monotonic() > deadline:
-                break
+            try:
+                self.connack = self.expect(p.CONNACK)
+                if self.connack.reason not in (SERVER_BUSY, SERVER_UNAVAILABLE) or time.monotonic() > deadline:
+                    break
+            except ConnectionError:
+                if time.monotonic() > deadline:
+                    raise
             self.socket.close()
             time.sleep(0.2)
         assert self.connack.reason == 0, "%s is refused: %s" % (name, self.connack)
@@ -56,7 +60,8 @@ class Client(contextlib.AbstractContextManager):
                 self.socket.sendall(self.unsent)
                 self.unsent.clear()
             got = self.socket.recv(100000)
-            assert got, "the broker has closed the connection"
+            if not got:
+                raise ConnectionError("the broker has closed the connection")
             self.unread += got
 
     def expect(self, kind):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""outages.py - with limits.hide_outages, real libraries outlast the faults of a cluster, and lose nothing
+"""outages.py - real libraries outlast the faults of a cluster, and lose nothing
 
 Each program numbers-* takes the arguments PORT NAME LEVEL, and leaves reconnecting and resending to its library. It
 subscribes to NAME/# only once, so it needs its session. For each line "TOPIC QOS NUMBER" it publishes that number.
@@ -75,7 +75,7 @@ class Scene:
         commands = find_commands(stack.enter_context(tempfile.TemporaryDirectory(prefix="vibemq-")))
         self.service = stack.enter_context(contextlib.closing(Service()))
         self.nodes = Nodes(on_disk=True, claim_timeout="3s",
-                           settings={"limits": {**UNLIMITED["limits"], "hide_outages": True}})
+                           settings=UNLIMITED)
         for node in self.nodes.nodes:
             node.settings["plugins"].append({"name": "auth", "allow_anonymous": True,
                                              "sources": [self.service.source()]})

@@ -10,7 +10,7 @@ import shutil
 import socket
 import subprocess
 
-from lib import cluster, packet as p
+from lib import cluster
 from lib.control import ask
 from lib.dead_nodes import CLIENT_PORT, Nodes
 from lib.mqtt import Conversation
@@ -20,7 +20,6 @@ from lib.wait import wait_until
 from lib.web import add_http
 
 PROXIED_PORT, HTTP_PORT = (cluster.free_port(socket.SOCK_STREAM) for _ in range(2))
-SERVER_SHUTTING_DOWN = 0x8B
 
 
 def example(n_blocks):
@@ -88,7 +87,7 @@ def haproxy_leaves_a_drain_to_the_node_and_frees_the_clients_of_a_dead_one():
         nodes[3].freeze()
         await_state(nodes, nodes[2], "NOLB")
         for client in at[2]:
-            client.expect(p.DISCONNECT, 60, reason=SERVER_SHUTTING_DOWN)
+            client.expect_end(60)
         await_state(nodes, nodes[3], "DOWN")
         for client in at[3]:
             client.expect_end()

@@ -10,7 +10,7 @@ import time
 
 from lib import acl, cluster, packet as p
 from lib.stalls import routed
-from lib.tap import config, figure, run, test, within
+from lib.tap import config, figure, reason_codes, run, test, within
 from lib.wait import wait_until
 
 
@@ -362,6 +362,7 @@ def a_node_that_ends_right_after_a_restart_counts_as_dead(nodes):
 
 
 @test
+@reason_codes
 def a_stopping_node_says_goodbye_to_clients_and_peers(nodes):
     client = nodes[2].client("c")
     will = p.Will("will/of/client", b"gone")

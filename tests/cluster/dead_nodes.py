@@ -16,7 +16,7 @@ from lib.cluster import await_map, await_whole
 from lib.dead_nodes import (SERVER_BUSY, SESSION, await_known, await_no_remains, find_session, for_test, leave_session,
                             publish, replica_of, stand_ins, take, with_and_without_disks)
 from lib.stalls import make_up_for_stalls
-from lib.tap import config, diagnose, run, test, within
+from lib.tap import config, diagnose, reason_codes, run, test, within
 from lib.wait import wait_until
 
 
@@ -341,6 +341,7 @@ def a_node_that_may_have_been_taken_for_dead_waits_longer_for_silent_peers(nodes
 @test
 @within(120)
 @config(claim_timeout="3s")
+@reason_codes
 def while_a_journal_is_absent_only_its_own_clients_wait_and_clean_start_ends_their_sessions(nodes):
     for node, name in ((nodes[1], "waits"), (nodes[1], "clean"), (nodes[2], "other")):
         leave_session(node, name, qos=2)

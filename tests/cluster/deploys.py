@@ -104,7 +104,7 @@ def a_drain_disconnects_the_only_member_of_a_group_in_the_end(nodes):
     member = nodes[1].client("member")
     member.subscribed(POOL, qos=1)
     ask(nodes[1], "drain", rate=1)
-    member.expect(p.DISCONNECT, 60)
+    member.expect_end(60)
 
 
 # ---- the warning

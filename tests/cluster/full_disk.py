@@ -7,9 +7,10 @@ import os
 from lib import packet as p, tiny
 from lib.cluster import Cluster
 from lib.dead_nodes import crash
+from lib.disks import is_refused
 from lib.pair import Secured
 from lib.stalls import routed
-from lib.tap import config, run, test, within
+from lib.tap import config, reason_codes, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
@@ -27,11 +28,6 @@ def nodes_with_a_journal(one):
         yield cluster
 
 
-def is_refused(client, topic, payload=b"local"):
-    id = client.publish(topic, payload, 1)
-    return client.expect(p.PUBACK, id=id).reason == QUOTA_EXCEEDED
-
-
 def fill_disk(cluster, qos=2):
     """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
     reader = cluster[2].client("reader", **SESSION)
@@ -43,9 +39,8 @@ def fill_disk(cluster, qos=2):
     local = cluster[2].client("local", **SESSION)
     local.subscribed("b", qos=1)
     local.disconnect()
-    local = cluster[2].client("")
     open(cluster.full, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local, "b"), 10, "a refusal")
+    wait_until(lambda: is_refused(cluster[2], "b", b"local"), 10, "a refusal")
     for i in range(300):
         assert writer.published("a", b"%d" % i, qos).reason == 0
     wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
@@ -69,10 +64,10 @@ def a_message_that_is_too_large_for_a_nearly_full_disk_waits_at_its_node(cluster
     for topic in "ab":
         reader.subscribed(topic, qos=1)
     reader.disconnect()
-    writer, local = cluster[1].client("writer"), cluster[2].client("local")
+    writer = cluster[1].client("writer")
     routed(cluster, writer, "a", b"first")
     open(small, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local, "b", large), 10, "a refusal")
+    wait_until(lambda: is_refused(cluster[2], "b", large), 10, "a refusal")
     writer.published("a", large, 1)
     wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
     os.remove(small)
@@ -88,10 +83,10 @@ def messages_for_a_shared_group_wait_too(cluster):
     member = cluster[2].client("member", **SESSION)
     member.subscribed("$share/g/a", qos=1)
     member.disconnect()
-    writer, local = cluster[1].client("writer"), cluster[2].client("local")
+    writer = cluster[1].client("writer")
     routed(cluster, writer, "a", b"first")
     open(cluster.full, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local, "a"), 10, "a refusal")
+    wait_until(lambda: is_refused(cluster[2], "a", b"local"), 10, "a refusal")
     writer.published("a", b"last", 1)
     wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
     os.remove(cluster.full)
@@ -123,6 +118,7 @@ def the_node_still_answers_about_clients_and_keeps_the_copy_of_the_other_one(clu
 @test
 @within(120)
 @config(claim_timeout="60s")
+@reason_codes
 def a_client_whose_session_is_there_is_refused_elsewhere_and_loses_nothing(cluster):
     def connect():
         client = cluster[1].open()
@@ -158,6 +154,7 @@ def if_it_stops_it_keeps_the_sessions_for_which_messages_wait(cluster):
 @test
 @within(120)
 @config(n=3, claim_timeout="60s", settings={"log": {"level": "debug"}, "drain_timeout": "6s"})
+@reason_codes
 def no_session_moves_to_it(cluster):
     for i in range(4):
         cluster[3].client("c%d" % i, **SESSION).disconnect()
@@ -200,10 +197,11 @@ def the_sessions_of_a_dead_node_go_to_one_that_has_room(cluster):
 
 def stall(cluster):
     cluster[2].await_idle()
-    probe = cluster[2].client("probe")
+    probe = cluster[2].client("probe", 4)
     probe.published("probe", b"all before is safe", 1, retain=True)
     open(cluster.stalled, "w", encoding="utf-8").close()
-    probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
+    probe.publish("probe", b"x", 1, retain=True)
+    probe.expect_end()
     cluster[2].await_idle()
 
 
@@ -216,6 +214,7 @@ def try_to_connect(node, name):
 @test
 @within(120)
 @config(claim_timeout="50s")
+@reason_codes
 def a_session_stays_on_a_node_that_cannot_write_and_its_client_is_served_there(cluster):
     cluster[2].client("c", **SESSION).disconnect()
     stall(cluster)
@@ -228,6 +227,7 @@ def a_session_stays_on_a_node_that_cannot_write_and_its_client_is_served_there(c
 @test
 @within(120)
 @config(n=3, claim_timeout="50s")
+@reason_codes
 def a_clean_start_that_a_node_cannot_write_does_not_lock_its_client_out(cluster):
     first = cluster[2].client("c")
     stall(cluster)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""full_node.py - with hide_outages, a node whose disk stays full gives up its sessions, and returns when it has room"""
+"""full_node.py - a node whose disk stays full gives up its sessions, and returns when it has room"""
 import contextlib
 import errno
 import itertools
@@ -22,7 +22,7 @@ GIVES_UP = "the disk of this node stays full"
 
 def start(stack, *sizes):
     """Three nodes, of which the first ones have disks of these sizes."""
-    limits = {**UNLIMITED["limits"], "hide_outages": True, "queue_memory": "64MiB"}
+    limits = {**UNLIMITED["limits"], "queue_memory": "64MiB"}
     nodes = stack.enter_context(contextlib.closing(Nodes(on_disk=True, settings={"limits": limits})))
     for node, size in zip(nodes.nodes, sizes):
         node.disk = stack.enter_context(disks.mounted(node, node.folder, size))

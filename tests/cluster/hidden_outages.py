@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""hidden_outages.py - with limits.hide_outages, what happens in a cluster looks final to no client"""
+"""hidden_outages.py - what happens in a cluster looks final to no client"""
 import select
 
 from lib.control import Operator
@@ -8,13 +8,12 @@ from lib.dead_nodes import SESSION, find_session, for_test, leave_session, publi
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
-HIDING = {"limits": {"hide_outages": True}}
 TAKEN_OVER = 0x8E
 
 
 @test
 @within(120)
-@config(n=2, settings=HIDING)
+@config(n=2)
 def a_rebalance_only_closes_but_a_takeover_keeps_its_code(nodes):
     clients = [nodes[1].client(name) for name in "abcdef"]
     nodes[2].client("f")
@@ -29,7 +28,7 @@ def a_rebalance_only_closes_but_a_takeover_keeps_its_code(nodes):
 
 @test
 @within(120)
-@config(settings=HIDING, takeover=False, claim_timeout="2s")
+@config(takeover=False, claim_timeout="2s")
 def a_client_whose_session_is_away_is_only_disconnected(nodes):
     leave_session(nodes[1], "reader", qos=2)
     publish(nodes[1], b"kept")
@@ -44,7 +43,7 @@ def a_client_whose_session_is_away_is_only_disconnected(nodes):
 
 @test
 @within(120)
-@config(settings=HIDING, first={"takeover_after": "5s"})
+@config(first={"takeover_after": "5s"})
 def a_node_that_is_cut_off_only_closes(nodes):
     client = nodes[1].client("reader", **SESSION)
     writer = nodes[1].client("writer")

@@ -13,7 +13,7 @@ from lib.daemon import BUILD
 from lib.keyed import BOUNDS, LARGE, ON_DISK, WAIVED, Devices, await_jobs, await_on_disk, hire, make_nodes, sum_counter
 from lib.pair import await_filters
 from lib.pools import Mortal, finish, hold, of_group, work_until
-from lib.tap import config, figure, run, test, within
+from lib.tap import config, figure, reason_codes, run, test, within
 from lib.users import PASSWORD, write, write_users
 from lib.wait import wait_until
 
@@ -248,6 +248,7 @@ def with_small_disk(nodes):
 @test
 @within(180)
 @config(copy=False, prepare=with_small_disk)
+@reason_codes
 def a_node_with_a_full_disk_holds_up_no_member_at_another_node(nodes):
     devices = Devices()
     sick, other = hire_with_keys(nodes, devices, 3, 1)

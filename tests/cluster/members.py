@@ -10,7 +10,7 @@ from lib.control import vibemqctl
 from lib.dead_nodes import (SERVER_UNAVAILABLE, USE_ANOTHER_SERVER, await_known, find_session, for_test, leave_session,
                             publish, take, with_and_without_disks)
 from lib.stalls import make_up_for_stalls
-from lib.tap import config, run, test, within
+from lib.tap import config, reason_codes, run, test, within
 from lib.wait import wait_until
 
 
@@ -34,6 +34,7 @@ def a_node_whose_seeds_are_silent_serves_nobody_until_it_is_told_to_found_a_clus
 @with_and_without_disks
 @within(180)
 @config(first={"takeover_after": "5s"})
+@reason_codes
 def a_minority_holds_acknowledgements_and_sends_persistent_clients_away(nodes):
     leave_session(nodes[1], "c", qos=2)
     reader = nodes[1].client("reader")

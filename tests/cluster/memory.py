@@ -5,7 +5,7 @@ from lib.cluster import await_whole
 from lib.daemon import is_sanitized
 from lib.mqtt import Closed
 from lib.pair import Secured
-from lib.tap import config, run, skip, test, within
+from lib.tap import config, reason_codes, run, skip, test, within
 from lib.wait import wait_until
 
 KEPT = {"version": 4, "clean": False}
@@ -13,6 +13,7 @@ KEPT = {"version": 4, "clean": False}
 
 @test
 @within(120)
+@reason_codes
 def a_full_node_refuses_only_new_sessions(nodes):
     for i, name in ((1, "here"), (2, "there")):
         client = nodes[i].client(name, **KEPT)

@@ -14,7 +14,7 @@ from lib.control import ask, with_control
 from lib.daemon import clock_set_back, need_clock_set_back
 from lib.pair import Secured, ask_with_clean_start, with_answers_in_time
 from lib.stalls import make_up_for_stalls, routed
-from lib.tap import config, run, test, within
+from lib.tap import config, reason_codes, run, test, within
 from lib.wait import wait_until
 
 FOREVER = {"session_expiry_interval": 1000}
@@ -491,6 +491,7 @@ def a_move_waits_for_more_than_a_minute_for_a_node_that_cannot_reach_the_old_one
 @test
 @within(60)
 @config(behind_proxy=(1,), claim_timeout="5s")
+@reason_codes
 def a_client_that_moves_on_is_refused_while_its_messages_are_on_their_way_to_the_first_node(nodes):
     publisher, link = with_a_silent_link(nodes, 1)
     publisher.published("t", b"1", 1)

@@ -8,12 +8,13 @@ import subprocess
 
 from lib.control import Operator, ask, start_vibemqctl, vibemqctl
 from lib.dead_nodes import SESSION, USE_ANOTHER_SERVER, find_session, for_test
-from lib.tap import config, run, test, within
+from lib.tap import config, reason_codes, run, test, within
 from lib.wait import wait_until
 
 
 @test
 @within(240)
+@reason_codes
 def clients_behind_a_load_balancer_are_spread_over_the_nodes_that_take_some(nodes):
     ask(nodes[3], "drain")
     clients = {name: nodes[1].client(name, **SESSION) for name in "abcdefgh"}

@@ -86,7 +86,7 @@ def with_four_workers_control_has_no_clients_and_a_drain_reaches_all():
         assert sorted(served) == [1, 2, 3] and min(served.values()) >= 10, served
         nodes[1].answer("drain")
         for client in clients:
-            client.expect(p.DISCONNECT, 30)
+            client.expect_end(30)
 
 
 @test

@@ -310,7 +310,7 @@ def a_node_that_is_stopped_waits_until_its_peers_have_all_acknowledged_messages(
     for i in range(count):
         assert publisher.published("t", b"%04d" % i + bytes(size), 1).reason == 0
     nodes[1].signal(signal.SIGTERM)
-    publisher.expect_closed(0x8B)
+    publisher.expect_end()
     nodes[2].thaw()
     for i in range(count):
         packet = subscriber.expect(p.PUBLISH, timeout=20)

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """takeover.py - a client has one connection in the whole cluster"""
 import itertools
+import contextlib
 import re
 
 from lib import cluster, packet as p
 from lib.control import ask
+from lib.mqtt import Closed
 from lib.pair import Secured
 from lib.stalls import make_up_for_stalls
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.wait import wait_until
 
 TAKEN_OVER = 0x8E
@@ -97,10 +99,19 @@ def another_user_is_refused_while_a_client_is_connected(nodes):
     wait_until(lambda: is_accepted(nodes[2], "b"), 10, "the end of the first connection")
 
 
+def is_let_in(client):
+    """A connection that has to try again is closed without CONNACK."""
+    with contextlib.suppress(Closed):
+        answer = client.receive()
+        assert answer.type == p.CONNACK, answer
+        return answer.reason == 0
+    return False
+
+
 def is_accepted(node, user):
     client = node.open()
     client.connect("c", username=user)
-    return client.expect(p.CONNACK).reason == 0
+    return is_let_in(client)
 
 
 @test
@@ -109,7 +120,7 @@ def of_simultaneous_connections_one_is_left(nodes):
         clients = [nodes[i].open() for i in (1, 2, 3)]
         for client in clients:
             client.connect("c")
-        left = [client for client in clients if client.expect(p.CONNACK).reason == 0]
+        left = [client for client in clients if is_let_in(client)]
 
         def is_decided(left=left):
             left[:] = [client for client in left if answers(client)]
@@ -178,6 +189,7 @@ def n_claiming(node):
 
 @test
 @config(settings={"log": {"level": "debug"}})
+@reason_codes
 def a_node_can_stop_while_clients_wait(nodes):
     nodes[3].freeze()
     try:

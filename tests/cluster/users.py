@@ -8,7 +8,7 @@ import threading
 from lib import cluster
 from lib.mqtt import Closed
 from lib.pair import Secured, ask_with_clean_start, with_answers_in_time
-from lib.tap import config, run, test, within
+from lib.tap import config, reason_codes, run, test, within
 from lib.wait import TooLate, wait_until
 
 FOREVER = {"session_expiry_interval": 1000}
@@ -81,6 +81,7 @@ def a_user_keeps_the_client_identifier_while_reconnecting(nodes):
 @test
 @within(90)
 @config(n=3, copy=False)
+@reason_codes
 def a_session_moves_with_its_user_while_another_one_tries_at_all_nodes(nodes):
     def attempt(name):
         nodes[1].client(name, clean=False, **ALICE).disconnect()
@@ -98,6 +99,7 @@ def a_session_moves_with_its_user_while_another_one_tries_at_all_nodes(nodes):
 
 @test
 @config(n=3, takeover=True)
+@reason_codes
 def another_user_does_not_get_the_client_identifier_because_a_node_is_dead(nodes):
     for name in ("stays", "leaves"):
         nodes[1].client(name, **ALICE)
@@ -115,6 +117,7 @@ def another_user_does_not_get_the_client_identifier_because_a_node_is_dead(nodes
 
 @test
 @config(behind_proxy=(1, 2), copy=False, settings={"drain_timeout": "60s"})
+@reason_codes
 def messages_of_a_session_do_not_go_to_another_user(nodes):
     for proxy in nodes.proxies.values():
         proxy.close()

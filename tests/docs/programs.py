@@ -27,7 +27,7 @@ USERS = {"admin": ["#"], "hall": ["sensors/hall/#", "config/hall"], "backend": [
 def broker_of_the_guides(_):
     broker = Guarded(roles(**USERS), {
         "listeners": [{"address": "127.0.0.1:%d" % PORT}],
-        "limits": {"hide_outages": True, "groups": [{"name": "billing", "durable_groups": True}]}})
+        "limits": {"groups": [{"name": "billing", "durable_groups": True}]}})
     write_users(broker, *USERS)
     return with_control(broker)
 

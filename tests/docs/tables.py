@@ -18,7 +18,7 @@ from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.exports import empty_postgres, write_file
 from lib.guide import PASSWORD, TOP, commands_of
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.users import PASSWORD as LOCAL_PASSWORD, write_users
 from lib.wait import wait_until
 
@@ -128,6 +128,7 @@ def a_deleted_device_loses_its_rights_without_a_reload(db):
 
 @test
 @within(120)
+@reason_codes
 def in_an_outage_a_revoked_right_lasts_until_the_device_is_kicked(db):
     create_example(db)
     with make_broker(db, with_short_cache()) as broker:

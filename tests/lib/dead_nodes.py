@@ -116,7 +116,7 @@ def await_no_remains(nodes):
 
 
 def try_session(node, name):
-    """A connected client; None if it is told to try again, or the node starts its program again."""
+    """A connected client; None if it has to try again."""
     try:
         client = node.open()
         client.connect(name, clean=False, properties=SESSION["properties"])

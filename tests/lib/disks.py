@@ -5,8 +5,10 @@ import os
 import pathlib
 import subprocess
 
+from lib import packet as p
 from lib.daemon import Daemon, die_with_parent
 from lib.machine import need_namespaces
+from lib.mqtt import Closed
 from lib.tap import skip
 
 
@@ -32,3 +34,16 @@ def fill(disk):
     with contextlib.suppress(OSError), open(disk / "other", "ab", buffering=0) as file:
         while file.write(bytes(4096)):
             pass
+
+
+def is_refused(broker, topic, payload=b"x", **how):
+    """Whether a message with QoS 1 finds no room on the disk. With MQTT 3 that closes the connection."""
+    client = broker.client("", 4)
+    try:
+        client.publish(topic, payload, 1, **how)
+        assert client.receive().type == p.PUBACK
+    except Closed:
+        return True
+    finally:
+        client.drop()
+    return False

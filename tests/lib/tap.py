@@ -47,6 +47,7 @@ class Test:
         self.covers = getattr(function, "covers", ())
         self.config = getattr(function, "config", {})
         self.timeout = getattr(function, "timeout", 30)
+        self.environment = getattr(function, "environment", {})
 
 
 tests = []
@@ -84,6 +85,11 @@ def config(**settings):
     return mark(config=settings)
 
 
+def reason_codes(function):
+    """All daemons of the test have `limits.hide_outages: false`, so they answer an outage with a reason code."""
+    return mark(environment={"VIBEMQ__LIMITS__HIDE_OUTAGES": "false"})(function)
+
+
 def within(seconds):
     """A timeout other than 30 s."""
     return mark(timeout=seconds)
@@ -115,11 +121,21 @@ def alarm(seconds):
         signal.setitimer(signal.ITIMER_REAL, 0)
 
 
+@contextlib.contextmanager
+def variables(environment):
+    os.environ.update(environment)
+    try:
+        yield
+    finally:
+        for name in environment:
+            del os.environ[name]
+
+
 def attempt(one, given):
     """Runs one test. Returns whether it passed, and a TAP directive."""
     started, error, directive = time.monotonic(), None, ""
     try:
-        with alarm(one.timeout * PATIENCE), given(one) as resource:
+        with alarm(one.timeout * PATIENCE), variables(one.environment), given(one) as resource:
             one.function(*([] if resource is None else [resource]), *one.arguments)
     except Skipped as why:
         directive = " # SKIP %s" % why

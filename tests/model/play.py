@@ -25,7 +25,7 @@ from model.drops import Audit
 from model.offences import offences
 from model.script import Step
 
-TAKEN_OVER, SHUTTING_DOWN = 0x8E, 0x8B
+TAKEN_OVER = 0x8E
 MARKER = "$quiet"       # wildcards do not match it
 
 
@@ -639,7 +639,8 @@ class Play:
                 self.model.stop()
                 node.stop()
         for client in self.clients.values():
-            client.await_end(*(() if step.get("kill") else (SHUTTING_DOWN,)))
+            client.await_end()
+            assert client.goodbye is None, "%s: DISCONNECT 0x%02x at a restart" % (client.name, client.goodbye)
         self.witnesses.close()
         self.audit.close()
         self.clients = {}

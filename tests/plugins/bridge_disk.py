@@ -6,6 +6,7 @@ import pathlib
 
 from lib import cluster, packet as p, tiny
 from lib.dead_nodes import connect, take
+from lib.disks import is_refused
 from lib.paired import mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
 
@@ -22,8 +23,7 @@ def restart_with_journal(site):
 
 def fill_journal(site, journal):
     open(journal + ".full", "w", encoding="utf-8").close()
-    probe = site.client("probe")
-    site.until(lambda: probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True)).reason == 0x97)
+    site.until(lambda: is_refused(site, "probe", retain=True))
 
 
 @test
@@ -34,8 +34,7 @@ def retained_qos_2_that_has_waited_for_a_stalled_journal_undoes_no_later_change(
         with pair.outage():
             pair.retain(site, {"out/a": b"old", "out/b": b"old"}, 2)
             open(journal + ".stalled", "w", encoding="utf-8").close()
-            probe = site.client("probe")
-            probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True), reason=0x97)
+            assert is_refused(site, "probe", retain=True)
             pair.retain(site, {"out/a": b"new", "out/b": b""})
         site.until(lambda: pair.retained(pair.far) == {"out/a": b"new"})
         os.remove(journal + ".stalled")

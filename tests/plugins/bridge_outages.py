@@ -19,7 +19,7 @@ def started(one):
     with contextlib.closing(Deciding()) as service:
         service.logins["admin"] = {"is_superuser": True}
         auth = {"name": "auth", "sources": [service.source()]}
-        with with_control(Daemon({"limits": {"hide_outages": False, **one.config}, "plugins": [auth]})) as centre:
+        with with_control(Daemon({**one.config, "plugins": [auth]})) as centre:
             service.broker = centre
             reader = login(centre, "admin")
             reader.subscribed("t/#")
@@ -58,26 +58,26 @@ def passes_a_bad_topic(site, service, reader):
 
 @test
 @within(200)
+@config(limits={"hide_outages": False})
 def messages_that_were_refused_in_an_outage_are_kept(given):
     keeps_messages(*given)
 
 
 @test
 @within(200)
-@config(hide_outages=True)
 def messages_that_have_waited_in_an_outage_are_kept(given):
     keeps_messages(*given)
 
 
 @test
 @within(200)
+@config(limits={"hide_outages": False})
 def a_topic_that_makes_the_service_fail_does_not_block_the_queue(given):
     passes_a_bad_topic(*given)
 
 
 @test
 @within(200)
-@config(hide_outages=True)
 def such_a_topic_does_not_block_it_where_messages_wait(given):
     passes_a_bad_topic(*given)
 
@@ -87,10 +87,7 @@ def deny_probe(service):
     service.answer = lambda question: (403, {}) if question.get("topic") == "vibemq/probe" else answer(question)
 
 
-@test
-@within(300)
-def bad_topics_do_not_block_it_before_the_service_has_allowed_anything(given):
-    site, service, reader = given
+def passes_first_bad_topics(site, service, reader):
     deny_probe(service)
     meter = site.client("meter")
     meter.published("t/bad", b"", 1)
@@ -105,8 +102,20 @@ def bad_topics_do_not_block_it_before_the_service_has_allowed_anything(given):
 
 
 @test
+@within(300)
+@config(limits={"hide_outages": False})
+def bad_topics_do_not_block_it_before_the_service_has_allowed_anything(given):
+    passes_first_bad_topics(*given)
+
+
+@test
+@within(300)
+def nor_do_they_where_messages_wait(given):
+    passes_first_bad_topics(*given)
+
+
+@test
 @within(200)
-@config(hide_outages=True)
 def where_messages_wait_the_verdict_names_the_bridge_and_its_topic(given):
     site, service, reader = given
     deny_probe(service)

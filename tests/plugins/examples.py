@@ -14,7 +14,7 @@ from lib.daemon import Daemon
 from lib.dead_nodes import SESSION, Nodes
 from lib.installed import SOURCE, Installed, make_variable
 from lib.pair import await_filters
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.tiny import said, section
 from lib.users import LASTING, PASSWORD, login, write, write_users
 from lib.wait import wait_until
@@ -182,6 +182,7 @@ def check_failover(nodes):
 
 @test
 @within(240)
+@reason_codes
 def the_examples_work_on_three_nodes_with_auth_through_a_restart_and_a_failover():
     with Installed() as installed, Store() as store:
         for example in EXAMPLES:

@@ -9,7 +9,7 @@ from lib import packet as p, tiny
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook, also_with_four_threads, write_file
-from lib.tap import PATIENCE, run, test, within
+from lib.tap import PATIENCE, reason_codes, run, test, within
 from lib.wait import wait_until
 
 
@@ -72,6 +72,7 @@ def the_very_first_message_is_exported(hook):
 
 
 @test
+@reason_codes
 def with_a_full_disk_no_message_is_acknowledged_and_left_out(hook):
     broker = Exporter(webhook=hook.url)
     broker.settings["plugins"].append(tiny.section("journal", "journal", word=os.path.join(broker.dir, "journal")))

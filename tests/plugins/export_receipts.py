@@ -4,7 +4,8 @@
 import ctypes
 import pathlib
 
-from lib import packet as p, tiny
+from lib import tiny
+from lib.disks import is_refused
 from lib.exports import Exporter, Hook, SteeredKafka
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -66,8 +67,7 @@ def a_refused_message_stays_until_there_is_room_for_its_dead_letter():
         with broker:
             broker.send(b"1")
             full.touch()
-            probe = broker.client("probe")      # The journal notices after a commit.
-            wait_until(lambda: probe.expect(p.PUBACK, id=probe.publish("b", b"1", 1, retain=True)).reason >= 0x80, 25)
+            wait_until(lambda: is_refused(broker, "b", retain=True), 25)        # The journal notices after a commit.
             hook.always(422)
             wait_until(lambda: (line := broker.line()).get("dead_letters") or "no room" in line.get("last_error", ""),
                        25, broker.line)

@@ -7,7 +7,7 @@ import re
 import signal
 
 from lib import daemon, packet as p
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.tiny import (await_said, clients_everywhere, counted, pair, plugins, said, section, worker_of)
 from lib.wait import in_less_than, wait_until, with_enough_time
 
@@ -222,6 +222,7 @@ def on_claim_is_asked_on_the_worker_of_the_client(broker, version):
 @test
 @versions(4, 5)
 @config(**pair("on_claim"))
+@reason_codes
 def a_plugin_that_claims_a_client_decides_later(broker, version):
     for client_id in clients_everywhere():
         broker.client(client_id, version, username="a=allow").pinged()
@@ -385,7 +386,7 @@ def on_stopping_is_called_when_the_clients_are_disconnected(broker):
     clients = [broker.client(client_id) for client_id in clients_everywhere()]
     broker.stop()
     for client in clients:
-        client.expect_closed(0x8B)
+        client.expect_end()
     await_said(broker, "on_stopping", [("a", 0, "word=none"), ("c", 0, "word=none")])
     assert len(said(broker, "on_client_offline")) == 3
     assert broker.log().rindex("on_client_offline worker") < broker.log().index("on_stopping worker")

@@ -2,7 +2,6 @@
 """inside_clients.py - what takes load off a node leaves its exports and bridges connected"""
 import threading
 
-from lib import packet as p
 from lib.bridges import Site
 from lib.control import ask
 from lib.daemon import Daemon
@@ -27,7 +26,7 @@ def drain(broker):
     broker.await_idle()
     before = count(broker, "disconnects")
     n_clients = ask(broker, "drain")[0]["clients"]
-    device.expect(p.DISCONNECT)
+    device.expect_end()
     broker.await_idle()
     assert count(broker, "disconnects") == before + 1
     assert (n_clients, ask(broker, "drain")[0]["clients"], ask(broker, "status")[0]["clients"]) == (1, 0, 0)

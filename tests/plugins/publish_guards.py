@@ -13,7 +13,7 @@ from lib.control import ask
 from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.hooked import calls, given, hooked, reading, refused, with_service
-from lib.tap import config, run, test
+from lib.tap import config, reason_codes, run, test
 from lib.tiny import section
 from lib.users import Guarded, login, resume, roles
 from lib.wait import wait_until
@@ -66,6 +66,7 @@ def a_message_that_a_plugin_makes_retained_needs_the_right_for_that():
 
 @test
 @config(own=True)
+@reason_codes
 def a_message_whose_commit_fails_is_not_acknowledged():
     broker = Daemon()
     journal = os.path.join(broker.dir, "journal")
@@ -91,7 +92,7 @@ def a_message_whose_commit_fails_is_not_acknowledged():
 
 
 def wait_for_the_disk(*plugins):
-    broker = Daemon({"limits": {"hide_outages": True}})
+    broker = Daemon()
     journal = os.path.join(broker.dir, "journal")
     broker.settings["plugins"] = [section("journal", "journal", word=journal), *plugins]
     with hooked(broker):

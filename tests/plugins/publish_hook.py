@@ -7,7 +7,7 @@ from lib.control import Operator, ask, vibemqctl
 from lib.daemon import Daemon
 from lib.exports import Exporter, Hook
 from lib.hooked import calls, given, hooked, reading, refused, with_service
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.tiny import said
 from lib.users import Guarded, login, resume, roles
 from lib.viewer import Viewer
@@ -16,7 +16,6 @@ from lib.web import Broker, call
 
 UNSPECIFIED, INVALID_CHANGE, NOT_AUTHORIZED, QUOTA_EXCEEDED, BAD_PAYLOAD = 0x80, 0x83, 0x87, 0x97, 0x99
 ADMINISTRATIVE_ACTION = 0x98
-HIDDEN = {"hide_outages": True}
 
 
 def count(broker, what):
@@ -210,6 +209,7 @@ def an_invalid_change_or_answer_refuses_the_message_and_names_the_plugin(broker)
 
 @test
 @config(own=True)
+@reason_codes
 def a_new_topic_waits_for_the_rights_service_in_order_and_without_a_second_call():
     with with_service() as (broker, service, reader):
         ann, large = login(broker, "ann"), b"a=topic:new/2 " + b"x" * 600000
@@ -239,7 +239,7 @@ def a_new_topic_waits_for_the_rights_service_in_order_and_without_a_second_call(
 @test
 @config(own=True)
 def a_new_topic_outlasts_a_hidden_outage_of_the_rights_service():
-    with with_service(**HIDDEN) as (broker, service, reader):
+    with with_service() as (broker, service, reader):
         ann = login(broker, "ann")
         with service.hanging("new"):
             id = ann.publish("t", b"a=topic:new", 1)

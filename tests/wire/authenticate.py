@@ -7,7 +7,7 @@ import os
 import re
 
 from lib import daemon, packet as p
-from lib.tap import config, covers, run, test, within
+from lib.tap import config, covers, reason_codes, run, test, within
 from lib.wait import in_less_than, wait_until, with_enough_time
 
 PLUGINS = [{"name": "steps", "file": os.path.join(daemon.BUILD, "tests/plugins/.libs/steps.so")}]
@@ -257,6 +257,7 @@ def a_client_that_fails_to_authenticate_again_is_disconnected_with_the_reason(br
 
 @test
 @STEPS
+@reason_codes
 def a_reason_that_a_disconnect_cannot_have_becomes_not_authorized(broker):
     for reason in ("00", "85", "86", "88", "8a"):
         client = connect_client(broker)
@@ -296,6 +297,7 @@ def a_client_that_connected_without_a_method_cannot_authenticate_again(broker):
 @test
 @STEPS
 @covers("MQTT-4.12.1-2")
+@reason_codes
 def re_authentication_also_ends_after_connect_timeout(broker):
     clients = [(step, connect_client(broker, "%s%d" % (step, keep_alive), keep_alive=keep_alive))
                for step in ("continue", "never") for keep_alive in (0, 60)]

@@ -12,7 +12,7 @@ import termios
 from lib import packet as p
 from lib.control import Operator, ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
-from lib.tap import config, run, test
+from lib.tap import config, reason_codes, run, test
 from lib.wait import wait_until
 
 
@@ -395,6 +395,7 @@ def a_reload_says_what_is_wrong_or_opens_new_listeners(broker):
 
 
 @test
+@reason_codes
 def a_drained_broker_accepts_nobody_and_sends_all_clients_away(broker):
     clients = [broker.client("c%d" % i) for i in range(10)]
     assert ask(broker, "drain", rate=100)[0]["clients"] == 10

@@ -19,7 +19,7 @@ from lib.exports import Postgres, Server, empty_postgres, write_file
 from lib.layers import certified, tls
 from lib.proxy import Proxy
 from lib.secure import Authority
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.users import PASSWORD, login, resume, write_users
 from lib.wait import wait_until
 
@@ -356,6 +356,7 @@ def commands_name_the_database_and_show_no_secret(db):
 # ---- failures ----
 
 @test
+@reason_codes
 def a_wrong_query_grants_nothing_and_the_log_says_why(db):
     db.sql(TABLES + """;
         CREATE FUNCTION tell(hash text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN RAISE 'bad %', hash; END $$;
@@ -465,6 +466,7 @@ def prepared_statements_survive_changed_tables_and_a_pooler_that_loses_them(db):
 
 
 @test
+@reason_codes
 def the_server_ends_a_query_behind_a_lock(db):
     with site(db, timeout="500ms") as broker, locked(db):
         assert broker.attempt("ann") == UNAVAILABLE
@@ -491,6 +493,7 @@ def a_hanging_query_delays_neither_clients_nor_a_reload_nor_the_stop(db):
 
 
 @test
+@reason_codes
 def a_silent_server_times_out_and_does_not_delay_the_stop(_):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         with Site("postgresql://a@127.0.0.1:%d/a" % silent.getsockname()[1], timeout="100ms") as broker:
@@ -505,6 +508,7 @@ def a_silent_server_times_out_and_does_not_delay_the_stop(_):
 
 @test
 @within(90)
+@reason_codes
 def an_outage_loses_no_session_and_shows_in_the_health_status(db):
     with site(db) as broker, Site(db.url, rights_query=None) as logins_only, Site(db.url) as rights_first:
         bob = login(rights_first, "bob")
@@ -561,6 +565,7 @@ def a_crowd_and_other_listeners_share_the_connections_that_the_database_allows(d
 
 
 @test
+@reason_codes
 def a_listener_takes_no_connection_to_another_database(db):
     broker, other = site(db), "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
     broker.settings["listeners"].append({"address": other})
@@ -598,6 +603,7 @@ def pool_behind_proxy(db):
 
 
 @test
+@reason_codes
 def connections_that_have_become_silent_cost_one_login_and_not_one_each(db):
     with pool_behind_proxy(db) as (broker, proxy):
         for connection in proxy.connections:
@@ -608,6 +614,7 @@ def connections_that_have_become_silent_cost_one_login_and_not_one_each(db):
 
 
 @test
+@reason_codes
 def a_login_waits_once_for_a_server_that_has_gone_and_not_once_for_each_connection(db):
     with pool_behind_proxy(db) as (broker, proxy):
         n_before, proxy.stop_after = len(proxy.connections), 0
@@ -618,6 +625,7 @@ def a_login_waits_once_for_a_server_that_has_gone_and_not_once_for_each_connecti
 
 
 @test
+@reason_codes
 def a_missing_table_or_a_refused_connection_closes_no_other_connection(db):
     with pool_behind_proxy(db) as (broker, proxy):
         proxy.admitting = False
@@ -678,6 +686,7 @@ def logins_outlast_a_changed_table_and_the_idle_timeout_of_pgbouncer(db):
 
 @test
 @within(90)
+@reason_codes
 def the_server_must_have_a_trusted_certificate_and_get_the_password(db):
     db.sql(TABLES + "; CREATE ROLE writer LOGIN SUPERUSER PASSWORD 'right:@/ one'")
     with Authority() as authority, Authority() as stranger, Site(db.url.replace("admin@", "writer@")) as broker:

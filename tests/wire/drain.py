@@ -5,7 +5,7 @@ import signal
 
 from lib import daemon, packet as p
 from lib.mqtt import Closed
-from lib.tap import config, covers, run, test, versions
+from lib.tap import config, covers, reason_codes, run, test, versions
 from lib.wait import wait_until
 
 PLUGINS = [{"name": "steps", "file": os.path.join(daemon.BUILD, "tests/plugins/.libs/steps.so")}]
@@ -13,6 +13,7 @@ PLUGINS = [{"name": "steps", "file": os.path.join(daemon.BUILD, "tests/plugins/.
 
 @test
 @versions(3, 4, 5)
+@reason_codes
 def a_stopping_broker_disconnects_its_clients_with_the_reason(broker, version):
     clients = [broker.client("c%d" % i, version) for i in range(4)]
     broker.stop()
@@ -92,6 +93,7 @@ def start_connecting(broker, step):
 
 @test
 @config(plugins=PLUGINS)
+@reason_codes
 def a_client_that_is_still_connecting_gets_a_connack_with_a_valid_reason(broker):
     conversations = [start_connecting(broker, step) for step in (b"continue", b"never")]
     broker.client("witness").pinged()
@@ -101,6 +103,7 @@ def a_client_that_is_still_connecting_gets_a_connack_with_a_valid_reason(broker)
 
 
 @test
+@reason_codes
 def clients_that_connect_while_the_broker_stops_are_disconnected_properly(broker):
     """Their CONNECT packets move between workers while the broker disconnects the other clients."""
     conversations = [broker.open() for _ in range(24)]

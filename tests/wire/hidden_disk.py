@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""hidden_disk.py - with limits.hide_outages, a full disk looks final to no client"""
+"""hidden_disk.py - a full disk looks final to no client"""
 import contextlib
 import os
 
@@ -18,7 +18,7 @@ WILL = p.Will("will", b"gone", 0)
 @contextlib.contextmanager
 def started(one):
     """The session "backend" is away, and wants the topics below "kept"."""
-    broker = with_control(Daemon({"limits": {"hide_outages": True, **one.config}}))
+    broker = with_control(Daemon({"limits": one.config} if one.config else {}))
     broker.journal = os.path.join(broker.dir, "journal")
     broker.settings["plugins"] = [tiny.section("journal", "journal", word=broker.journal)]
     with broker:
@@ -87,7 +87,6 @@ def waits_and_arrives(broker, how):
     expect_kept(broker, *payloads)
     assert broker.logged("a message waits, because the disk of the journal is full: client=meter")
     assert ask(broker, "counters", counter="vibemq_journal_refused_total")[0]["value"] >= 1
-    assert not broker.logged("hide_outages")
 
 
 @test
@@ -302,7 +301,7 @@ def an_unsubscribe_that_cannot_be_written_only_closes(broker):
 
 
 @test
-def a_reload_without_the_option_ends_the_wait_and_the_log_names_the_option_once(broker):
+def a_reload_that_turns_the_option_off_ends_the_wait(broker):
     meter = broker.client("meter")
     fill(broker)
     ids = [meter.publish("kept/a", b"x", 1) for _ in range(3)]
@@ -310,8 +309,6 @@ def a_reload_without_the_option_ends_the_wait_and_the_log_names_the_option_once(
     broker.reload(limits={"hide_outages": False})
     for id in ids:
         meter.expect(p.PUBACK, id=id, reason=QUOTA_EXCEEDED)
-    broker.await_idle()
-    assert broker.whole_log().count("set limits.hide_outages") == 1
 
 
 run(given=started)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""hidden_outages.py - with limits.hide_outages, a stop or an outage of the HTTP service looks final to no client"""
+"""hidden_outages.py - a stop or an outage of the HTTP service looks final to no client"""
 import contextlib
 
 from lib import packet as p
@@ -30,9 +30,7 @@ class Failing(Deciding):
 @contextlib.contextmanager
 def started(one):
     """The user admin is a superuser. The user "filed" is in a password file."""
-    settings = dict(one.config)
-    limits = {"hide_outages": True, **settings.pop("limits", {})}
-    broker = with_control(Daemon({"limits": limits, **settings}))
+    broker = with_control(Daemon(one.config))
     with contextlib.closing(Failing()) as service:
         broker.service, service.logins["admin"] = service, {"is_superuser": True}
         broker.settings["plugins"] = [{"name": "auth",
@@ -116,22 +114,17 @@ def a_login_will_or_subscription_that_cannot_be_checked_only_closes(broker, vers
     ann.subscribe("a", "b")
     ann.expect_end()
     assert ask(broker, "counters", counter="vibemq_connects_refused_total")[0]["value"] == 2
-    assert not broker.logged("hide_outages")
 
 
 @test
 @config(limits={"hide_outages": False})
-def without_the_option_the_log_names_it_once(broker):
-    connect(broker, "filed", password="wrong").expect_refused(BAD_PASSWORD, 4)
-    assert not broker.logged("hide_outages")
-    for _ in range(2):
-        connect(broker, "unlucky").expect_refused(UNAVAILABLE, 3)
+def with_the_option_off_clients_get_the_codes(broker):
+    connect(broker, "unlucky").expect_refused(UNAVAILABLE, 3)
     ann = login(broker, "ann")
     broker.service.is_down = True
     refusal = ann.expect(p.PUBACK, id=ann.publish("a", b"", 1), reason=UNSPECIFIED)
     assert refusal.properties["reason_string"] == OUTAGE_TEXT
-    broker.await_idle()
-    assert broker.whole_log().count("set limits.hide_outages") == 1
+    assert not broker.logged("hide_outages")
 
 
 @test
@@ -244,14 +237,78 @@ def such_a_topic_gets_the_code_also_before_the_service_has_allowed_anything(brok
 
 
 @test
+@within(150)
+def a_yes_for_a_later_topic_shows_that_the_service_works(broker):
+    """The service denies the probe, and some of the later topics are of no use either."""
+    broker.service.cached = {"vibemq/probe": 403}
+    watcher, ann = watch(broker), login(broker, "ann")
+    bad = [ann.publish("bad", b"", 2), ann.publish("bad", b"", 1), ann.publish("bad/too", b"", 1)]
+    denied = ann.publish("no", b"", 1)
+    ann.publish("good", b"x", 0)
+    for kind, id in zip((p.PUBREC, p.PUBACK, p.PUBACK), bad):
+        ann.expect(kind, timeout=90, id=id, reason=UNSPECIFIED)
+    ann.expect(p.PUBACK, id=denied, reason=NOT_AUTHORIZED)
+    watcher.taken("good", b"x")
+    watcher.expect_quiet()
+
+
+@test
 @within(90)
-def a_filter_that_makes_a_working_service_fail_gets_the_code_in_the_end(broker):
+@config(listeners=[{"address": "127.0.0.1:0", "mount_point": "north/"}])
+def the_later_topic_may_come_while_the_client_waits_and_has_its_mount_point(broker):
+    broker.service.cached = {"vibemq/probe": 403}
+    ann = login(broker, "ann")
+    bad = ann.publish("bad", b"", 1)
+    await_retry(broker, "ann")
+    good = ann.publish("good", b"", 1)
+    ann.expect(p.PUBACK, timeout=60, id=bad, reason=UNSPECIFIED)
+    ann.expect_ack(p.PUBACK, good)
+    assert set(broker.service.topics("ann")) <= {"north/bad", "north/good", "vibemq/probe"}
+
+
+@test
+@within(90)
+def questions_about_later_topics_decide_nothing_in_an_outage(broker):
+    """Without its database, the service fails for one topic, and wrongly denies another."""
+    watcher, ann = watch(broker), login(broker, "ann")
+    broker.service.is_down, broker.service.cached = True, {"vibemq/probe": 403, "third": 403}
+    ids = {topic: ann.publish(topic, b"x", 1) for topic in ("first", "second", "third")}
+    wait_until(lambda: (asked := broker.service.topics("ann")).count("first") >= 9 and "third" in asked, 60)
+    broker.service.is_down, broker.service.cached = False, {}
+    for topic, id in ids.items():
+        ann.expect(p.PUBACK, timeout=20, id=id, reason=0)
+        watcher.taken(topic, b"x")
+
+
+def subscribes_in_the_end(broker, *packets):
+    """Returns the reasons in the first SUBACK."""
     def has_answer():
         ann = login(broker, "ann")
-        ann.subscribe("bad", "good")
+        ann.send(b"".join(p.subscribe(5, id, *((filter, 0) for filter in filters))
+                          for id, filters in enumerate(packets, 1)))
         with contextlib.suppress(Closed):
             return ann.next_but_no_message().reasons
-    assert wait_until(has_answer, 60)[0] == [UNSPECIFIED, 0]
+    return wait_until(has_answer, 60)[0]
+
+
+@test
+@within(90)
+def a_filter_that_makes_a_working_service_fail_gets_the_code_in_the_end(broker):
+    assert subscribes_in_the_end(broker, ["bad", "good"]) == [UNSPECIFIED, 0]
+
+
+@test
+@within(90)
+def a_yes_for_a_later_filter_shows_that_the_service_works(broker):
+    broker.service.cached = {"vibemq/probe": 403}
+    assert subscribes_in_the_end(broker, ["bad", "good"]) == [UNSPECIFIED, 0]
+
+
+@test
+@within(90)
+def so_does_a_yes_for_a_filter_of_a_later_packet(broker):
+    broker.service.cached = {"vibemq/probe": 403}
+    assert subscribes_in_the_end(broker, ["bad"], ["good"]) == [UNSPECIFIED]
 
 
 run(given=started)

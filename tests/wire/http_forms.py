@@ -8,7 +8,7 @@ import tempfile
 from lib import foreign_services as foreign, packet as p
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
-from lib.tap import PATIENCE, run, test
+from lib.tap import PATIENCE, reason_codes, run, test
 
 ODD = "a\"b\\c&topic=open/x %41\u00fc"      # it must stay text in JSON and in forms
 DENIED = 0x87
@@ -121,6 +121,7 @@ def a_service_for_vernemq_gets_its_hooks_and_cannot_rewrite_a_topic():
 
 
 @test
+@reason_codes
 def a_failed_question_about_a_superuser_is_no_denial():
     with started(lambda path, *_: (200 if path == "/login" else 500, ""), form="go-auth-status",
                  rights_url="/rights", superuser_url="/superuser") as broker:
@@ -129,6 +130,7 @@ def a_failed_question_about_a_superuser_is_no_denial():
 
 
 @test
+@reason_codes
 def members_are_renamed_and_secrets_come_from_files():
     def answer(path, members, headers):
         assert headers["Authorization"] == "Bearer hush-hush" and headers["Content-Type"] is None

@@ -6,7 +6,7 @@ import os
 from lib import dns
 from lib.daemon import Daemon
 from lib.machine import NO_NAMESPACES
-from lib.tap import config, run, skip, test
+from lib.tap import config, reason_codes, run, skip, test
 from lib.wait import wait_until
 
 NAME = "auth.test"
@@ -33,6 +33,7 @@ def send_connect(broker, client_id):
 
 
 @test
+@reason_codes
 def a_lookup_that_hangs_delays_no_other_client_and_not_the_end_of_the_broker(broker):
     other = broker.client("other")
     for i in range(3):
@@ -46,6 +47,7 @@ def a_lookup_that_hangs_delays_no_other_client_and_not_the_end_of_the_broker(bro
 
 @test
 @config(timeout="20s")
+@reason_codes
 def a_client_that_leaves_during_a_lookup_makes_no_room_for_another_lookup(broker):
     """Each of them takes a thread, for as long as the name server gives no answer."""
     other, asking = broker.client("other"), send_connect(broker, "leaving")

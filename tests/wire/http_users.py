@@ -13,7 +13,7 @@ from lib.daemon import Daemon
 from lib.machine import need_namespaces
 from lib.secure import Authority
 from lib.service import Service
-from lib.tap import config, run, skip, test, versions
+from lib.tap import config, reason_codes, run, skip, test, versions
 from lib.wait import wait_until
 
 os.environ["http_proxy"] = os.environ["https_proxy"] = "http://127.0.0.1:1"     # the broker must not use it
@@ -62,6 +62,7 @@ def control_characters_reach_the_service(broker):
 
 
 @test
+@reason_codes
 def without_a_useful_answer_the_client_is_refused_and_the_log_says_why(broker):
     """A redirection is not followed, so the service is only asked for /mqtt."""
     for username in "204", "302", "307", "500", "garbage", "endless", "header", "cut":
@@ -105,6 +106,7 @@ def expect_answers(broker, reason, *bodies):
 
 
 @test
+@reason_codes
 def the_body_decides_and_one_of_no_documented_form_refuses(broker):
     for bodies, reason in (YES, 0), (NO, 0x86), (UNCLEAR, 0x88):
         expect_answers(broker, reason, *bodies)
@@ -112,6 +114,7 @@ def the_body_decides_and_one_of_no_documented_form_refuses(broker):
 
 
 @test
+@reason_codes
 def a_yes_with_a_restriction_that_the_broker_cannot_apply_refuses(broker):
     expect_answers(broker, 0x88, *LIMITED)
     assert broker.logged("does not say whether .* its body restricts the client"), broker.log()
@@ -128,6 +131,7 @@ def a_client_is_disconnected_at_the_time_that_the_service_names(broker):
 
 @test
 @config(verdict_member="data.match", verdict_value=True, allow_204=True)
+@reason_codes
 def the_member_that_the_operator_names_decides_alone(broker):
     expect_answers(broker, 0x88, "", "ok", "{}", '{"result":"allow"}', '{"data":true}', '{"match":true}',
                    '{"data":{"match":true},"acl":[1]}', '{"data":{"match":false,"match":true}}')
@@ -168,11 +172,13 @@ def the_service_gets_addresses_without_port_and_brackets(broker):
 
 @test
 @config(timeout="1s")
+@reason_codes
 def without_an_answer_in_time_the_client_is_refused(broker):
     send_connect(broker, "silent").expect_refused(0x88, 3)
 
 
 @test
+@reason_codes
 def a_service_that_does_not_run_lets_nobody_in(broker):
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
@@ -194,6 +200,7 @@ def a_client_that_was_let_in_may_connect_again_without_a_question(broker):
 
 @test
 @config(max_connections=5, max_pending=10)
+@reason_codes
 def a_service_that_hangs_does_not_hold_up_connected_clients_and_few_others_wait(broker):
     client = broker.client("first", username="200", password="secret")
     waiting = [send_connect(broker, "silent", "c%d" % i) for i in range(10)]
@@ -207,6 +214,7 @@ def a_service_that_hangs_does_not_hold_up_connected_clients_and_few_others_wait(
 
 @test
 @config(cache="1h", max_connections=1, max_pending=3)
+@reason_codes
 def a_client_that_the_broker_remembers_does_not_wait_for_a_service_that_hangs(broker):
     broker.client("known", username="200", password="secret").disconnect()
     for i in range(3):
@@ -226,6 +234,7 @@ def questions_may_be_open_when_the_broker_reloads_and_stops(broker):
 
 
 @test
+@reason_codes
 def the_certificate_of_the_service_is_checked(broker):
     with Authority() as authority:
         own = authority.certificate("service")
@@ -262,6 +271,7 @@ def trust_in_the_system(broker, authority):
 
 
 @test
+@reason_codes
 def ca_replaces_the_authorities_of_the_system(broker):
     with Authority() as public, Authority() as private:
         own = public.certificate("service")
@@ -277,6 +287,7 @@ def ca_replaces_the_authorities_of_the_system(broker):
 
 
 @test
+@reason_codes
 def the_authorities_of_the_system_are_read_once_until_a_reload(broker):
     with Authority() as public:
         own = public.certificate("service")

@@ -6,7 +6,7 @@ import socket
 
 from lib import daemon, packet as p
 from lib.control import ask, with_control
-from lib.tap import PATIENCE, config, covers, run, test, versions, within
+from lib.tap import PATIENCE, config, covers, reason_codes, run, test, versions, within
 from lib.wait import wait_until
 
 
@@ -298,6 +298,7 @@ def a_publisher_that_is_faster_than_another_worker_is_throttled_and_loses_nothin
 @test
 @within(120)
 @config(limits={"max_packet_size": "2MiB"})
+@reason_codes
 def above_memory_limit_the_broker_accepts_nothing_new(broker):
     writer = broker.client("writer")
     leave_subscription(broker, "away")

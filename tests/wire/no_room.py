@@ -8,7 +8,7 @@ import pathlib
 from lib import packet as p
 from lib.cluster import all_retained
 from lib.journal import broker_with_a_journal
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.wait import wait_until
 
 
@@ -35,6 +35,7 @@ def disk(broker, how):
 
 
 @test
+@reason_codes
 def a_full_disk_refuses_messages_but_not_acknowledgements(broker):
     reader = persistent_client(broker, "sub")
     reader.subscribed("a", qos=1)
@@ -67,6 +68,7 @@ def fill_for(broker, writer):
 
 
 @test
+@reason_codes
 def connected_subscribers_get_a_refused_message_with_qos_0_unless_they_need_it_exactly_once(broker):
     kept, exact, writer = persistent_client(broker, "kept"), broker.client("exact"), broker.client("pub")
     kept.subscribed("live", qos=1)
@@ -83,6 +85,7 @@ def connected_subscribers_get_a_refused_message_with_qos_0_unless_they_need_it_e
 
 
 @test
+@reason_codes
 def a_message_that_mqtt_3_resends_to_a_full_disk_is_not_delivered_each_time(broker):
     reader, writer = broker.client("reader"), broker.client("pub")
     reader.subscribed("live", qos=1)
@@ -96,6 +99,7 @@ def a_message_that_mqtt_3_resends_to_a_full_disk_is_not_delivered_each_time(brok
 
 
 @test
+@reason_codes
 def a_full_disk_refuses_new_sessions_but_no_wills(broker):
     persistent_client(broker, "old").disconnect()
     writer = broker.client("pub")
@@ -113,6 +117,7 @@ def a_full_disk_refuses_new_sessions_but_no_wills(broker):
 
 
 @test
+@reason_codes
 def a_will_that_comes_to_a_full_disk_takes_no_room_and_is_retained_with_qos_0(broker):
     persistent_client(broker, "device").disconnect()
     witness = broker.client("witness")
@@ -126,6 +131,7 @@ def a_will_that_comes_to_a_full_disk_takes_no_room_and_is_retained_with_qos_0(br
 
 
 @test
+@reason_codes
 def wills_that_came_to_a_full_disk_are_written_when_it_has_room(broker):
     persistent_client(broker, "old").disconnect()
     fill_for(broker, broker.client("pub"))
@@ -141,6 +147,7 @@ def wills_that_came_to_a_full_disk_are_written_when_it_has_room(broker):
 
 
 @test
+@reason_codes
 def a_subscription_of_mqtt_3_1_that_a_full_disk_refuses_ends_the_connection(broker):
     """Its SUBACK has no code for a failure."""
     old = persistent_client(broker, "old", 3)
@@ -150,6 +157,7 @@ def a_subscription_of_mqtt_3_1_that_a_full_disk_refuses_ends_the_connection(brok
 
 
 @test
+@reason_codes
 def wills_that_were_accepted_are_published_although_the_disk_is_full(broker):
     witness = persistent_client(broker, "witness")
     witness.subscribed("will/+", qos=1)

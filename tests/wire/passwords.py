@@ -9,7 +9,7 @@ import subprocess
 
 from lib import daemon, packet as p
 from lib.neighbours import allow_descriptors
-from lib.tap import config, figure, run, test, within
+from lib.tap import config, figure, reason_codes, run, test, within
 from lib.wait import wait_until
 
 TOOL = os.path.join(daemon.BUILD, "vibemq-passwd")
@@ -87,6 +87,7 @@ def passwords_of_clients_that_have_left_are_not_checked(broker):
 @test
 @within(120)
 @config(max_pending_per_address=10)
+@reason_codes
 def max_pending_per_address_limits_the_passwords_that_wait(broker):
     with broker.busy():
         clients = [connect_from(broker, "127.0.0.1", "wrong") for _ in range(50)]
@@ -101,6 +102,7 @@ def max_pending_per_address_limits_the_passwords_that_wait(broker):
 @test
 @within(120)
 @config(max_pending=50, max_pending_per_address=50, workers=2, is_measured=True)
+@reason_codes
 def clients_that_wait_for_a_password_check_need_little_memory(broker):
     """Each client has a will of 60 kB. The broker refuses clients above the limit at once, although all of them have
     come while it could not run."""

@@ -12,7 +12,7 @@ from lib import packet as p
 from lib.daemon import Daemon, die_with_parent
 from lib.machine import need_namespaces, unshare
 from lib.mqtt import Closed
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.wait import wait_until
 
 BLOCK = 4096
@@ -190,6 +190,7 @@ def is_taken(writer, topic, payload, **how):
 
 
 @test
+@reason_codes
 def a_full_disk_refuses_messages_until_a_client_has_taken_some(broker):
     with small_disk(broker):
         reader, writer = broker.client("reader", **SESSION), broker.client("writer")
@@ -217,6 +218,7 @@ def a_full_disk_refuses_messages_until_a_client_has_taken_some(broker):
 
 
 @test
+@reason_codes
 def a_full_disk_refuses_messages_also_with_sync_1s(broker):
     """Much more than the disk has space for may come before it is written for the first time."""
     broker.settings["plugins"][0]["sync"] = "1s"
@@ -242,6 +244,7 @@ def restart(broker, number):
 
 
 @test
+@reason_codes
 def a_broker_can_be_started_any_number_of_times_on_a_full_disk(broker):
     with small_disk(broker):
         sessions = ["session%d" % i for i in range(200)]
@@ -264,6 +267,7 @@ def a_broker_can_be_started_any_number_of_times_on_a_full_disk(broker):
 
 
 @test
+@reason_codes
 def a_broker_without_a_journal_can_be_started_on_a_full_disk(broker):
     with small_disk(broker, "64k") as resize:
         client = broker.client()

@@ -3,7 +3,7 @@
 import itertools
 
 from lib import daemon, packet as p
-from lib.tap import config, covers, run, test, versions
+from lib.tap import config, covers, reason_codes, run, test, versions
 from lib.wait import wait_until
 
 
@@ -53,6 +53,7 @@ def a_repeated_qos_2_publish_is_one_message(broker, version):
 @test
 @versions(3, 4, 5)
 @covers("MQTT-4.3.3-11", v311="MQTT-4.3.3-2")
+@reason_codes
 def an_unexpected_pubrel_is_answered_with_pubcomp(broker, version):
     client = broker.client("c", version)
     client.ack(p.PUBREL, 77)

@@ -12,7 +12,7 @@ from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.layers import certified, tls
 from lib.secure import Authority
-from lib.tap import config, run, test
+from lib.tap import config, reason_codes, run, test
 from lib.users import PASSWORD, login, write_users
 from lib.wait import wait_until
 
@@ -100,6 +100,7 @@ def each_question_has_the_attributes_of_its_own_login(broker):
 
 @test
 @config(send_attributes=True)
+@reason_codes
 def attributes_that_cannot_be_repeated_fail_the_login(broker):
     for notes, reason in ({"a": "x" * 4088}, 0), ({"a": "x" * 4089}, UNAVAILABLE), ("a", UNAVAILABLE), (None, 0):
         broker.service.logins["ann"] = {"client_attrs": notes}
@@ -155,6 +156,7 @@ def an_empty_rename_omits_the_common_name_for_a_strict_service(broker):
 
 @test
 @config(send_attributes=True, send_certificate=True)
+@reason_codes
 def a_control_question_has_the_facts_of_the_client_that_it_names(broker):
     broker.authority.certificate("device", "7")
     broker.service.logins.update(ann={"client_attrs": {"of": "ann"}}, bob={"client_attrs": {"of": "bob"}})

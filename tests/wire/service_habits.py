@@ -11,7 +11,7 @@ from lib.habits import (DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions,
 from lib.layers import certified, tls
 from lib.secure import Authority
 from lib.shelves import counter
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.users import login, resume, take, write_users
 from lib.wait import wait_until
 
@@ -30,6 +30,7 @@ def name_team(members):
 
 
 @test
+@reason_codes
 def an_attribute_keeps_tenants_apart_within_the_mount_point_of_their_listener():
     with started("emqx", name_team, {"mount_point": "m/"}, mount_point_attribute="team") as broker:
         platform = broker.client("platform", username="ann", password="")
@@ -53,6 +54,7 @@ def an_attribute_keeps_tenants_apart_within_the_mount_point_of_their_listener():
 
 
 @test
+@reason_codes
 def a_prefix_in_an_attribute_is_ignored_only_if_the_operator_says_so():
     for form in "vibemq", "emqx":
         with started(form, name_team) as broker:
@@ -66,6 +68,7 @@ def a_prefix_in_an_attribute_is_ignored_only_if_the_operator_says_so():
 
 
 @test
+@reason_codes
 def an_explicit_refusal_counts_for_a_client_with_a_certificate():
     def connect(answer):
         broker.decide = lambda _: answer
@@ -243,6 +246,7 @@ def rechecks_that_hang_hold_up_no_login_packet_or_message():
 # -- outages
 
 @test
+@reason_codes
 def a_fleet_outlasts_an_outage_and_a_reload_and_then_asks_once_for_each_device():
     for form, failure in ("vibemq", DOWN), (GO_AUTH, PROXY):
         with started(form, rights_cache="0s", max_connections=4) as broker:
@@ -290,6 +294,7 @@ def the_message_of_a_client_that_has_gone_outlasts_an_outage_unless_its_will_is_
 
 
 @test
+@reason_codes
 def a_question_is_repeated_a_few_times_and_not_for_ever():
     with started("vibemq", rights_cache="0s") as broker:
         ann = login(broker, "ann")
@@ -304,6 +309,7 @@ def a_question_is_repeated_a_few_times_and_not_for_ever():
 
 
 @test
+@reason_codes
 def rights_grace_lets_only_the_last_yes_hold_and_only_for_its_time():
     with started("vibemq", answer_topic("no", NO), rights_cache="0s", rights_grace="1h") as broker:
         ann = login(broker, "ann")
@@ -333,6 +339,7 @@ def expect_no_grace(broker, client):
 
 
 @test
+@reason_codes
 def a_reload_keeps_the_grace_unless_the_source_has_changed():
     with started("vibemq", rights_cache="1h", rights_grace="1h") as broker:
         ann = login(broker, "ann")

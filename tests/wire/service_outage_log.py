@@ -8,7 +8,7 @@ from lib import packet as p
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.habits import DOWN, answer_topic, publish, started
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.users import login
 from lib.wait import wait_until
 
@@ -23,6 +23,7 @@ def try_login(broker, name):
 
 @test
 @within(90)
+@reason_codes
 def the_log_says_what_happens_to_each_packet_and_when_the_outage_ends():
     with started("vibemq", rights_cache="1s", rights_grace="5m") as broker:
         ann = login(broker, "ann")
@@ -38,6 +39,7 @@ def the_log_says_what_happens_to_each_packet_and_when_the_outage_ends():
 
 
 @test
+@reason_codes
 def answers_for_other_topics_do_not_end_the_failure_of_one_topic():
     with started("vibemq", answer_topic("bad", DOWN)) as broker:
         ann = login(broker, "ann")
@@ -46,6 +48,7 @@ def answers_for_other_topics_do_not_end_the_failure_of_one_topic():
 
 
 @test
+@reason_codes
 def any_login_ends_an_outage_and_the_status_keeps_the_error():
     with started("vibemq") as broker:
         assert "last_error" not in ask(broker, "auth-status")[0]
@@ -60,6 +63,7 @@ def any_login_ends_an_outage_and_the_status_keeps_the_error():
 
 
 @test
+@reason_codes
 def the_status_warns_while_the_last_request_has_failed():
     def remarks():
         with start_vibemqctl(broker, "auth", "status", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
@@ -75,6 +79,7 @@ def the_status_warns_while_the_last_request_has_failed():
 
 
 @test
+@reason_codes
 def the_last_error_has_no_secret_of_the_url_and_is_the_last_column():
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))

@@ -17,7 +17,7 @@ from lib.disks import fill, mounted
 from lib.journal import run_program
 from lib.shelves import (await_empty_shelf, broker_with_shelf, counter, dump, files, list_segments, make_backlog,
                          take_all)
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.verdicts import DEGRADED, await_output
 from lib.wait import wait_until
 
@@ -270,6 +270,7 @@ def a_disk_that_another_program_nearly_fills_causes_a_warning(broker):
 
 @test
 @within(120)
+@reason_codes
 def a_disk_that_refuses_only_large_messages_degrades_the_node_until_it_has_room(broker):
     broker.stop()
     with mounted(broker, broker.folder, "100m") as disk:

@@ -16,7 +16,7 @@ from lib.control import ask, with_control
 from lib.daemon import Daemon, share_plugin
 from lib.disks import fill, mounted
 from lib.packet import PUBACK, Will
-from lib.tap import run, test, versions, within
+from lib.tap import reason_codes, run, test, versions, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
@@ -261,6 +261,7 @@ def a_large_message_with_qos_0_waits_for_room_and_holds_up_nothing(broker):
 
 
 @test
+@reason_codes
 def a_large_message_with_qos_1_is_refused_if_it_does_not_fit(broker):
     with mounted(broker, broker.folder, "40m") as disk:
         camera = broker.start().client("camera")
@@ -276,6 +277,7 @@ def a_large_message_with_qos_1_is_refused_if_it_does_not_fit(broker):
 
 
 @test
+@reason_codes
 def a_burst_on_a_disk_that_has_just_been_filled_gets_all_its_answers(broker):
     with mounted(broker, broker.folder, "40m") as disk:
         camera = broker.start().client("camera")
@@ -316,6 +318,7 @@ def compaction_on_a_filled_disk_does_not_make_retained_messages_count_more(broke
 
 
 @test
+@reason_codes
 def a_broker_starts_and_serves_where_not_even_overwriting_finds_space(broker):
     with mounted(broker, broker.folder, "8m") as disk:
         broker.start().client("camera", **SESSION).published("kept", b"1", 1, retain=True)
@@ -342,6 +345,7 @@ def a_broker_starts_and_serves_where_not_even_overwriting_finds_space(broker):
 
 
 @test
+@reason_codes
 def a_disk_that_copies_on_write_stays_full_although_some_commits_succeed(broker):
     def is_refused():
         return camera.expect(PUBACK, id=camera.publish("new", b"<new>", 1, retain=True)).reason == 0x97

@@ -8,8 +8,9 @@ import signal
 from lib import packet as p
 from lib.cluster import all_retained
 from lib.control import Operator, ask, with_control
+from lib.disks import is_refused
 from lib.journal import broker_with_a_journal
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.users import resume, roles, write, write_users
 from lib.wait import wait_until
 
@@ -36,14 +37,14 @@ def reason_for(client, topic, payload=b"x", **how):
 @contextlib.contextmanager
 def stalling(broker):
     """What clients send in the block is accepted, and then finds no space. Afterwards all workers know that."""
-    probe = broker.client("probe")
+    probe = broker.client("probe", 4)
     probe.published("probe", b"all before is safe", 1, retain=True)
     flag(broker, "slow")
     yield
-    id = probe.publish("probe", b"x", 1, retain=True)
+    probe.publish("probe", b"x", 1, retain=True)
     flag(broker, "stalled")
     unflag(broker, "slow")
-    probe.expect(p.PUBACK, id=id, reason=QUOTA_EXCEEDED)
+    probe.expect_end()
     broker.await_idle()
 
 
@@ -54,8 +55,7 @@ def stall(broker):
 
 def give_space(broker):
     unflag(broker, "stalled")
-    probe = broker.client("probe")
-    wait_until(lambda: reason_for(probe, "probe", b"", retain=True) != QUOTA_EXCEEDED, 10, broker.log)
+    wait_until(lambda: not is_refused(broker, "probe", b"", retain=True), 10, broker.log)
     broker.await_idle()
 
 
@@ -89,6 +89,7 @@ def the_verdict_names_the_disk_and_no_command_succeeds_before_there_is_space(bro
 
 
 @test
+@reason_codes
 def acknowledgements_that_waited_become_refusals_unless_they_promise_nothing(broker):
     leave_session(broker, "away", "kept")
     reader, writer, old = broker.client("reader"), broker.client("writer"), broker.client("old", 4)
@@ -124,6 +125,7 @@ def why_names_the_full_disk_also_without_a_publisher(broker):
 
 
 @test
+@reason_codes
 def a_retained_message_is_not_cleared_with_an_acknowledgement(broker):
     writer = broker.client("writer")
     for topic in "ab":
@@ -155,6 +157,7 @@ def a_device_resumes_its_session_and_subscribes_again(broker, version):
 
 
 @test
+@reason_codes
 def the_client_whose_connection_finds_the_disk_full_is_served_or_refused(broker):
     leave_session(broker, "known", "a")
     witness, known, new = broker.client("witness"), broker.open(), broker.open()
@@ -172,6 +175,7 @@ def the_client_whose_connection_finds_the_disk_full_is_served_or_refused(broker)
 
 
 @test
+@reason_codes
 def what_would_change_a_session_is_refused_and_changes_nothing(broker):
     for name, version in (("five", 5), ("four", 4)):
         leave_session(broker, name, "a", version=version)
@@ -192,6 +196,7 @@ def what_would_change_a_session_is_refused_and_changes_nothing(broker):
 
 
 @test
+@reason_codes
 def the_end_of_a_subscription_or_session_is_not_confirmed_if_it_finds_no_space(broker):
     leave_session(broker, "cleaner", "a")
     subscriber, cleaner = broker.client("subscriber", **session()), broker.open()
@@ -206,6 +211,7 @@ def the_end_of_a_subscription_or_session_is_not_confirmed_if_it_finds_no_space(b
 
 
 @test
+@reason_codes
 def a_client_whose_request_is_half_done_is_refused_until_that_is_safe(broker):
     leave_session(broker, "away", "once", qos=2)
     subscriber, publisher = broker.client("subscriber", **session()), broker.client("publisher", **session())
@@ -283,11 +289,13 @@ def check_passing(broker, crashes):
 
 
 @test
+@reason_codes
 def queued_and_retained_messages_pass_more_qos_2_than_the_window_has_room_for(broker):
     check_passing(broker, False)
 
 
 @test
+@reason_codes
 def qos_2_that_others_have_passed_arrives_once_after_a_crash(broker):
     check_passing(broker, True)
 
@@ -601,6 +609,7 @@ def steps_of_qos_2_that_were_under_way_go_on_waiting(broker):
 
 @test
 @config(limits={"max_journal_bytes": "64KiB"})
+@reason_codes
 def changes_pile_up_only_to_a_limit_and_nobody_is_throttled(broker):
     leave_session(broker, "device", "a")
     writer = broker.client("writer")
@@ -641,6 +650,7 @@ def a_stop_is_a_failure_if_acknowledgements_did_not_wait_for_what_it_loses(broke
 
 
 @test
+@reason_codes
 def a_start_whose_round_finds_no_space_serves_clients(broker):
     leave_session(broker, "device", "a")
     broker.client("writer").published("a", b"queued", 1)

@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.issuer import Key, encode, make_token, openssl, try_token
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.wait import wait_until
 
 REFUSED, UNAVAILABLE = 0x86, 0x88
@@ -106,6 +106,7 @@ def a_key_that_the_issuer_removes_stops_working(issuer):
 
 
 @test
+@reason_codes
 def old_keys_stay_while_the_url_fails_even_across_a_reload(issuer):
     old, new = issuer.old.token("EdDSA"), issuer.new.token("EdDSA")
     with issuer.broker() as broker:
@@ -152,6 +153,7 @@ def a_secret_that_everybody_can_fetch_is_left_out(issuer):
 
 
 @test
+@reason_codes
 def only_the_authorities_of_ca_count(issuer):
     certificates = {key: os.path.join(issuer.folder, key.kid + ".crt") for key in (issuer.old, issuer.new)}
     for key, path in certificates.items():

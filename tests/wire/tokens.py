@@ -12,7 +12,7 @@ from lib import packet as p
 from lib.accounts import try_login
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
-from lib.tap import run, test, versions, within
+from lib.tap import reason_codes, run, test, versions, within
 from lib.users import LASTING
 
 SECRET = b"a secret of more than thirty-two bytes"
@@ -269,6 +269,7 @@ def a_service_grants_nothing_after_final_denials(_):
 
 
 @test
+@reason_codes
 def a_service_for_topics_admits_nobody_if_its_url_refuses(_):
     """With the address of the topics as url, its yes admits a client without a token."""
     answers = {"/rights": (200, {"result": "allow"}), "/403": (403, ""), "/404": (404, "")}

@@ -9,7 +9,7 @@ from lib import packet as p, tiny
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.users import LASTING, login, resume, roles, take, write, write_users
 from lib.wait import wait_until
 
@@ -209,6 +209,7 @@ def the_rules_of_a_login_hold_behind_a_mount_point(broker):
 
 
 @test
+@reason_codes
 def a_will_needs_the_service_at_connect_and_after_a_reload(broker):
     watching = watcher(broker)
     for topic, reason in ("no", NOT_AUTHORIZED), ("bad", UNAVAILABLE):
@@ -315,6 +316,7 @@ def an_answer_from_before_a_reload_is_void(broker):
 
 @test
 @config(timeout="500ms")
+@reason_codes
 def a_failure_allows_nothing_and_is_no_denial(broker):
     watching, ann = watcher(broker), login(broker, "ann")
     old = [login(broker, "ann", str(i), version) for i, version in enumerate((3, 4, 3, 4))]
@@ -577,6 +579,7 @@ def a_service_that_keeps_failing_changes_the_verdict_and_client_says_what_waits(
 
 
 @test
+@reason_codes
 def the_odd_topics_of_one_user_do_not_change_the_verdict(broker):
     clients = [login(broker, "ann", name) for name in "ab"]
     refused(clients[0], "bad", UNSPECIFIED)

@@ -254,7 +254,7 @@ def any_packet_keeps_a_client_alive(broker):
 def a_stopping_broker_disconnects_its_clients(broker, version):
     client = broker.client("c", version)
     broker.stop()
-    client.expect_closed(*([0x8B] if version == 5 else []))
+    client.expect_end()
 
 
 run(given=daemon.for_test)

@@ -19,7 +19,7 @@ from lib.daemon import Daemon
 from lib.issuer import make_token
 from lib.packet import Will
 from lib.service import Service
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.users import write
 from lib.wait import wait_until
 
@@ -245,6 +245,7 @@ def expect_refusal(broker, name, reason, **how):
 
 
 @test
+@reason_codes
 def in_1970_no_token_is_accepted(broker):
     secret = "a secret of more than thirty-two bytes"
     expired, valid = (make_token("HS256", lambda text: hmac.digest(secret.encode(), text, "sha256"),
@@ -260,6 +261,7 @@ def in_1970_no_token_is_accepted(broker):
 
 
 @test
+@reason_codes
 def in_1970_only_a_yes_of_the_http_service_without_an_end_is_accepted(broker):
     expired, valid = ('200 {"result":"allow","expire_at":%d}' % (time.time() + left) for left in (-86400, 86400))
     with contextlib.closing(Service()) as service:
