@@ -14,7 +14,7 @@ from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.foreign_services import ForeignService
-from lib.tap import config, run, test
+from lib.tap import config, reason_codes, run, test
 from lib.users import login, resume, take, write, write_users
 from lib.wait import wait_until
 
@@ -151,6 +151,7 @@ def the_queue_of_an_offline_session_follows_the_table(broker):
 
 
 @test
+@reason_codes
 def a_failing_service_holds_up_only_what_it_decides(broker):
     broker.service.is_down = True
     ann = login(broker, "ann", will=p.Will("grant/will", b""))

@@ -499,7 +499,7 @@ def clients_of_all_workers_are_sent_away_if_few_are_at_a_time(broker):
     clients = [broker.client("c%d" % i) for i in range(8)]
     ask(broker, "drain", rate=5)
     for client in clients:
-        client.expect(p.DISCONNECT)
+        client.expect_end()
 
 
 run(given)

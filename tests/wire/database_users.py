@@ -381,6 +381,7 @@ def a_wrong_query_grants_nothing_and_the_log_says_why(db):
 
 
 @test
+@reason_codes
 def missing_columns_and_too_many_rows_are_failures_that_grant_nothing(db):
     db.sql(TABLES)
     everything = "SELECT 'allow' AS permission, 'all' AS action, '#' AS topic"
@@ -397,6 +398,7 @@ def missing_columns_and_too_many_rows_are_failures_that_grant_nothing(db):
 
 
 @test
+@reason_codes
 def a_stored_value_that_does_not_fit_is_a_failure_and_loses_no_message(db):
     with site(db, rights_query=RIGHTS.replace("ORDER", "AND ip::inet IS NULL ORDER")) as broker:
         db.sql("ALTER TABLE rules ADD ip text")
@@ -413,6 +415,7 @@ def a_stored_value_that_does_not_fit_is_a_failure_and_loses_no_message(db):
 
 
 @test
+@reason_codes
 def only_the_values_of_the_client_turn_a_data_error_into_a_denial(db):
     db.sql(TABLES)
     for condition, reason in ("id = $clientid", DENIED), ("id = $clientid::text::int", DENIED), ("id = 'x'", FAILED):
@@ -421,6 +424,7 @@ def only_the_values_of_the_client_turn_a_data_error_into_a_denial(db):
 
 
 @test
+@reason_codes
 def the_log_and_a_pause_name_the_database_but_reason_strings_stay(db):
     text = " has not said whether this is allowed: try again"
     with site(db, timeout="1m", rights_query=RIGHTS.replace("ORDER", "AND EXISTS (TABLE users) ORDER")) as broker:

@@ -10,7 +10,7 @@ from lib.backlogs import backend, leave
 from lib.control import ask
 from lib.disks import mounted
 from lib.shelves import await_empty_shelf, counter, dump, files, with_shelf
-from lib.tap import config, figure, run, test, within
+from lib.tap import config, figure, reason_codes, run, test, within
 from lib.wait import wait_until
 
 BUDGET = 256 << 10
@@ -252,6 +252,7 @@ def queues_with_many_small_segments_pay_for_the_inodes_and_leave_some_to_the_jou
 
 @test
 @within(120)
+@reason_codes
 def a_journal_whose_inodes_other_files_have_taken_says_so(fleet):
     with few_inodes(fleet, 100) as disk:
         leave(backend(fleet.broker))
