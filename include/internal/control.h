@@ -34,6 +34,24 @@ VMQ_EXPORT bool vmq_ask_streams_payloads(const VmqAsk *ask);
  */
 #define VMQ_COMMAND_YIELDS (1u << 25)
 
+/*
+ * For VmqCommand.flags: it concerns users or roles, so it runs at the primary (control/common/primary.h).
+ * It needs VMQ_COMMAND_ONE_NODE and _DURABLE, too, and makes all of its changes in one call of run().
+ * With the argument "check", it changes nothing.
+ */
+#define VMQ_COMMAND_AT_PRIMARY (1u << 24)
+
+typedef enum {
+	VMQ_STAGE_WHOLE,     /* this node checks the request, and makes the change */
+	VMQ_STAGE_CHECKS,    /* it only checks; without an error, the primary gets the request */
+	VMQ_STAGE_PASSED_ON, /* it is the primary; the asked node's settings allow the request */
+} VmqStage;
+
+VMQ_EXPORT VmqStage vmq_request_get_stage(const VmqRequest *request);
+
+/* A member of the error that stands for the answer of a node that has given none. */
+#define VMQ_ERROR_UNANSWERED "unanswered"
+
 /* For VmqAskFlags: privileged commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
 #define VMQ_ASK_PRIVILEGED (1u << 28)
 

@@ -76,5 +76,5 @@ VMQ_EXPORT void vmq_operators_note_refusal(const char *user, const char *address
 VMQ_EXPORT bool vmq_user_is_banned(const char *user);
 VMQ_EXPORT bool vmq_address_is_banned(const char *address); /* as "192.0.2.1:49152" */
 
-/* Whether it was asked with VMQ_ASK_PAYLOADS. False for what another node has passed on. */
+/* Whether it was asked with VMQ_ASK_PAYLOADS. False if another node was asked, with the member "node". */
 VMQ_EXPORT bool vmq_request_may_see_payloads(const VmqRequest *request);

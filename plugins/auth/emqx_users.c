@@ -80,7 +80,7 @@ check_plan(const Change *change, const VmqRequest *request, const char *roles, G
 		                     ACCOUNTS_MAX_ROLES);
 	list_edit(&gained, NULL, old);
 	list_edit(&gained, NULL, vmq_request_get(request, "role"));
-	return manage_check_roles(change->settings, gained, error);
+	return manage_check_roles(change, gained, error);
 }
 
 /* A script that answers a conflict by setting the password must not take over an operator's login. */
@@ -103,14 +103,45 @@ check_old_user(const Change *change, const VmqRequest *request, GError **error)
 	return manage_check_old_user(change, request, error) && check_no_operator(request, error);
 }
 
-static bool
-add_user(Change *change, const VmqRequest *request, GError **error)
+static char *
+plan_new_user(const VmqRequest *request)
 {
 	g_autofree char *denials = dup_field(find_role(request), "deny");
 
-	change->roles = plan_roles(request, denials);
-	return check_plan(change, request, change->roles, error) &&
-	       manage_put_user(change, change->roles, error);
+	return plan_roles(request, denials);
+}
+
+static bool
+check_new_user(const Change *change, const VmqRequest *request, GError **error)
+{
+	g_autofree char *roles = plan_new_user(request);
+
+	return manage_check_new_user(change, request, error) &&
+	       check_plan(change, request, roles, error);
+}
+
+static bool
+add_user(Change *change, const VmqRequest *request, GError **error)
+{
+	change->roles = plan_new_user(request);
+	return manage_put_user(change, change->roles, error);
+}
+
+static char *
+plan_update(const VmqRequest *request)
+{
+	char *roles = dup_field(find_user(request), "roles");
+
+	list_edit(&roles, vmq_request_get(request, "grant"), vmq_request_get(request, "revoke"));
+	return roles;
+}
+
+static bool
+check_update(const Change *change, const VmqRequest *request, GError **error)
+{
+	g_autofree char *roles = plan_update(request);
+
+	return check_old_user(change, request, error) && check_plan(change, request, roles, error);
 }
 
 /* A user that an operator has made without roles is not limited by a new password. */
@@ -119,11 +150,8 @@ update_user(Change *change, const VmqRequest *request, GError **error)
 {
 	g_autofree char *old = dup_field(find_user(request), "roles");
 
-	change->roles = g_strdup(old);
-	list_edit(&change->roles, vmq_request_get(request, "grant"),
-	          vmq_request_get(request, "revoke"));
-	return check_plan(change, request, change->roles, error) &&
-	       manage_put_user(change, g_strcmp0(old, change->roles) != 0 ? change->roles : NULL,
+	change->roles = plan_update(request);
+	return manage_put_user(change, g_strcmp0(old, change->roles) != 0 ? change->roles : NULL,
 	                       error);
 }
 
@@ -186,13 +214,13 @@ check_rules(const Change *change, const VmqRequest *request, GError **error)
 
 /* Does nothing if there is no such user, or if it has these roles. */
 static bool
-assign_roles(const Change *change, const VmqRequest *request, const char *roles, GError **error)
+assign_roles(const VmqRequest *request, const char *roles, GError **error)
 {
 	g_autofree char *old = dup_field(find_user(request), "roles");
 	Change           user = {.name = vmq_request_get(request, "user")};
 
 	return find_user(request) == NULL || g_strcmp0(old, roles) == 0 ||
-	       (check_plan(change, request, roles, error) && manage_put_user(&user, roles, error));
+	       manage_put_user(&user, roles, error);
 }
 
 /*
@@ -206,10 +234,19 @@ set_rules(Change *change, const VmqRequest *request, GError **error)
 	g_autofree char *roles = plan_roles(request, denials);
 
 	if (find_role(request) != NULL && list_has(denials, EMQX_CLOSED_MARK) &&
-	    !assign_roles(change, request, roles, error))
+	    !assign_roles(request, roles, error))
 		return false;
-	return manage_put_role(change, request, error) &&
-	       assign_roles(change, request, roles, error);
+	return manage_put_role(change, request, error) && assign_roles(request, roles, error);
+}
+
+static bool
+check_remove_rules(const Change *change, const VmqRequest *request, GError **error)
+{
+	g_autofree char *roles = plan_roles(request, NULL);
+
+	return check_no_operator(request, error) &&
+	       (find_user(request) == NULL || find_role(request) == NULL ||
+	        check_plan(change, request, roles, error));
 }
 
 static bool
@@ -219,22 +256,18 @@ remove_rules(Change *change, const VmqRequest *request, GError **error)
 	bool             is_unused = find_role(request) != NULL &&
 	                 accounts_is_private_role(change->name, vmq_request_get(request, "user"));
 
-	if (!check_no_operator(request, error) ||
-	    (!is_unused && !manage_check_unused(change, find_user(request), error)))
+	if (!is_unused && !manage_check_unused(change, find_user(request), error))
 		return false;
 	if (change->after != NULL)
 		return true;
 	change->result = "removed";
-	return assign_roles(change, request, roles, error) &&
+	return assign_roles(request, roles, error) &&
 	       vmq_registry_change(find_role(request), NULL, error);
 }
 
 /* ---- commands ---- */
 
-/*
- * A node that has just started may lack the latest changes, so it leaves the command to another. One that
- * was paused or cut off waits for them. By then it also knows whether the asking node has given up.
- */
+/* A node that has just started may lack users and rules. */
 static bool
 refuse_if_starting(VmqAnswer *answer)
 {
@@ -251,16 +284,14 @@ refuse_if_starting(VmqAnswer *answer)
 	{                                                                                      \
 		if (refuse_if_starting(answer))                                                \
 			return VMQ_ANSWER_DONE;                                                \
-		if (vmq_registry_is_behind())                                                  \
-			return VMQ_ANSWER_LATER;                                               \
 		return manage_run(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
-DEFINE_RUN(run_user_add, "user", true, manage_check_new_user, add_user)
-DEFINE_RUN(run_user_passwd, "user", true, check_old_user, update_user)
+DEFINE_RUN(run_user_add, "user", true, check_new_user, add_user)
+DEFINE_RUN(run_user_passwd, "user", true, check_update, update_user)
 DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
 DEFINE_RUN(run_role_set, "role", false, check_rules, set_rules)
-DEFINE_RUN(run_role_remove, "role", false, NULL, remove_rules)
+DEFINE_RUN(run_role_remove, "role", false, check_remove_rules, remove_rules)
 
 static VmqAnswerState
 run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
@@ -269,8 +300,6 @@ run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 	if (refuse_if_starting(answer))
 		return VMQ_ANSWER_DONE;
-	if (vmq_registry_is_behind())
-		return VMQ_ANSWER_LATER;
 	if (user == NULL)
 		return manage_list_users(state, request, answer, position);
 
@@ -289,8 +318,6 @@ run_role_get(G_GNUC_UNUSED void *state, const VmqRequest *request, VmqAnswer *an
 
 	if (refuse_if_starting(answer))
 		return VMQ_ANSWER_DONE;
-	if (vmq_registry_is_behind())
-		return VMQ_ANSWER_LATER;
 	if (find_role(request) == NULL)
 		return VMQ_ANSWER_DONE;
 	vmq_answer_line(answer, "role");
@@ -316,7 +343,8 @@ run_role_get(G_GNUC_UNUSED void *state, const VmqRequest *request, VmqAnswer *an
 	{.name = "revoke", .value = "ROLE,...", .help = "roles that the user loses"}
 
 /* The list is durable, too, so that a node which is cut off does not answer from old entries. */
-#define READS   (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_INTERNAL | VMQ_COMMAND_DURABLE)
+#define READS   (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_INTERNAL | VMQ_COMMAND_DURABLE | \
+		 VMQ_COMMAND_AT_PRIMARY)
 #define CHANGES (READS | VMQ_COMMAND_CHANGES | VMQ_COMMAND_AUDITED)
 
 static const VmqArgument of_user_list[] = {

@@ -125,7 +125,7 @@ go_on(Change *change, const Action *action, const VmqRequest *request, GError **
 {
 	if (action->check != NULL && !action->check(change, request, error))
 		return false;
-	if (vmq_request_get(request, "check") != NULL)
+	if (vmq_request_get(request, "check") != NULL || change->stage == VMQ_STAGE_CHECKS)
 		return true;
 	if (change->step == STEP_CHECK) {
 		change->step = STEP_APPLY;
@@ -220,6 +220,7 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 	Change *change = *slot;
 
 	change->settings = atomic_load((_Atomic(Settings *) *) state);
+	change->stage = vmq_request_get_stage(request);
 	change->name = vmq_request_get(request, action->what);
 	change->console = vmq_request_get(request, "rights");
 	if ((change->step == STEP_CHECK || change->step == STEP_APPLY) &&
@@ -296,13 +297,21 @@ is_role(const Settings *settings, const char *name)
 	return manage_find(ACCOUNTS_ROLE, name) != NULL;
 }
 
+/* A role that the registry has never had is in an ACL file of the node that has checked the request. */
+static bool
+is_role_elsewhere(const Change *change, const char *name)
+{
+	return change->stage == VMQ_STAGE_PASSED_ON &&
+	       vmq_registry_find(ACCOUNTS_ROLE, name) == NULL;
+}
+
 bool
-manage_check_roles(const Settings *settings, const char *list, GError **error)
+manage_check_roles(const Change *change, const char *list, GError **error)
 {
 	g_auto(GStrv) roles = accounts_split(list);
 
 	for (char **role = roles; *role != NULL; role++)
-		if (!is_role(settings, *role))
+		if (!is_role(change->settings, *role) && !is_role_elsewhere(change, *role))
 			return refuse(error, "there is no role \"%s\": \"role set\" makes it",
 			              *role);
 	return true;
@@ -311,13 +320,13 @@ manage_check_roles(const Settings *settings, const char *list, GError **error)
 static bool
 check_roles(const Change *change, const VmqRequest *request, GError **error)
 {
-	return manage_check_roles(change->settings, vmq_request_get(request, "roles"), error);
+	return manage_check_roles(change, vmq_request_get(request, "roles"), error);
 }
 
 bool
 manage_check_new_user(const Change *change, const VmqRequest *request, GError **error)
 {
-	bool is_used = false;
+	bool is_checked = change->stage == VMQ_STAGE_PASSED_ON, is_used = is_checked;
 
 	for (unsigned i = 0; i < change->settings->all->len; i++)
 		is_used |= ((const Policy *) change->settings->all->pdata[i])->accounts_at != 0;
@@ -327,7 +336,7 @@ manage_check_new_user(const Change *change, const VmqRequest *request, GError **
 		return manage_refuse(G_FILE_ERROR_EXIST, error,
 		                     "this user exists already: \"user passwd\" and \"user roles\" "
 		                     "change it");
-	if (is_in_a_file(change->settings, change->name))
+	if (!is_checked && is_in_a_file(change->settings, change->name))
 		return manage_refuse(G_FILE_ERROR_EXIST, error,
 		                     "a password file has this user, and would decide about it: "
 		                     "remove it there first, and reload");
@@ -352,7 +361,7 @@ check_payloads(unsigned rights, const VmqRequest *request, GError **error)
 	if (!(rights & VMQ_CONSOLE_PAYLOADS) || vmq_request_may_see_payloads(request))
 		return true;
 	return refuse(error, "this needs the right \"payloads\", because the user would have it; "
-	                     "it cannot be passed on to another node");
+	                     "a request that names another node loses that right");
 }
 
 static bool
@@ -371,7 +380,8 @@ check_console(const Change *change, const VmqRequest *request, GError **error)
 
 	if (!accounts_read_console(change->console, &rights))
 		return refuse(error, "rights: there are only read, change and payloads");
-	if (rights != 0 && is_in_a_file(change->settings, change->name))
+	if (rights != 0 && change->stage != VMQ_STAGE_PASSED_ON &&
+	    is_in_a_file(change->settings, change->name))
 		return refuse(error,
 		              "users of password files cannot log in at the console: remove it "
 		              "there, reload, and make it with \"user add --hash\"");
@@ -416,9 +426,12 @@ put_user(Change *change, const VmqRequest *request, GError **error)
 static bool
 check_version(const Change *change, const VmqRequest *request, GError **error)
 {
-	VmqStamp version = g_ascii_strtoull(vmq_request_get(request, "version"), NULL, 10);
+	VmqStamp        version = g_ascii_strtoull(vmq_request_get(request, "version"), NULL, 10);
+	const VmqEntry *user = manage_find(ACCOUNTS_USER, change->name);
 
-	if (version != 0 && vmq_operators_get()->find(change->name).version == version)
+	if (user != NULL && user->stamp == version &&
+	    (change->stage == VMQ_STAGE_PASSED_ON ||
+	     vmq_operators_get()->find(change->name).rights != 0))
 		return true;
 	return manage_refuse(
 		G_FILE_ERROR_EXIST, error,
@@ -757,7 +770,8 @@ run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer,
 	{.name = (what_), .value = "PATTERN", .is_first = true, \
 	 .help = "only names that are like this: * stands for any text, ? for a character"}, \
 	{.name = "after", .value = "NAME", .help = "only names that come after this one"}
-#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE)
+#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE | \
+		 VMQ_COMMAND_AT_PRIMARY)
 
 static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};

@@ -4,6 +4,7 @@
 
 #include "settings.h"
 
+#include <internal/control.h>
 #include <vibemq/registry.h>
 
 #define MANAGE_ROLE_LISTS 3 /* publish, subscribe and deny */
@@ -15,6 +16,7 @@ typedef struct {
 	Guest           guest;  /* the first member, so that it can be converted back */
 	Checks         *checks; /* in which the hash takes its turn; NULL: none is computed there */
 	Step            step;
+	VmqStage        stage;
 	const Settings *settings; /* valid in this turn */
 	const char     *name;     /* of the user or role; belongs to the request */
 	char           *password, *hash;
@@ -61,7 +63,7 @@ bool manage_put_role(Change *change, const VmqRequest *request, GError **error);
 bool manage_remove_user(Change *change, const VmqRequest *request, GError **error);
 
 /* Checks that all roles of the list exist. */
-bool manage_check_roles(const Settings *settings, const char *list, GError **error);
+bool manage_check_roles(const Change *change, const char *list, GError **error);
 
 /* Adds or changes a user. If `roles` is NULL, the user keeps its roles. */
 bool manage_put_user(Change *change, const char *roles, GError **error);

@@ -11,7 +11,7 @@
 #include "health.h"
 #include "relay/peer.h"
 
-#include <vibemq/control.h>
+#include <internal/control.h>
 
 /* How long a peer may take to say that it has got a command. */
 #define SILENCE_MS 5000
@@ -39,6 +39,7 @@ typedef struct {
 	bool         is_done;     /* the last part has come */
 
 	VmqAsk *ask; /* of a served one */
+	bool    is_served_change;
 } Running;
 
 struct Commands {
@@ -143,7 +144,9 @@ add(Commands *commands, const char *node, uint64_t number)
 	running->asked_ms = vmq_now_ms();
 	running->peer = get_link(commands, node) != NULL ? find_peer(commands, node) : NULL;
 	g_ptr_array_add(commands->running, running);
-	if (commands->running->len == 1) /* or frequent commands would postpone the check */
+	if (running->peer == NULL) /* the caller need not wait for that error */
+		vmq_timer_set(commands->timer, 0);
+	else if (commands->running->len == 1) /* or frequent commands would postpone the check */
 		vmq_timer_set(commands->timer, CHECK_MS);
 	return running;
 }
@@ -217,7 +220,9 @@ give_up(Running *running, const char *why)
 		if ((unsigned char) *at < ' ' || *at == '"' || *at == '\\')
 			*at = '?';
 	line = g_strdup_printf(
-		VMQ_ANSWER_ERROR ",\"node\":\"%s\",\"error\":\"%s%s\"}\n", node, why,
+		VMQ_ANSWER_ERROR ",\"node\":\"%s\",\"error\":\"%s%s\",\"" VMQ_ERROR_UNANSWERED
+				 "\":true}\n",
+		node, why,
 		running->may_have_changed
 			? ", and may have made the change or not\"" VMQ_ANSWER_OUTCOME "\"unknown"
 			: "\",\"" VMQ_ERROR_CODE "\":\"" VMQ_ERROR_UNAVAILABLE);
@@ -248,9 +253,22 @@ serve(Commands *commands, const char *node, const FrameCommand *command)
 	Running *running = add(commands, node, command->number);
 	unsigned flags = command->step == FRAME_COMMAND_CHANGE ? VMQ_ASK_MAY_CHANGE : 0;
 
+	running->is_served_change = flags != 0;
 	send_step(running, FRAME_COMMAND_LINES, (VmqBytes){0});
 	running->ask = vmq_ask_new(commands->cluster->host, command->text,
 	                           flags | VMQ_ASK_ONLY_HERE, on_lines, running);
+}
+
+bool
+commands_serve_change(const Commands *commands, const Peer *peer)
+{
+	for (unsigned i = 0; commands != NULL && i < commands->running->len; i++) {
+		const Running *running = commands->running->pdata[i];
+
+		if (running->is_served_change && running->peer == peer)
+			return true;
+	}
+	return false;
 }
 
 static void

@@ -13,3 +13,6 @@
 /* Also adds the command "peers". */
 Commands *commands_new(Cluster *cluster);
 void      commands_free(Commands *commands); /* accepts NULL */
+
+/* Whether the peer waits for the answer to a command that may change something here. Accepts NULL. */
+bool commands_serve_change(const Commands *commands, const Peer *peer);

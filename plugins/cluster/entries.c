@@ -2,6 +2,7 @@
 /* entries.c - replicates the registry of users, roles and bans */
 #include "entries.h"
 
+#include "commands.h"
 #include "relay/peer.h"
 
 #include <internal/operators.h>
@@ -217,7 +218,10 @@ compare_soon(Entries *entries)
 
 /* ---- the carrier ---- */
 
-/* One entry is small, and a removal is urgent: it does not wait for messages that fill the link. */
+/*
+ * One entry is small, and a removal is urgent: it does not wait for messages that fill the link. A peer
+ * that has asked for the change must get it before the answer, however full the link is.
+ */
 static void
 on_changed(void *state, const VmqEntry *entry)
 {
@@ -232,7 +236,8 @@ on_changed(void *state, const VmqEntry *entry)
 		get_exchange(entries, peer)->keeps_all = false;
 		if (link == NULL)
 			continue;
-		if (link_get_unsent(link) < entries->cluster->max_unsent_bytes + UNSENT_BYTES) {
+		if (link_get_unsent(link) < entries->cluster->max_unsent_bytes + UNSENT_BYTES ||
+		    commands_serve_change(entries->cluster->commands, peer)) {
 			send_step(link, FRAME_REGISTRY_ENTRIES,
 			          (VmqBytes){packed->data, packed->len});
 		} else {

@@ -22,6 +22,7 @@ libcontrol_la_SOURCES = \
 	src/control/common/confirm.c src/control/common/confirm.h \
 	src/control/common/facts.c src/control/common/facts.h \
 	src/control/common/paging.c src/control/common/paging.h \
+	src/control/common/primary.c src/control/common/primary.h \
 	src/control/common/properties.c src/control/common/properties.h \
 	src/control/common/survey.c \
 	src/control/common/value.c src/control/common/value.h \

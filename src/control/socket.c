@@ -1,32 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* socket.c - the socket at which operators give commands */
-#include "control/common/ask.h"
-#include "control/common/audit.h"
 #include "control/backup.h"
 #include "control/clients/banning.h"
 #include "control/clients/clients.h"
-#include "control/common/commands.h"
-#include "control/control.h"
 #include "control/clients/denials.h"
 #include "control/clients/find.h"
-#include "control/queues/groups.h"
+#include "control/clients/publisher.h"
+#include "control/clients/rebalance.h"
+#include "control/clients/top.h"
+#include "control/clients/why.h"
+#include "control/common/ask.h"
+#include "control/common/audit.h"
+#include "control/common/commands.h"
+#include "control/common/primary.h"
+#include "control/control.h"
 #include "control/health/history.h"
 #include "control/health/history_commands.h"
 #include "control/health/history_copies.h"
-#include "control/queues/letters.h"
 #include "control/messages/live.h"
 #include "control/messages/messages.h"
-#include "control/clients/publisher.h"
 #include "control/messages/publishing.h"
-#include "control/queues/queue.h"
-#include "control/queues/queues.h"
-#include "control/clients/rebalance.h"
-#include "control/queues/resend.h"
-#include "control/restore.h"
-#include "control/clients/top.h"
 #include "control/messages/topics.h"
 #include "control/messages/watch.h"
-#include "control/clients/why.h"
+#include "control/queues/groups.h"
+#include "control/queues/letters.h"
+#include "control/queues/queue.h"
+#include "control/queues/queues.h"
+#include "control/queues/resend.h"
+#include "control/restore.h"
 #include "net/stream/acceptor.h"
 #include "net/transport/unix_socket.h"
 
@@ -176,6 +177,7 @@ control_start(void)
 	backup_start();
 	vmq_commands_add(NULL, restore_commands, NULL);
 	vmq_commands_add(NULL, audit_commands, NULL);
+	vmq_commands_add(NULL, primary_commands, NULL);
 	vmq_commands_add(NULL, groups_commands, NULL);
 	vmq_commands_add(NULL, queues_commands, NULL);
 	vmq_commands_add(NULL, queue_commands, NULL);

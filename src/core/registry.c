@@ -38,6 +38,7 @@ static struct {
 	Timer       forget;
 	GArray     *kinds;
 	bool        is_open;
+	uint64_t    n_changes;
 
 	const VmqRegistryCarrier *carrier;
 	void                     *carrier_state;
@@ -145,6 +146,12 @@ unsigned
 registry_count(void)
 {
 	return (unsigned) g_tree_nnodes(registry.by_key);
+}
+
+uint64_t
+registry_count_changes(void)
+{
+	return registry.n_changes;
 }
 
 /* ---- kinds ---- */
@@ -468,6 +475,7 @@ commit(const VmqEntry *draft)
 {
 	const VmqEntry *entry = store(draft);
 
+	registry.n_changes++;
 	if (journal_is_open())
 		registry_write(entry);
 	if (registry.carrier != NULL)

@@ -24,6 +24,9 @@ bool registry_is_open(void); /* until the broker stops */
 /* Entries and tombstones. */
 unsigned registry_count(void);
 
+/* How many changes this node has made since its start. */
+uint64_t registry_count_changes(void);
+
 /* For a round: writes the entry into the journal. */
 void registry_write(const VmqEntry *entry);
 

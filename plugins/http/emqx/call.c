@@ -8,9 +8,6 @@
 #include <internal/emqx_users.h>
 #include <vibemq/log.h>
 
-/* The largest request that other nodes take, less room for the name of the node. */
-#define PASSED_ON_BYTES (63 * 1024)
-
 #define ASK_FOR_BEARER "WWW-Authenticate: Bearer\r\n"
 #define ASK_FOR_BASIC  "WWW-Authenticate: Basic realm=\"vibemq\"\r\n"
 
@@ -49,7 +46,6 @@ call_free(void *data)
 	emqx_settings_unref(call->settings);
 	input_clear_query(&call->query);
 	g_clear_pointer(&call->body, json_node_unref);
-	g_list_free_full(call->nodes, g_free);
 	g_string_free(call->request, TRUE);
 	g_free(call->name);
 	g_free(call->error_prefix);
@@ -228,28 +224,17 @@ on_command_end(void *data)
 		call_refuse(call, FAIL_BAD_REQUEST, why);
 }
 
-static void
-start_command(Call *call, const char *node, void (*on_end)(void *call))
-{
-	size_t size = call->request->len;
-
-	call_add(call, "node", node);
-	g_string_append_c(call->request, '}');
-
-	g_autofree char *request = vmq_request_limit_topics(call->request->str, call->topics);
-
-	g_string_truncate(call->request, size);
-	end_command(call);
-	call->survey = survey_new_by(call->who, call->flags, request);
-	survey_set_callbacks(call->survey, on_command_line, on_end, call);
-}
-
 void
 call_run(Call *call, CallLineFunc on_line, CallFunc on_done)
 {
+	g_autofree char *closed = g_strconcat(call->request->str, "}", NULL);
+	g_autofree char *request = vmq_request_limit_topics(closed, call->topics);
+
 	call->on_line = on_line;
 	call->on_done = on_done;
-	start_command(call, NULL, on_command_end);
+	end_command(call);
+	call->survey = survey_new_by(call->who, call->flags, request);
+	survey_set_callbacks(call->survey, on_command_line, on_command_end, call);
 }
 
 void
@@ -263,70 +248,9 @@ call_run_status(Call *call, CallFunc on_done)
 	call->flags = flags;
 }
 
-/* ---- the primary ---- */
-
-/*
- * Whether the node has certainly not run the command: it does not serve, is too old, or is unknown to
- * this node. A silent node is not skipped, because it may still serve the other nodes.
- */
-static bool
-is_skipped(const char *node, JsonObject *error)
-{
-	return has(error, "outcome", "unchanged") ||
-	       has(error, VMQ_ERROR_CODE, "unknown_command") || !has(error, "node", node);
-}
-
-static void
-on_primary_end(void *data)
-{
-	Call *call = data;
-
-	if (call->error == NULL || call->nodes == NULL || call->nodes->next == NULL ||
-	    !is_skipped(call->nodes->data, call->error)) {
-		on_command_end(call);
-		return;
-	}
-	g_free(call->nodes->data);
-	call->nodes = g_list_delete_link(call->nodes, call->nodes);
-	start_command(call, call->nodes->data, on_primary_end);
-}
-
-/* This node is the last candidate: if it cannot serve, its view of the others is not reliable. */
-static void
-on_peer(JsonObject *line, void *data)
-{
-	Call       *call = data;
-	const char *own = survey_get_text(line, "node"), *peer = survey_get_text(line, "peer");
-
-	if ((!has(line, "code", "connected") && !has(line, "code", "not_connected")) ||
-	    strcmp(peer, own) >= 0)
-		return;
-	if (call->nodes == NULL)
-		call->nodes = g_list_prepend(NULL, g_strdup(own));
-	call->nodes = g_list_insert_sorted(call->nodes, g_strdup(peer), (GCompareFunc) strcmp);
-}
-
-static void
-on_peers_end(void *data)
-{
-	Call *call = data;
-
-	start_command(call, call->nodes != NULL ? call->nodes->data : NULL, on_primary_end);
-}
-
 void
-call_run_at_primary(Call *call, CallLineFunc on_line, CallFunc on_done)
+call_run_for_users(Call *call, CallLineFunc on_line, CallFunc on_done)
 {
-	if (call->request->len > PASSED_ON_BYTES) {
-		call_fail(call, FAIL_BAD_REQUEST,
-		          "the name, the password or the rules are too long");
-		return;
-	}
-	end_command(call);
-	g_clear_list(&call->nodes, g_free);
-	call->on_line = on_line;
-	call->on_done = on_done;
 	call->flags |= VMQ_ASK_INTERNAL;
-	call->survey = survey_new(VMQ_ASK_ONLY_HERE, "peers", NULL);
-	survey_set_callbacks(call->survey, on_peer, on_peers_end, call);
+	call_run(call, on_line, on_done);
 }

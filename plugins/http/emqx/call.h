@@ -58,7 +58,6 @@ struct Call {
 	JsonObject  *first_line, *error;
 	CallLineFunc on_line;
 	CallFunc     on_done;
-	GList       *nodes; /* the names of the nodes that may be the primary, in ascending order */
 };
 
 Call *call_new(Exchange *exchange, EmqxSettings *settings);
@@ -83,12 +82,8 @@ void call_run(Call *call, CallLineFunc on_line, CallFunc on_done);
 /* Runs the command "status" at this node alone. on_done() finds the answer in `first_line`. */
 void call_run_status(Call *call, CallFunc on_done);
 
-/*
- * As call_run(), but runs a command of <internal/emqx_users.h> at the *primary*: the node with the lowest
- * name among those that are alive and can run it. A safe change may not have reached every node yet,
- * so only that node is sure to know the results of earlier requests.
- */
-void call_run_at_primary(Call *call, CallLineFunc on_line, CallFunc on_done);
+/* As call_run(), for a command of <internal/emqx_users.h>. */
+void call_run_for_users(Call *call, CallLineFunc on_line, CallFunc on_done);
 
 /* Each of these functions answers, and so frees the call. `items` are JSON, with commas between. */
 void call_answer(Call *call, const char *status, const char *json);

@@ -59,7 +59,7 @@ collect_users(Call *call, CallFunc on_done)
 {
 	call->state = g_memdup2(&(UserPage){.json = g_string_new(NULL)}, sizeof(UserPage));
 	call->free_state = free_page;
-	call_run_at_primary(call, on_user, on_done);
+	call_run_for_users(call, on_user, on_done);
 }
 
 static void
@@ -156,7 +156,7 @@ users_delete(Call *call)
 {
 	begin_with_roles(call, EMQX_USER_REMOVE, call->name);
 	call_add(call, "tls_names", call->settings->has_tls_names ? "true" : NULL);
-	call_run_at_primary(call, NULL, call_answer_empty);
+	call_run_for_users(call, NULL, call_answer_empty);
 }
 
 /* ---- rules ---- */
@@ -184,7 +184,7 @@ users_get_rules(Call *call)
 {
 	begin_with_roles(call, EMQX_ROLE_GET, call->name);
 	call->free_state = g_free;
-	call_run_at_primary(call, on_role, answer_rules);
+	call_run_for_users(call, on_role, answer_rules);
 }
 
 static void
@@ -205,7 +205,7 @@ run_rules(Call *call, const Rules *rules, bool only_checks, CallFunc on_done)
 	call_add(call, "tls_names", call->settings->has_tls_names ? "true" : NULL);
 	call_add(call, "create", call->name == NULL ? "true" : NULL); /* a POST */
 	call_add(call, "check", only_checks ? "true" : NULL);
-	call_run_at_primary(call, NULL, on_done);
+	call_run_for_users(call, NULL, on_done);
 }
 
 /*
@@ -385,5 +385,5 @@ void
 users_delete_rules(Call *call)
 {
 	begin_with_roles(call, EMQX_ROLE_REMOVE, call->name);
-	call_run_at_primary(call, NULL, call_answer_empty);
+	call_run_for_users(call, NULL, call_answer_empty);
 }

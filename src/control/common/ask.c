@@ -10,8 +10,10 @@
 #include "control/common/audit.h"
 #include "control/common/commands.h"
 #include "control/common/confirm.h"
+#include "control/common/primary.h"
 #include "core/core.h"
 #include "core/hooks.h"
+#include "core/registry.h"
 #include "journal/journal.h"
 
 #include <internal/control.h>
@@ -65,6 +67,12 @@ struct VmqAsk {
 	char       *json;
 	unsigned    flags;
 
+	/* Only a command with VMQ_COMMAND_AT_PRIMARY has these. */
+	Primary *primary;          /* NULL: no other node was a candidate */
+	int64_t  current_until_ms; /* the end of its wait for missed changes; 0: none has begun */
+	bool     has_changed;      /* the registry, at this node */
+	bool     is_repeated;      /* the primary may have made the change, too */
+
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
 	VmqAnswerState state;
@@ -77,10 +85,7 @@ struct VmqAsk {
 	bool           is_freed;   /* meanwhile */
 };
 
-static struct {
-	const VmqOtherNodes *ops;
-	void                *state;
-} others;
+static OtherNodes others;
 
 void
 vmq_set_other_nodes(VmqHost *host, const VmqOtherNodes *nodes, void *state)
@@ -226,6 +231,32 @@ start_part(void *data)
 	vmq_invoke(ask->worker, run_part, ask, on_dropped);
 }
 
+static void
+run_again(VmqAsk *ask, VmqStage stage, Step step)
+{
+	end_worker(ask);
+	g_string_truncate(ask->answer.text, 0);
+	ask->request.stage = stage;
+	ask->step = step;
+	start_part(ask);
+}
+
+/* This node need not be able to store a change that the primary makes. */
+static void
+on_primary(void *data, PrimaryEvent event, VmqBytes lines)
+{
+	VmqAsk *ask = data;
+	bool    changes = ask->request.changes && vmq_request_get(&ask->request, "check") == NULL;
+
+	ask->is_repeated = event == PRIMARY_LOST;
+	if (event == PRIMARY_ANSWERED)
+		deliver(ask->sources->pdata[0], lines, true);
+	else if (event == PRIMARY_FOUND)
+		run_again(ask, changes ? VMQ_STAGE_CHECKS : VMQ_STAGE_WHOLE, STEP_RUNS);
+	else
+		run_again(ask, VMQ_STAGE_WHOLE, STEP_AWAITS_SERVICE);
+}
+
 static bool
 was_last_worker(const VmqAsk *ask)
 {
@@ -250,6 +281,11 @@ on_part(void *data)
 		vmq_timer_set(ask->later, CHANGE_LATER_MS);
 		return;
 	}
+	if (ask->request.stage == VMQ_STAGE_CHECKS && is_last && !ask->answer.has_error) {
+		if (!primary_pass_on(ask->primary, &ask->request))
+			run_again(ask, VMQ_STAGE_WHOLE, STEP_AWAITS_SERVICE);
+		return;
+	}
 	if (ask->state == VMQ_ANSWER_DONE && !is_last) {
 		end_worker(ask);
 		ask->worker++;
@@ -266,6 +302,47 @@ on_part(void *data)
 	}
 }
 
+/*
+ * A node that was paused or cut off first waits for the changes that it has missed. By then it also
+ * knows whether the caller has given up.
+ */
+static bool
+awaits_changes(VmqAsk *ask)
+{
+	if (!vmq_registry_is_behind())
+		return false;
+	if (ask->current_until_ms == 0)
+		ask->current_until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS;
+	return vmq_now_ms() < ask->current_until_ms;
+}
+
+/* A command with VMQ_COMMAND_AT_PRIMARY, in the calls up to the one that makes its change. */
+static VmqAnswerState
+run_until_change(VmqAsk *ask)
+{
+	const Command *command = ask->request.command;
+	uint64_t       n_changes = registry_count_changes();
+
+	if (awaits_changes(ask))
+		return VMQ_ANSWER_LATER;
+	if (!primary_check_ticket(&ask->request, &ask->answer))
+		return VMQ_ANSWER_DONE;
+
+	VmqAnswerState state =
+		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
+
+	ask->has_changed = registry_count_changes() != n_changes;
+	/* The request has passed its checks before, so it may now fail on its own result. */
+	if (ask->is_repeated && !ask->has_changed && ask->answer.has_error) {
+		g_string_truncate(ask->answer.text, 0);
+		ask->answer.is_line_open = false;
+		vmq_answer_error(&ask->answer, "another node has probably made the change, but has "
+		                               "not answered: check the user or role");
+		vmq_answer_text(&ask->answer, "outcome", "unknown");
+	}
+	return state;
+}
+
 static void
 run_command(VmqAsk *ask)
 {
@@ -273,8 +350,11 @@ run_command(VmqAsk *ask)
 	uint64_t       n_written = journal_bytes();
 
 	g_string_truncate(ask->answer.text, 0);
-	ask->state =
-		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
+	if (command->command->flags & VMQ_COMMAND_AT_PRIMARY && !ask->has_changed)
+		ask->state = run_until_change(ask);
+	else
+		ask->state = command->command->run(command->state, &ask->request, &ask->answer,
+		                                   &ask->position);
 	if (ask->state == VMQ_ANSWER_DONE && !ask->answer.has_error && was_last_worker(ask))
 		request_warn_of_artifacts(&ask->request, &ask->answer);
 
@@ -384,6 +464,11 @@ is_allowed(VmqAsk *ask, unsigned flags)
 	const VmqRequest *request = &ask->request;
 	bool shows_payloads = request->command->command->flags & VMQ_COMMAND_SHOWS_PAYLOADS;
 
+	if (request->stage == VMQ_STAGE_PASSED_ON && !(flags & VMQ_ASK_ONLY_HERE)) {
+		vmq_answer_error(&ask->answer, "%s has no argument " REQUEST_TICKET,
+		                 request->command->command->name);
+		return false;
+	}
 	/* For what another node passes on, that node has decided this. */
 	if (request->command->command->flags & VMQ_COMMAND_INTERNAL &&
 	    !(flags & (VMQ_ASK_INTERNAL | VMQ_ASK_ONLY_HERE))) {
@@ -416,6 +501,15 @@ static bool
 runs_here(const VmqRequest *request, unsigned flags)
 {
 	return flags & VMQ_ASK_ONLY_HERE || request->node == NULL || is_this_node(request->node);
+}
+
+/* The node that a request names takes the place of the asked one. */
+static bool
+needs_primary(const VmqRequest *request, unsigned flags)
+{
+	return request->command->command->flags & VMQ_COMMAND_AT_PRIMARY &&
+	       request->stage == VMQ_STAGE_WHOLE && registry_is_open() &&
+	       (!(flags & VMQ_ASK_ONLY_HERE) || request->node != NULL);
 }
 
 static void
@@ -503,7 +597,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	bool is_valid =
 		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
 
-	ask->request.may_see_payloads = flags & VMQ_ASK_PAYLOADS;
+	ask->request.may_see_payloads |= (flags & VMQ_ASK_PAYLOADS) != 0;
 	if (who != NULL && ask->request.changes)
 		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);
 	if (is_valid)
@@ -516,7 +610,10 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 		add_source(ask);
 		plan_rejoin(ask, request, flags);
 		ask_others(ask, request, flags);
-		start_part(ask);
+		if (needs_primary(&ask->request, flags))
+			ask->primary = primary_find(&others, on_primary, ask);
+		if (ask->primary == NULL)
+			start_part(ask);
 		return ask;
 	}
 	if (is_valid)
@@ -561,6 +658,7 @@ vmq_ask_free(VmqAsk *ask)
 	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
 	g_clear_pointer(&ask->rejoin, vmq_timer_free);
+	g_clear_pointer(&ask->primary, primary_free);
 	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
 	ask->is_freed = true;

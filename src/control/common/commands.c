@@ -377,6 +377,27 @@ read_limit(VmqRequest *request, VmqAnswer *answer)
 	return false;
 }
 
+static void
+read_ticket(VmqRequest *request)
+{
+	g_autofree char *ticket = take(request, REQUEST_TICKET);
+
+	if (ticket == NULL)
+		return;
+
+	g_autofree char *payloads = take(request, REQUEST_PAYLOADS);
+
+	request->stage = VMQ_STAGE_PASSED_ON;
+	request->ticket_ms = g_ascii_strtoll(ticket, NULL, 10);
+	request->may_see_payloads = g_strcmp0(payloads, "true") == 0;
+}
+
+VmqStage
+vmq_request_get_stage(const VmqRequest *request)
+{
+	return request->stage;
+}
+
 bool
 request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 {
@@ -391,6 +412,7 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 	name = take(request, "command");
 	request->node = take(request, NODE);
 	request->allowed_topics = take(request, REQUEST_ALLOWED_TOPICS);
+	read_ticket(request);
 	request->command = name != NULL ? commands_find(name) : NULL;
 	request->changes =
 		request->command != NULL && request->command->command->flags & VMQ_COMMAND_CHANGES;

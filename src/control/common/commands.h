@@ -8,6 +8,8 @@
 
 #include "control/common/answer.h"
 
+#include <internal/control.h>
+
 typedef struct {
 	const VmqCommand *command;
 	void             *state;  /* of vmq_commands_add() */
@@ -33,6 +35,10 @@ extern const VmqCommand commands_list[];
 /* The member of a request that vmq_request_limit_topics() adds: escaped filters with commas. */
 #define REQUEST_ALLOWED_TOPICS "allowed_topics"
 
+/* The members that primary_pass_on() adds: the ticket, and whether the caller may see payloads. */
+#define REQUEST_TICKET   "primary_ticket"
+#define REQUEST_PAYLOADS "primary_payloads"
+
 struct VmqRequest {
 	GHashTable    *values; /* argument -> its value */
 	const Command *command;
@@ -42,6 +48,8 @@ struct VmqRequest {
 	GBytes        *carried; /* what the command leaves for its calls on later workers */
 	bool           may_see_payloads;
 	char          *allowed_topics; /* see vmq_request_limit_topics(); NULL: all */
+	VmqStage       stage;
+	int64_t        ticket_ms; /* with VMQ_STAGE_PASSED_ON */
 
 	/* What the command keeps on the current worker; see vmq_request_get_state(). */
 	void          *state;

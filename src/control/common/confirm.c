@@ -26,6 +26,12 @@ give_up(VmqAnswer *answer, const char *outcome, const char *text, const char *wh
 	return VMQ_ANSWER_DONE;
 }
 
+bool
+confirm_is_serving(void)
+{
+	return registry_is_open() && hold_explain() == NULL && !conns_are_cut_off();
+}
+
 VmqAnswerState
 confirm_await_service(VmqSaving *wait, VmqAnswer *answer)
 {
@@ -34,7 +40,7 @@ confirm_await_service(VmqSaving *wait, VmqAnswer *answer)
 	if (!registry_is_open())
 		return give_up(answer, "unchanged", "nothing was changed",
 		               "this node is starting or stopping: try again, or at another node");
-	if (hold_explain() == NULL && !conns_are_cut_off())
+	if (confirm_is_serving())
 		return VMQ_ANSWER_DONE;
 	if (may_wait(wait))
 		return VMQ_ANSWER_LATER;

@@ -17,6 +17,9 @@
 /* A wait fails after this time. Many HTTP clients give up after 30 s, and would miss the error. */
 #define CONFIRM_PATIENCE_MS 25000
 
+/* Whether this node is able to acknowledge messages now. Call it on the control thread. */
+bool confirm_is_serving(void);
+
 /* Waits until this node is able to acknowledge messages. Call it on the control thread. */
 VmqAnswerState confirm_await_service(VmqSaving *wait, VmqAnswer *answer);
 
