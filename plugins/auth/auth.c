@@ -5,23 +5,24 @@
  * The sources (source.h) decide who may connect, and the acl (acl.h) what a client may do. Every worker
  * reads them. A reload replaces them as a whole.
  */
-#include "password/accounts.h"
-#include "service/asker.h"
 #include "common/denials.h"
 #include "digests.h"
 #include "emqx_users.h"
-#include "password/exchange.h"
-#include "service/http.h"
-#include "service/http_rights.h"
-#include "token/key_url.h"
+#include "import.h"
 #include "login_prediction.h"
-#include "rights/login_rights.h"
 #include "manage.h"
 #include "operators.h"
-#include "postgresql/postgresql.h"
-#include "settings.h"
-#include "token/tokens.h"
+#include "password/accounts.h"
+#include "password/exchange.h"
 #include "password/verified.h"
+#include "postgresql/postgresql.h"
+#include "rights/login_rights.h"
+#include "service/asker.h"
+#include "service/http.h"
+#include "service/http_rights.h"
+#include "settings.h"
+#include "token/key_url.h"
+#include "token/tokens.h"
 
 #include <internal/control.h>
 #include <internal/own_plugin.h>
@@ -645,6 +646,26 @@ is_listed(const Settings *settings, const char *username)
 	return false;
 }
 
+/* Whether the password of a connected client has changed since its login. */
+static bool
+has_new_password(const Policy *policy, const VmqClient *client)
+{
+	const char *username = vmq_client_get_username(client);
+	CheckedBy   kind = vmq_client_get_checked_by(client);
+	uint32_t    digest = 0;
+
+	if (username == NULL ||
+	    (kind != CHECKED_BY_FILE && kind != CHECKED_BY_ACCOUNT && kind != CHECKED_BY_NOBODY))
+		return false;
+	for (unsigned i = 0; digest == 0 && i < policy->sources->len; i++) {
+		const Source *source = policy->sources->pdata[i];
+
+		if (source->find_digest != NULL)
+			digest = source->find_digest(source, username);
+	}
+	return digest != vmq_client_get_hash_digest(client);
+}
+
 /* Passwords and tokens are not kept, so this can only tell whether source, name and hash remain. */
 static VmqVerdict
 auth_on_review(void *state, const VmqReview *review)
@@ -664,7 +685,7 @@ auth_on_review(void *state, const VmqReview *review)
 		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
 	if (has_taken_name(policy, review->client) || has_local_name(policy, review->client))
 		return VMQ_DENY;
-	if (settings->disconnects_on_change && policy_has_new_password(policy, review->client))
+	if (settings->disconnects_on_change && has_new_password(policy, review->client))
 		return VMQ_DENY;
 	return policy_may_know(policy, username, review->checked_by) ? VMQ_ALLOW : VMQ_DENY;
 }
@@ -745,6 +766,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	digests_tell(settings, conf);
 	accounts_start();
 	manage_start(host, &auth->settings);
+	import_start(host, &auth->settings);
 	emqx_users_start(host, &auth->settings);
 	operators_start(&auth->settings);
 	login_prediction_start(&auth->settings);

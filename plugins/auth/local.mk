@@ -7,6 +7,7 @@ noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
 	plugins/auth/digests.c plugins/auth/digests.h \
 	plugins/auth/emqx_users.c plugins/auth/emqx_users.h \
+	plugins/auth/import.c plugins/auth/import.h \
 	plugins/auth/login_prediction.c plugins/auth/login_prediction.h \
 	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/manage_priv.h \

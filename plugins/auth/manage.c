@@ -49,6 +49,7 @@ change_clear(void *data)
 
 	wipe_free(change->password);
 	g_free(change->hash);
+	g_free(change->old_hash);
 	g_free(change->after);
 	g_free(change->roles);
 	g_clear_pointer(&change->checks, checks_free);
@@ -69,7 +70,11 @@ on_hash(void *data)
 {
 	Change *change = data;
 
-	change->hash = hash_make(change->password, NULL);
+	if (change->old_hash != NULL && !hash_is_of(change->old_hash, change->password))
+		g_clear_pointer(&change->old_hash, g_free);
+	change->hash = change->old_hash != NULL && hash_is_current(change->old_hash)
+	                       ? g_strdup(change->old_hash)
+	                       : hash_make(change->password, NULL);
 }
 
 static void
@@ -93,9 +98,10 @@ on_turn(Guest *change)
 static bool
 begin_hash(Change *change, const VmqRequest *request, GError **error)
 {
-	const char *password = vmq_request_get(request, "password");
-	const char *hash = vmq_request_get(request, "hash");
-	bool        generates = vmq_request_get(request, "generate") != NULL;
+	const char    *password = vmq_request_get(request, "password");
+	const char    *hash = vmq_request_get(request, "hash");
+	bool           generates = vmq_request_get(request, "generate") != NULL;
+	const Account *old = accounts_find(change->name);
 
 	if ((password != NULL) + (hash != NULL) + generates != 1)
 		return refuse(error, "give either the argument password, or hash, or generate");
@@ -115,6 +121,10 @@ begin_hash(Change *change, const VmqRequest *request, GError **error)
 	change->password = g_strdup(password);
 	change->step = STEP_HASH;
 	change->guest = (Guest){.start = on_turn, .work_bytes = HASH_MAKE_BYTES};
+	if (old != NULL) {
+		change->old_hash = g_strdup(old->hash);
+		change->guest.work_bytes = MAX(HASH_MAKE_BYTES, hash_get_cost(old->hash).bytes);
+	}
 	change->checks = checks_ref(change->settings->passwords);
 	checks_add_guest(change->checks, "", &change->guest);
 	return true;
@@ -149,28 +159,17 @@ go_on(Change *change, const Action *action, const VmqRequest *request, GError **
 	return true;
 }
 
-/* At some listener. `account` may be NULL. */
+/* Whether a user that has never had roles may use every topic at some listener. */
 static bool
-may_use_every_topic(const Settings *settings, const Account *account)
+has_open_listener(const Settings *settings)
 {
-	for (unsigned i = 0; account != NULL && !account->is_limited && i < settings->all->len;
-	     i++) {
+	for (unsigned i = 0; i < settings->all->len; i++) {
 		const Policy *policy = settings->all->pdata[i];
 
-		if (policy->accounts_at != 0 && !policy->has_acl && !policy->is_either)
+		if (policy->accounts_at != 0 && !policy->has_acl && !policy->has_rights_url)
 			return true;
 	}
 	return false;
-}
-
-static void
-warn_if_unlimited(const Change *change, VmqAnswer *answer)
-{
-	if (!may_use_every_topic(change->settings, accounts_find(change->name)))
-		return;
-	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning",
-	                "this user has no roles and no acl is set, so it may use every topic");
 }
 
 static void
@@ -253,8 +252,6 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		manage_answer_roles(answer, change->name, change->roles);
 	if (change->version != 0)
 		put_version(answer, change->version);
-	else if (g_str_equal(action->what, "user"))
-		warn_if_unlimited(change, answer);
 	warn_of_emptied(change, answer);
 	return VMQ_ANSWER_DONE;
 }
@@ -343,6 +340,42 @@ manage_check_new_user(const Change *change, const VmqRequest *request, GError **
 	return check_roles(change, request, error);
 }
 
+static bool
+has_any_role(const Settings *settings)
+{
+	for (unsigned i = 0; i < settings->all->len; i++)
+		if (g_hash_table_size(((const Policy *) settings->all->pdata[i])->acl->roles) > 0)
+			return true;
+	for (const VmqEntry *role = vmq_registry_next(ACCOUNTS_ROLE, NULL); role != NULL;
+	     role = vmq_registry_next(ACCOUNTS_ROLE, role->key))
+		if (role->value != NULL)
+			return true;
+	return false;
+}
+
+bool
+manage_check_topics(const Change *change, const VmqRequest *request, GError **error)
+{
+	bool has_roles = vmq_request_get(request, "roles") != NULL;
+
+	if (vmq_request_get(request, "all_topics") != NULL)
+		return !has_roles ||
+		       refuse(error, "roles limit the topics: give either --roles or --all-topics");
+	if (has_roles || change->stage == VMQ_STAGE_PASSED_ON ||
+	    !has_open_listener(change->settings) || !has_any_role(change->settings))
+		return true;
+	return refuse(error,
+	              "a new user without roles could use every topic: name its roles with "
+	              "--roles, or allow every topic with --all-topics (all_topics in JSON)");
+}
+
+static bool
+check_add(const Change *change, const VmqRequest *request, GError **error)
+{
+	return manage_check_new_user(change, request, error) &&
+	       manage_check_topics(change, request, error);
+}
+
 bool
 manage_check_old_user(const Change *change, const VmqRequest *request, GError **error)
 {
@@ -389,6 +422,17 @@ check_console(const Change *change, const VmqRequest *request, GError **error)
 	       check_payloads(rights, request, error);
 }
 
+/* Tells all nodes that the user's clients may stay, if only the hash of its password changes. */
+static void
+append_rehashed(GString *value, const Change *change, const VmqEntry *old)
+{
+	const Account *account = old != NULL ? old->object : NULL;
+
+	if (account != NULL && g_strcmp0(change->old_hash, account->hash) == 0 &&
+	    !g_str_equal(change->hash, account->hash))
+		g_string_append_printf(value, "rehashed=%" G_GUINT64_FORMAT "\n", old->stamp);
+}
+
 bool
 manage_put_user(Change *change, const char *roles, GError **error)
 {
@@ -405,6 +449,7 @@ manage_put_user(Change *change, const char *roles, GError **error)
 	g_autoptr(GString) value = g_string_new(NULL);
 
 	g_string_printf(value, "hash=%s\n", hash != NULL ? hash : "");
+	append_rehashed(value, change, old);
 	/* Whoever takes the last role away does not mean to allow everything. */
 	if (roles != NULL || (old != NULL && (account == NULL || account->is_limited)))
 		g_string_append(value, "limited=true\n");
@@ -448,9 +493,10 @@ put_own_password(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError
 
 	g_string_printf(value, "hash=%s\nchanged_s=%" G_GINT64_FORMAT "\n", change->hash,
 	                g_get_real_time() / G_USEC_PER_SEC);
+	append_rehashed(value, change, old);
 	for (char **line = lines; *line != NULL; line++)
 		if (**line != '\0' && !g_str_has_prefix(*line, "hash=") &&
-		    !g_str_has_prefix(*line, "changed_s="))
+		    !g_str_has_prefix(*line, "changed_s=") && !g_str_has_prefix(*line, "rehashed="))
 			g_string_append_printf(value, "%s\n", *line);
 	if (!vmq_registry_amend(old, value->str, error))
 		return false;
@@ -464,109 +510,6 @@ manage_remove_user(Change *change, G_GNUC_UNUSED const VmqRequest *request, GErr
 {
 	change->result = "removed";
 	return vmq_registry_change(manage_find(ACCOUNTS_USER, change->name), NULL, error);
-}
-
-/* ---- many users, for "vibemqctl user import" ---- */
-
-typedef enum { LOAD_ADDED, LOAD_CHANGED, LOAD_UNCHANGED, LOAD_REFUSED } Loaded;
-
-static bool
-is_same_user(const Account *account, const char *hash, const char *roles)
-{
-	g_auto(GStrv) list = accounts_split(roles);
-
-	if (account == NULL || !g_str_equal(account->hash, hash))
-		return false;
-	return roles == NULL ||
-	       (account->is_limited &&
-	        g_strv_equal((const char *const *) list, (const char *const *) account->roles));
-}
-
-static Loaded
-load_user(Change *user, const VmqRequest *request, GError **error)
-{
-	const VmqEntry  *old = manage_find(ACCOUNTS_USER, user->name);
-	const char      *roles = vmq_request_get(request, "roles");
-	g_autofree char *key = g_strconcat(ACCOUNTS_USER, user->name, NULL);
-	g_autofree char *value = g_strconcat("hash=", user->hash, "\nroles=", roles, NULL);
-
-	if (old != NULL && is_same_user(old->object, user->hash, roles))
-		return LOAD_UNCHANGED;
-	if (old != NULL && vmq_request_get(request, "replace") == NULL) {
-		refuse(error, "this user exists already: --replace changes it");
-		return LOAD_REFUSED;
-	}
-	if (old == NULL && !manage_check_new_user(user, request, error))
-		return LOAD_REFUSED;
-	/* The file may mean another person with the same name. */
-	if (old != NULL && !is_same_user(old->object, user->hash, NULL))
-		user->console = "";
-	if (vmq_request_get(request, "check") != NULL ? !vmq_registry_check(key, value, error)
-	                                              : !put_user(user, request, error))
-		return LOAD_REFUSED;
-	return old != NULL ? LOAD_CHANGED : LOAD_ADDED;
-}
-
-static void
-load_users(const Settings *settings, const VmqRequest *request, VmqAnswer *answer)
-{
-	gsize              size;
-	g_autofree guchar *data = g_base64_decode(vmq_request_get(request, "data"), &size);
-	g_autofree char   *text = g_strndup((const char *) data, size);
-	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-	unsigned n[LOAD_REFUSED + 1] = {0};
-	bool     is_unlimited = false;
-
-	for (char **line = lines; *line != NULL && **line != '\0'; line++) {
-		g_auto(GStrv) fields = g_strsplit(*line, "\t", 3);
-		g_autoptr(GError) error = NULL;
-
-		if (g_strv_length(fields) == 3) {
-			Change user = {.settings = settings, .name = fields[1], .hash = fields[2]};
-
-			n[load_user(&user, request, &error)]++;
-			is_unlimited |= may_use_every_topic(settings, accounts_find(user.name));
-		} else {
-			refuse(&error, "a line needs a place, a name and a hash");
-		}
-		if (error == NULL)
-			continue;
-		vmq_answer_line(answer, "refused");
-		vmq_answer_number(answer, "place", g_ascii_strtoll(*line, NULL, 10));
-		vmq_answer_text(answer, "why", error->message);
-	}
-	vmq_answer_line(answer, "loaded");
-	vmq_answer_number(answer, "added", n[LOAD_ADDED]);
-	vmq_answer_number(answer, "changed", n[LOAD_CHANGED]);
-	vmq_answer_number(answer, "unchanged", n[LOAD_UNCHANGED]);
-	if (vmq_request_get(request, "check") != NULL)
-		return;
-	vmq_info("auth", "an operator imports users: %u were added, and %u changed", n[LOAD_ADDED],
-	         n[LOAD_CHANGED]);
-	if (is_unlimited) {
-		vmq_answer_line(answer, "warning");
-		vmq_answer_text(answer, "warning",
-		                "users without roles may use every topic, because no acl is set");
-	}
-}
-
-static VmqAnswerState
-run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
-{
-	g_autoptr(GError) error = NULL;
-
-	if ((*position)++ == 0) {
-		Change all = {.settings = atomic_load((_Atomic(Settings *) *) state)};
-
-		if (check_roles(&all, request, &error))
-			load_users(all.settings, request, answer);
-		else
-			vmq_answer_error(answer, "%s", error->message);
-		if (error != NULL || vmq_request_get(request, "check") != NULL)
-			return VMQ_ANSWER_DONE;
-	}
-	return vmq_registry_confirm(vmq_request_get_state(request, sizeof(VmqSaving), NULL), answer,
-	                            "users", NULL, "imported");
 }
 
 /* ---- roles ---- */
@@ -667,7 +610,7 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 		return manage_run(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
-DEFINE_RUN(run_user_add, "user", true, manage_check_new_user, put_user)
+DEFINE_RUN(run_user_add, "user", true, check_add, put_user)
 DEFINE_RUN(run_user_passwd, "user", true, check_passwd, put_user)
 DEFINE_RUN(run_own_password, "user", true, check_version, put_own_password)
 DEFINE_RUN(run_user_console, "user", false, check_console, put_user)
@@ -697,7 +640,8 @@ put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const c
 	if (g_str_equal(what, "user") && entry->object != NULL &&
 	    ((const Account *) entry->object)->console != 0)
 		put_field(answer, entry, "console");
-	if (g_str_equal(what, "user") && may_use_every_topic(settings, entry->object))
+	if (g_str_equal(what, "user") && entry->object != NULL &&
+	    !((const Account *) entry->object)->is_limited && has_open_listener(settings))
 		vmq_answer_switch(answer, "every_topic", true);
 	for (size_t i = 0; g_str_equal(what, "role") && i < G_N_ELEMENTS(lists_of_roles); i++)
 		put_field(answer, entry, lists_of_roles[i]);
@@ -770,10 +714,10 @@ run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer,
 	{.name = (what_), .value = "PATTERN", .is_first = true, \
 	 .help = "only names that are like this: * stands for any text, ? for a character"}, \
 	{.name = "after", .value = "NAME", .help = "only names that come after this one"}
-#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE | \
-		 VMQ_COMMAND_AT_PRIMARY)
 
-static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
+static const VmqArgument of_user_add[] = {
+	NAME_OF("user"), ROLES(false), MANAGE_ALL_TOPICS, SECRET, {.name = NULL},
+};
 static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};
 static const VmqArgument of_own_password[] = {
 	NAME_OF("user"),
@@ -790,14 +734,6 @@ static const VmqArgument of_user_console[] = {
 };
 static const VmqArgument of_user_remove[] = {NAME_OF("user"), {.name = NULL}};
 static const VmqArgument of_user_list[] = {LIKE("user"), {.name = NULL}};
-static const VmqArgument of_user_load[] = {
-	{.name = "data", .value = "BASE64", .is_required = true,
-	 .help = "a line for each user: its place in the file, its name and its hash, with tabs"},
-	ROLES(false),
-	{.name = "replace", .help = "users that exist are changed"},
-	{.name = "check", .help = "only check the users"},
-	{.name = NULL},
-};
 static const VmqArgument of_role_remove[] = {NAME_OF("role"), {.name = NULL}};
 static const VmqArgument of_role_list[] = {LIKE("role"), {.name = NULL}};
 static const VmqArgument of_role_set[] = {
@@ -809,25 +745,23 @@ static const VmqArgument of_role_set[] = {
 };
 
 static const VmqCommand commands[] = {
-	{"user-add", "makes a user for all nodes", of_user_add, CHANGES | VMQ_COMMAND_STORES_NAMES,
-	 .run = run_user_add},
-	{"user-passwd", "changes the password of a user", of_user_passwd, CHANGES,
+	{"user-add", "makes a user for all nodes", of_user_add,
+	 MANAGE_CHANGES | VMQ_COMMAND_STORES_NAMES, .run = run_user_add},
+	{"user-passwd", "changes the password of a user", of_user_passwd, MANAGE_CHANGES,
 	 .run = run_user_passwd},
 	{VMQ_OWN_PASSWORD, "sets the password of a user who has proved the old one", of_own_password,
-	 CHANGES | VMQ_COMMAND_INTERNAL, .run = run_own_password},
-	{"user-roles", "replaces the roles of a user", of_user_roles, CHANGES,
+	 MANAGE_CHANGES | VMQ_COMMAND_INTERNAL, .run = run_own_password},
+	{"user-roles", "replaces the roles of a user", of_user_roles, MANAGE_CHANGES,
 	 .run = run_user_roles},
-	{"user-console", "lets a user log in at the web console", of_user_console, CHANGES,
+	{"user-console", "lets a user log in at the web console", of_user_console, MANAGE_CHANGES,
 	 .run = run_user_console},
-	{"user-remove", "removes a user, and disconnects its clients", of_user_remove, CHANGES,
+	{"user-remove", "removes a user, and disconnects its clients", of_user_remove, MANAGE_CHANGES,
 	 .run = run_user_remove},
 	{"user-list", "lists the users, except those of password files", of_user_list,
 	 VMQ_COMMAND_ONE_NODE, .run = manage_list_users},
-	{"user-load", "makes many users", of_user_load, CHANGES | VMQ_COMMAND_INTERNAL,
-	 .run = run_user_load},
 	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,
-	 CHANGES | VMQ_COMMAND_STORES_NAMES, .run = run_role_set},
-	{"role-remove", "removes a role, if no user has it", of_role_remove, CHANGES,
+	 MANAGE_CHANGES | VMQ_COMMAND_STORES_NAMES, .run = run_role_set},
+	{"role-remove", "removes a role, if no user has it", of_role_remove, MANAGE_CHANGES,
 	 .run = run_role_remove},
 	{"role-list", "lists the roles, except those of files", of_role_list,
 	 VMQ_COMMAND_ONE_NODE, .run = run_role_list},

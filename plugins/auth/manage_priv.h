@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* manage_priv.h - the parts of the commands for users and roles that emqx_users.c uses, too */
+/* manage_priv.h - the parts of the commands for users and roles that emqx_users.c and import.c use, too */
 #pragma once
 
 #include "settings.h"
@@ -8,6 +8,14 @@
 #include <vibemq/registry.h>
 
 #define MANAGE_ROLE_LISTS 3 /* publish, subscribe and deny */
+
+/* The flags of a command that changes users or roles, and an argument of those that add users. */
+#define MANAGE_CHANGES \
+	(VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE | VMQ_COMMAND_AT_PRIMARY)
+/* clang-format off */
+#define MANAGE_ALL_TOPICS \
+	{.name = "all_topics", .help = "instead of roles: every topic, unless an ACL file restricts them"}
+/* clang-format on */
 
 typedef enum { STEP_CHECK, STEP_HASH, STEP_APPLY, STEP_CONFIRM } Step;
 
@@ -20,13 +28,14 @@ typedef struct {
 	const Settings *settings; /* valid in this turn */
 	const char     *name;     /* of the user or role; belongs to the request */
 	char           *password, *hash;
-	char           *after;   /* the last user that role-remove has looked at */
-	char           *roles;   /* if set, the answer reports them as the user's new roles */
-	const char     *result;  /* "added", "changed" or "removed" */
-	const char     *console; /* the user's new console rights; NULL: they stay */
-	VmqStamp        version; /* that a user has got by changing its own password; else 0 */
-	bool            has_emptied[MANAGE_ROLE_LISTS]; /* a list that role-set has not named */
-	VmqSaving       saving;
+	char *old_hash; /* from STEP_APPLY on: another or the same hash of this password, or NULL */
+	char *after;    /* the last user that role-remove has looked at */
+	char *roles;    /* if set, the answer reports them as the user's new roles */
+	const char *result;  /* "added", "changed" or "removed" */
+	const char *console; /* the user's new console rights; NULL: they stay */
+	VmqStamp    version; /* that a user has got by changing its own password; else 0 */
+	bool        has_emptied[MANAGE_ROLE_LISTS]; /* a list that role-set has not named */
+	VmqSaving   saving;
 } Change;
 
 typedef struct {
@@ -64,6 +73,9 @@ bool manage_remove_user(Change *change, const VmqRequest *request, GError **erro
 
 /* Checks that all roles of the list exist. */
 bool manage_check_roles(const Change *change, const char *list, GError **error);
+
+/* For a new user: once a role exists, only the argument all_topics lets it use every topic. */
+bool manage_check_topics(const Change *change, const VmqRequest *request, GError **error);
 
 /* Adds or changes a user. If `roles` is NULL, the user keeps its roles. */
 bool manage_put_user(Change *change, const char *roles, GError **error);

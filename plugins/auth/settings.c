@@ -59,7 +59,7 @@ const VmqOption settings_options[] = {
 	{
 		.key = "disconnect_on_password_change",
 		.type = VMQ_OPTION_BOOL,
-		.fallback = "false",
+		.fallback = "true",
 		.help = "end the connections of a user whose password has changed",
 		.reload = true,
 	},

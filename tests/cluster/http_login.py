@@ -3,7 +3,7 @@
 """http_login.py - a login at one node counts at all, as a load balancer needs it"""
 import os
 
-from lib.accounts import add_operator, change
+from lib.accounts import add, add_operator, change
 from lib.control import ask
 from lib.pair import Secured
 from lib.tap import run, test
@@ -38,6 +38,19 @@ def a_login_counts_and_ends_at_every_node_and_outlasts_a_restart(cluster):
     assert is_logged_in(cluster[2], second) and not is_logged_in(cluster[2], first)
     change(cluster[1], "user-remove", user="anna")
     wait_until(lambda: not is_logged_in(cluster[2], second), 30)
+
+
+@test
+def the_right_payloads_is_checked_at_the_asked_node_and_passed_on(cluster):
+    add_operator(cluster[2], "anna", "change")
+    add_operator(cluster[2], "boss", "change,payloads")
+    add(cluster[2], "eve")
+    request = {"user": "eve", "rights": ["payloads"]}
+    _, answer = call(cluster[2], "user-console", request, log_in(cluster[2], "anna"))
+    assert 'needs the right "payloads"' in answer["error"]
+    status, answer = call(cluster[2], "user-console", request, log_in(cluster[2], "boss"))
+    assert status == 200 and cluster[2].logged("audit: .*boss.* at .*user-console.*: done"), answer
+    assert ask(cluster[1], "user-list", user="eve")[0]["console"] == "payloads"
 
 
 @test

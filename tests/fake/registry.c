@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry.c - an empty registry and no commands, for the plugin auth without a broker */
 #include "emqx_users.h"
+#include "import.h"
 #include "manage.h"
 #include "operators.h"
 
@@ -171,6 +172,11 @@ vmq_client_get_checked_by(G_GNUC_UNUSED const VmqClient *client)
 
 void
 manage_start(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED _Atomic(Settings *) *settings)
+{
+}
+
+void
+import_start(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED _Atomic(Settings *) *settings)
 {
 }
 

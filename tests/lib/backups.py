@@ -203,9 +203,9 @@ def with_users(node):
 
 
 def fill_users(node):
+    add(node, "removed")
     change(node, "role-set", role="sensors", publish="allowed")
     add(node, "eve", roles="sensors")
-    add(node, "removed")
     change(node, "user-remove", user="removed")
     change(node, "ban", client="intruder", reason="it floods")
     change(node, "ban", address="192.0.2.0/24")

@@ -188,9 +188,21 @@ def rules_stay_while_another_user_has_their_role(broker):
 
 
 @test
-def a_user_with_console_rights_cannot_be_changed(broker):
+def only_another_password_disconnects_a_user(broker):
     make_roles(broker)
+    add_user(broker, "ann")
+    ann = login(broker, "ann")
+    gives(200, broker, "PUT", USERS + "/ann", {"password": PASSWORD})
+    broker.reload()
+    ann.pinged()
+    gives(200, broker, "PUT", USERS + "/ann", {"password": "another"})
+    ann.expect_closed(0x87)
+
+
+@test
+def a_user_with_console_rights_cannot_be_changed(broker):
     add_operator(broker, "boss")
+    make_roles(broker)
     add_user(broker, "boss", 409)
     for method, path, body in (("PUT", USERS + "/boss", {"password": "x"}), ("DELETE", USERS + "/boss", None),
                                ("PUT", RULES + "/boss", rules("boss")), ("DELETE", RULES + "/boss", None),

@@ -12,7 +12,7 @@ from lib.daemon import Daemon
 from lib.layers import certified, conversation, tls
 from lib.secure import Authority
 from lib.tap import PATIENCE, run, test
-from lib.users import HASH, Guarded, login, roles, write_users
+from lib.users import HASH, PASSWORD, Guarded, login, roles, write, write_users
 from lib.wait import wait_until
 
 
@@ -118,11 +118,47 @@ def the_command_client_shows_publishes_that_were_denied(broker):
 
 
 @test
+def once_a_role_exists_a_user_gets_every_topic_only_on_purpose(broker):
+    def load(names, *words, status=0):
+        rows = "".join("%s,%s,%s\n" % (name, PASSWORD, name == "boss") for name in names)
+        path = write(broker, "rows", "user_id,password,is_superuser\n" + rows)
+        return vibemqctl(broker, "user", "import", path, *words, status=status)
+
+    add(broker, "by-acl")
+    del broker.auth["acl"]
+    broker.reload()
+    assert not add(broker, "early")
+    change(broker, "role-set", role="r", publish="a")
+    for arguments in {}, {"all_topics": False}, {"all_topics": True, "roles": "r"}:
+        assert "--all-topics" in refusal(broker, "user-add", user="new", hash=HASH, **arguments)
+    for words in (), ("--replace",), ("--dry-run",), ("--superuser-roles", "r"):
+        assert "--all-topics" in load(["boss", "new"], *words, status=1)
+    assert "either" in load(["new"], "--roles", "r", "--all-topics", status=2)
+    assert users(broker) == ["by-acl", "early"]
+    load(["boss", "new"], "--superuser-roles", "r", "--all-topics")
+    load(["boss", "early"], "--replace")
+    assert [line["user"] for line in ask(broker, "user-list") if line.get("every_topic")] == ["by-acl", "early", "new"]
+    change(broker, "user-remove", user="boss")
+    assert "--all-topics" in load(["boss"], "--replace", status=1)
+    change(broker, "role-remove", role="r")
+    assert not add(broker, "late")
+
+
+@test
+def the_roles_of_an_acl_file_count_if_another_listener_has_none(broker):
+    broker.stop()
+    broker.settings["listeners"] = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.2:0"}]
+    broker.auth["listeners"] = [{"address": "127.0.0.2:0", "acl": broker.auth.pop("acl")}]
+    broker.start()
+    assert "--all-topics" in refusal(broker, "user-add", user="new", hash=HASH)
+
+
+@test
 def without_an_acl_only_users_with_roles_are_limited(broker):
     del broker.auth["acl"]
     broker.reload()
     change(broker, "role-set", role="r", publish="a")
-    assert "every topic" in add(broker, "free")[0] and not add(broker, "bound", roles="r")
+    assert not add(broker, "free", all_topics=True) and not add(broker, "bound", roles="r")
     bound = login(broker, "bound")
     assert may_publish(login(broker, "free"), "b") and may_publish(bound, "a") and not may_publish(bound, "b")
     assert not change(broker, "user-roles", user="bound", roles="") and not add(broker, "blank", roles="")

@@ -2,18 +2,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """password_change.py - replacing a user's hash, and the option disconnect_on_password_change of the plugin auth"""
 import base64
+import ctypes
 import hashlib
+import os
+import pathlib
+import re
 import signal
+import subprocess
 
 from lib import packet as p
-from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, try_login
-from lib.control import with_control
+from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, add_operator, change, try_login
+from lib.control import ask, vibemqctl, with_control
 from lib.tap import run, test
 from lib.users import HASH, PASSWORD, Guarded, login, resume, roles, take, write
 
+TOOL = os.path.join(os.environ["VMQ_TOP_BUILDDIR"], "vibemq-passwd")
+
 
 def for_test(_):
-    return with_control(Guarded(roles(admin=["#"], ann=["#"]), {"workers": 1}, disconnect_on_password_change=True))
+    return with_control(Guarded(roles(admin=["#"], ann=["#"]), {"workers": 1}))
 
 
 def hash_of(password, iterations=1):
@@ -43,8 +50,8 @@ def only_the_connections_of_that_user_end_and_its_session_stays(broker):
 
 
 @test
-def connections_stay_until_the_option_is_set(broker):
-    del broker.auth["disconnect_on_password_change"]
+def connections_stay_while_the_option_is_off(broker):
+    broker.auth["disconnect_on_password_change"] = False
     broker.reload()
     ann = login(broker, "ann")
     give_ann(broker, hash_of("another"))
@@ -63,6 +70,83 @@ def a_user_of_the_cluster_stays_connected_until_its_hash_changes(broker):
     change(broker, "user-passwd", user="eve", hash=hash_of(PASSWORD))
     eve.expect_closed(NOT_AUTHORIZED)
     login(broker, "eve").pinged()
+
+
+def import_password(broker, password):
+    rows = write(broker, "rows", "user_id,password\neve,%s\n" % password)
+    return vibemqctl(broker, "user", "import", rows, "--replace")
+
+
+def stored_hash(broker):
+    return ask(broker, "user-hashes", data=base64.b64encode(b"eve").decode())[0]["hash"]
+
+
+@test
+def the_same_password_disconnects_nobody_and_gets_a_stronger_hash(broker):
+    add_operator(broker, "eve")
+    clients = [login(broker, "eve")]
+    assert "1 changed" in import_password(broker, PASSWORD) and stored_hash(broker).startswith("$emqx$sha256$4096$")
+    assert "1 unchanged" in import_password(broker, PASSWORD)
+    for i in range(2):
+        clients.append(login(broker, "eve", "eve%d" % i))
+        change(broker, "user-passwd", user="eve", password=PASSWORD)
+        change(broker, "user-roles", user="eve", roles="ann")
+    assert stored_hash(broker).startswith("$y$") and "1 unchanged" in import_password(broker, PASSWORD)
+    assert ask(broker, "user-list")[0]["console"] == "read"
+    broker.reload()
+    for client in clients:
+        client.pinged()
+    change(broker, "user-passwd", user="eve", password="another")
+    for client in clients:
+        client.expect_closed(NOT_AUTHORIZED)
+    eve = broker.client("eve", username="eve", password="another")
+    assert "1 changed" in import_password(broker, PASSWORD)
+    eve.expect_closed(NOT_AUTHORIZED)
+
+
+@test
+def a_password_that_bcrypt_cannot_tell_from_the_old_one_is_new(broker):
+    crypt = ctypes.CDLL("libcrypt.so.1").crypt
+    crypt.restype = ctypes.c_char_p
+    old, new = "x" * 72 + "old", "x" * 72 + "new"
+    change(broker, "user-add", user="eve", hash=crypt(old.encode(), b"$2b$04$" + b"e" * 22).decode())
+    eve = broker.client("eve", username="eve", password=old)
+    import_password(broker, new)
+    eve.expect_closed(NOT_AUTHORIZED)
+    assert try_login(broker, "eve", old) == BAD_PASSWORD
+
+
+@test
+def the_same_password_in_a_file_disconnects_nobody_whatever_its_hash(broker):
+    path = pathlib.Path(broker.auth["users"])
+
+    def set_password(password, *options):
+        subprocess.run([TOOL, *options, path, "ann"], input=password.encode(), check=True)
+        return next(line for line in path.read_text().splitlines() if line.startswith("ann:"))
+
+    clients = []
+    for options in (), (), ("-s", "-i", "4096"), ("-s", "-i", "4097"), ():
+        clients.append(login(broker, "ann", "ann%d" % len(clients)))
+        assert set_password(PASSWORD, *options).startswith("ann:$scram" if options else "ann:$y$")
+        broker.reload()
+    for client in clients:
+        client.pinged()
+    text = path.read_text()
+    assert text.count("Same password") == 1
+
+    # Another program leaves the comment, and so does not keep the clients of the old password.
+    path.write_text(re.sub("(?m)^ann:.*", lambda _: "ann:" + hash_of("another"), text))
+    broker.reload()
+    for client in clients:
+        client.expect_closed(NOT_AUTHORIZED)
+
+    ann = broker.client("ann", username="ann", password="another")
+    for options in (), ("-s", "-i", "4096"):
+        set_password("third", *options)
+    broker.reload()
+    ann.expect_closed(NOT_AUTHORIZED)
+    subprocess.run([TOOL, "-D", path, "ann"], check=True)
+    assert "ann:" not in path.read_text()
 
 
 @test

@@ -281,6 +281,8 @@ def a_client_cannot_authenticate_again_as_another_user(broker):
 
 @test
 def a_new_password_applies_to_the_next_authentication_after_the_reload(broker):
+    broker.settings["plugins"][0]["disconnect_on_password_change"] = False
+    broker.write_settings()
     client, halfway = log_in(broker, Scram("alice", "secret")), Scram("alice", "secret")
     challenge = reauthenticate(client, halfway)
     broker.set_password("alice", "new", "-s", "-i", "4096")
@@ -308,8 +310,6 @@ def the_mount_point_has_the_name_of_the_exchange(broker):
 
 @test
 def disconnect_on_password_change_also_ends_an_exchange_that_began_before(broker):
-    broker.settings["plugins"][0]["disconnect_on_password_change"] = True
-    broker.write_settings()
     alice, bob = log_in(broker, Scram("alice", "secret"), "a"), log_in(broker, Scram("bob", "pencil"), "b")
     scram = Scram("alice", "secret")
     late, challenge = get_challenge(broker, scram)

@@ -48,6 +48,12 @@ struct Source {
 	/* Returns the user's hash, or NULL. A source that stores no hashes lacks this function. */
 	const char *(*find_hash)(const Source *source, const char *username);
 
+	/*
+	 * For vmq_client_set_hash_digest(): a number that changes with the user's password; 0: there is no
+	 * such user. Only a source with users of its own has this function.
+	 */
+	uint32_t (*find_digest)(const Source *source, const char *username);
+
 	/* It verifies tokens that are sent as the user name. No other source sees their clients. */
 	bool takes_name_tokens;
 

@@ -164,6 +164,21 @@ account_free(void *data)
 	g_free(account);
 }
 
+/* The registry still has the version that this one replaces. */
+static uint32_t
+choose_digest(const char *name, const char *value, const char *hash)
+{
+	const VmqEntry  *entry = vmq_registry_find(ACCOUNTS_USER, name);
+	const Account   *old = entry != NULL ? entry->object : NULL;
+	g_autofree char *rehashed = vmq_registry_get_field(value, "rehashed");
+
+	if (old != NULL &&
+	    (g_str_equal(old->hash, hash) ||
+	     (rehashed != NULL && g_ascii_strtoull(rehashed, NULL, 10) == entry->stamp)))
+		return old->digest;
+	return hash_digest(hash);
+}
+
 static void *
 parse_user(const char *name, const char *value, GError **error)
 {
@@ -181,7 +196,8 @@ parse_user(const char *name, const char *value, GError **error)
 
 	g_autofree char *limited = vmq_registry_get_field(value, "limited");
 	bool             is_limited = limited != NULL || roles[0] != NULL;
-	Account          account = {g_steal_pointer(&hash), g_steal_pointer(&roles), is_limited, 0};
+	uint32_t         digest = choose_digest(name, value, hash);
+	Account account = {g_steal_pointer(&hash), g_steal_pointer(&roles), is_limited, 0, digest};
 	g_autofree char *console = vmq_registry_get_field(value, "console");
 
 	/* A right of a later version grants nothing here, and must not lock the user's clients out. */

@@ -6,7 +6,8 @@
  *
  *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles;
  *			console=LIST with its rights in the console;
- *			changed_s=TIME if the user has set its own password, which hardly moves the stamp
+ *			changed_s=TIME if the user has set its own password, which hardly moves the stamp;
+ *			rehashed=STAMP if the version with that stamp has another hash of this password
  *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST, and emqx=true if emqx_api has written it
  *
  * Threads: any worker reads them; accounts_start() and accounts_stop() are for worker 0.
@@ -32,6 +33,8 @@ typedef struct {
 	bool   is_limited; /* it may do only what is granted, also with no role and no acl */
 
 	unsigned console; /* VmqConsoleRights */
+	uint32_t
+		digest; /* hash_digest() of the first hash of this password that this process saw */
 } Account;
 
 void accounts_start(void);

@@ -51,7 +51,7 @@ begin(const Passwd *passwd, VmqConnect *connect)
 	if (getrandom(random, sizeof random, 0) != (ssize_t) sizeof random)
 		g_error("getrandom failed");
 	exchange->is_user = passwd_find_scram(passwd, connect->username, &verifier);
-	exchange->hash_digest = source_digest_hash(passwd_find(passwd, connect->username));
+	exchange->hash_digest = passwd_find_digest(passwd, connect->username);
 
 	g_autofree char *nonce = g_base64_encode(random, sizeof random);
 	const char      *challenge = scram_challenge(scram, &verifier, nonce);

@@ -15,6 +15,7 @@
 #define DIGEST_SIZE 64u /* of SHA512 */
 #define MAX_SALT 64u
 #define MAX_ITERATIONS 10000000u
+#define BCRYPT_BYTES   72u /* of a password; it ignores the others */
 
 /* The hashes of crypt(3): their prefix, and the number of characters after the last $. */
 static const struct {
@@ -224,6 +225,25 @@ hash_verify(const char *hash, const char *password)
 	if (g_str_has_prefix(hash, SALTED_PREFIX))
 		return salted_matches(hash, password);
 	return verify_crypt(hash, password);
+}
+
+bool
+hash_is_of(const char *hash, const char *password)
+{
+	return (!g_str_has_prefix(hash, "$2") || strlen(password) < BCRYPT_BYTES) &&
+	       hash_verify(hash, password);
+}
+
+bool
+hash_is_current(const char *hash)
+{
+	return g_str_has_prefix(hash, "$y$");
+}
+
+uint32_t
+hash_digest(const char *hash)
+{
+	return MAX(g_str_hash(hash), 1);
 }
 
 char *

@@ -50,3 +50,12 @@ HashCost hash_get_cost(const char *hash);
 
 /* Takes the same time for right and wrong passwords. */
 bool hash_verify(const char *hash, const char *password);
+
+/* Whether the hash was made of exactly this password. That is unknown if the hash ignores its end. */
+bool hash_is_of(const char *hash, const char *password);
+
+/* Whether it is of the kind that hash_make() makes, so that hashing its password again gains nothing. */
+bool hash_is_current(const char *hash);
+
+/* For vmq_client_set_hash_digest(); never 0. Password files store it (PASSWD_REHASH_LINE). */
+uint32_t hash_digest(const char *hash);

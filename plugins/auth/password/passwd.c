@@ -19,6 +19,7 @@ struct Passwd {
 	GHashTable *by_name; /* user name to Entry */
 	GPtrArray  *entries; /* owns them, also those that a later line has replaced */
 	GError     *doubt;
+	GHashTable *rehashes; /* user name to its PASSWD_REHASH_LINE */
 
 	unsigned      n_scram;     /* users with a SCRAM verifier, counted up to 2 */
 	ScramVerifier first_scram; /* mocks have its iteration count and salt size */
@@ -132,6 +133,42 @@ passwd_read_secret(const char *line, size_t length, uint8_t secret[SCRAM_KEY_BYT
 	g_checksum_get_digest(sum, secret, &size);
 }
 
+uint32_t
+passwd_read_first_digest(const char *line, const char *hash)
+{
+	if (line == NULL)
+		return hash_digest(hash);
+
+	g_auto(GStrv) fields = g_strsplit(line + strlen(PASSWD_REHASH_LINE), ":", -1);
+	guint64 first, present;
+
+	if (g_strv_length(fields) == 3 &&
+	    g_ascii_string_to_unsigned(fields[1], 16, 1, UINT32_MAX, &first, NULL) &&
+	    g_ascii_string_to_unsigned(fields[2], 16, 1, UINT32_MAX, &present, NULL) &&
+	    present == hash_digest(hash))
+		return (uint32_t) first;
+	return hash_digest(hash);
+}
+
+uint32_t
+passwd_find_digest(const Passwd *passwd, const char *user)
+{
+	const char *hash = passwd_find(passwd, user);
+
+	return hash != NULL
+	               ? passwd_read_first_digest(g_hash_table_lookup(passwd->rehashes, user), hash)
+	               : 0;
+}
+
+static void
+add_rehash(Passwd *passwd, const VmqTextLine *line)
+{
+	char       *text = g_strndup(line->text, line->size);
+	const char *user = text + strlen(PASSWD_REHASH_LINE);
+
+	g_hash_table_insert(passwd->rehashes, g_strndup(user, strcspn(user, ":")), text);
+}
+
 /* Finds the first two SCRAM verifiers, and prepares the mocks from them. */
 static void
 prepare_mocks(Passwd *passwd)
@@ -161,12 +198,16 @@ read_lines(VmqText *text, GError **error)
 	g_autoptr(Passwd) passwd = g_new0(Passwd, 1);
 
 	passwd->by_name = g_hash_table_new(g_str_hash, g_str_equal);
+	passwd->rehashes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	passwd->entries = g_ptr_array_new_with_free_func(g_free);
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
 		if (!passwd->has_secret && g_str_has_prefix(line.text, PASSWD_SECRET_LINE)) {
 			passwd_read_secret(line.text, line.size, passwd->secret);
 			passwd->has_secret = true;
 		}
+		if (line.size > strlen(PASSWD_REHASH_LINE) &&
+		    g_str_has_prefix(line.text, PASSWD_REHASH_LINE))
+			add_rehash(passwd, &line);
 		if (line.text[0] != '#' && !add_line(passwd, text, &line, error))
 			return NULL;
 	}
@@ -196,6 +237,7 @@ passwd_free(Passwd *passwd)
 	if (passwd == NULL)
 		return;
 	g_hash_table_unref(passwd->by_name);
+	g_hash_table_unref(passwd->rehashes);
 	g_ptr_array_unref(passwd->entries);
 	g_clear_error(&passwd->doubt);
 	explicit_bzero(passwd->secret, sizeof passwd->secret);

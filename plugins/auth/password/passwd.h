@@ -27,6 +27,16 @@ typedef struct Passwd Passwd;
 void passwd_read_secret(const char *line, size_t length, uint8_t secret[SCRAM_KEY_BYTES]);
 
 /*
+ * vibemq-passwd writes such a line when it gives a user another hash of the same password. The text is
+ * followed by "USER:FIRST:PRESENT", with the hash_digest() of the first and the present hash in hexadecimal.
+ * A line that does not fit the user's hash is only a comment.
+ */
+#define PASSWD_REHASH_LINE "# Same password with a new hash: "
+
+/* The digest of the first hash with the password of `hash`. `line` is that user's, or NULL. */
+uint32_t passwd_read_first_digest(const char *line, const char *hash);
+
+/*
  * NULL with file and line in `error`. The message never quotes what follows the colon, because it might
  * be a password.
  */
@@ -47,6 +57,9 @@ const char *passwd_get_doubt(const Passwd *passwd);
 
 /* The user's hash; NULL: there is no such user. */
 const char *passwd_find(const Passwd *passwd, const char *user);
+
+/* passwd_read_first_digest() for a user; 0: there is no such user. */
+uint32_t passwd_find_digest(const Passwd *passwd, const char *user);
 
 void passwd_add_decoys(const Passwd *passwd, Decoys *decoys);
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #define MIN_HASH_BYTES 8u /* a shorter one would admit wrong passwords */
-#define NEW_ITERATIONS 4096
 
 static const struct {
 	const char *name;
@@ -166,13 +165,13 @@ salted_join(const char *digest, const char *mix, VmqBytes salt, const char *hex)
 char *
 salted_make(const char *password)
 {
-	Salted made = {EVP_sha256(), NEW_ITERATIONS, .salt_size = 16, .hash_size = 32};
+	Salted made = {EVP_sha256(), SALTED_NEW_ITERATIONS, .salt_size = 16, .hash_size = 32};
 
 	if (RAND_bytes(made.salt, (int) made.salt_size) != 1 || !derive(&made, password, made.hash))
 		return NULL;
 
 	g_autofree char *hex = write_hex((VmqBytes){made.hash, made.hash_size});
 
-	return salted_join("sha256", G_STRINGIFY(NEW_ITERATIONS),
+	return salted_join("sha256", G_STRINGIFY(SALTED_NEW_ITERATIONS),
 	                   (VmqBytes){made.salt, made.salt_size}, hex);
 }

@@ -17,6 +17,7 @@
 #define SALTED_PREFIX         "$emqx$"
 #define SALTED_MAX_BYTES      256u /* of a salt, and of a hash */
 #define SALTED_MAX_ITERATIONS 10000000
+#define SALTED_NEW_ITERATIONS 4096 /* of salted_make() */
 
 bool salted_is_valid(const char *hash);
 bool salted_matches(const char *hash, const char *password);

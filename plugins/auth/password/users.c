@@ -215,14 +215,29 @@ find_hash(const Source *source, const char *username)
 	return account != NULL ? account->hash : NULL;
 }
 
+static uint32_t
+find_digest(const Source *source, const char *username)
+{
+	const Users *users = (const Users *) source;
+
+	if (users->passwd != NULL)
+		return passwd_find_digest(users->passwd, username);
+
+	const Account *account = accounts_find(username);
+
+	return account != NULL ? account->digest : 0;
+}
+
 static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Users *users = (const Users *) source;
 	const char  *username = vmq_client_get_username(connect->client);
+	/* The digest comes first: if the user changes in between, its next review ends the client. */
+	uint32_t     digest = username != NULL ? find_digest(source, username) : 0;
 	const char  *hash = username != NULL ? find_hash(source, username) : NULL;
 
-	vmq_client_set_hash_digest(connect, source_digest_hash(hash));
+	vmq_client_set_hash_digest(connect, digest);
 	return hash != NULL ? check_password(users, hash, true, connect, ticket) : VMQ_NEXT;
 }
 
@@ -253,6 +268,7 @@ users_new(Passwd *passwd, const Decoys *of_files, Checks *checks)
 	users->source = (Source){.connect = on_connect,
 	                         .refuse = on_refuse,
 	                         .find_hash = find_hash,
+	                         .find_digest = find_digest,
 	                         .free = on_free};
 	users->of_files = of_files;
 	users->passwd = passwd;

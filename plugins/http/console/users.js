@@ -47,11 +47,11 @@ const role_list = (values) =>
 
 const all_topics = (checked) => field('All topics, unless an ACL file restricts them', 'all_topics', {type: 'checkbox', checked});
 
-/* The argument roles: the empty list grants no topic, and no list leaves the user unrestricted. */
-function chosen_roles(values) {
+/* The arguments for a new user's topics. The empty list of roles grants none. */
+function chosen_topics(values) {
 	if (values.all_topics && role_list(values))
 		throw new Error('Roles limit the topics: remove them, or untick “All topics”.');
-	return values.all_topics ? undefined : role_list(values);
+	return values.all_topics ? {all_topics: true} : {roles: role_list(values)};
 }
 
 function ask_to_add(then) {
@@ -61,7 +61,7 @@ function ask_to_add(then) {
 		then,
 		fields: [field('Name', 'user', {required: true}), password(), roles(), all_topics(false)],
 		run: (values) =>
-			set_password('user-add', {user: values.user, password: values.password, generate: values.generate, roles: chosen_roles(values)}),
+			set_password('user-add', {user: values.user, password: values.password, generate: values.generate, ...chosen_topics(values)}),
 		done: (_, {user}) => `${user} can connect now.`
 	});
 }

@@ -2,6 +2,7 @@
 /* import.c - the command "user import" */
 #include "tools/ctl/import.h"
 
+#include "password/hash.h"
 #include "password/salted.h"
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/line.h"
@@ -25,13 +26,14 @@ typedef struct {
 	const ImportOptions *options;
 	Hashing              hashing;
 	char                *roles, *superuser_roles;
-	gboolean             replaces, is_dry;
+	gboolean             replaces, is_dry, has_all_topics;
 
-	UserTable *table;
-	GArray    *users;    /* of ImportedUser */
-	GPtrArray *warnings; /* each text once */
-	bool       is_checking;
-	unsigned   n_added, n_changed, n_unchanged;
+	UserTable  *table;
+	GArray     *users;    /* of ImportedUser */
+	GPtrArray  *warnings; /* each text once */
+	GHashTable *stored;   /* name to hash, of the users whose plain password replaces one */
+	bool        is_checking;
+	unsigned    n_added, n_changed, n_unchanged;
 } Import;
 
 /* Takes the text. */
@@ -65,6 +67,9 @@ read_answer(Import *import, GError **error)
 			return fail(error, line_text(line, "error"));
 		if (g_str_equal(type, "warning"))
 			add_warning(import, g_strdup(line_text(line, "warning")));
+		if (g_str_equal(type, "hash"))
+			g_hash_table_insert(import->stored, g_strdup(line_text(line, "user")),
+			                    g_strdup(line_text(line, "hash")));
 		if (g_str_equal(type, "refused"))
 			user_table_fail(import->table, (unsigned) line_number(line, "place"), "%s",
 			                line_text(line, "why"));
@@ -76,19 +81,66 @@ read_answer(Import *import, GError **error)
 }
 
 /* Empties the batch. */
-static bool
-send_batch(Import *import, GString *batch, const char *roles, GError **error)
+static JsonObject *
+make_request(const char *command, GString *batch)
 {
-	g_autoptr(JsonObject) request = json_object_new();
+	JsonObject      *request = json_object_new();
 	g_autofree char *data = g_base64_encode((const guchar *) batch->str, batch->len);
 
 	g_string_truncate(batch, 0);
-	json_object_set_string_member(request, "command", "user-load");
+	json_object_set_string_member(request, "command", command);
 	json_object_set_string_member(request, "data", data);
+	return request;
+}
+
+static bool
+fetch_hashes(Import *import, GError **error)
+{
+	g_autoptr(GString) batch = g_string_new(NULL);
+
+	for (guint i = 0; i < import->users->len; i++) {
+		const ImportedUser *user = &g_array_index(import->users, ImportedUser, i);
+
+		if (user->hash == NULL)
+			g_string_append_printf(batch, "%s\n", user->name);
+		if (batch->len == 0 || (batch->len < BATCH_BYTES && i + 1 < import->users->len))
+			continue;
+
+		g_autoptr(JsonObject) request = make_request("user-hashes", batch);
+
+		if (!connection_ask(import->options->connection, request, error) ||
+		    !read_answer(import, error))
+			return false;
+	}
+	return true;
+}
+
+/* If the password stays the same, so does its hash, unless ours is stronger. */
+static void
+hash_password(const Import *import, ImportedUser *user)
+{
+	const char *stored = g_hash_table_lookup(import->stored, user->name);
+
+	if (stored != NULL && !hash_is_of(stored, user->password)) {
+		g_hash_table_remove(import->stored, user->name);
+		stored = NULL;
+	}
+	user->hash = stored != NULL && hash_get_cost(stored).n_rounds >= SALTED_NEW_ITERATIONS
+	                     ? g_strdup(stored)
+	                     : salted_make(user->password);
+}
+
+static bool
+send_batch(Import *import, GString *batch, const char *roles, GError **error)
+{
+	g_autoptr(JsonObject) request = make_request("user-load", batch);
+
 	if (import->options->node != NULL)
 		json_object_set_string_member(request, "node", import->options->node);
 	if (roles != NULL)
 		json_object_set_string_member(request, "roles", roles);
+	else if (import->has_all_topics)
+		json_object_set_boolean_member(request, "all_topics", TRUE);
 	if (import->replaces)
 		json_object_set_boolean_member(request, "replace", TRUE);
 	if (import->is_checking)
@@ -111,10 +163,16 @@ send_users(Import *import, bool are_superusers, GError **error)
 		if (user->is_superuser != are_superusers)
 			continue;
 		if (user->hash == NULL)
-			user->hash = salted_make(user->password);
+			hash_password(import, user);
 		if (user->hash == NULL)
 			return fail(error, "OpenSSL cannot hash a password");
-		g_string_append_printf(batch, "%u\t%s\t%s\n", user->place, user->name, user->hash);
+
+		const char *stored = g_hash_table_lookup(import->stored, user->name);
+
+		g_string_append_printf(batch, "%u\t%s\t%s", user->place, user->name, user->hash);
+		if (stored != NULL && !g_str_equal(stored, user->hash))
+			g_string_append_printf(batch, "\t%s", stored);
+		g_string_append_c(batch, '\n');
 		if (batch->len >= BATCH_BYTES && !send_batch(import, batch, roles, error))
 			return false;
 	}
@@ -221,7 +279,7 @@ import_file(Import *import, const char *path, GError **error)
 	if (import->users->len == 0)
 		return fail(error, "the file has no users");
 	warn_of_file(import);
-	if (!send_all(import, error))
+	if ((import->replaces && !fetch_hashes(import, error)) || !send_all(import, error))
 		return false;
 	import->is_checking = false;
 	return import->is_dry || send_all(import, error);
@@ -272,6 +330,7 @@ import_clear(Import *import)
 	g_clear_pointer(&import->users, g_array_unref);
 	g_clear_pointer(&import->table, user_table_free);
 	g_ptr_array_unref(import->warnings);
+	g_hash_table_unref(import->stored);
 	g_free(import->hashing.algorithm);
 	g_free(import->hashing.salt_position);
 	g_free(import->hashing.mac_fun);
@@ -296,6 +355,8 @@ import_run(const ImportOptions *options, char **words)
 	         "LIST"},
 		{"superuser-roles", 0, 0, G_OPTION_ARG_STRING, &import.superuser_roles,
 	         "instead of these, for users with is_superuser", "LIST"},
+		{"all-topics", 0, 0, G_OPTION_ARG_NONE, &import.has_all_topics,
+	         "instead of --roles: new users may use every topic", NULL},
 		{"replace", 0, 0, G_OPTION_ARG_NONE, &import.replaces, "change users that exist",
 	         NULL},
 		{"dry-run", 0, 0, G_OPTION_ARG_NONE, &import.is_dry, "only check the file", NULL},
@@ -309,6 +370,9 @@ import_run(const ImportOptions *options, char **words)
 	if (import.replaces && import.superuser_roles != NULL && import.roles == NULL)
 		mistake = "--replace with --superuser-roles needs --roles, too: otherwise a former "
 			  "superuser would keep its roles";
+	if (import.has_all_topics && import.roles != NULL)
+		mistake = "roles limit the topics: give either --roles or --all-topics";
+	import.stored = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	import.warnings = g_ptr_array_new_with_free_func(g_free);
 	if (path != NULL && mistake != NULL) {
 		status = arguments_refuse(COMMAND, mistake);

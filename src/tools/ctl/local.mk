@@ -15,10 +15,10 @@ vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
 vibemqctl_SOURCES += src/tools/ctl/changes.c src/tools/ctl/changes.h src/tools/ctl/lists.c src/tools/ctl/lists.h \
 	src/tools/ctl/terminal.c src/tools/ctl/terminal.h
 USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
-	src/tools/ctl/user_table.h plugins/auth/common/json.c plugins/auth/password/salted.c
+	src/tools/ctl/user_table.h
 vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
-vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+vibemqctl_LDADD = libauth.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(ARGON2_LIBS) $(CRYPTO_LIBS) $(XCRYPT_LIBS)
 
 EXTRA_DIST += tests/lib/backups.py
 
@@ -29,7 +29,8 @@ tests_fuzz_fuzz_backup_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
 
 check_PROGRAMS += tests/fuzz/fuzz-users
-tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER)
+tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER) plugins/auth/common/json.c \
+	plugins/auth/password/salted.c
 tests_fuzz_fuzz_users_LDADD = $(FUZZ_MAIN) libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 tests_fuzz_fuzz_users_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_users_CFLAGS = $(vibemqctl_CFLAGS)

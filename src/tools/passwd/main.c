@@ -134,6 +134,40 @@ check_user(const char *user, GError **error)
 	return fault == NULL || refuse(error, fault);
 }
 
+/* Removes the user's PASSWD_REHASH_LINE, and returns it, to be freed; or NULL. */
+static char *
+take_rehash_line(UserFile *file, const char *user)
+{
+	g_autofree char *prefix = g_strconcat(PASSWD_REHASH_LINE, user, ":", NULL);
+	char            *line = userfile_find_line(file, prefix);
+
+	userfile_remove_lines(file, prefix);
+	return line;
+}
+
+/* If the password stays the same, the hash does, or a line tells the broker that clients may stay. */
+static void
+set_hash(UserFile *file, const char *user, const char *password, const char *hash)
+{
+	g_autofree char *line = take_rehash_line(file, user);
+	char            *old = userfile_get(file, user); /* may be a plain password */
+
+	if (old != NULL && hash_is_known(old) && hash_is_of(old, password)) {
+		uint32_t first = passwd_read_first_digest(line, old);
+
+		if (hash_is_current(old) && hash_is_current(hash))
+			hash = old;
+
+		g_autofree char *note = g_strdup_printf(PASSWD_REHASH_LINE "%s:%08x:%08x", user,
+		                                        first, hash_digest(hash));
+
+		if (first != hash_digest(hash))
+			userfile_add_line(file, note);
+	}
+	userfile_set(file, user, hash);
+	wipe_free(old);
+}
+
 static bool
 set_password(Options *options, const char *path, const char *user, const char *password,
              GError **error)
@@ -154,7 +188,7 @@ set_password(Options *options, const char *path, const char *user, const char *p
 
 	if (hash == NULL)
 		return false;
-	userfile_set(file, user, hash);
+	set_hash(file, user, password, hash);
 	if (!userfile_save(file, error))
 		return false;
 	if (options->create && userfile_is_for_root(file))
@@ -207,6 +241,7 @@ remove_user(const char *path, const char *user, GError **error)
 		            "there is no user \"%s\" in %s", user, path);
 		return false;
 	}
+	g_free(take_rehash_line(file, user));
 	return userfile_save(file, error);
 }
 

@@ -395,6 +395,14 @@ userfile_add_line(UserFile *file, const char *line)
 	g_ptr_array_add(file->lines, g_strdup(line));
 }
 
+void
+userfile_remove_lines(UserFile *file, const char *prefix)
+{
+	for (guint i = file->lines->len; i-- > 0;)
+		if (g_str_has_prefix(skip_spaces(file->lines->pdata[i]), prefix))
+			g_ptr_array_remove_index(file->lines, i);
+}
+
 static bool
 is_line_of(const char *line, const char *user)
 {
@@ -404,6 +412,15 @@ is_line_of(const char *line, const char *user)
 	if (!g_ascii_isspace(user[0]))
 		line = skip_spaces(line);
 	return strncmp(line, user, length) == 0 && *skip_spaces(line + length) == ':';
+}
+
+char *
+userfile_get(const UserFile *file, const char *user)
+{
+	for (guint i = file->lines->len; i-- > 0;)
+		if (is_line_of(file->lines->pdata[i], user))
+			return g_strstrip(g_strdup(strchr(file->lines->pdata[i], ':') + 1));
+	return NULL;
 }
 
 bool

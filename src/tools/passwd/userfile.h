@@ -28,6 +28,10 @@ bool userfile_is_for_root(const UserFile *file);
 /* The line that begins with this text, without spaces around it, to be freed; or NULL. */
 char *userfile_find_line(const UserFile *file, const char *prefix);
 void  userfile_add_line(UserFile *file, const char *line);
+void  userfile_remove_lines(UserFile *file, const char *prefix);
+
+/* What follows the colon in the user's last line, to be freed; or NULL. */
+char *userfile_get(const UserFile *file, const char *user);
 
 void userfile_set(UserFile *file, const char *user, const char *hash);
 bool userfile_remove(UserFile *file, const char *user); /* false: no such user */
