@@ -429,7 +429,7 @@ append_rehashed(GString *value, const Change *change, const VmqEntry *old)
 	const Account *account = old != NULL ? old->object : NULL;
 
 	if (account != NULL && g_strcmp0(change->old_hash, account->hash) == 0 &&
-	    !g_str_equal(change->hash, account->hash))
+	    g_strcmp0(change->hash, account->hash) != 0)
 		g_string_append_printf(value, "rehashed=%" G_GUINT64_FORMAT "\n", old->stamp);
 }
 

@@ -9,7 +9,6 @@
 
 #include <internal/json_tree.h>
 #include <internal/operators.h>
-#include <internal/survey.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -132,7 +131,8 @@ report(Primary *primary, PrimaryEvent event)
 static bool
 has(JsonObject *line, const char *member, const char *value)
 {
-	return g_str_equal(survey_get_text(line, member), value);
+	return g_strcmp0(json_object_get_string_member_with_default(line, member, NULL), value) ==
+	       0;
 }
 
 static void
@@ -140,7 +140,7 @@ on_ticket(Primary *primary, JsonObject *line)
 {
 	if (has(line, "type", "ticket")) {
 		primary->step = STEP_HAS_TICKET;
-		primary->ticket = survey_get_number(line, "until_ms");
+		primary->ticket = json_object_get_int_member_with_default(line, "until_ms", 0);
 		primary->expired_ms = clock_monotonic_ms() + TICKET_MS;
 		report(primary, PRIMARY_FOUND);
 	} else if (!has(line, "outcome", "unchanged") || !ask_next_for_ticket(primary)) {
