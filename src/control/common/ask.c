@@ -12,7 +12,6 @@
 #include "control/common/confirm.h"
 #include "control/common/primary.h"
 #include "core/core.h"
-#include "core/hooks.h"
 #include "core/registry.h"
 #include "journal/journal.h"
 
@@ -93,26 +92,6 @@ vmq_set_other_nodes(VmqHost *host, const VmqOtherNodes *nodes, void *state)
 	(void) host;
 	others.ops = nodes;
 	others.state = state;
-}
-
-static const VmqOperators *known_operators;
-
-void
-vmq_operators_set(const VmqOperators *operators)
-{
-	known_operators = operators;
-}
-
-const VmqOperators *
-vmq_operators_get(void)
-{
-	return known_operators;
-}
-
-bool
-vmq_operators_are_complete(void)
-{
-	return hooks_were_ready();
 }
 
 bool

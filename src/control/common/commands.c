@@ -2,8 +2,11 @@
 /* commands.c - the table of all commands, and what they are asked */
 #include "control/common/commands.h"
 
+#include "core/hooks.h"
+
 #include <internal/control.h>
 #include <internal/json_tree.h>
+#include <internal/operators.h>
 #include <internal/text.h>
 #include <vibemq/log.h>
 
@@ -50,6 +53,28 @@ commands_find(const char *name)
 			return found;
 	}
 	return NULL;
+}
+
+/* ---- operators ---- */
+
+static const VmqOperators *known_operators;
+
+void
+vmq_operators_set(const VmqOperators *operators)
+{
+	known_operators = operators;
+}
+
+const VmqOperators *
+vmq_operators_get(void)
+{
+	return known_operators;
+}
+
+bool
+vmq_operators_are_complete(void)
+{
+	return hooks_were_ready();
 }
 
 /* ---- collisions ---- */
