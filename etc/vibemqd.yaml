@@ -82,8 +82,8 @@
 # identifier. It gives clients no rights.
 #response_information:
 
-# How long nodes of a cluster remember that a retained message was cleared: 1m to 365d. A node that was
-# disconnected for longer can bring the message back.
+# How long nodes of a cluster remember that a retained message was cleared: 1m to 365d. The time
+# during which a node is absent does not count.
 #retained_tombstone_ttl: 24h
 
 # Whether connects and disconnects are published to $SYS/brokers/NODE/clients/ID/connected and disconnected.
@@ -130,7 +130,7 @@
 #  max_topic_levels: 128
   # Whether clients wait or are only disconnected while the broker restarts, its disk is full, or the
   # HTTP service is down. Otherwise they get a reason code, which many libraries take as final.
-#  hide_outages: false
+#  hide_outages: true
   # Whether topics and properties may contain control characters, for which some subscribers disconnect.
 #  allow_control_characters: false
   # Subscriptions of a client. 0: no limit.
@@ -280,7 +280,7 @@
     #max_pending: 1000
     #max_pending_per_address: 100
 #    max_pending_bytes: 64MiB
-#    disconnect_on_password_change: false
+#    disconnect_on_password_change: true
 #    replace_idle_sessions: false
 
   # Sessions and messages survive a restart: vibemq-persist(7). Without this plugin they are only in memory.
@@ -294,7 +294,7 @@
     # The disk space for all long queues; by default half of the room on the disk.
 #    max_segment_bytes: 10GiB
     # When they are written: before each acknowledgement (always), or once a second, so that a crash loses the
-    # last second (1s). Use 1s only for a single broker: a cluster can lose whole sessions with it.
+    # last second (1s). A cluster whose sessions move between nodes refuses 1s.
 #    sync: always
 
   # Messages go to other brokers, and theirs to clients here: vibemq-bridge(7).

@@ -262,19 +262,6 @@ policy_has_user(const Policy *policy, unsigned n_sources, const char *username)
 }
 
 bool
-policy_has_new_password(const Policy *policy, const VmqClient *client)
-{
-	const char *username = vmq_client_get_username(client);
-	CheckedBy   kind = vmq_client_get_checked_by(client);
-
-	if (username == NULL ||
-	    (kind != CHECKED_BY_FILE && kind != CHECKED_BY_ACCOUNT && kind != CHECKED_BY_NOBODY))
-		return false;
-	return source_digest_hash(find_hash(policy, policy->sources->len, username)) !=
-	       vmq_client_get_hash_digest(client);
-}
-
-bool
 policy_may_know(const Policy *policy, const char *username, CheckedBy kind)
 {
 	if (username == NULL)

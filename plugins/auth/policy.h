@@ -92,9 +92,6 @@ bool policy_says_either(const VmqConf *conf); /* in combine_rights */
 /* Whether a password file among the first sources has the user. */
 bool policy_has_user(const Policy *policy, unsigned n_sources, const char *username);
 
-/* Whether a connected client's password would now be checked against another hash than at its login. */
-bool policy_has_new_password(const Policy *policy, const VmqClient *client);
-
 /*
  * Whether a source of this kind, or of any if it is 0, might let the user in. Tokens and a service might
  * know every name. `username` may be NULL.

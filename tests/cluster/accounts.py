@@ -10,7 +10,7 @@ from lib.accounts import ADMINISTRATIVE, BAD_PASSWORD, BANNED, LET_IN, NOT_AUTHO
 from lib.accounts import add, change, refusal, try_login, users
 from lib.control import Operator, ask, start_vibemqctl, vibemqctl
 from lib.pair import Secured
-from lib.tap import PATIENCE, run, test, within
+from lib.tap import PATIENCE, reason_codes, run, test, within
 from lib.users import HASH, PASSWORD, login, roles, write, write_users
 from lib.wait import wait_until
 
@@ -51,6 +51,7 @@ def a_change_at_any_node_is_in_force_on_all_nodes(cluster):
 
 
 @test
+@reason_codes
 def a_node_that_still_lacks_the_users_calls_no_password_wrong(cluster):
     cluster[2].stop()
     add(cluster[1], "eve")

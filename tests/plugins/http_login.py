@@ -12,7 +12,7 @@ import select
 from lib.accounts import LET_IN, add, add_operator, change, refusal, try_login
 from lib.control import ask, vibemqctl, with_control
 from lib.service import Service
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 from lib.users import HASH, PASSWORD, write, write_users
 from lib.wait import wait_until
 from lib.web import TOKEN, Broker, call, is_logged_in, log_in
@@ -210,6 +210,7 @@ def add_slow_user(broker):
 
 
 @test
+@reason_codes
 def logins_and_clients_share_the_limit_for_passwords_that_wait(broker):
     def makes_busy(is_busy):
         first = begin_login(broker, "nobody")

@@ -18,6 +18,17 @@ Say who may connect to a network listener:
 Give the cluster a secret:
 Remove restrictions that have no value:
 Move plugins that decide before auth:
+"Remove sync: 1s from a cluster with a secret":
+Repair the rules that the check names:
+Tell the image vibemq who may connect:
+Give the console a login or a token:
+Name the roles of new users:
+Decide whether a new password disconnects:
+Turn hide_outages off if your clients need reason codes:
+  defaults-digests.json: [limits.hide_outages]
+  hosts-digests.json: [limits.hide_outages]
+Write ->> within a topic, key or header:
+Mount a tmpfs to keep the image in memory:
 Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:

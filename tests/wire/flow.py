@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """flow.py - the steps of QoS 1 and 2, packet identifiers, and flow control (MQTT 2.2.1, 4.3, 4.4, 4.9)"""
 from lib import daemon, packet as p
-from lib.tap import config, covers, run, test, versions, within
+from lib.tap import config, covers, reason_codes, run, test, versions, within
 from lib.wait import in_less_than, wait_until, with_enough_time
 
 
@@ -52,6 +52,7 @@ def a_message_is_first_sent_with_dup_0_and_an_unused_identifier(broker, version)
 @test
 @versions(3, 4, 5)
 @covers("MQTT-4.3.3-4", "MQTT-2.2.1-5", "MQTT-3.6.2-1", v311="MQTT-4.3.3-1 MQTT-2.3.1-6")
+@reason_codes
 def a_qos_2_message_to_a_client_follows_all_steps(broker, version):
     subscriber = broker.client("s", version)
     subscriber.subscribed("a", qos=2)
@@ -204,6 +205,7 @@ def after_the_acknowledgement_a_packet_identifier_can_be_used_again(broker, vers
 @test
 @config(limits={"max_retained_messages": 1})
 @covers("MQTT-4.3.3-9")
+@reason_codes
 def after_a_refused_publish_the_packet_identifier_is_free(broker):
     client = broker.client("c")
     client.subscribed("b", qos=2)

@@ -11,7 +11,7 @@ import socket
 from lib import packet as p, tiny
 from lib.cluster import free_port
 from lib.journal import broker_with_a_journal
-from lib.tap import config, run, test, versions
+from lib.tap import config, reason_codes, run, test, versions
 from lib.wait import wait_until
 
 
@@ -119,6 +119,7 @@ def what_is_in_flight_is_sent_again_with_the_same_identifiers(broker):
 
 
 @test
+@reason_codes
 def a_qos_2_message_is_not_taken_twice(broker):
     listener = persistent_client(broker, "sub")
     listener.subscribed("a", qos=1)

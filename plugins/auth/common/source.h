@@ -82,13 +82,6 @@ source_get_login_rights(const VmqAccess *access)
 	return source_is_service(kind) || kind == CHECKED_BY_TLS ? access->client_data : NULL;
 }
 
-/* For vmq_client_set_hash_digest(). `hash` may be NULL. */
-static inline uint32_t
-source_digest_hash(const char *hash)
-{
-	return hash != NULL ? vmq_str_hash(hash) : 0;
-}
-
 static inline void
 source_free(void *source) /* a GDestroyNotify */
 {
