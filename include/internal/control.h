@@ -52,6 +52,9 @@ VMQ_EXPORT VmqStage vmq_request_get_stage(const VmqRequest *request);
 /* A member of the error that stands for the answer of a node that has given none. */
 #define VMQ_ERROR_UNANSWERED "unanswered"
 
+/* For VmqOtherNodes.ask(). Otherwise the error for a node without a link comes after other nodes' answers. */
+#define VMQ_ASK_FAILS_AT_ONCE (1u << 23)
+
 /* For VmqAskFlags: privileged commands are allowed. They are with VMQ_ASK_MAY_CHANGE or _ONLY_HERE, too. */
 #define VMQ_ASK_PRIVILEGED (1u << 28)
 

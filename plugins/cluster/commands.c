@@ -144,9 +144,7 @@ add(Commands *commands, const char *node, uint64_t number)
 	running->asked_ms = vmq_now_ms();
 	running->peer = get_link(commands, node) != NULL ? find_peer(commands, node) : NULL;
 	g_ptr_array_add(commands->running, running);
-	if (running->peer == NULL) /* the caller need not wait for that error */
-		vmq_timer_set(commands->timer, 0);
-	else if (commands->running->len == 1) /* or frequent commands would postpone the check */
+	if (commands->running->len == 1) /* or frequent commands would postpone the check */
 		vmq_timer_set(commands->timer, CHECK_MS);
 	return running;
 }
@@ -187,6 +185,8 @@ ask(void *state, const char *node, VmqBytes request, unsigned flags, VmqLinesFun
 	Commands *commands = state;
 	Running  *running = add(commands, node, ++commands->last_number);
 
+	if (running->peer == NULL && flags & VMQ_ASK_FAILS_AT_ONCE)
+		vmq_timer_set(commands->timer, 0);
 	running->on_lines = on_lines;
 	running->data = data;
 	running->may_have_changed = flags & VMQ_ASK_IS_CHANGE && get_link(commands, node) != NULL;

@@ -102,8 +102,9 @@ static void
 send_request(Primary *primary, const char *json, unsigned flags)
 {
 	g_string_truncate(primary->lines, 0);
-	primary->asked = primary->others->ops->ask(primary->others->state, primary->node,
-	                                           vmq_bytes(json), flags, on_lines, primary);
+	primary->asked =
+		primary->others->ops->ask(primary->others->state, primary->node, vmq_bytes(json),
+	                                  flags | VMQ_ASK_FAILS_AT_ONCE, on_lines, primary);
 }
 
 /* False: there is no further node. */
