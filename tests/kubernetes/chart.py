@@ -290,7 +290,7 @@ def the_users_of_the_chart_are_read_beside_other_sources(server):
     own, other, tokens = {"users": "/run/secrets/users/passwd"}, {"users": "/more"}, {"jwt": {"keys": "/keys"}}
     for options, sources in (({"sources": [tokens]}, [own, tokens]), ({"sources": [tokens, own]}, [tokens, own]),
                              (other, [own, other])):
-        auth = config_of(server, {"auth": {"existingSecret": "a", "options": options}})["plugins"][0]
+        auth = config_of(server, {"auth": {"existingSecret": "a", "options": options}})["plugins"][-1]
         assert auth["sources"] == sources and "users" not in auth, auth
 
 
@@ -309,7 +309,7 @@ def a_new_salt_for_a_plain_password_disconnects_nobody(server):
     plain, hashed = {"name": "a", "password": "b"}, {"name": "c", "passwordHash": "$y$hash"}
     for auth, wanted in (({}, None), ({"users": [hashed]}, None), ({"users": [plain, hashed]}, False),
                          ({"users": [plain], "options": {option: True}}, True)):
-        assert config_of(server, {"auth": auth})["plugins"][0].get(option) is wanted, auth
+        assert config_of(server, {"auth": auth})["plugins"][-1].get(option) is wanted, auth
 
 
 @test

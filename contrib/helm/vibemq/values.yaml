@@ -168,7 +168,7 @@ networkPolicy:
 serviceAccount:
   annotations: {}
 
-# More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are appended.
+# More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are added; auth stays last.
 config: {}
 
 # The pods meet the Pod Security Standard "restricted".

@@ -16,6 +16,8 @@
 {{- range compact (values (pick $tls "client_ca" "crl" "psk_file") | sortAlpha) }}{{ $watched = append $watched . }}{{ end -}}
 
 {{- $plugins := list -}}
+{{- /* A plugin of config.plugins that decides on clients must come before auth. */ -}}
+{{- $last := list -}}
 {{- if $v.auth.enabled -}}
   {{- $auth := dict "name" "auth" "allow_anonymous" $v.auth.allowAnonymous -}}
   {{- if not $v.auth.options.sources }}{{ $_ := set $auth "users" "/run/secrets/users/passwd" }}{{ end -}}
@@ -40,7 +42,7 @@
       {{- $watched = concat $watched $files | uniq -}}
     {{- end -}}
   {{- end -}}
-  {{- $plugins = append $plugins $auth -}}
+  {{- $last = list $auth -}}
 {{- end -}}
 
 {{- $cluster := dict "name" "cluster" "gossip_advertise_addr" "${POD_IP}:7946" "peer_advertise_addr" "${POD_IP}:7947" -}}
@@ -85,6 +87,7 @@
 {{- range $key, $own := dict "listeners" $listeners "plugins" $plugins "watch_files" $watched -}}
   {{- $_ := set $config $key (concat $own (get $more $key | default list)) -}}
 {{- end -}}
+{{- $_ := set $config "plugins" (concat $config.plugins $last) -}}
 {{- if not $v.auth.enabled -}}
   {{- range $config.listeners -}}
     {{- if and (kindIs "map" .) (not (hasKey . "allow_anonymous")) }}{{ $_ := set . "allow_anonymous" true }}{{ end -}}
