@@ -358,22 +358,6 @@ access_explain(const Holder *holder)
 }
 
 bool
-access_is_forwarded(const VmqHttpRequest *request)
-{
-	static const char *const fields[] = {
-		"Forwarded",         "Via",       "X-Forwarded-For",  "X-Forwarded-Host",
-		"X-Forwarded-Proto", "X-Real-IP", "X-Forwarded-Port", "X-Forwarded-Server",
-	};
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++)
-		if (vmq_http_next_field(request, fields[i], &(VmqBytes){0}))
-			return true;
-	/* By default nginx adds no field, but asks in this way. Clients of HTTP/1.0 need not say "close". */
-	return request->is_version_1_0 && vmq_http_next_field(request, "Host", &(VmqBytes){0}) &&
-	       vmq_http_has_token(request, "Connection", "close");
-}
-
-bool
 access_is_loopback(VmqBytes address)
 {
 	g_autofree char *text = g_strndup((const char *) address.data, address.size);

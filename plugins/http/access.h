@@ -73,8 +73,5 @@ const char *access_get_refusal(const VmqHttpRequest *request);
 /* The holder of this token; NULL: it is none of theirs. */
 const Holder *access_find(const Access *access, VmqBytes value);
 
-/* Whether the request shows that a proxy has passed it on. Not every proxy does. */
-bool access_is_forwarded(const VmqHttpRequest *request);
-
 /* Whether this is an address of this machine only, such as "127.0.0.1:9883", "[::1]:80" or "localhost". */
 bool access_is_loopback(VmqBytes address);

@@ -15,6 +15,7 @@
 
 #include <internal/certificates.h>
 #include <internal/control.h>
+#include <internal/loopback.h>
 #include <internal/own_plugin.h>
 #include <internal/stream.h>
 #include <vibemq/broker.h>
@@ -411,7 +412,7 @@ is_for_this_machine(const VmqHttpRequest *request)
 static void
 answer_locally(const Asked *asked, const Route *route)
 {
-	if (!access_is_forwarded(asked->request)) {
+	if (!vmq_http_is_forwarded(asked->request)) {
 		exchange_add_fields(asked->exchange, NOT_THROUGH_NGINX);
 		route->answer(asked);
 		return;
@@ -473,7 +474,11 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 		exchange_set_guard(exchange, login_is_valid, login.token);
 	else if (asked.holder != NULL && route != NULL && route->is_api)
 		exchange_set_guard(exchange, token_has_rights, asked.holder->token);
-	if (!has_tokens(http) && !is_for_this_machine(request))
+
+	/* What needs no login is only for this machine. */
+	bool is_local_only = get_everybody(http) != NULL || asked.holder == &http->everybody;
+
+	if (is_local_only && !is_for_this_machine(request))
 		exchange_refuse(exchange, "403 Forbidden", "",
 		                "without the option token_file or require_login, only localhost "
 		                "and loopback addresses "
@@ -496,7 +501,7 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 			"NAME --rights read\" lets a user log in");
 	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
 		exchange_refuse(exchange, "403 Forbidden", "", access_explain(asked.holder));
-	else if (!has_tokens(http) && (!route->is_public || route->answer == answer_login) &&
+	else if (is_local_only && (!route->is_public || route->answer == answer_login) &&
 	         !http->trusts_proxies)
 		answer_locally(&asked, route);
 	else

@@ -91,7 +91,7 @@ static const VmqOption websocket_options[] = {
 	 .help = "the only path that URLs may have, such as /mqtt; by default any"},
 	{.key = "origins", .type = VMQ_OPTION_LIST, .restricts = true, .reload = true,
 	 .help = "the sites whose pages may connect, such as https://example.org; * for all"},
-	{.key = "trusted_proxies", .type = VMQ_OPTION_LIST, .reload = true,
+	{.key = "trusted_proxies", .type = VMQ_OPTION_LIST, .restricts = true, .reload = true,
 	 .help = "networks of proxies whose X-Forwarded-For names the client; by default none"},
 	VMQ_OPTIONS_END,
 };

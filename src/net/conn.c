@@ -225,10 +225,18 @@ check_anonymous(const Conn *conn)
 const char *
 conn_check_without_plugin(const Conn *conn)
 {
+	const ListenerOptions *options = listener_options(conn->listener);
+
 	if (stream_is_foreign_page(conn->stream))
 		return VMQ_FOREIGN_PAGE;
-	if (listener_options(conn->listener)->is_open ||
+	if (options->anonymous == ANONYMOUS_ALLOWED ||
 	    stream_get_credential(conn->stream) != NULL || stream_get_user(conn->stream) != NULL)
+		return NULL;
+	if (options->is_open && stream_is_forwarded(conn->stream))
+		return "it comes through a proxy, and no plugin has admitted it: add the plugin "
+		       "auth, "
+		       "or allow_anonymous: true to its listener";
+	if (options->is_open)
 		return NULL;
 	return "no plugin has admitted it: add the plugin auth, or allow_anonymous: true to its "
 	       "listener";

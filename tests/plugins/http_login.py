@@ -255,12 +255,13 @@ def a_browser_may_leave_and_the_broker_may_stop_while_passwords_are_checked(brok
 
 
 @test
-def without_tokens_a_login_works_on_this_machine_and_with_require_login_everywhere(broker):
+def without_tokens_a_login_also_works_through_a_proxy_and_require_login_closes_the_metrics(broker):
     add_operator(broker, "anna", "change")
     token, foreign = log_in(broker, "anna"), ({"Host": "mq.test"}, {"X-Forwarded-Proto": "https"})
     assert [call(broker, "kick", {"client": "x"}, one)[0] for one in ("", token, token + "x")] == [401, 200, 401]
     for fields in foreign:
-        assert attempt(broker, "anna", **fields)[0] == call(broker, "status", token=token, **fields)[0] == 403
+        assert attempt(broker, "anna", **fields)[0] == call(broker, "status", token=token, **fields)[0] == 200
+        assert call(broker, "status", token="", **fields)[0] == 401
     assert broker.ask("/metrics")[0] == 200
     for is_required in True, False:         # only a restart lets everybody read again
         broker.options["require_login"] = is_required

@@ -19,8 +19,10 @@ Give the cluster a secret:
 Remove restrictions that have no value:
 Move plugins that decide before auth:
 "Remove sync: 1s from a cluster with a secret":
+  options.yaml: {"sync: <always|1s>": "sync: <always|1s|1s>"}
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
+Check WebSocket listeners behind a local proxy:
 Give the console a login or a token:
 Name the roles of new users:
 Decide whether a new password disconnects:

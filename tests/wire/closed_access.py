@@ -160,11 +160,22 @@ def loopback_admits_only_local_pages_unless_the_listener_says_otherwise():
     with Daemon({"listeners": [LOCAL, {**LOCAL, "websocket": {}}]}) as broker:
         for origin in FOREIGN:
             assert login(broker, page(origin), username="any", password="thing")[1] == NOT_AUTHORIZED, origin
-        for origin in "http://localhost:5173", "https://127.0.0.1", "http://[::1]:8080":
+        for origin in "http://localhost:5173", "https://127.0.0.1", "http://[::1]:8080", "http://app.localhost":
             assert login(broker, page(origin))[1] == 0, origin
     for more in {"allow_anonymous": True}, {"websocket": {"origins": ["*"]}}, {"websocket": {"origins": FOREIGN[0]}}:
         with Daemon({"listeners": [LOCAL, {**LOCAL, "websocket": {}, **more}]}) as broker:
             assert login(broker, page(FOREIGN[0]))[1] == 0, more
+
+
+@test
+def a_client_that_comes_through_an_http_proxy_is_not_local():
+    def proxied(plain):
+        return Websocket(plain, fields="X-Forwarded-For: 192.0.2.7\r\n")
+
+    for more, plugins, reason in ({}, [], NOT_AUTHORIZED), ({"allow_anonymous": True}, [], 0), \
+            ({}, [{**AUTH, "allow_anonymous": True}], 0):
+        with Daemon({"listeners": [LOCAL, {**LOCAL, "websocket": {}, **more}], "plugins": plugins}) as broker:
+            assert login(broker, proxied)[1] == reason, (more, plugins)
 
 
 @test

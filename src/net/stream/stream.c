@@ -668,6 +668,12 @@ stream_get_credential(const VmqStream *stream)
 }
 
 bool
+stream_is_forwarded(const VmqStream *stream)
+{
+	return stream->transport != NULL && stream->transport->is_forwarded;
+}
+
+bool
 stream_is_foreign_page(const VmqStream *stream)
 {
 	return stream->transport != NULL && stream->transport->is_foreign_page;

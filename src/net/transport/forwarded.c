@@ -2,6 +2,8 @@
 /* forwarded.c - the address of a client whose HTTP request has come through proxies */
 #include "net/transport/forwarded.h"
 
+#include <internal/loopback.h>
+
 #include <arpa/inet.h>
 #include <string.h>
 
@@ -50,4 +52,20 @@ forwarded_find_client(const VmqHttpRequest *request, const Networks *trusted,
 		address_format(&parsed, address);
 	}
 	return true;
+}
+
+bool
+vmq_http_is_forwarded(const VmqHttpRequest *request)
+{
+	static const char *const fields[] = {
+		"Forwarded",         "Via",       "X-Forwarded-For",  "X-Forwarded-Host",
+		"X-Forwarded-Proto", "X-Real-IP", "X-Forwarded-Port", "X-Forwarded-Server",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++)
+		if (vmq_http_next_field(request, fields[i], &(VmqBytes){0}))
+			return true;
+	/* By default nginx adds no field, but asks in this way. Clients of HTTP/1.0 need not say "close". */
+	return request->is_version_1_0 && vmq_http_next_field(request, "Host", &(VmqBytes){0}) &&
+	       vmq_http_has_token(request, "Connection", "close");
 }

@@ -438,7 +438,7 @@ is_foreign_page(const Websocket *websocket, const VmqHttpRequest *request)
 		       !vmq_http_equals_fold(own, slashes + strlen("://"));
 	return websocket->settings->trusts_loopback &&
 	       !(g_uri_split_network(origin, G_URI_FLAGS_ENCODED, NULL, &host, NULL, NULL) &&
-	         vmq_address_is_loopback(host));
+	         (vmq_address_is_loopback(host) || g_str_has_suffix(host, ".localhost")));
 }
 
 static bool
@@ -554,6 +554,7 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	                        protocol != NULL ? protocol : "", protocol != NULL ? "\r\n" : "");
 
 	buf_append(&websocket->own, response, strlen(response));
+	websocket->transport.is_forwarded = vmq_http_is_forwarded(request);
 	websocket->transport.is_foreign_page = is_foreign_page(websocket, request);
 	return true;
 }
