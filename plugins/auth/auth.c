@@ -400,7 +400,7 @@ authorize(const Policy *policy, VmqAccess *access)
 	if (source_get_login_rights(access) != NULL)
 		verdict =
 			ask_login_rights(policy, source_get_login_rights(access), access, verdict);
-	/* The acl does not have the last word here, so later plugins may deny, too. */
+	/* The acl does not have the last word here, because the service is asked, too. */
 	return verdict == VMQ_ALLOW && policy->has_rights_url ? VMQ_NEXT : verdict;
 }
 

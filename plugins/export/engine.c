@@ -515,8 +515,8 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 	if (engine->settings->query_error != NULL) {
 		g_autofree char *remedy = g_strdup_printf(
 			"the log names the mistake; repair the query, reload, and run "
-			"`vibemqctl dead-letters resend '" VMQ_TAP_PREFIX "%s'`",
-			name);
+			"`vibemqctl dead-letters resend '%s%s'`",
+			VMQ_TAP_PREFIX, name);
 
 		vmq_health_report(
 			health, VMQ_DEGRADED, "export", remedy,

@@ -13,7 +13,7 @@ import yaml
 
 from lib import packet as p
 from lib.daemon import Daemon, die_with_parent
-from lib.tap import run, test
+from lib.tap import reason_codes, run, test
 
 FOLDER = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"], "contrib", "auth-service")
 PROGRAM = FOLDER / "auth_service.py"
@@ -44,6 +44,7 @@ def started():
 
 
 @test
+@reason_codes
 def the_database_decides_on_logins_and_topics():
     with started() as (broker, database):
         for name, password in ("hall", "wrong"), ("nobody", ""), ("' OR ''='", HALL["password"]):

@@ -158,7 +158,7 @@ def the_hook_before_a_stop_sends_all_clients_away(broker):
                        PATH=daemon.BUILD + ":" + os.environ["PATH"])
     subprocess.run(["bash", os.path.join(os.path.dirname(HEALTH), "drain"), "1"], env=environment, check=True)
     for client in clients:
-        client.expect_closed(0x8B)
+        client.expect_end()
     assert ask(broker, "status")[0]["state"] == "draining"
 
 

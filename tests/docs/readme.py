@@ -71,8 +71,8 @@ def only_the_user_that_was_created_at_one_node_can_connect_to_another():
             assert files["listeners"] == {"listeners": [{"address": "0.0.0.0:1883"}]}, files
             for node in nodes.nodes[:2]:
                 restart_with(node, *files["passwords"]["plugins"])
-            (command,) = re.findall(r"(?m)^    vibemqctl (.*)", FIRST_SECTION)
-            password = vibemqctl(nodes[1], *command.split()).split()[-1]
+            for command in re.findall(r"(?m)^    vibemqctl (.*)", FIRST_SECTION):
+                password = vibemqctl(nodes[1], *command.split()).split()[-1]
             wait_until(lambda: try_login(nodes[2], "alice", password) == 0, 20, nodes[2].log)
             assert try_login(nodes[2], "alice", "invented") != 0
             nodes[2].client(username="alice", password=password).subscribed("test")

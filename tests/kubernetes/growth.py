@@ -14,7 +14,7 @@ import tempfile
 
 from lib.daemon import BUILD, die_with_parent
 from lib.dead_nodes import SESSION, USE_ANOTHER_SERVER, Nodes, find_session
-from lib.tap import run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.wait import wait_until
 
 SCRIPT = os.path.join(os.environ["VMQ_TOP_SRCDIR"], "contrib/docker/rebalance")
@@ -99,6 +99,7 @@ def a_failure_is_repeated_only_if_a_node_came_or_went():
 
 @test
 @within(300)
+@reason_codes
 def clients_arrive_at_a_new_node():
     def reconnect():
         for name, client in list(clients.items()):

@@ -17,8 +17,8 @@ NO_SUBSCRIPTION, MISUSE, NOT_AUTHORIZED, BAD_FILTER, BAD_TOPIC, QUOTA = 0x11, 0x
 
 
 def hooked(broker, **options):
-    broker.settings.setdefault("plugins", []).extend([section("on_subscribe", "a", **options),
-                                                      section("on_subscribe", "b")])
+    broker.settings["plugins"] = [section("on_subscribe", "a", **options), section("on_subscribe", "b"),
+                                  *broker.settings.get("plugins", [])]
     return with_control(broker)
 
 

@@ -46,6 +46,7 @@ sed 's/^#\([^ ]\|  \)/\1/; s|/etc/vibemq/|'"$dir/|" "$shipped" >"$dir/all.yaml"
 : >"$dir/passwd"
 : >"$dir/factory.password"
 echo "a key that has 32 characters or more" >"$dir/cluster.secret"
+echo a-token-that-has-32-characters-or-more >"$dir/http.token"
 cp "$VMQ_TOP_SRCDIR/plugins/auth/acl.yaml" "$dir/acl.yaml"
 check "$dir/all.yaml"
 report "it is accepted with every option uncommented" $?

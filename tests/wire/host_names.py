@@ -14,7 +14,7 @@ from lib.daemon import Daemon
 from lib.machine import NO_NAMESPACES
 from lib.mqtt import Conversation
 from lib.service import Service
-from lib.tap import run, skip, test
+from lib.tap import reason_codes, run, skip, test
 from lib.wait import wait_until
 
 BOTH = ["127.0.0.1", "::1"]
@@ -140,6 +140,7 @@ def the_console_is_at_both_loopback_addresses_unless_one_is_written():
 
 
 @test
+@reason_codes
 def an_http_service_is_found_at_its_new_address():
     def is_let_in():
         client = broker.open()

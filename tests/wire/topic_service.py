@@ -21,14 +21,14 @@ def started(one):
     """The user admin is a superuser. The user "filed" is in a password file."""
     options = dict(one.config)
     broker = with_control(Daemon({"workers": 2, **options.pop("settings", {})}))
-    before, after, acl = options.pop("before", []), options.pop("after", []), options.pop("acl", None)
+    before, acl = options.pop("before", []), options.pop("acl", None)
     with contextlib.closing(Deciding()) as service:
         broker.service, service.logins["admin"] = service, {"is_superuser": True}
         broker.auth = {"name": "auth", "allow_anonymous": True,
                        "sources": [{"users": write_users(broker, "filed")}, service.source(**options)]}
         if acl is not None:
             broker.auth["acl"] = write(broker, "acl", acl)
-        broker.settings["plugins"] = [*before, broker.auth, *after,
+        broker.settings["plugins"] = [*before, broker.auth,
                                       {"name": "persist", "path": os.path.join(broker.dir, "journal"),
                                        "file_size": "128KiB"}]
         with broker:
@@ -141,8 +141,8 @@ def clients_of_other_sources_are_asked_about_too(broker):
 
 
 @test
-@config(acl=roles(admin=["a/#"], ann=["a/#"]), before=[tiny.section("on_authorize", "first")],
-        after=[tiny.section("on_authorize", "last")])
+@config(acl=roles(admin=["a/#"], ann=["a/#"]),
+        before=[tiny.section("on_authorize", "first"), tiny.section("on_authorize", "last")])
 def the_service_only_narrows(broker):
     for user in "ann", "admin":
         client = login(broker, user)
@@ -152,7 +152,7 @@ def the_service_only_narrows(broker):
         client.published("no/first=allow", b"", 1)      # which means that no other plugin is asked
     client.published("a/no", b"", 1)
     assert broker.service.questions == []
-    refused(login(broker, "ann"), "a/no/last=allow")
+    refused(login(broker, "ann"), "a/no/last=next")
 
 
 @test

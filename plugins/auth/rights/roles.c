@@ -31,10 +31,7 @@ static const VmqOption role_options[] = {
 
 static const VmqOption user_options[] = {
 	{.key = "name", .type = VMQ_OPTION_STRING, .help = "the user name"},
-	{.key = "prefix",
-         .type = VMQ_OPTION_STRING,
-         .restricts = true,
-         .help = "or what user names begin with"},
+	{.key = "prefix", .type = VMQ_OPTION_STRING, .help = "or what user names begin with"},
 	{.key = "roles", .type = VMQ_OPTION_LIST, .required = true, .help = "names of roles"},
 	VMQ_OPTIONS_END,
 };
