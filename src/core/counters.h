@@ -109,6 +109,8 @@
 	        "Messages dropped because memory_limit was reached") \
 	COUNTER(dropped_unsent, "vibemq_dropped_unsent_total", \
 	        "QoS 0 messages dropped because their client was too far behind") \
+	COUNTER(topic_order_waived, "vibemq_topic_order_waived_total", \
+	        "Times that a queue was too long for QoS 0 to wait for the messages of its topic") \
 	COUNTER(dropped_expired, "vibemq_dropped_expired_total", \
 	        "Messages that expired before they could be sent") \
 	COUNTER(dropped_too_large, "vibemq_dropped_too_large_total", \

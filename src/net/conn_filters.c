@@ -186,14 +186,8 @@ subscribe_hooked(Conn *conn, SubscribeRequest request, Subscribing *work, char *
 		tentative_undo(conn->session, refuser);
 		return reason;
 	}
-
-	bool has_history = tentative_count_messages(conn->session) > 0;
-
 	tentative_confirm(conn->session);
-	reason = session_subscribe_authorized(conn->session, &request, &right);
-	if (has_history)
-		session_delay_retained(conn->session, request.filter);
-	return reason;
+	return session_subscribe_authorized(conn->session, &request, &right);
 }
 
 /* Traces the text of a plugin's refusal, and keeps it for SUBACK. */

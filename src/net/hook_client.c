@@ -110,8 +110,6 @@ run_subscribe(Conn *conn, G_GNUC_UNUSED const HookCall *call, const void *argume
 		                "limits.max_subscriptions, or memory or the disk is full"};
 	tentative_note_filter(conn->session, request.filter, true);
 	session_subscribe_authorized(conn->session, &request, &right);
-	if (tentative_count_messages(conn->session) > 0)
-		session_delay_retained(conn->session, request.filter);
 	if (ruling != VMQ_RULING_ALLOW)
 		rights_await_first_answer(conn->session, request.filter);
 	else if (hooks_get_service() != NULL)

@@ -29,6 +29,8 @@ typedef struct QueueState {
 
 	int64_t next_search_ms; /* See queue_drop_expired(). */
 
+	uint64_t suspended_at; /* The length at queue_suspend_list(), or 0. */
+
 	bool     is_sorted; /* See sorted.h, also for the horizon. */
 	VmqStamp horizon;
 } QueueState;

@@ -25,9 +25,6 @@ VmqReason session_subscribe_authorized(Session *session, const SubscribeRequest 
 /* Applies the limits between the two halves. If it returns true, the second half cannot fail. */
 bool session_admit_filter(Session *session, const SubscribeRequest *request, FilterRight *right);
 
-/* The retained messages of a subscription that was just made follow all messages that wait now. */
-void session_delay_retained(Session *session, const char *filter);
-
 /* Sends or queues a message for this client alone. Fails if the user is gone, or the disk is full. */
 VmqReason session_send_direct(Session *session, const VmqDraft *draft);
 

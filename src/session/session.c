@@ -10,6 +10,7 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
+#include "session/limits/followers.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -172,6 +173,7 @@ session_hollow(Session *session, const char *move)
 	table_list(session);
 	group_queue_stop(session);
 	session_write_left(session);
+	followers_drop(session, "QoS 0, and the session has moved to another node");
 	queue_leave(&session->queue);
 	stop_timers(session);
 	stop_scans(session);

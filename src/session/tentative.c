@@ -76,15 +76,6 @@ session_send_direct(Session *session, const VmqDraft *draft)
 	return VMQ_REASON_SUCCESS;
 }
 
-void
-session_delay_retained(Session *session, const char *filter)
-{
-	if (session->scans != NULL)
-		retained_scans_delay(session->scans, filter,
-		                     queue_size(&session->queue).n +
-		                             tentative_count_messages(session));
-}
-
 uint64_t
 tentative_count_messages(const Session *session)
 {

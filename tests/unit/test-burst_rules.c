@@ -11,6 +11,7 @@
 #include "burst_reader.h"
 
 #include "queue/totals.h"
+#include "session/burst/burst.h"
 #include "session/inspect.h"
 
 #define ROUNDS       40
@@ -30,7 +31,10 @@ typedef struct {
 	bool is_owed;    /* it must arrive, or be counted as dropped */
 	bool is_excused; /* its expiry, an UNSUBSCRIBE or a lost connection may drop it */
 	bool may_repeat; /* it was not acknowledged when a connection ended */
-	bool was_queued; /* so it follows the retained messages of a SUBSCRIBE, which may be newer */
+
+	/* A message with QoS 0 may pass an earlier one only for these reasons. */
+	bool    was_blocked; /* its topic had buffered messages when it was published */
+	int64_t n_waived;    /* the counter when it was published; -1: the order was waived then */
 } Promise;
 
 static Promise promises[MOST_MESSAGES];
@@ -53,7 +57,8 @@ typedef struct {
 	int         n_retained_owed;       /* at most */
 	int         newest_copy[N_TOPICS]; /* of those that a SUBSCRIBE has brought */
 	bool        has_returned_jobs;
-	GQueue      unacknowledged; /* of the viewer's Packet */
+	bool        has_resumed_scan; /* it also finds what was retained after its SUBSCRIBE */
+	GQueue      unacknowledged;   /* of the viewer's Packet */
 
 	int qos1_read; /* the last step in which a member read a message with QoS 1 */
 
@@ -94,6 +99,12 @@ count_all_dropped(void)
 	                                vmq_counter_read(core.counters.dropped_with_member));
 }
 
+static int64_t
+count_waived(void)
+{
+	return vmq_counter_read(core.counters.topic_order_waived);
+}
+
 /* ---- what arrives ---- */
 
 static void
@@ -101,10 +112,18 @@ check_order(Reader *reader, int number)
 {
 	const Message *message = &messages[number];
 	int           *newest = reader->newest[message->topic];
-	int newest_copy = promises[number].was_queued ? 0 : world.newest_copy[message->topic];
+	const Promise *promise = &promises[number];
 
-	require(message->qos > 0 || MAX(MAX(newest[0], newest[1]), newest_copy) <= number,
+	require(message->qos > 0 || MAX(newest[0], newest[1]) <= number,
 	        "rule 2: message %d with QoS 0 on %s was passed", number, topics[message->topic]);
+	require(newest[0] <= number || promise->may_repeat || promise->was_blocked ||
+	                promises[newest[0]].was_blocked || promise->n_waived != count_waived() ||
+	                is_shared(message->topic),
+	        "rule 2: message %d on %s was passed by QoS 0", number, topics[message->topic]);
+	require(world.newest_copy[message->topic] <= number || promise->may_repeat ||
+	                promise->n_waived != count_waived() || world.has_resumed_scan,
+	        "rule 2: message %d on %s was passed by a retained one", number,
+	        topics[message->topic]);
 	require(newest[message->qos] <= number || promises[number].may_repeat ||
 	                (is_shared(message->topic) && world.has_returned_jobs),
 	        "message %d on %s was passed by one with its QoS", number, topics[message->topic]);
@@ -149,14 +168,25 @@ acknowledge(void)
 
 /* ---- the steps ---- */
 
+static bool
+is_buffered(int topic)
+{
+	VmqDraft draft = draft_of(topics[topic], "", 0);
+	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
+
+	return viewer.session->has_deferred && burst_blocks(viewer.session, msg);
+}
+
 static void
 send_one(int topic, uint8_t qos, int size)
 {
 	uint32_t expiry_s = roll(0, 50) == 0 ? (uint32_t) roll(1, 60) : VMQ_NO_EXPIRY;
 
-	promises[n_messages] = (Promise){world.is_subscribed[topic], expiry_s != VMQ_NO_EXPIRY};
+	promises[n_messages] = (Promise){
+		world.is_subscribed[topic], expiry_s != VMQ_NO_EXPIRY,
+		.was_blocked = is_buffered(topic),
+		.n_waived = queue_is_list_suspended(&viewer.session->queue) ? -1 : count_waived()};
 	submit_expiring(topic, qos, (size_t) size, roll(0, 50) == 0, expiry_s);
-	promises[n_messages - 1].was_queued = queue_has_qos0(&viewer.session->queue);
 }
 
 static void
@@ -207,6 +237,7 @@ reconnect(void)
 		promises[packet->number].may_repeat = true;
 	excuse_qos0(-1);
 	world.has_returned_jobs = true;
+	world.has_resumed_scan |= viewer.session->scans != NULL;
 	viewer.never_acknowledges = false;
 	viewer.unsent = 0;
 	session_detach(viewer.session, WILL_DROPPED, UINT64_MAX);

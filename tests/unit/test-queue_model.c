@@ -133,12 +133,16 @@ qos_of(unsigned number)
 }
 
 /* With an `expiry_s` of 0, the message never expires. */
+#define N_TOPICS 5
+
+static const char *const topics[N_TOPICS] = {"a", "b", "c", "d", "e"};
+
 static void
 add_message(unsigned size, unsigned expiry_s)
 {
 	unsigned         number = ++run.last_number;
 	g_autofree char *payload = g_strdup_printf("%-*u", (int) size, number);
-	g_autoptr(VmqMsg) msg = message_of("a", payload, 2);
+	g_autoptr(VmqMsg) msg = message_of(topics[number % N_TOPICS], payload, 2);
 
 	if (expiry_s != 0)
 		msg->expires_ms = vmq_now_ms() + 1000 * (int64_t) expiry_s;
@@ -457,7 +461,34 @@ restart(void)
 	compact();
 }
 
+static void
+list_topics(void)
+{
+	if (queue_is_empty(&run.queue))
+		return;
+	if (roll(4) > 0) {
+		queue_list_topics(&run.queue);
+		EXPECT(queue_lists_topics(&run.queue) == !queue_has_segments(&run.queue));
+	} else {
+		queue_suspend_list(&run.queue);
+		EXPECT(!queue_lists_topics(&run.queue) && queue_is_list_suspended(&run.queue));
+	}
+}
+
 /* ---- a run ---- */
+
+static void
+compare_topics(void)
+{
+	for (unsigned topic = 0; topic < N_TOPICS && queue_lists_topics(&run.queue); topic++) {
+		g_autoptr(VmqMsg) msg = message_of(topics[topic], "", 0);
+		bool is_queued = false;
+
+		for (guint i = 0; i < run.list->len; i++)
+			is_queued |= item(i)->number % N_TOPICS == topic;
+		EXPECT(queue_has_topic(&run.queue, msg) == is_queued);
+	}
+}
 
 static void
 compare(void)
@@ -518,8 +549,9 @@ play(unsigned seed)
 {
 	static void (*const usual[])(void) = {add,  take,         give_back,
 	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract,   put_first, drop,     drop,
-	                                     recheck,    read_some, restart,   pin_tail, expire};
+	static void (*const rare[])(void) = {remove_any, extract, put_first,  drop,
+	                                     drop,       recheck, read_some,  restart,
+	                                     pin_tail,   expire,  list_topics};
 
 	begin_run(seed);
 	for (run.step = 0; run.step < N_STEPS; run.step++) {
@@ -530,6 +562,7 @@ play(unsigned seed)
 			             : rare[roll(G_N_ELEMENTS(rare))])();
 		let_time_pass();
 		compare();
+		compare_topics();
 	}
 	end_run();
 }

@@ -149,15 +149,16 @@ START_TEST(receive_maximum_limits_all_but_qos_0)
 	setup();
 	disconnect_client();
 	connect_client(UINT32_MAX, 2, NULL);
-	subscribe("a", 2);
+	subscribe("+", 2);
 	publish_numbers(4, 1);
 	fake_outlet_expect(&outlet, "a=1@1#1 a=2@1#2");
-	fixture_publish("a", "zero", 0);
-	fake_outlet_expect(&outlet, "a=zero");
+	fixture_publish("a", "last", 0);
+	fixture_publish("b", "zero", 0);
+	fake_outlet_expect(&outlet, "b=zero");
 	session_recv_puback(session, 2);
 	fake_outlet_expect(&outlet, "a=3@1#3");
 	session_recv_puback(session, 1);
-	fake_outlet_expect(&outlet, "a=4@1#4");
+	fake_outlet_expect(&outlet, "a=4@1#4 a=last");
 	teardown();
 }
 END_TEST

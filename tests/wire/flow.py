@@ -240,13 +240,13 @@ def a_qos_2_exchange_goes_on_after_the_message_has_expired(broker):
 @covers("MQTT-4.9.0-1", "MQTT-4.9.0-2", "MQTT-4.9.0-3", "MQTT-3.3.4-9", "MQTT-3.3.4-10")
 def an_exhausted_send_quota_delays_only_qos_1_and_2_messages(broker):
     client = broker.client("c", properties={"receive_maximum": 1})
-    client.subscribed("a", qos=2)
+    client.subscribed("a", "other", qos=2)
     other = broker.client("o")
     other.published("a", b"1", 2)
     other.published("a", b"2", 1)
     first = client.expect_publish("a", b"1")
-    other.publish("a", b"QoS 0")
-    client.expect_publish("a", b"QoS 0", qos=0)
+    other.publish("other", b"QoS 0")
+    client.expect_publish("other", b"QoS 0", qos=0)
     client.subscribed("b", qos=1)
     client.unsubscribed("b")
     for qos in (1, 2):

@@ -506,10 +506,10 @@ def a_message_that_waits_is_not_lost_if_it_is_also_sent_because_it_is_retained(b
     broker.client("pub").published("a/b", b"x", 2, retain=True)
     client.subscribed("+/b", qos=2)
     client.acknowledged(first)
-    sent = client.expect_publish("a/b", b"x", retain=1)
+    sent = client.expect_publish("a/b", b"x", retain=0)
     crash(broker)
     client = persistent_client(broker, "sub", session_present=1)
-    packets = [client.expect_publish("a/b", b"x", retain=1, id=sent.id), client.expect_publish("a/b", b"x", retain=0)]
+    packets = [client.expect_publish("a/b", b"x", retain=0, id=sent.id), client.expect_publish("a/b", b"x", retain=1)]
     for packet in packets:
         client.acknowledged(packet)
     written(client)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member.c - a session in shared groups: it offers its room, and returns what it cannot be sent */
 #include "session/burst/burst.h"
+#include "session/limits/followers.h"
 #include "session/limits/room.h"
 #include "session/session_priv.h"
 
@@ -42,8 +43,7 @@ find_room(const Session *session)
 	    !(session->has_deferred && burst_blocks_whole_queue(session) &&
 	      room_suffices(session, NULL)))
 		n = 0;
-	if (queue_has_qos0(&session->queue) || session->scans != NULL ||
-	    !window_is_all_sent(window))
+	if (followers_block_all(session) || session->scans != NULL || !window_is_all_sent(window))
 		bytes = 0; /* not even with QoS 0 */
 
 	uint32_t n_idle =

@@ -220,12 +220,21 @@ retained_scans_delay(RetainedScans *scans, const char *filter, uint64_t n)
 }
 
 bool
-retained_scans_let_pass(RetainedScans *scans)
+retained_scans_are_delayed(const RetainedScans *scans)
 {
-	bool is_delayed = first(scans) != NULL && first(scans)->due_at > scans->n_passed;
+	return first(scans) != NULL && first(scans)->due_at > scans->n_passed;
+}
 
-	scans->n_passed += is_delayed;
-	return is_delayed;
+void
+retained_scans_note_passed(RetainedScans *scans)
+{
+	scans->n_passed++;
+}
+
+void
+retained_scans_end_delay(RetainedScans *scans)
+{
+	scans->n_passed = first(scans)->due_at;
 }
 
 void

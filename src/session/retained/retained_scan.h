@@ -32,8 +32,11 @@ void retained_scans_remove(RetainedScans *scans, const char *filter); /* if ther
 /* Lets `n` queued messages pass the scan for this filter, if there is one. */
 void retained_scans_delay(RetainedScans *scans, const char *filter, uint64_t n);
 
-/* Counts one such message, or returns false if the next scan waits for none. */
-bool retained_scans_let_pass(RetainedScans *scans);
+/* Whether the next scan waits for such messages. */
+bool retained_scans_are_delayed(const RetainedScans *scans);
+
+void retained_scans_note_passed(RetainedScans *scans); /* one has left the queue */
+void retained_scans_end_delay(RetainedScans *scans);   /* of the next scan, which is delayed */
 
 bool retained_scans_has(const RetainedScans *scans, const char *filter);
 

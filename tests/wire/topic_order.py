@@ -1,0 +1,165 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""topic_order.py - QoS 0 and retained messages follow the queued messages of their topic"""
+import os
+
+from lib import packet as p
+from lib.backlogs import backend, leave, pile_up
+from lib.control import ask, with_control
+from lib.daemon import Daemon
+from lib.tap import config, run, test, within
+from lib.users import LASTING
+from lib.wait import wait_until
+
+WAIVED, DROPPED = "vibemq_topic_order_waived_total", "vibemq_dropped_unsent_total"
+ONE_AT_A_TIME = {"max_inflight": 1}
+
+
+def given(one):
+    broker = with_control(Daemon({"plugins": [], **one.config}))
+    broker.settings["plugins"].append({"name": "persist", "path": os.path.join(broker.dir, "journal")})
+    return broker
+
+
+def count(broker, name):
+    return sum(line.get("value", 0) for line in ask(broker, "counters", counter=name))
+
+
+def reader(broker, present=0):
+    return broker.client("reader", session_present=present, clean=False, properties=LASTING)
+
+
+def block(broker):
+    """Returns a reader of "#", its unacknowledged message, and a publisher. The window is full, and a will is queued."""
+    client, source = reader(broker), broker.client("source")
+    client.subscribed("#", qos=1)
+    source.published("first", b"", 1)
+    source.published("state", b"offline", 1)
+    return client, client.expect_publish("first"), source
+
+
+def take(client, n):
+    return [client.acknowledged(client.expect(p.PUBLISH)).payload for _ in range(n)]
+
+
+@test
+@config(limits=ONE_AT_A_TIME)
+def qos_0_waits_for_its_topic_while_other_topics_pass(broker):
+    client, first, source = block(broker)
+    source.published("state", b"online")
+    source.published("alarm", b"fire")
+    client.expect_publish("alarm", b"fire")
+    client.expect_quiet()
+    client.acknowledged(first)
+    client.expect_publish("state", b"offline")
+    client.expect_publish("state", b"online")       # although the window is full again
+    assert count(broker, WAIVED) == 0
+
+
+@test
+@config(limits=ONE_AT_A_TIME)
+def waiting_qos_0_outlasts_a_reconnect_and_other_topics_still_pass(broker):
+    client, _, source = block(broker)
+    source.published("state", b"online")
+    client.drop()
+    client = reader(broker, 1)
+    first = client.expect_publish("first", dup=True)
+    source.published("alarm", b"fire")
+    client.expect_publish("alarm", b"fire")
+    client.acknowledged(first)
+    assert take(client, 2) == [b"offline", b"online"]
+
+
+@test
+def qos_0_waits_for_a_message_in_flight_that_is_still_to_be_sent_again(broker):
+    client, source = reader(broker), broker.client("source")
+    client.subscribed("#", qos=1)
+    source.published("first", b"", 1)
+    source.published("state", b"offline", 1)
+    client.expect_publish("first")
+    client.expect_publish("state", b"offline")
+    client.drop()
+    pile_up(broker, range(600), topic="other", size=10)
+    client = broker.client("reader", session_present=1, clean=False, properties={**LASTING, "receive_maximum": 1})
+    first = client.expect_publish("first", dup=True)
+    source.published("state", b"online")
+    client.expect_quiet()
+    client.acknowledged(first)
+    payloads = take(client, 602)
+    assert (payloads[0], payloads[-1]) == (b"offline", b"online")
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
+def at_half_of_a_limit_qos_0_goes_ahead_and_that_is_counted_once(broker):
+    client, first, source = block(broker)
+    numbers = [b"%d" % n for n in range(15)]
+    for number in numbers:
+        source.published("state", number)
+    assert take(client, 10) == numbers[:10]
+    assert (count(broker, WAIVED), count(broker, DROPPED)) == (1, 0)
+    client.acknowledged(first)
+    assert take(client, 6) == [b"offline"] + numbers[10:]       # the queue was short again
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
+def waiting_qos_0_takes_no_room_from_an_offline_client(broker):
+    client, _, source = block(broker)
+    for _ in range(5):
+        source.published("state", b"online")
+    client.drop()
+    for n in range(19):
+        source.published("event", b"%d" % n, 1)
+    assert take(reader(broker, 1), 21) == [b"", b"offline"] + [b"%d" % n for n in range(19)]
+    assert count(broker, DROPPED) == 5
+
+
+@test
+@config(limits=ONE_AT_A_TIME)
+def a_purge_ends_the_wait(broker):
+    client, _, source = block(broker)
+    source.published("state", b"purged")
+    ask(broker, "queue-purge", queue="reader")
+    source.published("state", b"online")
+    client.expect_publish("state", b"online")
+
+
+@test
+@config(limits=ONE_AT_A_TIME)
+def retained_messages_follow_the_backlog_and_precede_newer_ones(broker):
+    client, first, source = block(broker)
+    client.drop()
+    source.published("state", b"online", retain=True)
+    source.published("mode", b"old", retain=True)
+    client = reader(broker, 1)
+    first = client.expect_publish("first", dup=True)
+    client.subscribed("#", qos=1)
+    source.published("mode", b"new")
+    source.published("alarm", b"fire")
+    client.expect_publish("alarm", b"fire")
+    client.acknowledged(first)
+    payloads = take(client, 4)
+    assert (payloads[0], set(payloads[1:3]), payloads[3]) == (b"offline", {b"online", b"old"}, b"new"), payloads
+
+
+@test
+@within(120)
+@config(limits=ONE_AT_A_TIME)
+def retained_messages_follow_a_backlog_on_disk_which_live_qos_0_passes(broker):
+    leave(backend(broker, "reader", filters=["#"]))
+    pile_up(broker, range(100), topic="state", size=60000)
+    wait_until(lambda: any(line.get("on_disk_bytes") for line in ask(broker, "queues")), 60)
+    source = broker.client("source")
+    source.published("state", b"online", retain=True)
+    client = reader(broker, 1)
+    first = client.expect(p.PUBLISH)
+    client.subscribed("#", qos=1)
+    source.published("alarm", b"fire")
+    client.expect_publish("alarm", b"fire")
+    assert count(broker, WAIVED) == 1
+    client.acknowledged(first)
+    assert take(client, 100)[-1] == b"online"
+
+
+run(given)
