@@ -15,6 +15,12 @@ VMQ_EXPORT GBytes *vmq_group_get_membership(const char *group);
 /* Follows vmq_group_set_node(). `membership` may be NULL. */
 VMQ_EXPORT void vmq_group_set_membership(VmqAddr sink, const char *group, GBytes *membership);
 
+/* The highest Maximum Packet Size of the connected members on this node. 0: one of them has no limit. */
+VMQ_EXPORT uint32_t vmq_group_get_max_packet(const char *group);
+
+/* The same for the node to which `sink` relays. It follows vmq_group_set_node(). */
+VMQ_EXPORT void vmq_group_set_max_packet(VmqAddr sink, const char *group, uint32_t limit);
+
 /* Whether the session has had a shared subscription. Call it on the session's worker. */
 VMQ_EXPORT bool vmq_session_is_member(VmqAddr session);
 

@@ -276,6 +276,18 @@ vmq_group_pause(const char *group)
 	return dispatch_pause_queue(core.router, router_find_group(core.router, group));
 }
 
+uint32_t
+vmq_group_get_max_packet(const char *group)
+{
+	return dispatch_get_max_packet(core.router, router_find_group(core.router, group));
+}
+
+void
+vmq_group_set_max_packet(VmqAddr sink, const char *group, uint32_t limit)
+{
+	dispatch_set_max_packet(core.router, router_find_group(core.router, group), sink, limit);
+}
+
 Job
 deliver_describe(const VmqMsg *msg, JobKind kind)
 {

@@ -236,6 +236,14 @@ on_review(void *data)
 		inquiry_revalidate(conn_get_inquiry(conn), conn->session);
 }
 
+static uint32_t
+get_max_packet(void *data)
+{
+	const Conn *conn = data;
+
+	return conn->max_packet_size != UINT32_MAX ? conn->max_packet_size : 0;
+}
+
 static const SessionOutlet outlet = {
 	.publish = conn_send_publish,
 	.pubrel = conn_send_pubrel,
@@ -245,6 +253,7 @@ static const SessionOutlet outlet = {
 	.get_waiting = conn_get_waiting,
 	.set_throttled = on_set_throttled,
 	.is_held_up = is_held_up,
+	.get_max_packet = get_max_packet,
 	.get_silence_ms = get_silence_ms,
 	.close = on_close,
 	.hook_publish = conn_hook_publish,

@@ -35,7 +35,8 @@ typedef struct {
 	uint32_t         name; /* a hash that is the same on all nodes */
 	_Atomic uint32_t n_idle, n_free, bytes;
 	_Atomic uint32_t n_coming, bytes_coming;
-	_Atomic uint32_t n_in_flight;              /* of a session */
+	_Atomic uint32_t n_in_flight; /* of a session */
+	_Atomic uint32_t max_packet;  /* Maximum Packet Size, of a node the highest one; 0: none */
 	atomic_bool      is_awaited[NEED_NOTHING]; /* somebody has found no such room */
 	atomic_bool      is_rechecked;             /* see wake_groups() in dispatch.c */
 	atomic_bool      has_had_jobs;             /* another node, from this one */

@@ -22,11 +22,19 @@ typedef struct {
 	bool              here, elsewhere; /* where members are looked for */
 	bool              reserves;        /* in the member's capacity */
 
-	Match    chosen;
+	Match chosen;
+	uint32_t
+		highest_limit; /* choice_find_highest_limit(), once a member was too small; else 0 */
 	unsigned n_steps;
 } Choice;
 
 bool choice_make(Choice *choice); /* false: the job has to wait */
+
+/* For a job that goes to `chosen` without room: changes that if the job is too large for it. */
+void choice_avoid_too_small(Choice *choice);
+
+/* The highest Maximum Packet Size of the members that may get the job; UINT32_MAX: one has no limit. */
+uint32_t choice_find_highest_limit(Choice *choice);
 
 KeyOwner choice_find_owner(Choice *choice);
 

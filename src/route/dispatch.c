@@ -276,6 +276,18 @@ dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom 
 	unlock(router);
 }
 
+void
+dispatch_set_max_packet(Router *router, uint32_t number, VmqAddr sink, uint32_t limit)
+{
+	const Group    *group = lock_group(router, number);
+	MemberCapacity *capacity =
+		group != NULL ? choice_find_capacity(router->capacities, sink, number) : NULL;
+
+	if (capacity != NULL)
+		capacity->max_packet = limit;
+	unlock(router);
+}
+
 static uint64_t
 count_members(const Members *members)
 {
@@ -493,8 +505,12 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 	if (job != NULL)
 		way = find_way(router, group, choice);
 	if (way == WAY_NONE && (job == NULL || job->kind != JOB_QUEUED) &&
-	    members_choose(&group->members, choice->elsewhere, router->is_closing, &choice->chosen))
+	    members_choose(&group->members, choice->elsewhere, router->is_closing,
+	                   &choice->chosen)) {
 		way = WAY_UNCOUNTED;
+		if (job != NULL)
+			choice_avoid_too_small(choice);
+	}
 	if (way == WAY_NONE)
 		return;
 	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
@@ -821,6 +837,21 @@ dispatch_is_behind(Router *router, uint32_t number)
 	}
 	unlock(router);
 	return is_behind;
+}
+
+uint32_t
+dispatch_get_max_packet(Router *router, uint32_t number)
+{
+	Group   *group = lock_group(router, number);
+	uint32_t limit = 0;
+
+	if (group != NULL) {
+		Choice choice = prepare_choice(router, group, ROUTE_LOCAL_ONLY, &(Job){0});
+
+		limit = choice_find_highest_limit(&choice);
+	}
+	unlock(router);
+	return limit != UINT32_MAX ? limit : 0;
 }
 
 bool

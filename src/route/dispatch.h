@@ -68,6 +68,10 @@ bool dispatch_is_behind(Router *router, uint32_t number);
 /* For the sink that relays to a node: see vmq_group_set_room(). */
 void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room);
 
+/* See vmq_group_get_max_packet() and vmq_group_set_max_packet(); from any worker. */
+uint32_t dispatch_get_max_packet(Router *router, uint32_t number);
+void     dispatch_set_max_packet(Router *router, uint32_t number, VmqAddr sink, uint32_t limit);
+
 /* ---- the group queue; on its own worker ---- */
 
 /* VMQ_ADDR_NONE: it takes no more jobs. */

@@ -558,6 +558,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	window_rewind(&session->window);
 	received_rewind(&session->received);
 	failure_attach(session);
+	member_tell_max_packet(session);
 	session_update_groups(session);
 	if (session->scans != NULL && !core_limits()->queue_qos0)
 		retained_scans_resume(session->scans);

@@ -622,6 +622,9 @@ void failure_watch(Session *session);                           /* starts `watch
 void failure_prepare(Session *session, const Delivery *job);    /* before it is sent or queued */
 void failure_note_done(Session *session, const Delivery *done); /* any message of a member */
 
+/* Stores a dead letter of a job that exceeds the client's Maximum Packet Size. False: the job is lost. */
+bool failure_keep_too_large(Session *session, const Delivery *job);
+
 /* Counts the jobs that the client leaves. True: they must not wait for it, even if its session stays. */
 bool failure_detach(Session *session);
 
@@ -630,6 +633,7 @@ bool failure_detach(Session *session);
 void member_begin(Session *session); /* before each shared subscription */
 void member_end(Session *session);   /* it has no subscriptions any more */
 void member_offer_room(Session *session);
+void member_tell_max_packet(Session *session); /* before the router takes it for connected */
 
 /* Has to follow whatever lets the client be sent more, and should follow the opposite. */
 static inline void

@@ -11,9 +11,11 @@ POOL = "$share/g/jobs/#"
 
 
 class Worker:
-    def __init__(self, node, name, window=4, expiry=0, qos=1, filters=(POOL,), **how):
-        self.client = node.client(name, clean=False, timeout=60, **how,
-                                  properties={"session_expiry_interval": expiry, "receive_maximum": window})
+    def __init__(self, node, name, window=4, expiry=0, qos=1, filters=(POOL,), max_packet=None, **how):
+        properties = {"session_expiry_interval": expiry, "receive_maximum": window}
+        if max_packet is not None:
+            properties["maximum_packet_size"] = max_packet
+        self.client = node.client(name, clean=False, timeout=60, **how, properties=properties)
         self.jobs, self.topics, self.unfinished = [], [], []
         if not how.get("session_present"):
             self.client.subscribe(*filters, qos=qos)

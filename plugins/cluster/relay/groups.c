@@ -44,24 +44,31 @@ group_state_free(void *state)
 	g_free(state);
 }
 
+static bool
+needs_trailer(const GroupState *state)
+{
+	return state->membership != NULL || state->max_packet != 0;
+}
+
 static GByteArray *
 describe(const char *name, const GroupState *state)
 {
 	GByteArray *frame = g_byte_array_new();
 	Trailer     trailer = TRAILER_INIT;
 
+	trailer.max_frame = state->max_packet;
 	if (state->membership != NULL)
 		trailer.membership.data =
 			g_bytes_get_data(state->membership, &trailer.membership.size);
 	frame_put_group(frame, &(FrameGroup){vmq_bytes(name), state->members},
-	                state->membership != NULL ? &trailer : NULL);
+	                needs_trailer(state) ? &trailer : NULL);
 	return frame;
 }
 
 static void
 send_membership(void *name, void *state, void *link)
 {
-	if (((const GroupState *) state)->membership == NULL)
+	if (!needs_trailer(state))
 		return;
 
 	g_autoptr(GByteArray) frame = describe(name, state);
@@ -112,7 +119,8 @@ groups_update(Groups *groups, const char *name)
 {
 	static const GroupState none;
 	g_autoptr(GBytes) membership = vmq_group_get_membership(name);
-	GroupState        now = {vmq_group_count(groups->cluster->host, name), membership};
+	GroupState        now = {vmq_group_count(groups->cluster->host, name), membership,
+	                         vmq_group_get_max_packet(name)};
 	const GroupState *before = g_hash_table_lookup(groups->told, name);
 
 	if (before == NULL)
@@ -121,6 +129,9 @@ groups_update(Groups *groups, const char *name)
 	bool are_alike = membership != NULL && before->membership != NULL
 	                         ? g_bytes_equal(membership, before->membership)
 	                         : membership == before->membership;
+
+	are_alike &= now.max_packet == before->max_packet;
+
 	bool is_joined = before == &none || (now.members.n_connected > 0 &&
 	                                     (before->members.n_connected == 0 || !are_alike));
 

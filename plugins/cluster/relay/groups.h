@@ -18,6 +18,7 @@
 typedef struct {
 	VmqMembers members;
 	GBytes    *membership; /* NULL: they are all ordinary */
+	uint32_t   max_packet; /* see vmq_group_get_max_packet() */
 } GroupState;
 
 void group_state_free(void *state);

@@ -45,6 +45,7 @@ tell_broker(Peer *peer, const char *name, const GroupState *state)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
 	vmq_group_set_node(peer_get_sink(peer), name, members, peer->name);
 	vmq_group_set_membership(peer_get_sink(peer), name, state->membership);
+	vmq_group_set_max_packet(peer_get_sink(peer), name, state->max_packet);
 	credits_reset(peer->credits, name, members.n_connected);
 	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
@@ -84,7 +85,7 @@ remove_group(Peer *peer, const char *name)
 }
 
 static void
-set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes membership)
+set_group(Peer *peer, const char *name, VmqMembers members, const Trailer *trailer)
 {
 	Cluster *cluster = peer->cluster;
 	size_t   group_size;
@@ -110,7 +111,8 @@ set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes membership)
 		count_group(peer, name, -1);
 	}
 
-	GroupState state = {.members = members};
+	GroupState state = {members, .max_packet = (uint32_t) MIN(trailer->max_frame, UINT32_MAX)};
+	VmqBytes   membership = trailer->membership;
 
 	if (membership.size > 0 && cluster->group_bytes <= cluster->max_filter_bytes)
 		state.membership = g_bytes_new(membership.data, membership.size);
@@ -122,7 +124,7 @@ set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes membership)
 void
 peer_restore_group(Peer *peer, const char *name)
 {
-	set_group(peer, name, (VmqMembers){.n_away = 1}, (VmqBytes){0});
+	set_group(peer, name, (VmqMembers){.n_away = 1}, &(Trailer) TRAILER_INIT);
 }
 
 /* The first frame of a link replaces all groups. New ones come first, so that none is missing. */
@@ -140,7 +142,7 @@ peer_take_groups(Peer *peer, const Frame *frame)
 	while (frame_next_group(&rest, &group)) {
 		char *name = g_strndup((const char *) group.name.data, group.name.size);
 
-		set_group(peer, name, group.members, trailer.membership);
+		set_group(peer, name, group.members, &trailer);
 		g_hash_table_add(named, name);
 	}
 	if (!frame->is_first) {

@@ -97,9 +97,8 @@ failure_note_done(Session *session, const Delivery *done)
 
 /* Returns whether the job has become a dead letter. */
 static bool
-give_up(Session *session, InFlight *flight, const char *reason)
+keep_letter(const Session *session, const Delivery *job, const char *reason)
 {
-	const Delivery  *job = &flight->delivery;
 	g_autofree char *filter = router_name_group(core.router, job->group);
 	VmqDeadLetter    letter = {filter,
 	                           msg_topic(job->msg),
@@ -121,7 +120,23 @@ give_up(Session *session, InFlight *flight, const char *reason)
 		"client=%s; see vibemqctl dead-letters",
 		filter, reason, session->id);
 	forget(job);
-	if (job->qos == 1) {
+	return true;
+}
+
+bool
+failure_keep_too_large(Session *session, const Delivery *job)
+{
+	return job->msg->qos > 0 &&
+	       keep_letter(session, job, "larger than the Maximum Packet Size of its consumer");
+}
+
+/* The same for a job in flight, which then leaves the window. */
+static bool
+give_up(Session *session, InFlight *flight, const char *reason)
+{
+	if (!keep_letter(session, &flight->delivery, reason))
+		return false;
+	if (flight->delivery.qos == 1) {
 		session_write_done(session, flight);
 		window_complete(&session->window, flight);
 	} else { /* the client may know the identifier, and gets PUBREL */

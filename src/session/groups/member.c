@@ -67,6 +67,15 @@ member_offer_room(Session *session)
 }
 
 void
+member_tell_max_packet(Session *session)
+{
+	if (session->is_member && session->outlet != NULL &&
+	    session->outlet->get_max_packet != NULL)
+		session->rare->capacity->max_packet =
+			session->outlet->get_max_packet(session->conn);
+}
+
+void
 member_begin(Session *session)
 {
 	if (session->is_member)
@@ -74,6 +83,7 @@ member_begin(Session *session)
 	session_change_rare(session)->capacity =
 		dispatch_open_capacity(core.router, session->addr, session->id);
 	session->is_member = true;
+	member_tell_max_packet(session);
 	member_offer_room(session);
 }
 
