@@ -390,6 +390,39 @@ scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 }
 
 void
+scheduler_release(GroupScheduler *self, Delivery job)
+{
+	Matches matches = {0};
+
+	if (msg_is_expired(job.msg, vmq_now_ms())) {
+		queue_refuse(self->queue, job, DROP_EXPIRED);
+	} else if (selection_assign_released(self->selection, job.msg, &matches)) {
+		deliver_send(job.msg, &matches);
+		delivery_clear(&job);
+	} else {
+		queue_refuse(self->queue, job,
+		             (DropReason){"QoS 0, and no member was connected",
+		                          core.counters.dropped_unsent});
+	}
+	matches_free(&matches);
+}
+
+static void
+on_released(void *self, Delivery job)
+{
+	scheduler_release(self, job);
+}
+
+void
+scheduler_release_qos0(GroupScheduler *self)
+{
+	if (queue_count_qos(self->queue, 0) == 0)
+		return;
+	selection_rewind(self->selection);
+	queue_extract_qos0(self->queue, on_released, self);
+}
+
+void
 scheduler_give_backlog(GroupScheduler *self, LastMember member)
 {
 	Matches  matches = {0};
@@ -432,6 +465,12 @@ uint32_t
 scheduler_count_postponed(const GroupScheduler *self)
 {
 	return (uint32_t) selection_count_postponed(self->selection).n;
+}
+
+bool
+scheduler_can_skip_all(const GroupScheduler *self)
+{
+	return get_length(self) < MOST_SKIPPED;
 }
 
 bool

@@ -12,7 +12,7 @@
  *	its key belongs to a busy member           assign_by_key() in selection.c
  *	it or an older job of its key has failed   retries_postpone()
  *	members are returning to a backlog         ARRIVAL_MS
- *	too many jobs before it were skipped       MOST_SKIPPED in selection.c, and read_segment()
+ *	too many jobs before it were skipped       MOST_SKIPPED in selection.h, and read_segment()
  *	its segment is still being read            queue_fetch()
  *	an older job is on its way to a member     n_older in route/dispatch.c
  *	another node may have an older job         merge.h; SETTLE_MS in route/dispatch.c
@@ -83,6 +83,10 @@ void scheduler_add_returned(GroupScheduler *self, Delivery job);
 void scheduler_add_moved(GroupScheduler *self, Delivery job);
 void scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored);
 
+/* Gives a new job with QoS 0 to its member at once, or all such jobs that the queue has in memory. */
+void scheduler_release(GroupScheduler *self, Delivery job);
+void scheduler_release_qos0(GroupScheduler *self);
+
 /* The member that was the last one to unsubscribe. */
 typedef struct {
 	Match     grant;
@@ -100,6 +104,9 @@ struct Ordering *scheduler_get_ordering(const GroupScheduler *self);
 uint32_t scheduler_get_group(const GroupScheduler *self);
 bool     scheduler_is_keyed(const GroupScheduler *self);
 uint32_t scheduler_count_postponed(const GroupScheduler *self);
+
+/* Whether a member of a keyed group could skip all jobs of the queue, and one more. */
+bool scheduler_can_skip_all(const GroupScheduler *self);
 
 /* Whether members have lost the right to read the group's jobs. */
 bool scheduler_lacks_rights(GroupScheduler *self);

@@ -12,9 +12,6 @@
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
 
-/* Of a keyed group. To take a job from among them costs time in proportion. */
-#define MOST_SKIPPED 16000
-
 #define LOG_INTERVAL_MS 60000
 
 /* Where connected members are in the queue. In a keyed group all stay at 0, and are busy together. */
@@ -551,6 +548,14 @@ selection_assign(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matche
 		return true;
 	selection_set_busy(selection, place); /* the router wakes the queue when there is room */
 	return false;
+}
+
+bool
+selection_assign_released(const MemberSelection *selection, VmqMsg *msg, Matches *matches)
+{
+	Job job = deliver_describe(msg, JOB_RELEASED);
+
+	return assign(selection, msg, &job, matches);
 }
 
 void

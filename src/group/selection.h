@@ -22,6 +22,9 @@
 #include "queue/queue.h"
 #include "route/dispatch.h"
 
+/* Of a keyed group. To take a job from among them costs time in proportion. */
+#define MOST_SKIPPED 16000
+
 typedef struct MemberSelection MemberSelection;
 
 /* `filter` is the name of the group, and has to outlast the result. */
@@ -51,6 +54,9 @@ uint64_t selection_next(MemberSelection *selection);
 
 /* Finds the member that gets the job at selection_next(). False: there is none, and members skip it or wait there. */
 bool selection_assign(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *matches);
+
+/* The same for a job with QoS 0 that is not in the queue. Its member need not have room. */
+bool selection_assign_released(const MemberSelection *selection, VmqMsg *msg, Matches *matches);
 
 void selection_set_busy(MemberSelection *selection,
                         uint64_t         place); /* the members that wait there */

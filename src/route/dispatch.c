@@ -441,6 +441,22 @@ must_merge(const Group *group, const Choice *choice)
 	       (group->is_bounded || group->settled_ms > vmq_now_ms());
 }
 
+/* QoS 0 needs no room. In a keyed group it waits behind a backlog, but not for a member to connect. */
+static Way
+find_way_with_qos0(const Router *router, const Group *group, Choice *choice)
+{
+	if (!group_strategy_is_keyed(choice->strategy))
+		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
+	if ((group->n_waiting > 0 || must_merge(group, choice)) && choice->job->kind == JOB_NEW &&
+	    dispatch_is_open(router) &&
+	    (choice->here ||
+	     (choice->elsewhere && members_count_elsewhere(&group->members, true) > 0))) {
+		choice->chosen = address_queue(router, group);
+		return WAY_TO_QUEUE;
+	}
+	return choice_make(choice) ? WAY_AT_ONCE : WAY_NONE;
+}
+
 static Way
 find_way(const Router *router, Group *group, Choice *choice)
 {
@@ -459,7 +475,11 @@ find_way(const Router *router, Group *group, Choice *choice)
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
-	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
+	if (job->qos == 0 && job->kind == JOB_RELEASED)
+		return choice_make(choice) ? WAY_RELEASED : WAY_NONE;
+	if (job->qos == 0)
+		return find_way_with_qos0(router, group, choice);
+	if (!dispatch_is_open(router) && vmq_addr_is_none(group->queue))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->reserves = true;
 	if (group->n_waiting == 0 && !group->membership.is_selective && !job->is_failing &&
@@ -474,7 +494,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 static bool
 is_older(Way way)
 {
-	return way == WAY_DIRECT || way == WAY_TO_FRONT;
+	return way == WAY_AT_ONCE || way == WAY_DIRECT || way == WAY_TO_FRONT;
 }
 
 static inline Choice
@@ -504,7 +524,7 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 
 	if (job != NULL)
 		way = find_way(router, group, choice);
-	if (way == WAY_NONE && (job == NULL || job->kind != JOB_QUEUED) &&
+	if (way == WAY_NONE && (job == NULL || job->kind < JOB_QUEUED) &&
 	    members_choose(&group->members, choice->elsewhere, router->is_closing,
 	                   &choice->chosen)) {
 		way = WAY_UNCOUNTED;
@@ -515,7 +535,7 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		return;
 	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
 		group->presence.has_had_jobs = true;
-	if (choice->own_name != 0 && job != NULL && job->qos > 0)
+	if (choice->own_name != 0)
 		matches->need_stamp = true;
 	if (is_older(way))
 		group->n_older++;
@@ -575,7 +595,7 @@ dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way
 		wake_queue(router, group);
 	if (group != NULL && way > WAY_DIRECT)
 		group->n_waiting--;
-	if (group != NULL && way != WAY_TO_QUEUE)
+	if (group != NULL && way != WAY_TO_QUEUE && way != WAY_AT_ONCE)
 		tell_room(router, group);
 	if (group != NULL && members_are_none(&group->members) &&
 	    group->n_waiting + group->n_older == 0)

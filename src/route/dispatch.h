@@ -11,6 +11,7 @@
  * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
  * a job is in the queue or on its way from or to it. The group queue in turn waits for older jobs to arrive.
  * The direct way is also closed while a connected member may not read everything: only the group queue can ask about rights.
+ * A job with QoS 0 needs no room, and ignores that the direct way is closed unless its group is keyed.
  *
  * A `number` is that of a group: see router_find_group().
  *

@@ -31,6 +31,7 @@ typedef enum {
 	JOB_NEW,
 	JOB_RETURNED, /* a member had it, so it is older than those in the group's queue */
 	JOB_QUEUED,   /* it is in that queue */
+	JOB_RELEASED, /* it has QoS 0, and that queue cannot keep it waiting */
 } JobKind;
 
 typedef struct MembershipEntry MembershipEntry;
@@ -56,9 +57,11 @@ typedef struct {
 /* Where a job is going. The router counts it until dispatch_note_arrival(), except on WAY_UNCOUNTED. */
 typedef enum {
 	WAY_UNCOUNTED, /* to a member, whether that has room or not */
+	WAY_AT_ONCE,   /* the same for QoS 0 in a keyed group, where later jobs must not pass it */
 	WAY_DIRECT,    /* to a member with room, as nothing waits */
 	WAY_TO_QUEUE,
 	WAY_TO_FRONT, /* of the queue */
 	WAY_FROM_QUEUE,
+	WAY_RELEASED, /* the same, whether the member has room or not */
 	WAY_NONE,
 } Way;

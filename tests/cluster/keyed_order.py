@@ -125,6 +125,16 @@ def retained_jobs_and_a_retained_will_stay_behind_older_jobs_of_their_publisher(
     expect_order(nodes, devices, arrive(nodes, nodes[2]))
 
 
+@in_cluster(strategy="by_publisher")
+def qos_0_follows_the_jobs_that_its_publisher_has_left_at_another_node(nodes):
+    worker, devices = hire(nodes, nodes[1]), Devices()
+    devices.roam(nodes.nodes, 20)
+    for key in range(6):
+        client = devices.connect(nodes[1 + key % 3], key)
+        client.published("jobs/%d" % key, b"%d" % devices.number(key, 1)[0])
+    expect_order(nodes, devices, worker)
+
+
 def restart_each_node(nodes, expiry):
     """The worker always goes to the node that restarts next. Only the first node is drained before it stops."""
     worker, devices = hire(nodes, nodes[1], expiry=expiry), Devices()

@@ -7,6 +7,7 @@ from lib import packet as p
 from lib.backlogs import backend, leave, pile_up
 from lib.control import ask, with_control
 from lib.daemon import Daemon
+from lib.pools import POOL, Worker, finish, hold, publish_jobs
 from lib.tap import config, run, test, within
 from lib.users import LASTING
 from lib.wait import wait_until
@@ -160,6 +161,60 @@ def retained_messages_follow_a_backlog_on_disk_which_live_qos_0_passes(broker):
     assert count(broker, WAIVED) == 1
     client.acknowledged(first)
     assert take(client, 100)[-1] == b"online"
+
+
+def keyed(strategy, **limits):
+    return config(limits={"groups": [{"name": "g", "strategy": strategy, "durable_groups": True}], **limits})
+
+
+def send_qos_0(source, numbers, topic="jobs/a"):
+    for n in numbers:
+        source.published(topic, b"%d" % n)
+
+
+@test
+@keyed("by_topic")
+def in_a_keyed_group_qos_0_follows_its_key_and_an_idle_member_gets_its_own(broker):
+    workers, source = [Worker(broker, name) for name in ("one", "two")], broker.client()
+    for key in range(20):
+        publish_jobs(source, [key], topic="jobs/%d" % key)
+    finish(workers, 20)
+    busy_topic, idle_topic = (worker.topics[0] for worker in workers)
+    for worker in workers:
+        worker.jobs = []
+    publish_jobs(source, range(10), topic=busy_topic)
+    send_qos_0(source, [10], busy_topic)
+    send_qos_0(source, [11], idle_topic)
+    hold(workers[1:], 1)
+    hold(workers[:1], 4)
+    finish(workers, 12)
+    assert workers[0].jobs == list(range(11))
+
+
+@test
+@keyed("by_publisher")
+def in_a_keyed_group_qos_0_waits_for_no_absent_member(broker):
+    leave(Worker(broker, "worker"))
+    source = broker.client("source")
+    publish_jobs(source, range(10))
+    send_qos_0(source, [-1])
+    worker = Worker(broker, "worker")
+    send_qos_0(source, [10], "jobs/b")
+    finish([worker], 11)
+    assert worker.jobs == list(range(11))
+
+
+@test
+@keyed("by_topic", clients=[{"client_id": POOL, "max_queued_messages": 40}])
+def in_a_keyed_group_qos_0_displaces_nothing_and_keeps_its_own_order(broker):
+    worker, source = Worker(broker, "worker"), broker.client()
+    for n in range(40):
+        publish_jobs(source, [n])
+        send_qos_0(source, range(100 + 5 * n, 105 + 5 * n))
+    finish([worker], 240)
+    assert [job for job in worker.jobs if job < 100] == list(range(40))
+    assert [job for job in worker.jobs if job >= 100] == list(range(100, 300))
+    assert count(broker, WAIVED) > 0
 
 
 run(given)

@@ -24,6 +24,7 @@
 #include "group/ordering.h"
 #include "queue/sorted.h"
 #include "run/worker.h"
+#include "session/limits/followers.h"
 #include "session/limits/room.h"
 
 #include <vibemq/log.h>
@@ -274,6 +275,40 @@ group_queue_find(const char *filter, bool makes)
 
 /* ---- messages that have to wait ---- */
 
+static bool
+has_room_for_qos0(const Session *session, VmqMsg *msg)
+{
+	return !journal_is_stalled() && scheduler_can_skip_all(session->rare->scheduler) &&
+	       followers_have_room(session, msg);
+}
+
+/* Precedes a new job. Returns whether jobs with QoS 0 may still wait; if not, those in the queue have left it. */
+static bool
+limit_qos0(Session *session, VmqMsg *msg)
+{
+	Queue *queue = &session->queue;
+
+	if (core_limits()->queue_qos0)
+		return true;
+	if (!queue_is_list_suspended(queue)) {
+		if (!has_room_for_qos0(session, msg)) /* idle members may make room */
+			group_queue_give(session);
+		if (has_room_for_qos0(session, msg))
+			return true;
+		if (!queue_is_empty(queue))
+			followers_waive(session);
+	}
+	scheduler_release_qos0(session->rare->scheduler);
+	return false;
+}
+
+/* In a cluster, a job without a stamp would end the sorting of the queue. */
+static bool
+may_qos0_wait(Session *session, VmqMsg *msg)
+{
+	return (core.node_id == NULL || msg_job_stamp(msg) != 0) && limit_qos0(session, msg);
+}
+
 static void
 add_job(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
@@ -286,7 +321,11 @@ add_job(Session *session, VmqMsg *msg, bool is_written, Way way)
 		scheduler_add_returned(scheduler, job);
 	} else if (!scheduler_accepts(scheduler, msg)) {
 		withhold_new(session, job);
+	} else if (msg->qos == 0 && !may_qos0_wait(session, msg)) {
+		scheduler_release(scheduler, job);
 	} else {
+		if (msg->qos > 0 && queue_count_qos(&session->queue, 0) > 0)
+			limit_qos0(session, msg);
 		if (queue_is_sorted(&session->queue) && room_is_crowded(session, &job))
 			ordering_note_crowding(scheduler_get_ordering(scheduler));
 		/* A whole burst comes here before the next pass, also the jobs for idle members. */
@@ -326,7 +365,7 @@ void
 group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 {
 	Session *session = session_find_at(addr);
-	bool     is_durable = grant->flags & MATCH_DURABLE && journal_is_open();
+	bool     is_durable = grant->flags & MATCH_DURABLE && journal_is_open() && msg->qos > 0;
 	bool     is_named = session != NULL && session->rare->scheduler != NULL;
 
 	if (!is_named) {

@@ -13,8 +13,8 @@
 #define MOST_MESSAGES 32768
 #define MOST_BYTES    (UINT64_C(4) << 20)
 
-static bool
-has_room(const Session *session, VmqMsg *msg)
+bool
+followers_have_room(const Session *session, VmqMsg *msg)
 {
 	QueueSize used = queue_size(&session->queue);
 
@@ -48,7 +48,7 @@ may_begin(Session *session, VmqMsg *msg)
 	    (!session_has_output_room(session) && !session_can_defer(session)) ||
 	    (session->has_deferred && burst_blocks(session, msg)))
 		return false;
-	if (has_room(session, msg))
+	if (followers_have_room(session, msg))
 		return true;
 	followers_waive(session);
 	return false;
@@ -71,7 +71,7 @@ bool
 followers_make_way(Session *session, VmqMsg *msg)
 {
 	if (session->outlet != NULL) {
-		if (has_room(session, msg))
+		if (followers_have_room(session, msg))
 			return false;
 		followers_waive(session);
 		return queue_has_qos0(&session->queue);
@@ -79,12 +79,6 @@ followers_make_way(Session *session, VmqMsg *msg)
 	if (queue_has_qos0(&session->queue) && !room_suffices(session, &(Delivery){.msg = msg}))
 		followers_drop(session, "QoS 0, and the queue of the offline client was full");
 	return false;
-}
-
-static bool
-has_qos0(G_GNUC_UNUSED void *unused, Delivery *delivery)
-{
-	return delivery->qos == 0;
 }
 
 typedef struct {
@@ -103,7 +97,6 @@ drop(void *data, Delivery delivery)
 void
 followers_drop(Session *session, const char *why)
 {
-	if (queue_count_qos(&session->queue, 0) > 0)
-		queue_extract(&session->queue, has_qos0, drop,
-		              &(Dropping){&session->queue, {why, core.counters.dropped_unsent}});
+	queue_extract_qos0(&session->queue, drop,
+	                   &(Dropping){&session->queue, {why, core.counters.dropped_unsent}});
 }

@@ -9,6 +9,8 @@
  * Followers must not displace other messages, or go to disk. So when the queue gets too long, the order is *waived*:
  * they leave the queue at once, and there are no new ones until it has shrunk by half.
  *
+ * The queue of a keyed group has the same limit for its jobs with QoS 0 (groups/group_queue.c).
+ *
  * Threads: the worker of the session.
  */
 #pragma once
@@ -21,6 +23,9 @@ followers_block_all(const Session *session)
 {
 	return queue_has_qos0(&session->queue) && !queue_lists_topics(&session->queue);
 }
+
+/* Whether the queue is short enough for followers, also with this new message. */
+bool followers_have_room(const Session *session, VmqMsg *msg);
 
 /* Whether a new message with QoS 0 becomes a follower. The client is connected, and its queue is not empty. */
 bool followers_admit(Session *session, VmqMsg *msg);
