@@ -34,8 +34,8 @@ VMQ_EXPORT void vmq_group_set_draft_returns(uint64_t packed);
 /* Whether the group has connected members on this node, and all of them have a burst to read first. */
 VMQ_EXPORT bool vmq_group_is_behind(const char *group);
 
-/* Returns whether the group's strategy keeps the order of each publisher or topic. */
-VMQ_EXPORT bool vmq_group_is_keyed(const char *group);
+/* Returns whether the group keeps its jobs in order: it is keyed, or has at most one connected member in a cluster. */
+VMQ_EXPORT bool vmq_group_is_merged(const char *group);
 
 /*
  * The group's queue is about to move to another node, and gives out no more jobs here. Returns

@@ -125,7 +125,7 @@
 	COUNTER(jobs_postponed, "vibemq_group_jobs_postponed_total", \
 	        "Times that a job of a shared group had to wait, because it had come back several times") \
 	COUNTER(order_waived, "vibemq_group_order_waived_total", \
-	        "Times that a keyed group stopped waiting for the older jobs of other nodes") \
+	        "Times that a shared group stopped waiting for the older jobs of other nodes") \
 	COUNTER(jobs_given_up, "vibemq_group_dead_letters_total", \
 	        "Jobs of shared groups that became dead letters, after max_deliveries or for their size") \
 	COUNTER(ack_timeouts, "vibemq_group_ack_timeouts_total", \

@@ -265,9 +265,12 @@ get_strategy(const char *group)
 }
 
 bool
-vmq_group_is_keyed(const char *group)
+vmq_group_is_merged(const char *group)
 {
-	return group_strategy_is_keyed(get_strategy(group));
+	return group_strategy_is_keyed(get_strategy(group)) ||
+	       (core.node_id != NULL &&
+	        !dispatch_take_census(core.router, router_find_group(core.router, group))
+	                 .has_several);
 }
 
 bool

@@ -82,7 +82,7 @@ topic_is_sys(VmqBytes topic)
 }
 
 /*
- * Returns the stamp by which the queues of a keyed group are merged, or 0 if the message has none. The stamp of a
+ * Returns the stamp by which the queues of a group are merged, or 0 if the message has none. The stamp of a
  * retained message orders only its topic, and a will has that of its CONNECT. So groups get a copy with a new one.
  */
 static inline VmqStamp

@@ -155,7 +155,7 @@ deliver(VmqMsg *msg, const Matches *matches)
 	return VMQ_REASON_SUCCESS;
 }
 
-/* Gives the jobs of keyed groups their stamp: see msg_job_stamp(). */
+/* In a cluster, gives jobs their stamp: see msg_job_stamp(). */
 static VmqReason
 deliver_with_jobs(VmqMsg *msg, const Matches *matches)
 {

@@ -295,6 +295,7 @@ ordering_free(Ordering *self)
 	merge_clear(&self->merge);
 	report(self, VMQ_JOBS_NONE, false);
 	queue_stop_sorting(self->queue);
+	selection_set_limit(self->selection, VMQ_JOBS_NONE);
 	dispatch_set_bounded(core.router, self->group, false);
 	worker_stop_timer(worker_here(), &self->due);
 	g_free(self);

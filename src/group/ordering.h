@@ -9,7 +9,9 @@
  * A queue that is not sorted appends all jobs, tells no bound, and waits for none. That still keeps the order of each
  * publisher that stays on its node. It is sorted again when the cause has ended, and it has no segments.
  *
- * Owner:   the GroupScheduler of a keyed group in a cluster.   Threads: its worker.
+ * Any other group takes part in the same way while it has at most one connected member.
+ *
+ * Owner:   the GroupScheduler of such a group in a cluster.   Threads: its worker.
  */
 #pragma once
 

@@ -11,6 +11,7 @@
 #include "queue/sorted.h"
 #include "run/worker.h"
 
+#include <internal/membership.h>
 #include <vibemq/log.h>
 
 /*
@@ -41,7 +42,7 @@ struct GroupScheduler {
 	void (*on_due)(Queue *queue);
 
 	MemberSelection *selection;
-	Ordering        *ordering;  /* NULL unless the group is keyed, and this is a cluster */
+	Ordering        *ordering;  /* NULL unless the group is merged, and this is a cluster */
 	uint32_t         n_counted; /* the length of the queue that the router knows */
 	bool             reads_past_skipped; /* it counts in n_reading_past_skipped */
 	bool has_moved_jobs; /* another node's queue was added since this one was empty */
@@ -249,7 +250,8 @@ update_presence(GroupScheduler *self)
 {
 	if (self->presence == MEMBERS_ARRIVING)
 		return;
-	if (!selection_is_keyed(self->selection) || queue_is_empty(self->queue)) {
+	if (queue_is_empty(self->queue) ||
+	    !group_strategy_is_keyed(limits_get_group_strategy(core_limits(), self->filter))) {
 		self->presence = MEMBERS_PRESENT;
 	} else if (!dispatch_take_census(core.router, self->group).has_connected) {
 		self->presence = MEMBERS_AWAY;
@@ -345,6 +347,14 @@ scheduler_note_insertion(GroupScheduler *self, uint64_t place, VmqMsg *msg)
 }
 
 void
+scheduler_hear_bound(GroupScheduler *self, const char *node, VmqNodeBound heard)
+{
+	update_selection(self); /* the last but one member may have just left */
+	if (self->ordering != NULL)
+		merge_hear(&self->ordering->merge, node, heard, vmq_now_ms());
+}
+
+void
 scheduler_add_returned(GroupScheduler *self, Delivery job)
 {
 	Returns returns = returns_get(job.msg, self->group);
@@ -366,7 +376,7 @@ void
 scheduler_add_moved(GroupScheduler *self, Delivery job)
 {
 	self->has_moved_jobs = true;
-	if (job.is_ahead && scheduler_is_keyed(self) &&
+	if (job.is_ahead && scheduler_is_merged(self) &&
 	    !(queue_is_sorted(self->queue) && msg_job_stamp(job.msg) != 0)) {
 		job.is_ahead = false; /* it precedes only the segments that are still to come */
 		queue_add(self->queue, job, QUEUE_BACK);
@@ -383,7 +393,7 @@ scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored)
 	self->has_moved_jobs = true;
 	if (self->ordering != NULL)
 		ordering_warn(self->ordering, NULL, "has taken over a backlog on disk");
-	if (scheduler_is_keyed(self))
+	if (scheduler_is_merged(self))
 		queue_pin_tail(self->queue);
 	queue_add_segments(self->queue, stored, SEGMENTS_MERGED);
 	selection_rewind(self->selection);
@@ -456,9 +466,9 @@ scheduler_get_group(const GroupScheduler *self)
 }
 
 bool
-scheduler_is_keyed(const GroupScheduler *self)
+scheduler_is_merged(const GroupScheduler *self)
 {
-	return group_strategy_is_keyed(limits_get_group_strategy(core_limits(), self->filter));
+	return vmq_group_is_merged(self->filter);
 }
 
 uint32_t

@@ -36,6 +36,8 @@
 #include "queue/queue.h"
 #include "route/matches.h"
 
+#include <internal/bounds.h>
+
 /*
  * How long jobs wait for a member that is missing. That member may be on its way from one node to another, or come
  * later in a backup.
@@ -71,13 +73,15 @@ void scheduler_note_loss(GroupScheduler *self, const QueueLoss *loss); /* for Qu
 /* For QueueOps.on_insert. */
 void scheduler_note_insertion(GroupScheduler *self, uint64_t place, VmqMsg *msg);
 
+void scheduler_hear_bound(GroupScheduler *self, const char *node, VmqNodeBound heard);
+
 /* ---- changes that the scheduler makes; scheduler_note_growth() and a pass follow them ---- */
 
 /* A member has left this job, so it goes to the front. */
 void scheduler_add_returned(GroupScheduler *self, Delivery job);
 
 /*
- * The group's queue on another node had these. A keyed group that cannot sort them in puts them behind all jobs
+ * The group's queue on another node had these. A merged group that cannot sort them in puts them behind all jobs
  * that are here, because these include the older ones that the other node has sent in advance.
  */
 void scheduler_add_moved(GroupScheduler *self, Delivery job);
@@ -98,11 +102,11 @@ void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 
 /* ---- questions ---- */
 
-/* Returns NULL unless the group is keyed, and this is a cluster. Accepts NULL. */
+/* Returns NULL unless the group is merged (vmq_group_is_merged()), and this is a cluster. Accepts NULL. */
 struct Ordering *scheduler_get_ordering(const GroupScheduler *self);
 
 uint32_t scheduler_get_group(const GroupScheduler *self);
-bool     scheduler_is_keyed(const GroupScheduler *self);
+bool     scheduler_is_merged(const GroupScheduler *self);
 uint32_t scheduler_count_postponed(const GroupScheduler *self);
 
 /* Whether a member of a keyed group could skip all jobs of the queue, and one more. */

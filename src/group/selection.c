@@ -209,12 +209,16 @@ find_cursors(MemberSelection *selection, uint64_t least_kept)
 }
 
 static void
-update_keys(MemberSelection *selection, uint32_t owners_version)
+update_keys(MemberSelection *selection, const GroupCensus *census)
 {
 	const Limits *limits = core_limits();
+	uint32_t      owners_version = census->owners_version;
 	uint32_t      rules_version = limits->n_reloads + access_get_epoch();
 
-	if (!group_strategy_is_keyed(limits_get_group_strategy(limits, selection->filter))) {
+	if (!group_strategy_is_keyed(limits_get_group_strategy(limits, selection->filter)) &&
+	    (core.node_id == NULL || census->has_several)) {
+		if (selection->keys != NULL)
+			selection_rewind(selection);
 		g_clear_pointer(&selection->keys, key_index_free);
 		return;
 	}
@@ -234,7 +238,7 @@ selection_update(MemberSelection *selection, uint64_t n_in_memory)
 	GroupCensus census = dispatch_take_census(core.router, selection->group);
 	uint32_t    version = census.membership_version;
 
-	update_keys(selection, census.owners_version);
+	update_keys(selection, &census);
 	if (selection->retries != NULL && retries_update(selection->retries))
 		selection_rewind(selection);
 	if (version == 0 ||

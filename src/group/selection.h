@@ -7,7 +7,7 @@
  * member with the highest ones.
  *
  * In a *keyed* group (by_publisher, by_topic) a job goes only to the owner of its key. While that has no room, the others
- * skip the job, too (key_index.h).
+ * skip the job, too (key_index.h). In a cluster, any group with at most one connected member counts as keyed here.
  *
  * The plugins are asked by a member's names (route/membership.h), so they do not know the rights of its token. The
  * member's session has the last word, and returns a job that it may not read (session/rights/withhold.c).

@@ -427,6 +427,13 @@ get_owners_version(const Router *router, const Group *group)
 	return group->n_changes + router->is_closing;
 }
 
+/* In a cluster, such a group is served like a keyed one in which that member owns all keys. */
+static bool
+has_at_most_one(const Group *group)
+{
+	return group->n_connected <= 1;
+}
+
 static bool
 must_queue_wait(const Group *group)
 {
@@ -511,7 +518,12 @@ prepare_choice(const Router *router, Group *group, RouteFlags flags, const Job *
 
 	if (job != NULL && job->get_strategy != NULL)
 		choice.strategy = job->get_strategy(group->text);
-	if (group_strategy_is_keyed(choice.strategy) && job->node != NULL)
+	if (job == NULL || job->node == NULL)
+		return choice;
+	if (!group_strategy_is_keyed(choice.strategy) && has_at_most_one(group) &&
+	    (job->qos > 0 || job->kind == JOB_QUEUED))
+		choice.strategy = GROUP_BY_PUBLISHER;
+	if (group_strategy_is_keyed(choice.strategy))
 		choice.own_name = choice_hash(vmq_bytes(job->node));
 	return choice;
 }
@@ -535,7 +547,7 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		return;
 	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
 		group->presence.has_had_jobs = true;
-	if (choice->own_name != 0)
+	if (choice->own_name != 0 || (job != NULL && job->node != NULL && job->qos > 0))
 		matches->need_stamp = true;
 	if (is_older(way))
 		group->n_older++;
@@ -793,6 +805,7 @@ dispatch_take_census(Router *router, uint32_t number)
 			count_members(members) > 0 || members_find_lasting_keeper(members) != NULL;
 		census.has_connected =
 			members->connected.n + members_count_elsewhere(members, true) > 0;
+		census.has_several = !has_at_most_one(group);
 		census.n_connected_here = members->connected.n;
 		census.owners_version = get_owners_version(router, group);
 		census.n_suspended = members->suspended.n;

@@ -57,7 +57,7 @@ typedef struct {
 	unsigned  n_ids, ids_room;
 	unsigned  n_groups, groups_room;
 	uint32_t  last_group; /* the newest group that existed during the search, matching or not */
-	bool      need_stamp; /* dispatch_assign() has found a keyed group in a cluster */
+	bool      need_stamp; /* dispatch_assign() has found a job that may be merged */
 } Matches;
 
 /* Makes it empty, and keeps its memory. */

@@ -9,6 +9,7 @@ from lib.backlogs import leave
 from lib.control import ask
 from lib.keyed import BOUNDS, LARGE, ON_DISK, Devices, await_jobs, await_on_disk, hire, make_nodes, sum_counter
 from lib.mqtt import Closed
+from lib.pair import await_filters
 from lib.pools import Worker, finish, of_group
 from lib.tap import diagnose, run, test, within
 from lib.wait import TooLate, wait_until
@@ -133,6 +134,38 @@ def qos_0_follows_the_jobs_that_its_publisher_has_left_at_another_node(nodes):
         client = devices.connect(nodes[1 + key % 3], key)
         client.published("jobs/%d" % key, b"%d" % devices.number(key, 1)[0])
     expect_order(nodes, devices, worker)
+
+
+@in_cluster(strategy="prefer_local")
+def the_only_member_of_a_group_without_keys_gets_the_oldest_jobs_first(nodes):
+    leave(hire(nodes, nodes[1]))
+    devices = Devices()
+    devices.roam(nodes.nodes * 2, 20)
+    expect_order(nodes, devices, arrive(nodes, nodes[2]))
+
+
+@in_cluster(strategy="round_robin")
+def the_backlog_of_several_members_is_merged_for_the_one_that_returns(nodes):
+    workers, devices = [hire(nodes, nodes[i], "w%d" % i) for i in (1, 2)], Devices()
+    devices.roam(nodes.nodes, 20)
+    for worker in workers:
+        worker.client.drop()
+    for node in nodes[1], nodes[2]:
+        await_filters(node, *nodes.without(node))
+    expect_order(nodes, devices, arrive(nodes, nodes[3]), may_repeat=True)
+
+
+@in_cluster(strategy="prefer_local", copy=False)
+def several_members_of_a_group_without_keys_wait_for_no_node(nodes):
+    workers, devices = [hire(nodes, nodes[1], "first")], Devices()
+    devices.send(nodes[3], 0, 300)
+    newer = devices.send(nodes[1], 1, 50)
+    workers.append(hire(nodes, nodes[1], "second"))
+    nodes[3].freeze()
+    await_jobs(workers, newer)
+    assert count_waivers(nodes) == 0
+    nodes[3].thaw()
+    await_jobs(workers, range(350))
 
 
 def restart_each_node(nodes, expiry):

@@ -33,7 +33,7 @@
 
 typedef struct {
 	char *client_id, *mount;
-	enum { LEFT_READY, LEFT_KEYED_GROUP, LEFT_PAUSED_GROUP } state; /* see prepare_move() */
+	enum { LEFT_READY, LEFT_MERGED_GROUP, LEFT_PAUSED_GROUP } state; /* see prepare_move() */
 } Left;
 
 /* What a worker has found. It may still be under way when the hand-over has ended. */
@@ -115,7 +115,7 @@ static void
 on_group(const char *group, const char *mount, void *sessions)
 {
 	Left left = {g_strdup(group), g_strdup(mount),
-	             vmq_group_is_keyed(group) ? LEFT_KEYED_GROUP : LEFT_READY};
+	             vmq_group_is_merged(group) ? LEFT_MERGED_GROUP : LEFT_READY};
 
 	g_array_append_val((GArray *) sessions, left);
 }
@@ -214,13 +214,13 @@ are_jobs_acknowledged(const Handover *handover)
 }
 
 /*
- * Returns whether the session may move now. The queue of a keyed group first pauses until the peers have
+ * Returns whether the session may move now. The queue of a merged group first pauses until the peers have
  * the jobs that it has sent. Otherwise later jobs could overtake these by way of the queue's next node.
  */
 static bool
 prepare_move(Handover *handover, Left *left)
 {
-	if (left->state == LEFT_KEYED_GROUP && vmq_group_pause(left->client_id)) {
+	if (left->state == LEFT_MERGED_GROUP && vmq_group_pause(left->client_id)) {
 		note_job_ends(handover);
 		left->state = LEFT_PAUSED_GROUP;
 	}

@@ -5,7 +5,6 @@
 #include "core/deliver.h"
 #include "core/hooks.h"
 #include "group/former_members.h"
-#include "group/ordering.h"
 #include "run/worker.h"
 
 #include <internal/membership.h>
@@ -69,10 +68,8 @@ update_lasting(Session *session, const News *news)
 static void
 take_news(Session *session, const News *news)
 {
-	Ordering *ordering = scheduler_get_ordering(session->rare->scheduler);
-
-	if (news->kind == NEWS_BOUND && ordering != NULL)
-		merge_hear(&ordering->merge, news->node, news->heard, vmq_now_ms());
+	if (news->kind == NEWS_BOUND)
+		scheduler_hear_bound(session->rare->scheduler, news->node, news->heard);
 	if (news->kind == NEWS_JOINED || news->kind == NEWS_LEFT)
 		update_lasting(session, news);
 	group_queue_update(session);
@@ -152,7 +149,7 @@ group_left(const char *filter, const MembershipEntry *member, LastMember last, V
 void
 vmq_group_hear_bound(const char *group, const char *node, VmqNodeBound heard)
 {
-	if (!vmq_group_is_keyed(group) || !dispatch_is_open(core.router))
+	if (!vmq_group_is_merged(group) || !dispatch_is_open(core.router))
 		return;
 
 	News news = {NEWS_BOUND, g_strdup(group), .node = g_strdup(node), .heard = heard};

@@ -205,7 +205,7 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 
 /*
  * A job returns through the router, and so comes before those that wait here. But it has to keep its
- * place if its group is keyed, or if the queue has segments.
+ * place if its group is merged, or if the queue has segments.
  */
 static void
 load_moved_message(Session *session, const ImageDelivery *stored)
@@ -213,7 +213,7 @@ load_moved_message(Session *session, const ImageDelivery *stored)
 	if (session != NULL && session->kind != SESSION_GROUP_QUEUE)
 		load_message(session, stored, FROM_MOVE);
 	else if (session != NULL && session->rare->scheduler != NULL && !stored->is_sent &&
-	         (scheduler_is_keyed(session->rare->scheduler) ||
+	         (scheduler_is_merged(session->rare->scheduler) ||
 	          queue_has_segments(&session->queue) || is_ahead(stored)))
 		group_queue_take_over(session, stored);
 	else
