@@ -504,7 +504,7 @@ is_older(Way way)
 	return way == WAY_AT_ONCE || way == WAY_DIRECT || way == WAY_TO_FRONT;
 }
 
-static inline Choice
+static inline __attribute__((always_inline)) Choice
 prepare_choice(const Router *router, Group *group, RouteFlags flags, const Job *job)
 {
 	Choice choice = {.members = &group->members,
