@@ -45,7 +45,7 @@ export const login_card = (problem) => h(
 		field('Password', 'password', {type: 'password', required: true, autocomplete: 'current-password'}),
 		h('button.primary', 'Sign in'),
 		h('small.soft', 'No user yet? On the broker, run ', h('code', "vibemqctl user add NAME --roles ''"), ' and then ',
-			h('code', 'vibemqctl user console NAME --rights read'), '. This needs the plugin auth.')),
+			h('code', "vibemqctl user console NAME --rights read"), '. This needs the plugin auth.')),
 	form('stack.by-token', ({token}) => use_token(token.trim()),
 		field('Or an API token', 'token', {type: 'password', required: true,
 			hint: 'An API token from your administrator. Tokens are set in the configuration of the HTTP plugin.'}),
