@@ -32,9 +32,7 @@ typedef struct {
 	bool is_excused; /* its expiry, an UNSUBSCRIBE or a lost connection may drop it */
 	bool may_repeat; /* it was not acknowledged when a connection ended */
 
-	/* A message with QoS 0 may pass an earlier one only for these reasons. */
-	bool    was_blocked; /* its topic had buffered messages when it was published */
-	int64_t n_waived;    /* the counter when it was published; -1: the order was waived then */
+	int64_t n_waived; /* vibemq_topic_order_waived_total when it was published; -1: the order was waived then */
 } Promise;
 
 static Promise promises[MOST_MESSAGES];
@@ -56,9 +54,10 @@ typedef struct {
 	Unsubscribe unsubscribes[N_TOPICS];
 	int         n_retained_owed;       /* at most */
 	int         newest_copy[N_TOPICS]; /* of those that a SUBSCRIBE has brought */
-	bool        has_returned_jobs;
-	bool        has_resumed_scan; /* it also finds what was retained after its SUBSCRIBE */
-	GQueue      unacknowledged;   /* of the viewer's Packet */
+	int    last_buffered[N_TOPICS]; /* the last step in which the burst buffer had the topic */
+	bool   has_returned_jobs;
+	bool   has_resumed_scan; /* it also finds what was retained after its SUBSCRIBE */
+	GQueue unacknowledged;   /* of the viewer's Packet */
 
 	int qos1_read; /* the last step in which a member read a message with QoS 1 */
 
@@ -105,6 +104,19 @@ count_waived(void)
 	return vmq_counter_read(core.counters.topic_order_waived);
 }
 
+static void
+note_buffered(int topic)
+{
+	if (!viewer.session->has_deferred || world.last_buffered[topic] == now)
+		return;
+
+	VmqDraft draft = draft_of(topics[topic], "", 0);
+	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
+
+	if (burst_blocks(viewer.session, msg))
+		world.last_buffered[topic] = now;
+}
+
 /* ---- what arrives ---- */
 
 static void
@@ -116,9 +128,9 @@ check_order(Reader *reader, int number)
 
 	require(message->qos > 0 || MAX(newest[0], newest[1]) <= number,
 	        "rule 2: message %d with QoS 0 on %s was passed", number, topics[message->topic]);
-	require(newest[0] <= number || promise->may_repeat || promise->was_blocked ||
-	                promises[newest[0]].was_blocked || promise->n_waived != count_waived() ||
-	                is_shared(message->topic),
+	require(newest[0] <= number || promise->may_repeat ||
+	                world.last_buffered[message->topic] >= message->published ||
+	                promise->n_waived != count_waived() || is_shared(message->topic),
 	        "rule 2: message %d on %s was passed by QoS 0", number, topics[message->topic]);
 	require(world.newest_copy[message->topic] <= number || promise->may_repeat ||
 	                promise->n_waived != count_waived() || world.has_resumed_scan,
@@ -136,6 +148,8 @@ receive(Reader *reader, const Packet *packet)
 	Message     *message = &messages[packet->number];
 	Unsubscribe *unsubscribe = &world.unsubscribes[message->topic];
 
+	for (int topic = 0; topic < N_TOPICS; topic++)
+		note_buffered(topic);
 	if (packet->is_retained) {
 		world.newest_copy[message->topic] =
 			MAX(world.newest_copy[message->topic], packet->number);
@@ -168,15 +182,6 @@ acknowledge(void)
 
 /* ---- the steps ---- */
 
-static bool
-is_buffered(int topic)
-{
-	VmqDraft draft = draft_of(topics[topic], "", 0);
-	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
-
-	return viewer.session->has_deferred && burst_blocks(viewer.session, msg);
-}
-
 static void
 send_one(int topic, uint8_t qos, int size)
 {
@@ -184,9 +189,9 @@ send_one(int topic, uint8_t qos, int size)
 
 	promises[n_messages] = (Promise){
 		world.is_subscribed[topic], expiry_s != VMQ_NO_EXPIRY,
-		.was_blocked = is_buffered(topic),
 		.n_waived = queue_is_list_suspended(&viewer.session->queue) ? -1 : count_waived()};
 	submit_expiring(topic, qos, (size_t) size, roll(0, 50) == 0, expiry_s);
+	note_buffered(topic);
 }
 
 static void
