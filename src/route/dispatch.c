@@ -452,6 +452,12 @@ must_merge(const Group *group, const Choice *choice)
 static Way
 find_way_with_qos0(const Router *router, const Group *group, Choice *choice)
 {
+	if (choice->job->kind == JOB_RELEASED) {
+		/* A reload may have changed the strategy. The owner of a key needs no room. */
+		if (!group_strategy_is_keyed(choice->strategy))
+			choice->strategy = GROUP_BY_PUBLISHER;
+		return choice_make(choice) ? WAY_RELEASED : WAY_NONE;
+	}
 	if (!group_strategy_is_keyed(choice->strategy))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	if ((group->n_waiting > 0 || must_merge(group, choice)) && choice->job->kind == JOB_NEW &&
@@ -482,8 +488,6 @@ find_way(const Router *router, Group *group, Choice *choice)
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
-	if (job->qos == 0 && job->kind == JOB_RELEASED)
-		return choice_make(choice) ? WAY_RELEASED : WAY_NONE;
 	if (job->qos == 0)
 		return find_way_with_qos0(router, group, choice);
 	if (!dispatch_is_open(router) && vmq_addr_is_none(group->queue))
