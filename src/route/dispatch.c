@@ -427,13 +427,6 @@ get_owners_version(const Router *router, const Group *group)
 	return group->n_changes + router->is_closing;
 }
 
-/* In a cluster, such a group is served like a keyed one in which that member owns all keys. */
-static bool
-has_at_most_one(const Group *group)
-{
-	return group->n_connected <= 1;
-}
-
 static bool
 must_queue_wait(const Group *group)
 {
@@ -524,7 +517,8 @@ prepare_choice(const Router *router, Group *group, RouteFlags flags, const Job *
 		choice.strategy = job->get_strategy(group->text);
 	if (job == NULL || job->node == NULL)
 		return choice;
-	if (!group_strategy_is_keyed(choice.strategy) && has_at_most_one(group) &&
+	/* In a cluster, a single member is served as if it owned all keys of a keyed group. */
+	if (!group_strategy_is_keyed(choice.strategy) && group->n_connected <= 1 &&
 	    (job->qos > 0 || job->kind == JOB_QUEUED))
 		choice.strategy = GROUP_BY_PUBLISHER;
 	if (group_strategy_is_keyed(choice.strategy))
@@ -809,7 +803,7 @@ dispatch_take_census(Router *router, uint32_t number)
 			count_members(members) > 0 || members_find_lasting_keeper(members) != NULL;
 		census.has_connected =
 			members->connected.n + members_count_elsewhere(members, true) > 0;
-		census.has_several = !has_at_most_one(group);
+		census.has_several = group->n_connected > 1;
 		census.n_connected_here = members->connected.n;
 		census.owners_version = get_owners_version(router, group);
 		census.n_suspended = members->suspended.n;

@@ -10,7 +10,6 @@
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
-#include "session/limits/followers.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>

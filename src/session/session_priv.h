@@ -615,6 +615,11 @@ void group_joined(const char *filter, const MembershipEntry *member);
 VmqAddr group_hold(const char *filter);
 void group_left(const char *filter, const MembershipEntry *member, LastMember last, VmqAddr hold);
 
+/* ---- limits/followers.c ---- */
+
+/* Drops and counts the QoS 0 messages in the queue's memory. `why` is a static text. */
+void followers_drop(Session *session, const char *why);
+
 /* ---- failure.c ---- */
 
 void failure_attach(Session *session);

@@ -76,12 +76,6 @@ session_send_direct(Session *session, const VmqDraft *draft)
 	return VMQ_REASON_SUCCESS;
 }
 
-uint64_t
-tentative_count_messages(const Session *session)
-{
-	return session->rare->tentative != NULL ? session->rare->tentative->messages->len : 0;
-}
-
 /* No limit applies, because the session had the filter a moment ago. */
 static void
 restore_filter(Session *session, const char *filter, const SubscribeRequest *before)

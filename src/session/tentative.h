@@ -25,8 +25,6 @@ void tentative_begin_call(Session *session, const char *plugin);
  */
 void tentative_note_filter(Session *session, const char *filter, bool is_change);
 
-uint64_t tentative_count_messages(const Session *session); /* in the list */
-
 /* The filter is granted, so all calls take effect. */
 void tentative_confirm(Session *session);
 

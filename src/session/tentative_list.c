@@ -23,3 +23,9 @@ tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant, b
 	session->is_known |= is_written;
 	tentative_hold(session, delivery);
 }
+
+uint64_t
+tentative_count_messages(const Session *session)
+{
+	return session->rare->tentative != NULL ? session->rare->tentative->messages->len : 0;
+}

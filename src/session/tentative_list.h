@@ -21,3 +21,5 @@ void tentative_hold(Session *session, Delivery delivery); /* with HOLD_TENTATIVE
 /* The same for a message that a hook has published, and that the router has matched to the session. */
 void tentative_hold_published(Session *session, VmqMsg *msg, const VmqGrant *grant,
                               bool is_written);
+
+uint64_t tentative_count_messages(const Session *session); /* in the list */

@@ -31,7 +31,7 @@ def reader(broker, present=0):
 
 
 def block(broker):
-    """Returns a reader of "#", its unacknowledged message, and a publisher. The window is full, and a will is queued."""
+    """Returns a reader of "#", its unacknowledged message, and a publisher. A will waits for the full window."""
     client, source = reader(broker), broker.client("source")
     client.subscribed("#", qos=1)
     source.published("first", b"", 1)

@@ -2,6 +2,7 @@
 /* followers.c - QoS 0 messages that wait in a client's queue for the earlier messages of their topic */
 #include "session/limits/followers.h"
 
+#include "core/retained.h"
 #include "journal/journal.h"
 #include "session/burst/burst.h"
 #include "session/inspect.h"
@@ -65,6 +66,16 @@ followers_admit(Session *session, VmqMsg *msg)
 
 	/* The list lacks the messages in flight that are still to be sent again. */
 	return queue_has_topic(queue, msg) || !window_is_all_sent(&session->window);
+}
+
+/* A scan leaves out a retained message that was replaced. Any other one would arrive after this newer message. */
+bool
+followers_would_pass_retained(const VmqMsg *msg)
+{
+	g_autoptr(VmqMsg) retained =
+		msg->retain ? NULL : retained_find(core.retained, msg_topic(msg));
+
+	return retained != NULL;
 }
 
 bool

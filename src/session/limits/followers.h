@@ -39,5 +39,5 @@ bool followers_make_way(Session *session, VmqMsg *msg);
 /* Counts and logs that QoS 0 may overtake the queued messages, unless the order is waived already. */
 void followers_waive(Session *session);
 
-/* Drops and counts the QoS 0 messages in the queue's memory. `why` is a static text. */
-void followers_drop(Session *session, const char *why);
+/* Whether a new message has to wait for a scan of retained messages, which may still find one for its topic. */
+bool followers_would_pass_retained(const VmqMsg *msg);
