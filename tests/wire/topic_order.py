@@ -91,6 +91,15 @@ def qos_0_waits_for_a_message_in_flight_that_is_still_to_be_sent_again(broker):
 
 
 @test
+def no_message_passes_one_of_its_topic_with_qos_2_that_waits_for_the_disk(broker):
+    client, source = reader(broker), broker.client("source")
+    client.subscribed("#", qos=2)
+    levels = [2, 0, 1, 0] * 5
+    source.send(b"".join(p.publish(5, "state", b"%d" % n, qos, n + 1 if qos else None) for n, qos in enumerate(levels)))
+    assert [int(client.expect(p.PUBLISH).payload) for _ in levels] == list(range(len(levels)))
+
+
+@test
 @config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
 def at_half_of_a_limit_qos_0_goes_ahead_and_that_is_counted_once(broker):
     client, first, source = block(broker)

@@ -119,7 +119,8 @@ withhold_sent(Session *session, InFlight *flight)
 bool
 rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new)
 {
-	if (applied == access_get_epoch())
+	/* QoS 0 is held only for the order of its topic, and counts as sent. */
+	if (applied == access_get_epoch() || packet_id == 0)
 		return true;
 
 	InFlight *flight = window_find(&session->window, packet_id);
