@@ -209,6 +209,24 @@ update_sorting(Ordering *self, bool has_members_here)
 	return n == 0 || queue_is_sorted(queue);
 }
 
+/*
+ * Only keys change their owners. A single member needs no such wait: each node that has jobs has told so
+ * already, with VMQ_JOBS_UNASSIGNED.
+ */
+static int64_t
+get_settled_ms(const Ordering *self)
+{
+	return group_strategy_is_keyed(limits_get_group_strategy(core_limits(), self->filter))
+	               ? dispatch_take_census(core.router, self->group).settled_ms
+	               : 0;
+}
+
+bool
+ordering_awaits_nodes(const Ordering *self)
+{
+	return self->merge.n_others > 0 || get_settled_ms(self) > vmq_now_ms();
+}
+
 void
 ordering_begin_pass(Ordering *self)
 {
@@ -220,7 +238,7 @@ ordering_begin_pass(Ordering *self)
 	self->has_yielded |= self->takes_part && census.has_connected && self->merge.n_others > 0;
 	self->has_yielded &= !queue_is_empty(self->queue);
 
-	VmqStamp limit = census.settled_ms > vmq_now_ms() ? 0 : self->merge.limit;
+	VmqStamp limit = get_settled_ms(self) > vmq_now_ms() ? 0 : self->merge.limit;
 
 	limit = self->takes_part ? limit : VMQ_JOBS_NONE;
 	dispatch_set_bounded(core.router, self->group, limit != VMQ_JOBS_NONE);
@@ -248,7 +266,7 @@ find_delay(const Ordering *self, uint64_t n_seen)
 void
 ordering_end_pass(Ordering *self, bool has_run, bool has_given)
 {
-	int64_t   settled_ms = dispatch_take_census(core.router, self->group).settled_ms;
+	int64_t   settled_ms = get_settled_ms(self);
 	bool      is_settled = settled_ms <= vmq_now_ms();
 	uint64_t  n = queue_size(self->queue).n;
 	VmqStamp  for_others = self->takes_part && n > 0 ? VMQ_JOBS_UNASSIGNED : VMQ_JOBS_NONE;

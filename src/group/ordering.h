@@ -40,6 +40,9 @@ typedef struct Ordering {
 Ordering *ordering_new(Ordering first_fields);
 void      ordering_free(Ordering *self);
 
+/* Whether other nodes may have older jobs. */
+bool ordering_awaits_nodes(const Ordering *self);
+
 void ordering_begin_pass(Ordering *self);
 
 /* `has_run`: members could get jobs in the pass. `has_given`: jobs have left the queue. */

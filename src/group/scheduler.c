@@ -420,15 +420,30 @@ scheduler_release(GroupScheduler *self, Delivery job)
 static void
 on_released(void *self, Delivery job)
 {
+	selection_rewind(((GroupScheduler *) self)->selection); /* the places have changed */
 	scheduler_release(self, job);
+}
+
+bool
+scheduler_blocks(GroupScheduler *self, const VmqMsg *msg)
+{
+	GroupStrategy strategy = limits_get_group_strategy(core_limits(), self->filter);
+
+	if ((self->ordering != NULL && ordering_awaits_nodes(self->ordering)) ||
+	    dispatch_take_census(core.router, self->group).has_older)
+		return true;
+	if (queue_is_empty(self->queue))
+		return false;
+	queue_list_topics(self->queue, strategy == GROUP_BY_PUBLISHER);
+	if (!queue_lists_topics(self->queue))
+		return true;
+	queue_extract_unblocked(self->queue, on_released, self);
+	return !queue_is_empty(self->queue) && queue_has_topic(self->queue, msg);
 }
 
 void
 scheduler_release_qos0(GroupScheduler *self)
 {
-	if (queue_count_qos(self->queue, 0) == 0)
-		return;
-	selection_rewind(self->selection);
 	queue_extract_qos0(self->queue, on_released, self);
 }
 

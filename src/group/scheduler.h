@@ -87,6 +87,12 @@ void scheduler_add_returned(GroupScheduler *self, Delivery job);
 void scheduler_add_moved(GroupScheduler *self, Delivery job);
 void scheduler_add_moved_segments(GroupScheduler *self, const ImageSession *stored);
 
+/*
+ * Whether a new job with QoS 0 has to wait: for one of its key, or for jobs whose keys are not known here.
+ * Earlier ones that need not wait any more may be released first.
+ */
+bool scheduler_blocks(GroupScheduler *self, const VmqMsg *msg);
+
 /* Gives a new job with QoS 0 to its member at once, or all such jobs that the queue has in memory. */
 void scheduler_release(GroupScheduler *self, Delivery job);
 void scheduler_release_qos0(GroupScheduler *self);

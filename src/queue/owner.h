@@ -41,9 +41,9 @@ typedef struct {
 	 */
 	uint64_t *unit;
 
-	bool is_durable;   /* The queue is recorded in the journal. */
-	bool may_seal;     /* The queue outlives connections, so it may have segments. */
-	bool is_consumed;  /* A client or a group may be taking deliveries at present. */
+	bool is_durable; /* The queue is recorded in the journal. */
+	bool may_seal;   /* The queue outlives connections, so it may have segments. */
+	bool is_consumed; /* A client or a group may be taking deliveries at present, or there are followers. */
 	bool is_arriving;  /* The session is moving here from another node. */
 	bool is_undecided; /* A restart has interrupted the move, and it has not resumed yet. */
 	bool has_left;     /* The session has moved to another node, with its segments. */

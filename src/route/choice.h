@@ -19,8 +19,9 @@ typedef struct {
 	uint32_t          group, own_name;
 	GroupStrategy     strategy;
 	const Job        *job;
-	bool              here, elsewhere; /* where members are looked for */
-	bool              reserves;        /* in the member's capacity */
+	bool has_keys;        /* the group is configured as a keyed one; only set in a cluster */
+	bool here, elsewhere; /* where members are looked for */
+	bool reserves;        /* in the member's capacity */
 
 	Match chosen;
 	uint32_t

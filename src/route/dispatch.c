@@ -438,7 +438,7 @@ static bool
 must_merge(const Group *group, const Choice *choice)
 {
 	return choice->own_name != 0 && choice->here &&
-	       (group->is_bounded || group->settled_ms > vmq_now_ms());
+	       (group->is_bounded || (choice->has_keys && group->settled_ms > vmq_now_ms()));
 }
 
 /* QoS 0 needs no room. In a keyed group it waits behind a backlog, but not for a member to connect. */
@@ -517,8 +517,9 @@ prepare_choice(const Router *router, Group *group, RouteFlags flags, const Job *
 		choice.strategy = job->get_strategy(group->text);
 	if (job == NULL || job->node == NULL)
 		return choice;
+	choice.has_keys = group_strategy_is_keyed(choice.strategy);
 	/* In a cluster, a single member is served as if it owned all keys of a keyed group. */
-	if (!group_strategy_is_keyed(choice.strategy) && group->n_connected <= 1 &&
+	if (!choice.has_keys && group->n_connected <= 1 &&
 	    (job->qos > 0 || job->kind == JOB_QUEUED))
 		choice.strategy = GROUP_BY_PUBLISHER;
 	if (group_strategy_is_keyed(choice.strategy))
@@ -810,6 +811,7 @@ dispatch_take_census(Router *router, uint32_t number)
 		census.most_members = group->most_members;
 		census.is_paused = group->is_paused;
 		census.settled_ms = group->settled_ms;
+		census.has_older = group->n_older > 0;
 		census.n_jobs = group->n_waiting;
 		census.has_jobs = group->n_waiting > 0;
 		census.membership_version = group->membership.version;

@@ -118,6 +118,7 @@ GPtrArray *dispatch_list_members(Router *router, uint32_t number, bool elsewhere
 
 typedef struct {
 	bool     has_members, has_connected; /* on any node */
+	bool     has_older;                  /* jobs on their way that precede those of the queue */
 	bool     has_several;                /* connected ones */
 	uint32_t n_suspended;                /* see router_set_suspended() */
 	uint32_t most_members;               /* at one time, since the group began */

@@ -28,7 +28,8 @@ describe(const Queue *queue)
 	                    .is_durable = session->is_durable,
 	                    .may_seal =
 	                            (session->is_durable && session->expiry_s > 0) || group != 0,
-	                    .is_consumed = session->outlet != NULL || group != 0,
+	                    .is_consumed = session->outlet != NULL || group != 0 ||
+	                                   (queue_lists_topics(queue) && queue_has_qos0(queue)),
 	                    .is_arriving = session->move != NULL || session->note != NULL,
 	                    .is_undecided = session->move == NULL && session->note != NULL,
 	                    .has_left = session->left != NULL};

@@ -317,9 +317,9 @@ def jobs_that_are_sorted_in_obey_queue_memory(nodes):
 @test
 @within(180)
 @config(strategy="round_robin")
-def a_group_without_a_key_sends_no_bounds(nodes):
-    worker = hire(nodes, nodes[1])
-    await_jobs([worker], Devices().roam(nodes.nodes, 30))
+def a_group_with_several_members_and_without_a_key_sends_no_bounds(nodes):
+    workers = [hire(nodes, nodes[1], name) for name in ("one", "two")]
+    await_jobs(workers, Devices().roam(nodes.nodes, 30))
     assert [node.answer("counters", counter=BOUNDS)[0]["value"] for node in nodes.nodes] == [0] * 3
 
 

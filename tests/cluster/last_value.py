@@ -102,8 +102,8 @@ def groups_and_no_local_get_each_message_once(nodes):
     spools = Spools(nodes[1])
     spools.swap()
     spools.send("c", 0, b"oldest", qos=0)
-    jobs = [apps[0].acknowledged(apps[0].expect(p.PUBLISH)).payload for _ in range(3)]      # they wait for bounds
-    assert sorted(jobs + payloads(apps[0])) == payloads(apps[1]) == [b"new", b"old", b"oldest"]
+    for app in apps:
+        assert payloads(app) == [b"new", b"old", b"oldest"]
 
 
 @test

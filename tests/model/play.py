@@ -26,7 +26,6 @@ from model.offences import offences
 from model.script import Step
 
 TAKEN_OVER = 0x8E
-BOUNDS_S = 0.3          # a group's first member waits a quarter of a second for the older jobs of other nodes
 MARKER = "$quiet"       # wildcards do not match it
 
 
@@ -321,8 +320,6 @@ class Play:
             elif was_idle or not unserved:
                 break
             else:       # a job may still be on its way between workers, so one more round precedes giving it up
-                if self.model.is_cluster and any(one.group for session in unserved for one in session.waiting):
-                    time.sleep(BOUNDS_S)
                 for node in self.nodes:
                     node.await_idle()
                 was_idle = True

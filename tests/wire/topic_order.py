@@ -172,6 +172,54 @@ def retained_messages_follow_a_backlog_on_disk_which_live_qos_0_passes(broker):
     assert take(client, 100)[-1] == b"online"
 
 
+@test
+@config(limits=ONE_AT_A_TIME)
+def a_stream_catches_up_when_the_message_that_it_followed_has_left(broker):
+    client, first, source = block(broker)
+    for _ in range(20):
+        source.published("job", b"job", 1)
+    source.published("state", b"1")
+    client.acknowledged(first)
+    assert take(client, 6) == [b"offline"] + [b"job"] * 5
+    client.expect_publish("job", b"job")
+    source.published("state", b"2")
+    client.expect_publish("state", b"1")
+    client.expect_publish("state", b"2")
+
+
+@test
+@config(limits=ONE_AT_A_TIME)
+def a_retained_message_precedes_a_newer_one_behind_a_long_backlog(broker):
+    client, first, source = block(broker)
+    publish_jobs(source, range(1500))
+    source.published("lamp", b"old", retain=True)
+    client.expect_publish("lamp", b"old")
+    client.subscribed("lamp", qos=1)
+    source.published("lamp", b"new")
+    client.acknowledged(first)
+    assert take(client, 1503)[-2:] == [b"old", b"new"]
+
+
+@test
+@within(120)
+@config(limits=ONE_AT_A_TIME)
+def qos_0_does_not_go_to_disk_where_it_would_hold_up_other_topics(broker):
+    client, _, source = block(broker)
+    source.published("state", b"online")
+    source.published("mode", b"old", retain=True)
+    client.expect_publish("mode", b"old")
+    client.drop()
+    pile_up(broker, range(100), topic="jobs", size=60000)
+    wait_until(lambda: any(line.get("on_disk_bytes") for line in ask(broker, "queues")), 60)
+    assert count(broker, DROPPED) == 1
+    client = reader(broker, 1)
+    client.expect(p.PUBLISH)
+    client.subscribed("#", qos=1)
+    for topic in "mode", "alarm":
+        source.published(topic, b"now")
+        client.expect_publish(topic, b"now")
+
+
 def keyed(strategy, **limits):
     return config(limits={"groups": [{"name": "g", "strategy": strategy, "durable_groups": True}], **limits})
 
@@ -211,6 +259,25 @@ def in_a_keyed_group_qos_0_waits_for_no_absent_member(broker):
     send_qos_0(source, [10], "jobs/b")
     finish([worker], 11)
     assert worker.jobs == list(range(11))
+
+
+@test
+@keyed("by_topic")
+def in_a_keyed_group_other_keys_pass_the_backlog_and_a_stream_catches_up(broker):
+    worker, source = Worker(broker, "worker"), broker.client("source")
+    publish_jobs(source, range(4))
+    publish_jobs(source, [100], topic="jobs/stream")
+    publish_jobs(source, range(4, 30))
+    send_qos_0(source, [101], "jobs/stream")
+    send_qos_0(source, [-1], "jobs/alarm")
+    hold([worker], 5)
+    assert worker.jobs == [0, 1, 2, 3, -1]
+    for n in 9, 13:
+        worker.work()
+        hold([worker], n)
+    send_qos_0(source, [102], "jobs/stream")
+    hold([worker], 15)
+    assert [job for job in worker.jobs if job >= 100] == [100, 101, 102]
 
 
 @test

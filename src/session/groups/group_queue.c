@@ -306,7 +306,8 @@ limit_qos0(Session *session, VmqMsg *msg)
 static bool
 may_qos0_wait(Session *session, VmqMsg *msg)
 {
-	return (core.node_id == NULL || msg_job_stamp(msg) != 0) && limit_qos0(session, msg);
+	return (core.node_id == NULL || msg_job_stamp(msg) != 0) && limit_qos0(session, msg) &&
+	       scheduler_blocks(session->rare->scheduler, msg);
 }
 
 static void

@@ -7,6 +7,7 @@
 #include "session/burst/burst.h"
 #include "session/inspect.h"
 #include "session/limits/room.h"
+#include "session/rights/rights.h"
 
 #include <vibemq/log.h>
 
@@ -62,7 +63,7 @@ followers_admit(Session *session, VmqMsg *msg)
 
 	if (!queue_has_qos0(queue) && !may_begin(session, msg))
 		return false;
-	queue_list_topics(queue);
+	queue_list_topics(queue, false);
 
 	/* The list lacks the messages in flight that are still to be sent again. */
 	return queue_has_topic(queue, msg) || !window_is_all_sent(&session->window);
@@ -70,25 +71,40 @@ followers_admit(Session *session, VmqMsg *msg)
 
 /* A scan leaves out a retained message that was replaced. Any other one would arrive after this newer message. */
 bool
-followers_would_pass_retained(const VmqMsg *msg)
+followers_admit_behind_scan(Session *session, const VmqMsg *msg)
 {
-	g_autoptr(VmqMsg) retained =
-		msg->retain ? NULL : retained_find(core.retained, msg_topic(msg));
+	Queue *queue = &session->queue;
 
+	if (msg->retain || journal_is_stalled() || queue_has_segments(queue) ||
+	    queue_is_list_suspended(queue))
+		return false;
+
+	g_autoptr(VmqMsg) retained = retained_find(core.retained, msg_topic(msg));
+
+	if (retained != NULL)
+		queue_list_topics(queue, false);
 	return retained != NULL;
+}
+
+bool
+followers_may_catch_up(Session *session)
+{
+	return session->outlet != NULL && queue_lists_topics(&session->queue) &&
+	       session->scans == NULL && session->rare->burst == NULL &&
+	       window_is_all_sent(&session->window) && !rights_holds_messages(session);
 }
 
 bool
 followers_make_way(Session *session, VmqMsg *msg)
 {
+	if (session->kind == SESSION_GROUP_QUEUE || followers_have_room(session, msg))
+		return false;
 	if (session->outlet != NULL) {
-		if (followers_have_room(session, msg))
-			return false;
 		followers_waive(session);
 		return queue_has_qos0(&session->queue);
 	}
-	if (queue_has_qos0(&session->queue) && !room_suffices(session, &(Delivery){.msg = msg}))
-		followers_drop(session, "QoS 0, and the queue of the offline client was full");
+	if (!core_limits()->queue_qos0)
+		followers_drop(session, "QoS 0, and the queue of the offline client was too long");
 	return false;
 }
 

@@ -30,14 +30,17 @@ bool followers_have_room(const Session *session, VmqMsg *msg);
 /* Whether a new message with QoS 0 becomes a follower. The client is connected, and its queue is not empty. */
 bool followers_admit(Session *session, VmqMsg *msg);
 
+/* Whether the followers wait for nothing but the queued messages of their topics. */
+bool followers_may_catch_up(Session *session);
+
 /*
  * Precedes a new message for a queue that lists its topics. Returns whether the followers have to be sent now.
- * If the client is offline, they are dropped instead when the queue is full.
+ * If the client is offline, they are dropped instead.
  */
 bool followers_make_way(Session *session, VmqMsg *msg);
 
 /* Counts and logs that QoS 0 may overtake the queued messages, unless the order is waived already. */
 void followers_waive(Session *session);
 
-/* Whether a new message has to wait for a scan of retained messages, which may still find one for its topic. */
-bool followers_would_pass_retained(const VmqMsg *msg);
+/* Whether it becomes one because a delayed scan of retained messages may still find one for its topic. */
+bool followers_admit_behind_scan(Session *session, const VmqMsg *msg);
