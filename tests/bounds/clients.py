@@ -334,10 +334,16 @@ def strangers_do_not_end_the_sessions_of_others():
 @config(limits=MEMORY)
 def subscriptions_that_fill_the_memory_do_not_exclude_other_clients(broker):
     """Each level of a filter takes memory in the router."""
+    def try_session(name):
+        """A SUBSCRIBE of the first round that was still unread can fill the memory once more."""
+        with contextlib.suppress(AssertionError, Closed, ConnectionError):
+            return broker.open().connected(name, clean=False, properties=FOREVER)
+
     for stays in (False, True):
-        clients = [broker.open().connected("%s%d" % (stays, i), clean=False, properties=FOREVER) for i in range(8)]
+        clients = [wait_until(lambda: try_session("%s%d" % (stays, i)), 30, "a new session")[0] for i in range(8)]
         for k, client in enumerate(clients):
-            client.send(p.subscribe(5, 1, *[("%x-%d" % (i, k) + "/a" * 126, 0) for i in range(3900)]))
+            with contextlib.suppress(ConnectionError):
+                client.send(p.subscribe(5, 1, *[("%x-%d" % (i, k) + "/a" * 126, 0) for i in range(3900)]))
         with contextlib.suppress(AssertionError, Closed, ConnectionError):
             for client in clients:
                 client.receive(30)

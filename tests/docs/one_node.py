@@ -20,6 +20,7 @@ import sys
 import tempfile
 import unittest.mock
 
+from lib import packet as p
 from lib.daemon import BUILD
 from lib.dns import in_namespace, is_in_namespace
 from lib.exports import Server
@@ -32,7 +33,7 @@ LAN = "192.0.2.1"       # an address of the namespace that does not count as loo
 DEBIAN = TOP / "contrib/debian"
 CONFIG = pathlib.Path("/etc/vibemq/vibemqd.yaml")
 EMPTY = ("/run", "/etc/vibemq", "/etc/mosquitto", "/etc/postgresql", "/var/lib/vibemq", "/var/lib/postgresql")
-CONNECT, CONNACK = b"\x10\x0d\0\4MQTT\4\2\0\0\0\1c", b"\x20\2\0\0"
+CONNECT, CONNACK = p.connect(4, "c", username="hall", password=PASSWORD.encode()), b"\x20\2\0\0"
 PINGREQ, PINGRESP = b"\xc0\0", b"\xd0\0"
 
 
@@ -240,8 +241,10 @@ def the_hook_for_certbot_installs_and_renews_a_certificate_while_a_client_stays(
         save_listing(text)
         machine.type(re.search(r"# (chmod .*)", text)[1])
         first = deploy()
+        save_listing(section("users-and-tls.md", "Users for the whole cluster"))
         save_listing(section("users-and-tls.md", "TLS"))
         machine.restart_broker()
+        machine.type("echo %s | vibemqctl user add hall" % PASSWORD)
         with connect() as client:
             client.sendall(CONNECT)
             assert client.recv(4) == CONNACK and client.getpeercert(True) == first
