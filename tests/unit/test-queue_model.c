@@ -467,7 +467,7 @@ list_topics(void)
 	if (queue_is_empty(&run.queue))
 		return;
 	if (roll(4) > 0) {
-		queue_list_topics(&run.queue);
+		queue_list_topics(&run.queue, false);
 		EXPECT(queue_lists_topics(&run.queue) == !queue_has_segments(&run.queue));
 	} else {
 		queue_suspend_list(&run.queue);
@@ -487,6 +487,7 @@ compare_topics(void)
 		for (guint i = 0; i < run.list->len; i++)
 			is_queued |= item(i)->number % N_TOPICS == topic;
 		EXPECT(queue_has_topic(&run.queue, msg) == is_queued);
+		EXPECT(queue_may_have_topic(&run.queue, msg_topic(msg)) == is_queued);
 	}
 }
 
