@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * dead_letters.h - keeps messages that an export or a shared group has given up, for an operator
+ * dead_letters.h - keeps messages that an export, a bridge or a shared group has given up, for an operator
  *
  * Threads: any worker.
  */
@@ -11,9 +11,9 @@
 #define VMQ_DEAD_LETTER_EXPIRY_S (7 * 24 * 3600) /* the default of the callers' options */
 
 typedef struct {
-	const char *owner; /* "$export/NAME" or "$share/GROUP/FILTER" */
+	const char *owner; /* "$export/NAME", "bridge.NAME" or "$share/GROUP/FILTER" */
 
-	/* The message as the owner has got it. For an export that is the whole copy of <vibemq/tap.h>. */
+	/* The message as the owner has got it. Except for a group, that is a copy in the form of <vibemq/tap.h>. */
 	VmqBytes topic, properties, payload;
 	uint8_t  qos;
 	uint16_t sender; /* vmq_msg_get_sender() of a job */

@@ -3,6 +3,7 @@
 #include "digests.h"
 #include "notes.h"
 #include "remote.h"
+#include "report.h"
 #include "startup.h"
 #include "status.h"
 #include "upgrade.h"
@@ -206,9 +207,12 @@ on_reload(void *state, const VmqConf *conf)
 		if (has_name(settings, name))
 			continue;
 		g_ptr_array_remove_index(bridge->remotes, i);
-		remote_forget(bridge->host, name);
+		report_state(bridge->host, name, "");
+		status_retire(name);
 	}
 	start(bridge);
+	if (bridge->status.timer != NULL)
+		status_search(&bridge->status);
 }
 
 static bool
@@ -253,6 +257,8 @@ on_ready(void *state)
 	Bridge                  *bridge = state;
 
 	bridge->status.has_joined = true;
+	if (g_getenv("VMQ_STAND_IN") == NULL)
+		status_search(&bridge->status);
 	if (bridge->remotes->len == 0 || vmq_choose_node("bridge") == VMQ_NEXT)
 		rename_old_notes(bridge);
 	else if (g_getenv("VMQ_STAND_IN") == NULL)
@@ -267,6 +273,7 @@ static void
 on_clients_closed(void *state)
 {
 	g_clear_pointer(&((Bridge *) state)->startup, startup_free);
+	status_clear(&((Bridge *) state)->status);
 	g_ptr_array_set_size(((Bridge *) state)->remotes, 0);
 	g_clear_pointer(&((Bridge *) state)->upgrade, upgrade_free);
 	end_sweep(state);
@@ -278,6 +285,7 @@ bridge_exit(void *state)
 	Bridge *bridge = state;
 
 	startup_free(bridge->startup);
+	status_clear(&bridge->status);
 	g_clear_pointer(&bridge->upgrade, upgrade_free);
 	g_ptr_array_unref(bridge->remotes);
 	g_ptr_array_unref(bridge->settings);
@@ -300,12 +308,11 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	digests_tell(settings, conf);
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
 	watch_topics(bridge); /* wills may be published before the bridges start */
-	bridge->status = (StatusSource){.remotes = bridge->remotes};
 	bridge->start_timeouts =
 		vmq_counter_register("vibemq_bridge_start_timeouts_total",
 	                             "Starts that no longer waited for a bridge to subscribe");
-	vmq_commands_add(host, status_commands, &bridge->status);
-	vmq_health_add_check(host, status_check_health, &bridge->status);
+	status_init(&bridge->status, host, bridge->remotes);
+	letters_register_counter();
 	bridge->counters = (BridgeCounters){
 		.connected = vmq_counter_register("vibemq_bridge_connected",
 	                                          "Bridges that are connected to another broker"),

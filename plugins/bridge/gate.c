@@ -61,7 +61,8 @@ typedef struct {
 	Fit         fit;
 	size_t      n_bytes;
 	char       *key;
-	char       *topic;     /* for the log */
+	char       *topic;     /* for the log; NULL if there is a `letter` */
+	Message    *letter;    /* a copy, if a refusal makes a dead letter of it; else NULL */
 	Message    *to_retain; /* see must_split(); else NULL */
 	uint16_t    packet_id; /* 0: it was sent with QoS 0 */
 	bool        is_own, is_overtaken;
@@ -170,6 +171,7 @@ remove_flight(Gate *gate, Flight *flight)
 	if (gate->trial == flight)
 		gate->trial = NULL;
 	g_free(flight->to_retain);
+	g_free(flight->letter);
 	g_free(flight->key);
 	g_free(flight->topic);
 	g_free(flight);
@@ -219,12 +221,13 @@ report_drop(const Gate *gate, const char *key)
 		gate->on_taken(gate->data, gate->from, key, 0, false);
 }
 
-/* PUBACK or PUBREC */
-static void
+/* PUBACK or PUBREC. Returns whether the sender still needs this answer. */
+static bool
 on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t now_ms)
 {
 	bool is_refused = vmq_reason_is_failure(packet->ack.reason);
 	bool comes_again = packet->ack.reason == VMQ_REASON_QUOTA_EXCEEDED && !flight->is_own;
+	bool is_letter = is_refused && !comes_again && flight->letter != NULL;
 
 	if (comes_again)
 		gate->has_suspect =
@@ -235,12 +238,16 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 		on_accepted(gate, flight, now_ms);
 	if (is_refused)
 		report_drop(gate, flight->key);
-	if (is_refused && !comes_again)
+	if (is_letter)
+		relay_give_up(gate->relay, gate->from, flight->letter,
+		              vmq_reason_name(packet->ack.reason));
+	else if (is_refused && !comes_again)
 		relay_count_refusal(gate->relay, gate->to, packet->ack.reason, flight->topic);
 	if (packet->type == MQTT_PUBREC && !is_refused && !flight->is_own)
 		advance(gate, flight, FLIGHT_RECEIVED);
 	else
 		remove_flight(gate, flight);
+	return !is_letter;
 }
 
 static bool
@@ -347,6 +354,7 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 	Flight *flight = find_flight(gate, packet->ack.packet_id);
 	bool    is_first = packet->type == MQTT_PUBACK || packet->type == MQTT_PUBREC;
 	bool    is_own = flight != NULL && flight->is_own && is_first;
+	bool    is_relayed = true;
 
 	if (is_first && !is_awaited(gate, flight, packet->type)) {
 		if (packet->type == MQTT_PUBREC && !vmq_reason_is_failure(packet->ack.reason))
@@ -360,12 +368,12 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 	if (is_first && is_for_service_outage(&packet->ack))
 		return postpone(gate, flight, now_ms);
 	if (is_first)
-		on_first_answer(gate, flight, packet, now_ms);
+		is_relayed = on_first_answer(gate, flight, packet, now_ms);
 	else if (flight != NULL && flight->state == FLIGHT_RECEIVED && packet->type == MQTT_PUBREL)
 		advance(gate, flight, FLIGHT_RELEASED);
 	else if (flight != NULL && flight->state == FLIGHT_RELEASED && packet->type == MQTT_PUBCOMP)
 		remove_flight(gate, flight);
-	if (is_own)
+	if (is_own || !is_relayed)
 		return NULL;
 	return relay_receive(gate->relay, packet->type == MQTT_PUBREL ? gate->from : gate->to,
 	                     packet);
@@ -534,7 +542,8 @@ add_flight(Gate *gate, const Flight *model, const Message *message)
 	flight->link.data = flight;
 	flight->n_bytes = count_bytes(gate, message);
 	flight->key = g_strdup(message->key);
-	flight->topic = g_strndup((const char *) message->topic.data, message->topic.size);
+	if (flight->letter == NULL)
+		flight->topic = g_strndup((const char *) message->topic.data, message->topic.size);
 	g_queue_push_tail_link(flight->packet_id != 0 ? &gate->flights : &gate->unconfirmed,
 	                       &flight->link);
 	if (flight->packet_id == 0)
@@ -619,7 +628,7 @@ use_limits(Gate *gate, const Flight *flight, const Message *message, int64_t now
 		                    "and second");
 }
 
-/* False: it was dropped. */
+/* False: it was given up. */
 static bool
 forward(Gate *gate, const Message *message, unsigned form)
 {
@@ -665,8 +674,8 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	flight.plan = refusals_plan(gate->refusals, &flight.traits, now_ms);
 	if (flight.plan.form & FORM_DROPPED) {
 		refusals_forget(gate->refusals, &flight.traits);
-		relay_drop(gate->relay, gate->from, &message,
-		           "the broker closes the connection for it, or does not answer it");
+		relay_give_up(gate->relay, gate->from, original,
+		              "the broker closes the connection for it, or does not answer it");
 		report_drop(gate, message.key);
 		gate->proof = 0;
 		return true;
@@ -680,6 +689,8 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 		return true;
 	use_limits(gate, &flight, &message, now_ms);
 	flight.to_retain = is_split ? copy_with_qos_0(original) : NULL;
+	if (qos > 0 && relay_would_keep(gate->relay, gate->from, original))
+		flight.letter = message_copy(original);
 	flight.packet_id = qos > 0 ? message.packet_id : 0;
 	if (qos > 0 || message.retain || message.key != NULL || flight.plan.is_trial)
 		add_flight(gate, &flight, &message);

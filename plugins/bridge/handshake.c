@@ -212,8 +212,8 @@ handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *l
 		connect.username = vmq_bytes(settings->username);
 	if (connect.has_password)
 		connect.password = vmq_bytes(settings->password);
+	/* With a Maximum Packet Size, a larger message would vanish unseen, and look cleared. */
 	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, here->receive_maximum);
-	mqtt_property_append_u32(&properties, MQTT_PROP_MAXIMUM_PACKET_SIZE, here->max_packet_size);
 	encode(out, &connect, &properties);
 }
 

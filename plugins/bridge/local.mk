@@ -17,6 +17,7 @@ librelay_la_CFLAGS = $(AM_CFLAGS)
 plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/digests.c plugins/bridge/digests.h \
+	plugins/bridge/letters.c plugins/bridge/letters.h \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
 	plugins/bridge/overflow.c plugins/bridge/overflow.h \

@@ -82,7 +82,7 @@ message_salvage(VmqBytes bytes, Message *message, size_t *used)
 			return MQTT_NEED_MORE;
 		size |= (size_t) (bytes.data[at] & 0x7F) << 7 * (at - 1);
 	} while (bytes.data[at++] & 0x80);
-	if (size > bytes.size - at)
+	if (MIN(size, 2) > bytes.size - at)
 		return MQTT_NEED_MORE;
 
 	const uint8_t *body = bytes.data + at;
@@ -91,7 +91,13 @@ message_salvage(VmqBytes bytes, Message *message, size_t *used)
 
 	if (qos > 2 || size < id_at + (qos > 0 ? 2 : 0))
 		return MQTT_BAD;
-	*message = (Message){.topic = {body + 2, id_at - 2}, .qos = qos};
+	if (id_at + (qos > 0 ? 2 : 0) > bytes.size - at)
+		return MQTT_NEED_MORE;
+	*message = (Message){.topic = {body + 2, id_at - 2},
+	                     .expiry_s = VMQ_NO_EXPIRY,
+	                     .qos = qos,
+	                     .retain = bytes.data[0] & 1,
+	                     .dup = bytes.data[0] & 8};
 	if (qos > 0)
 		message->packet_id = (uint16_t) (body[id_at] << 8 | body[id_at + 1]);
 	*used = at + size;

@@ -16,6 +16,7 @@ typedef struct {
 	uint8_t     qos;
 	bool        retain, dup;
 	bool        has_longest_expiry; /* 0xFFFFFFFF, which is one more than `expiry_s` */
+	bool        is_too_large;       /* It was not read, and `payload` is a placeholder. */
 
 	/*
 	 * The bridge has made it. Then no broker waits for an answer, the QoS is at most 1, and the
@@ -39,6 +40,6 @@ Digest message_digest_properties(const Message *message); /* those that subscrib
 
 /*
  * `bytes` begin with a PUBLISH that the codec refuses. Finds what is needed to acknowledge it, and
- * its size. Returns MQTT_BAD if even that is impossible.
+ * its size, which may exceed that of `bytes`. Returns MQTT_BAD if even that is impossible.
  */
 MqttDecodeStatus message_salvage(VmqBytes bytes, Message *message, size_t *used);

@@ -102,6 +102,7 @@ relay_begin(Relay *relay)
 			memset(side->ids, 0, sizeof(side->ids));
 	}
 	relay->sides[SIDE_LOCAL].was_lost = relay->sides[SIDE_REMOTE].was_lost = false;
+	relay->owes_answer = false;
 	echoes_free(relay->echoes);
 	relay->echoes = relay->sides[SIDE_REMOTE].terms.echoes ? echoes_new() : NULL;
 }
@@ -215,6 +216,46 @@ relay_drop(Relay *relay, SideName from, const Message *message, const char *why)
 	relay_skip(relay, from, message);
 }
 
+bool
+relay_would_keep(const Relay *relay, SideName from, const Message *message)
+{
+	return from == SIDE_LOCAL && message->qos > 0 && !message->is_own &&
+	       relay->keep_letter != NULL;
+}
+
+void
+relay_give_up(Relay *relay, SideName from, const Message *message, const char *why)
+{
+	if (!relay_would_keep(relay, from, message)) {
+		relay_drop(relay, from, message, why);
+		return;
+	}
+	if (relay->keep_letter(relay->letters, message, why)) {
+		g_free(relay->problem);
+		relay->problem =
+			g_strconcat("a message for the other broker is a dead letter: ", why, NULL);
+		relay_skip(relay, from, message);
+	} else if (relay->is_clean) {
+		relay_drop(relay, from, message, why);
+	} else {
+		relay->owes_answer = true;
+	}
+}
+
+void
+relay_decline(Relay *relay, SideName from, const Message *message)
+{
+	Translation translation = topics_explain(relay->topics, from, message->topic, relay->topic);
+
+	if (translation == TRANSLATION_INVALID)
+		relay_give_up(relay, from, message,
+		              "with the other prefix, its topic would be empty or too long");
+	else if (translation == TRANSLATION_UNMATCHED && from == SIDE_LOCAL)
+		relay_give_up(relay, from, message, "the bridge no longer forwards its topic");
+	else
+		relay_skip(relay, from, message);
+}
+
 void
 relay_count_refusal(Relay *relay, SideName by, VmqReason reason, const char *topic)
 {
@@ -289,13 +330,15 @@ has_large_property(const PropertyLimits *limits, VmqBytes rest)
 	return exceeds(user_size, limits->user);
 }
 
+static const char too_large[] = "it is larger than that broker accepts";
+
 /* NULL: the broker accepts it. */
 static const char *
 find_excess(const BrokerTerms *terms, const MqttPublishHead *head)
 {
 	if (mqtt_publish_size(head) > terms->max_packet_size ||
 	    exceeds(head->payload.size, terms->max_payload_size))
-		return "it is larger than that broker accepts";
+		return too_large;
 	if (terms->max_topic_size != 0 && without_rule(head->topic).size > terms->max_topic_size)
 		return "its topic is longer than that broker accepts";
 	if (terms->max_topic_levels != 0 &&
@@ -403,10 +446,10 @@ relay_forward(Relay *relay, SideName from, const Message *message, unsigned form
 	const BrokerTerms *terms = &relay->sides[1 - from].terms;
 	Buf                scratch = {0};
 	MqttPublishHead    head = make_head(relay, from, message, form, &scratch);
-	const char        *excess = find_excess(terms, &head);
+	const char        *excess = message->is_too_large ? too_large : find_excess(terms, &head);
 
 	if (excess != NULL) {
-		relay_drop(relay, from, message, excess);
+		relay_give_up(relay, from, message, excess);
 	} else {
 		limit_expiry(relay, terms, message, &head);
 		send_head(relay, from, message, &head);
@@ -423,7 +466,7 @@ on_publish(Relay *relay, SideName from, const MqttPublish *publish)
 	if (relay_wants(relay, from, &message))
 		relay_forward(relay, from, &message, 0);
 	else
-		relay_skip(relay, from, &message);
+		relay_decline(relay, from, &message);
 }
 
 /* ---- acknowledgements ---- */

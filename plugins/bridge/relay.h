@@ -95,6 +95,12 @@ typedef struct {
 	GByteArray      *topic;   /* only used during a call */
 	bool             is_disk_full; /* at this broker; the owner sets it */
 	bool             is_clean;     /* no broker sends a message again; likewise */
+
+	/* The owner may set these. Without them, there are no dead letters. See letters.h. */
+	bool (*keep_letter)(void *letters, const Message *message, const char *why);
+	void       *letters;
+	const char *letter_topic;
+	bool        owes_answer; /* A letter was not kept, so its message has to come again. */
 } Relay;
 
 /* `name` and `topics` must live as long. `sent` has a counter for each side. */
@@ -140,13 +146,22 @@ bool relay_is_too_large(Relay *relay, const Message *message);
 
 /*
  * Sends a message that relay_wants(), or one of the bridge, in a form of FormFlags. False: it is beyond
- * the terms of the broker, and was dropped.
+ * the terms of the broker, and was given up.
  */
 bool relay_forward(Relay *relay, SideName from, const Message *message, unsigned form);
 
 /* These acknowledge a message without sending it. relay_drop() also counts and logs it. */
 void relay_skip(Relay *relay, SideName from, const Message *message);
 void relay_drop(Relay *relay, SideName from, const Message *message, const char *why);
+
+/* Makes a dead letter of a message that this broker has queued with QoS 1 or 2, and drops any other. */
+void relay_give_up(Relay *relay, SideName from, const Message *message, const char *why);
+
+/* Whether that would make a dead letter. */
+bool relay_would_keep(const Relay *relay, SideName from, const Message *message);
+
+/* For a message that relay_wants() not: skips it if nobody expects it, and else gives it up. */
+void relay_decline(Relay *relay, SideName from, const Message *message);
 
 /* Counts and logs that a message was changed for a limit of the other broker. */
 void relay_count_adapted(Relay *relay, const Message *message, const char *how);

@@ -37,6 +37,9 @@
 #define UNSENT_BYTES     ((size_t) 1024 * 1024)
 #define MAX_UNSENT_BYTES (16 * UNSENT_BYTES)
 
+/* A packet from there can lose so much on its way here: its prefix, and properties of the subscription. */
+#define SHRINKS_BYTES (2 * (uint32_t) UINT16_MAX)
+
 typedef enum {
 	STAGE_WAITING,     /* for the next attempt */
 	STAGE_ELSEWHERE,   /* another node runs the bridge */
@@ -74,6 +77,7 @@ typedef struct {
 	SideName   side;
 	VmqStream *stream;    /* NULL: none */
 	bool       is_paused; /* it is not read from */
+	size_t     n_skipped; /* the bytes of a dropped packet that are still to come */
 	Pace       pace;
 } End;
 
@@ -308,6 +312,7 @@ close_ends(Remote *remote, SideName side, Blame blame)
 	close_stream(g_steal_pointer(&remote->ends[SIDE_REMOTE].stream),
 	             remote->stage >= STAGE_REMOTE && remote->settings->state_topic == NULL);
 	remote->ends[SIDE_LOCAL].is_paused = false;
+	remote->ends[SIDE_LOCAL].n_skipped = remote->ends[SIDE_REMOTE].n_skipped = 0;
 	return traffic_end(remote->traffic, side, blame, vmq_now_ms());
 }
 
@@ -513,7 +518,8 @@ on_packet(End *end, const MqttPacket *packet)
 
 /*
  * Handles the first packet, and returns its size; 0: it is incomplete. A message that breaks the rules of
- * MQTT would come again on each connection, so it is acknowledged if that is possible.
+ * MQTT would come again on each connection, so it is acknowledged if that is possible. Of one that is too
+ * large only the beginning is read, so the size can exceed that of `bytes`.
  */
 static size_t
 read_packet(End *end, VmqBytes bytes)
@@ -524,8 +530,10 @@ read_packet(End *end, VmqBytes bytes)
 	Message          message;
 	size_t           used;
 	VmqReason        reason;
-	MqttDecodeStatus status =
-		mqtt_decode_from_server(bytes, protocol, 0, &packet, &used, &reason);
+	uint32_t         most = remote->relay->sides[SIDE_LOCAL].terms.max_packet_size;
+	MqttDecodeStatus status = mqtt_decode_from_server(
+		bytes, protocol, end->side == SIDE_REMOTE ? most + SHRINKS_BYTES : 0, &packet,
+		&used, &reason);
 
 	if (status == MQTT_DECODED) {
 		on_packet(end, &packet);
@@ -535,6 +543,13 @@ read_packet(End *end, VmqBytes bytes)
 		status = message_salvage(bytes, &message, &used);
 	if (status == MQTT_NEED_MORE)
 		return 0;
+	if (status == MQTT_DECODED && reason == VMQ_REASON_PACKET_TOO_LARGE &&
+	    vmq_topic_is_valid(message.topic)) {
+		message.is_too_large = true;
+		message.payload = vmq_bytes("(too large)");
+		traffic_take(remote->traffic, end->side, message, vmq_now_ms());
+		return used;
+	}
 
 	g_autofree char *why = g_strdup_printf(
 		"bad %s packet: its %s %s%s", mqtt_type_name(packet.type), packet.fault.part,
@@ -563,12 +578,14 @@ static size_t
 on_bytes(void *data, VmqBytes bytes)
 {
 	End   *end = data;
-	size_t at = 0, used = 1;
+	size_t at = end->n_skipped, used = 1;
 
 	while (used > 0 && at < bytes.size && may_read(end)) {
 		used = read_packet(end, (VmqBytes){bytes.data + at, bytes.size - at});
 		at += used;
 	}
+	end->n_skipped = at - MIN(at, bytes.size);
+	at -= end->n_skipped;
 	if (at > 0 && end->side == SIDE_REMOTE)
 		keep_alive_note_packet(&end->remote->keep_alive);
 	if (end->remote->stage == STAGE_LOCAL_ACKS &&
@@ -654,6 +671,7 @@ static void
 connect_remote(Remote *remote)
 {
 	remote->has_subacks = true;
+	traffic_unsubscribe_here(remote->traffic);
 	set_paused(&remote->ends[SIDE_LOCAL], true);
 	set_stage(remote, STAGE_DIALING, ATTEMPT_MS);
 	remote->lookup =
@@ -748,21 +766,6 @@ remote_get_queueing(const Remote *remote)
 }
 
 /* ---- creating ---- */
-
-void
-remote_forget(VmqHost *host, const char *name)
-{
-	VmqStream *stream = vmq_stream_connect_inside(&events, NULL, NULL);
-	Buf        connect = {0};
-
-	report_state(host, name, "");
-	if (stream == NULL)
-		return;
-	handshake_connect_here(&connect, name, true);
-	vmq_stream_write(stream, buf_bytes(&connect));
-	close_stream(stream, true);
-	buf_free(&connect);
-}
 
 Remote *
 remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counters)

@@ -46,8 +46,5 @@ const char *remote_name(const Remote *remote);
 /* A line of the command "bridges". `backlog` is that of its session here; -1: there is none. */
 void remote_describe(const Remote *remote, int64_t backlog, VmqAnswer *answer);
 
-/* A bridge is not configured any more: ends its session here, which would collect messages for nobody. */
-void remote_forget(VmqHost *host, const char *name);
-
 /* How long this node has tried to connect; 0: it is connected, or another node runs the bridge. */
 int64_t remote_get_outage_ms(const Remote *remote);

@@ -61,6 +61,7 @@ report_line(const Traffic *traffic, const RemoteAddress *in_use, const char *sta
 	vmq_answer_number(answer, "sent", (int64_t) relay->sides[SIDE_REMOTE].n_sent);
 	vmq_answer_number(answer, "received", (int64_t) relay->sides[SIDE_LOCAL].n_sent);
 	vmq_answer_number(answer, "dropped", (int64_t) relay->n_own_drops);
+	vmq_answer_number(answer, "dead_letters", (int64_t) letters_count(traffic->letters));
 	vmq_answer_number(answer, "refused_filters",
 	                  subscriptions_count_refused(subscriptions[SIDE_LOCAL]) +
 	                          subscriptions_count_refused(subscriptions[SIDE_REMOTE]));

@@ -1,19 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * status.h - the command "bridges", and their part of the verdict
+ * status.h - the command "bridges", their health check, and the sessions of removed bridges
+ *
+ * A removed bridge loses its subscriptions. Its session ends when it has no messages.
  *
  * Threads: control.
  */
 #pragma once
 
-#include <vibemq/control.h>
+#include "orphans.h"
+
+#include <vibemq/loop.h>
 
 typedef struct {
 	const GPtrArray *remotes;
 	bool             has_joined; /* until then, the cluster may still choose this node */
+	Orphans          orphans;
+	VmqTimer        *timer;  /* NULL: the bridges do not run, so nothing counts as removed */
+	Inquiry         *search; /* NULL between two searches */
 } StatusSource;
 
-/* For vmq_commands_add(), with a StatusSource as their state. */
-extern const VmqCommand status_commands[];
+void status_init(StatusSource *source, VmqHost *host, const GPtrArray *remotes);
 
-void status_check_health(void *state, VmqHealth *health); /* with the same state */
+/* Ends the subscriptions of a removed bridge, or its session if that has nothing left. */
+void status_retire(const char *name);
+
+/* Searches for the sessions of removed bridges, now and from time to time, until status_clear(). */
+void status_search(StatusSource *source);
+void status_clear(StatusSource *source);

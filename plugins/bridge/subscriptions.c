@@ -66,6 +66,7 @@ struct Subscriptions {
 	Relay   *relay;
 	SideName side;
 	Filter  *filters;
+	Topic    letters; /* the filter for Relay.letter_topic */
 	unsigned n_filters, n_in_state[N_FILTER_STATES];
 	bool     has_ids;       /* on this connection: see subscriptions_identify() */
 	Listing  listing;       /* of filters that are asked for at the other broker */
@@ -80,13 +81,16 @@ subscriptions_new(Relay *relay, SideName side)
 
 	subscriptions->relay = relay;
 	subscriptions->side = side;
-	subscriptions->filters = g_new0(Filter, relay->topics->len);
+	subscriptions->filters = g_new0(Filter, relay->topics->len + 1);
 	for (guint i = 0; i < relay->topics->len; i++) {
 		const Topic *topic = relay->topics->pdata[i];
 
 		if (topic->is_from[side])
 			subscriptions->filters[subscriptions->n_filters++].topic = topic;
 	}
+	subscriptions->letters = (Topic){.filters = {(char *) relay->letter_topic}, .qos = 2};
+	if (side == SIDE_LOCAL && subscriptions->n_filters > 0 && relay->letter_topic != NULL)
+		subscriptions->filters[subscriptions->n_filters++].topic = &subscriptions->letters;
 	subscriptions->n_in_state[FILTER_IDLE] = subscriptions->n_filters;
 	return subscriptions;
 }
@@ -497,6 +501,16 @@ unsigned
 subscriptions_count(const Subscriptions *subscriptions)
 {
 	return subscriptions->n_filters;
+}
+
+char **
+subscriptions_list(const Subscriptions *subscriptions)
+{
+	char **texts = g_new0(char *, subscriptions->n_filters + 1);
+
+	for (unsigned i = 0; i < subscriptions->n_filters; i++)
+		texts[i] = g_strdup(subscriptions->filters[i].topic->filters[subscriptions->side]);
+	return texts;
 }
 
 /* Of equal filters, the last one has replaced the others. */

@@ -63,6 +63,7 @@ bool     subscriptions_are_none(const Subscriptions *subscriptions);
 bool     subscriptions_are_busy(const Subscriptions *subscriptions); /* due, or not answered */
 unsigned subscriptions_count_refused(const Subscriptions *subscriptions);
 unsigned subscriptions_count(const Subscriptions *subscriptions);
+char   **subscriptions_list(const Subscriptions *subscriptions); /* the filters, for g_strfreev() */
 
 /* The QoS with which this filter was asked for; -1: it is none of them. */
 int subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter);

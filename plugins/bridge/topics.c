@@ -121,36 +121,80 @@ topics_exclude(GPtrArray *topics, const char *name)
 }
 
 static bool
-is_excluded(const GPtrArray *topics, VmqBytes local_name)
+is_excluded(const GPtrArray *topics, SideName from, VmqBytes local_name)
 {
 	const Topic *last = topics->len > 0 ? topics->pdata[topics->len - 1] : NULL;
 
-	return last != NULL && !last->is_from[SIDE_LOCAL] && !last->is_from[SIDE_REMOTE] &&
-	       vmq_filter_matches(last->filters[SIDE_LOCAL], local_name);
+	if (last == NULL || last->is_from[SIDE_LOCAL] || last->is_from[SIDE_REMOTE] ||
+	    !vmq_filter_matches(last->filters[SIDE_LOCAL], local_name))
+		return false;
+	for (guint i = 0; from == SIDE_LOCAL && i + 1 < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (!topic->is_from[SIDE_REMOTE] &&
+		    g_str_equal(topic->filters[SIDE_LOCAL], last->filters[SIDE_LOCAL]))
+			return false;
+	}
+	return true;
+}
+
+/* Replaces the prefix of `side` by the other one. The parent "a" of the prefix "a/" becomes the other parent. */
+static void
+swap_prefix(const Topic *topic, SideName side, VmqBytes name, GByteArray *result)
+{
+	const char *prefix = topic->prefixes[1 - side];
+	size_t      skipped = strlen(topic->prefixes[side]);
+
+	g_byte_array_set_size(result, 0);
+	g_byte_array_append(result, (const guint8 *) prefix, (guint) strlen(prefix));
+	if (name.size >= skipped)
+		g_byte_array_append(result, name.data + skipped, (guint) (name.size - skipped));
+	else if (result->len > 0)
+		g_byte_array_set_size(result, result->len - 1);
+}
+
+/* "a/#" also matches "a". An entry that has the topic behind its prefix is preferred. */
+static const Topic *
+find_entry(const GPtrArray *topics, SideName side, VmqBytes name)
+{
+	const Topic *of_parent = NULL;
+
+	for (guint i = 0; i < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (!topic->is_from[side] || !vmq_filter_matches(topic->filters[side], name))
+			continue;
+		if (name.size >= strlen(topic->prefixes[side]))
+			return topic;
+		if (of_parent == NULL)
+			of_parent = topic;
+	}
+	return of_parent;
+}
+
+Translation
+topics_explain(const GPtrArray *topics, SideName side, VmqBytes name, GByteArray *result)
+{
+	const Topic *topic = find_entry(topics, side, name);
+
+	if (side == SIDE_LOCAL && is_excluded(topics, side, name))
+		return TRANSLATION_EXCLUDED;
+	if (topic == NULL)
+		return TRANSLATION_UNMATCHED;
+	swap_prefix(topic, side, name, result);
+
+	VmqBytes other = {result->data, result->len};
+
+	if (!vmq_topic_is_valid(other))
+		return TRANSLATION_INVALID;
+	return side == SIDE_REMOTE && is_excluded(topics, side, other) ? TRANSLATION_EXCLUDED
+	                                                               : TRANSLATION_FOUND;
 }
 
 bool
 topics_translate(const GPtrArray *topics, SideName side, VmqBytes name, GByteArray *result)
 {
-	for (guint i = 0; i < topics->len; i++) {
-		const Topic *topic = topics->pdata[i];
-		const char  *prefix = topic->prefixes[1 - side];
-		size_t       skipped = strlen(topic->prefixes[side]);
-
-		/* "a/#" also matches "a", which has no name behind the prefix "a/". */
-		if (!topic->is_from[side] || name.size < skipped ||
-		    !vmq_filter_matches(topic->filters[side], name))
-			continue;
-		g_byte_array_set_size(result, 0);
-		g_byte_array_append(result, (const guint8 *) prefix, (guint) strlen(prefix));
-		g_byte_array_append(result, name.data + skipped, (guint) (name.size - skipped));
-
-		VmqBytes other = {result->data, result->len};
-
-		return vmq_topic_is_valid(other) &&
-		       !is_excluded(topics, side == SIDE_LOCAL ? name : other);
-	}
-	return false;
+	return topics_explain(topics, side, name, result) == TRANSLATION_FOUND;
 }
 
 bool
@@ -160,7 +204,7 @@ topics_match(const GPtrArray *topics, SideName side, VmqBytes name)
 		const Topic *topic = topics->pdata[i];
 
 		if (topic->is_from[side] && vmq_filter_matches(topic->filters[side], name))
-			return side == SIDE_REMOTE || !is_excluded(topics, name);
+			return side == SIDE_REMOTE || !is_excluded(topics, side, name);
 	}
 	return false;
 }
@@ -189,12 +233,13 @@ topics_find_sources(const GPtrArray *topics, const char *name)
 		const Topic *topic = topics->pdata[i];
 
 		if (!topic->is_from[SIDE_REMOTE] ||
-		    !g_str_has_prefix(name, topic->prefixes[SIDE_LOCAL]))
+		    strncmp(name, topic->prefixes[SIDE_LOCAL],
+		            MIN(strlen(name), strlen(topic->prefixes[SIDE_LOCAL]))) != 0)
 			continue;
+		swap_prefix(topic, SIDE_LOCAL, vmq_bytes(name), here);
 
 		g_autofree char *there =
-			g_strconcat(topic->prefixes[SIDE_REMOTE],
-		                    name + strlen(topic->prefixes[SIDE_LOCAL]), NULL);
+			g_strndup(here->len > 0 ? (char *) here->data : "", here->len);
 
 		if (vmq_topic_is_valid(vmq_bytes(there)) &&
 		    !g_ptr_array_find_with_equal_func(sources, there, g_str_equal, NULL) &&

@@ -26,13 +26,24 @@ extern const VmqOption topic_options[];
 /* Reads the option `topics`, a list of Topic. NULL with `error` if one is not valid. */
 GPtrArray *topics_read(const VmqConf *conf, GError **error);
 
-/* This local topic is forwarded in neither direction. It becomes the last entry, without `is_from`. */
+/*
+ * This local topic does not come in, and goes out only if an entry `out` names it without wildcards. It
+ * becomes the last entry, without `is_from`.
+ */
 void topics_exclude(GPtrArray *topics, const char *name);
 
-/*
- * The name at the other side of a topic that comes from `side`: that of the first entry which matches.
- * False: no entry does, or the name would be too long.
- */
+typedef enum {
+	TRANSLATION_FOUND,
+	TRANSLATION_UNMATCHED,
+	TRANSLATION_EXCLUDED,
+	TRANSLATION_INVALID, /* the name would be empty, or too long */
+} Translation;
+
+/* Finds the name at the other side of a topic that comes from `side`, by the first entry that matches. */
+Translation topics_explain(const GPtrArray *topics, SideName side, VmqBytes topic,
+                           GByteArray *result);
+
+/* Returns whether that gives TRANSLATION_FOUND. */
 bool topics_translate(const GPtrArray *topics, SideName side, VmqBytes topic, GByteArray *result);
 
 /* Whether the bridge subscribes to this topic at `side`. */

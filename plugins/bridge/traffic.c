@@ -2,6 +2,9 @@
 /* traffic.c - all that a bridge sends and receives after both brokers have accepted it */
 #include "traffic.h"
 
+#include "handshake.h"
+
+#include <internal/inside.h>
 #include <vibemq/hash.h>
 #include <vibemq/journal.h>
 
@@ -64,7 +67,11 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 	traffic->relay = relay;
 	traffic->notes = notes_new(host, settings);
 	traffic->overtaken = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	traffic->letters = letters_new(settings->name);
 	relay->is_clean = settings->is_clean;
+	relay->keep_letter = letters_keep;
+	relay->letters = traffic->letters;
+	relay->letter_topic = letters_get_topic(traffic->letters);
 	for (SideName side = 0; side < N_SIDES; side++) {
 		traffic->gates[side] = gate_new(relay, side, on_taken, is_current, traffic);
 		traffic->subscriptions[side] = subscriptions_new(relay, side);
@@ -85,6 +92,7 @@ traffic_free(Traffic *traffic)
 		subscriptions_free(traffic->subscriptions[side]);
 	}
 	g_hash_table_unref(traffic->overtaken);
+	letters_free(traffic->letters);
 	notes_free(traffic->notes);
 	g_free(traffic);
 }
@@ -94,6 +102,14 @@ traffic_subscribe_here(Traffic *traffic, int64_t now_ms)
 {
 	subscriptions_renew(traffic->subscriptions[SIDE_LOCAL], now_ms);
 	subscriptions_pump(traffic->subscriptions[SIDE_LOCAL], true, now_ms);
+}
+
+void
+traffic_unsubscribe_here(const Traffic *traffic)
+{
+	g_autofree char *id = g_strconcat(LOCAL_ID_PREFIX, traffic->settings->name, NULL);
+
+	vmq_inside_keep_filters(id, subscriptions_list(traffic->subscriptions[SIDE_LOCAL]));
 }
 
 bool
@@ -180,16 +196,23 @@ check_overtaking(Traffic *traffic, SideName from, Message *message)
 	}
 }
 
-static void
-on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t now_ms)
+void
+traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 {
 	Relay           *relay = traffic->relay;
-	Message          message = message_from_publish(publish);
 	g_autofree char *key = NULL;
 
 	sync_count(traffic->sync, from, &message);
-	if (!relay_wants(relay, from, &message) || is_own_state(traffic, from, message.topic)) {
+	if (from == SIDE_LOCAL && !letters_unwrap(traffic->letters, traffic->notes, &message)) {
+		relay_drop(relay, from, &message, "it has expired as a dead letter");
+		return;
+	}
+	if (is_own_state(traffic, from, message.topic)) {
 		relay_skip(relay, from, &message);
+		return;
+	}
+	if (!relay_wants(relay, from, &message)) {
+		relay_decline(relay, from, &message);
 		return;
 	}
 	if (from == SIDE_REMOTE)
@@ -214,7 +237,7 @@ traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64
 	traffic->relay->is_disk_full = is_disk_full();
 	switch (packet->type) {
 	case MQTT_PUBLISH:
-		on_publish(traffic, from, &packet->publish, now_ms);
+		traffic_take(traffic, from, message_from_publish(&packet->publish), now_ms);
 		return NULL;
 	case MQTT_PUBREL:
 		return gate_answer(traffic->gates[from], packet, now_ms);
@@ -277,6 +300,8 @@ traffic_check(Traffic *traffic, int64_t now_ms)
 	if (traffic->relay->echoes != NULL)
 		echoes_age(traffic->relay->echoes, now_ms);
 	gate_check(traffic->gates[SIDE_REMOTE], now_ms);
+	if (traffic->relay->owes_answer)
+		return "it refuses a message, and this broker has no room for a dead letter";
 	if (gate_awaits_room(traffic->gates[SIDE_REMOTE]) && !is_disk_full())
 		return "the disk has room again, and a new connection brings what has waited";
 	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) && sync_is_done(traffic->sync))

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "letters.h"
 #include "notes.h"
 #include "overflow.h"
 #include "pace.h"
@@ -22,6 +23,7 @@ typedef struct {
 	Subscriptions        *subscriptions[N_SIDES];
 	Sync                 *sync;
 	Notes                *notes;
+	Letters              *letters;
 	Overflow              overflow;
 	GHashTable           *overtaken; /* keys that went out while older messages waited there */
 	/* the session there has the filters of these settings */
@@ -35,7 +37,10 @@ void     traffic_free(Traffic *traffic); /* accepts NULL */
 /* Directly behind CONNECT, so that this broker queues messages even if the other one is never reached. */
 void traffic_subscribe_here(Traffic *traffic, int64_t now_ms);
 
-/* Whether all answers to that are among these packets, where queued messages may come first. */
+/* Ends the subscriptions that the session here has from earlier settings. */
+void traffic_unsubscribe_here(const Traffic *traffic);
+
+/* Whether all SUBACKs of this broker are among these packets, where queued messages may come first. */
 bool traffic_finds_subacks(const Traffic *traffic, VmqBytes unread);
 
 /* The time between two tests of the connections. */
@@ -50,6 +55,9 @@ void traffic_announce(Traffic *traffic, bool retain, int64_t now_ms);
 /* Any packet but CONNACK and DISCONNECT. Returns NULL, or why the connections must be closed. */
 const char *traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet,
                             int64_t now_ms);
+
+/* The same for a PUBLISH that has been read already. */
+void traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms);
 
 /* Sends what may be sent now. Returns the time after which it wants to be called again, or -1. */
 int traffic_pump(Traffic *traffic, int64_t now_ms);

@@ -10,18 +10,13 @@
 #define POLL_MS   20
 #define SEARCH_MS 60000 /* a failover may bring such a queue */
 
-#define ORPHAN_REMEDY                                                                \
-	"configure it again with \"topics: []\" to send them, or discard them with " \
-	"vibemqctl kick '" VMQ_TAP_PREFIX "%s' --end-session --mount-point '$inside'"
-
-static bool
-is_configured(const Status *status, const char *name)
+static char *
+advise(G_GNUC_UNUSED const char *name)
 {
-	for (guint i = 0; i < status->engines->len; i++)
-		if (g_str_equal(engine_get_name(status->engines->pdata[i]), name))
-			return true;
-	return false;
+	return g_strdup("configure it again with \"topics: []\"");
 }
+
+static const OrphanKind orphan_kind = {"export", VMQ_TAP_PREFIX, engine_get_name, advise};
 
 static void
 describe_queue(const QueueFigures *figures, VmqAnswer *answer)
@@ -47,25 +42,18 @@ is_wanted(const VmqRequest *request, const char *name)
 static void
 find_orphans(Status *status, const Inquiry *inquiry, const VmqRequest *request, VmqAnswer *answer)
 {
-	g_autofree const char **names = inquiry_list(inquiry);
-	g_autofree char        *known = g_steal_pointer(&status->orphan);
+	if (status->timer == NULL)
+		return;
 
-	for (const char **name = names; *name != NULL && status->timer != NULL; name++) {
-		const QueueFigures *figures = inquiry_find(inquiry, *name);
+	g_autoptr(GPtrArray) names = orphans_find(&status->orphans, inquiry);
 
-		if (figures->backlog == 0 || is_configured(status, *name))
-			continue;
-		if (status->orphan == NULL)
-			status->orphan = g_strdup(*name);
-		if (g_strcmp0(known, status->orphan) != 0)
-			vmq_warn("export",
-			         "%s: this export was removed, but its queue still has "
-			         "%" G_GINT64_FORMAT " messages; " ORPHAN_REMEDY,
-			         *name, figures->backlog, *name);
-		if (answer == NULL || !is_wanted(request, *name))
+	for (guint i = 0; answer != NULL && i < names->len; i++) {
+		const QueueFigures *figures = inquiry_find(inquiry, names->pdata[i]);
+
+		if (figures->backlog == 0 || !is_wanted(request, names->pdata[i]))
 			continue;
 		vmq_answer_line(answer, "export");
-		vmq_answer_text(answer, "export", *name);
+		vmq_answer_text(answer, "export", names->pdata[i]);
 		vmq_answer_text(answer, "state", "removed");
 		describe_queue(figures, answer);
 	}
@@ -152,13 +140,7 @@ check_health(void *state, VmqHealth *health)
 
 	for (guint i = 0; i < status->engines->len; i++)
 		engine_check_health(status->engines->pdata[i], health);
-	if (status->orphan == NULL)
-		return;
-
-	g_autofree char *remedy = g_strdup_printf(ORPHAN_REMEDY, status->orphan);
-
-	vmq_health_report(health, VMQ_DEGRADED, "export", remedy,
-	                  "the export %s was removed, but messages wait for it", status->orphan);
+	orphans_check_health(&status->orphans, health);
 }
 
 static const VmqArgument arguments[] = {
@@ -177,7 +159,7 @@ static const VmqCommand commands[] = {
 void
 status_init(Status *status, VmqHost *host, const GPtrArray *engines)
 {
-	*status = (Status){.engines = engines};
+	*status = (Status){.engines = engines, .orphans = {&orphan_kind, engines}};
 	vmq_commands_add(host, commands, status);
 	vmq_commands_add(host, show_commands, (void *) engines);
 	vmq_health_add_check(host, check_health, status);
@@ -189,5 +171,5 @@ status_clear(Status *status)
 	g_clear_pointer(&status->timer, vmq_timer_free);
 	g_clear_pointer(&status->search, inquiry_free);
 	g_clear_pointer(&status->census, census_free);
-	g_clear_pointer(&status->orphan, g_free);
+	g_clear_pointer(&status->orphans.name, g_free);
 }

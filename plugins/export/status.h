@@ -7,7 +7,7 @@
 #pragma once
 
 #include "census.h"
-#include "inquiry.h"
+#include "orphans.h"
 
 #include <vibemq/loop.h>
 
@@ -17,9 +17,7 @@ typedef struct {
 	VmqTimer        *timer;
 	Census          *census;
 	Inquiry         *search; /* The running query for this node's export queues, or NULL. */
-
-	/* The name of an export that is no longer configured but still has messages, or NULL. */
-	char *orphan;
+	Orphans          orphans;
 
 	/* True if the last search found messages here for an export that another node runs. */
 	bool has_stranded;

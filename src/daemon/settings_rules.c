@@ -186,6 +186,7 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 	limits->is_queue_bytes_default = true;
 	limits->is_inflight_default = true;
 	limits->is_inflight_bytes_default = true;
+	limits->is_packet_default = !vmq_conf_has(section, "max_packet_size");
 	limits->is_unsent_default = !vmq_conf_has(section, "max_unsent_bytes");
 	read_values(section, true, &limits->of_others);
 	if (!read_list(section, "clients", add_client_rule, limits, error) ||

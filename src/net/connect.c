@@ -261,6 +261,9 @@ static const SessionOutlet outlet = {
 	.evict = on_evict,
 };
 
+/* The other broker has accepted the message already. This still fits into a frame between nodes. */
+#define BRIDGE_PACKET_BYTES (15 * 1024 * 1024)
+
 /* Copies limits that stay the same for this connection: a reload changes them for later ones. */
 static void
 set_limits(Conn *conn, const ConnectRequest *request)
@@ -272,6 +275,8 @@ set_limits(Conn *conn, const ConnectRequest *request)
 
 	/* Some clients refuse a Maximum Packet Size above the largest Remaining Length. */
 	conn->max_packet_in = MIN(limits->max_packet_size, MQTT_MAX_REMAINING);
+	if (limits->is_packet_default && client_is_inside(&conn->client) && !conn_is_export(conn))
+		conn->max_packet_in = BRIDGE_PACKET_BYTES;
 	conn->alias_maximum =
 		(uint16_t) MIN(options->topic_alias_maximum, limits->topic_alias_maximum);
 	conn->alias_maximum_out = (uint16_t) MIN(alias_maximum_out, limits->topic_alias_maximum);

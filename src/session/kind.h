@@ -17,6 +17,9 @@
  */
 #define GROUP_QUEUE_MOUNT "$share"
 
+/* The session of a bridge is at INSIDE_MOUNT, and has this prefix and the bridge's name. */
+#define BRIDGE_PREFIX "bridge."
+
 /* A queue of dead letters is at INSIDE_MOUNT. Its name is this prefix, 16 digits, a slash, and its export or group. */
 #define DEAD_LETTERS_PREFIX   "$dead-letters/"
 #define DEAD_LETTERS_OWNER_AT (sizeof(DEAD_LETTERS_PREFIX) + 16)

@@ -245,6 +245,7 @@ def bridges_are_translated_with_their_topics(folder):
         local_state_topic: health/b
         topics:
           - {out: "#", qos: 0}
+          - {out: health/b, qos: 0}
 """)
     assert result.changed() == ["address", "bridge_psk"], result.messages
     assert any("into other_addresses" in message for message in result.messages), result.messages

@@ -19,9 +19,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	MqttDecodeStatus status = message_salvage(bytes, &message, &used);
 
 	if (status == MQTT_DECODED) {
-		g_assert(used <= size && message.topic.data + message.topic.size <= data + used);
+		size_t head = (size_t) (message.topic.data - data) + message.topic.size +
+		              (message.qos > 0 ? 2 : 0);
+
+		g_assert(head <= MIN(used, size));
 		g_assert(message.qos <= 2 && (message.qos > 0) == (message.packet_id != 0));
-		g_assert(message_salvage((VmqBytes){data, used - 1}, &unused, &decoded) ==
+		g_assert(message_salvage((VmqBytes){data, head - 1}, &unused, &decoded) ==
 		         MQTT_NEED_MORE);
 	}
 	if (mqtt_decode_from_server(bytes, MQTT_V3_1_1, 0, &packet, &decoded, &reason) ==

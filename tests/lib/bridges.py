@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """bridges.py - a vibemqd with one bridge, and what its operator sees"""
-from lib import control
+from lib import control, packet as p
+from lib.cloud import Cloud
 from lib.daemon import Daemon
 from lib.wait import wait_until
 
@@ -26,3 +27,17 @@ class Site(Daemon):
 
     def until(self, condition):
         wait_until(condition, 60, self.brief_log)
+
+
+class Guarded(Cloud):
+    """It answers "Not authorized" to the messages that `denies` chooses."""
+
+    def __init__(self):
+        super().__init__()
+        self.denies = lambda message: False
+
+    def take_publish(self, sock, message):
+        if not self.denies(message):
+            return super().take_publish(sock, message)
+        sock.sendall(p.ack(p.PUBACK if message.qos == 1 else p.PUBREC, self.version, message.id, 0x87))
+        return True

@@ -170,7 +170,7 @@ def a_message_that_ends_the_connection_at_each_address_does_not_block_the_queue(
         await_at(site, hub)
         for payload in b"bad", b"good":
             site.client().published("t/up", payload, 1)
-        site.await_bridge(dropped=1, backlog=0)
+        site.await_bridge(dead_letters=1, backlog=0)
         assert hub.payloads() == [b"good"]
 
 
@@ -283,7 +283,7 @@ def no_message_is_lost_while_each_node_of_the_hub_is_killed_and_one_is_drained()
             for writer, reader in zip(writers, readers):
                 checked.finish([writer], [reader])
                 reader.is_done = True
-            assert site.bridge()["dropped"] == 0 and not site.logged("lacks the session")
+            assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0 and not site.logged("lacks the session")
 
 
 @test

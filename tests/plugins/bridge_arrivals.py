@@ -234,9 +234,10 @@ def a_break_while_a_topic_toggles_sends_no_intermediate_state_back():
 
 
 @test
+@versions(4, 5)
 @within(120)
-def a_message_that_is_too_large_for_this_broker_is_replaced_only_by_a_change_here():
-    with paired(mosquitto(), 4, settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
+def a_message_that_is_too_large_for_this_broker_is_replaced_only_by_a_change_here(version):
+    with paired(mosquitto(), version, settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
         pair.agree_on({})
         old = {"both/theirs": b"old", "both/ours": b"old", "both/changed": b"old"}
         large = dict.fromkeys(old, bytes(3000))
@@ -252,18 +253,6 @@ def a_message_that_is_too_large_for_this_broker_is_replaced_only_by_a_change_her
         pair.site.until(lambda: pair.retained(pair.far) == {**large, "both/changed": b"new"})
         assert pair.retained(pair.site) == {**old, "both/changed": b"new"}
         assert pair.site.logged(r"it is larger than that broker accepts \(for this broker")
-
-
-@test
-@within(120)
-def with_mqtt_5_a_message_that_is_too_large_for_this_broker_clears_the_older_one():
-    with paired(mosquitto(), settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
-        pair.retain(pair.far, {"both/a": b"old"})
-        pair.agree_on({"both/a": b"old"})
-        with pair.outage():
-            pair.retain(pair.far, {"both/a": bytes(3000)})
-        pair.site.until(lambda: not pair.retained(pair.site))
-        assert pair.retained(pair.far) == {"both/a": bytes(3000)}
 
 
 @test

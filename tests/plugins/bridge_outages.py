@@ -45,7 +45,7 @@ def keeps_messages(site, service, reader):
         reader.expect_publish(topic, payload, timeout=60)
     reader.subscribed("t/c")
     reader.taken("t/c", b"3", retain=True)
-    assert site.bridge()["dropped"] == 0
+    assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0
 
 
 def passes_a_bad_topic(site, service, reader):
@@ -53,7 +53,7 @@ def passes_a_bad_topic(site, service, reader):
     for topic in "t/bad", "t/good":
         meter.published(topic, b"x", 1)
     reader.expect(p.PUBLISH, timeout=90, topic="t/good", payload=b"x")
-    site.await_bridge(dropped=1, backlog=0)
+    site.await_bridge(dead_letters=1, backlog=0)
 
 
 @test
@@ -96,7 +96,7 @@ def passes_first_bad_topics(site, service, reader):
         meter.published(topic, b"%d" % i, 1)
     for payload in b"2", b"3":
         reader.expect_publish("t/good", payload, timeout=90)
-    wait_until(lambda: site.bridge()["dropped"] == 3, 150)
+    wait_until(lambda: site.bridge()["dead_letters"] == 3, 150)
     site.await_bridge(backlog=0)
     reader.expect_quiet()
 

@@ -46,7 +46,7 @@ def iter_until(reader, topic):
 
 @test
 @within(120)
-def messages_that_mosquitto_finds_too_large_are_dropped_and_the_others_keep_their_order():
+def messages_that_mosquitto_finds_too_large_are_dead_letters_and_the_others_keep_their_order():
     with Mosquitto("allow_anonymous true", "max_packet_size 2000") as far, Site(far.port, OUT, **OLD) as site:
         site.await_bridge()
         reader, writer = far.client("reader"), site.client("writer")
@@ -56,8 +56,8 @@ def messages_that_mosquitto_finds_too_large_are_dropped_and_the_others_keep_thei
             writer.published("small", b"%d" % n, 2)
         for n in range(4):
             reader.expect_publish("small", b"%d" % n, timeout=60)
-        site.await_bridge(dropped=4, backlog=0)
-        assert site.logged(r"warn .*a message was dropped: .*closes the connection.*large/0"), site.log()
+        site.await_bridge(dead_letters=4, dropped=0, backlog=0)
+        assert site.logged(r"warn .*a message is a dead letter: .*closes the connection.*large/0"), site.log()
 
 
 @test
@@ -70,7 +70,8 @@ def a_broker_without_qos_2_and_retain_gets_every_message_in_a_form_that_it_takes
             writer.published("t/%d" % n, b"x", 2, retain=True)
         site.await_bridge(backlog=0, retained_synced=True)
         assert forms(cloud) == [("t/%d" % n, 1, 0) for n in range(50)]
-        assert site.bridge()["dropped"] == 0 and len(cloud.connects) < 20, len(cloud.connects)
+        assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0
+        assert len(cloud.connects) < 20, len(cloud.connects)
         assert site.logged("max_qos: 1, retain: false"), site.log()
 
 
@@ -95,7 +96,7 @@ def a_line_that_breaks_at_a_message_five_times_loses_and_changes_nothing():
             writer.published(topic, b"x", 2, retain=True)
         site.await_bridge(backlog=0, retained_synced=True)
         assert forms(cloud) == [(topic, 2, 1) for topic in "abc"]
-        assert site.bridge()["dropped"] == 0
+        assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0
 
 
 @test
@@ -106,7 +107,7 @@ def a_broker_that_names_the_reason_needs_one_trial():
         writer = site.client("writer")
         writer.published("bad", b"1", 1)
         writer.published("good", b"2", 1)
-        site.await_bridge(backlog=0, dropped=1)
+        site.await_bridge(backlog=0, dead_letters=1)
         assert cloud.payloads() == [b"2"] and len(cloud.connects) == 3
 
 
@@ -144,7 +145,8 @@ def a_broker_that_can_retain_no_more_gets_the_message_without_the_flag_and_other
         writer.published("end", b"4", 1)
         topics = [message.topic for message in iter_until(reader, "end")]
         assert "b" in topics and topics.count("c") in (1, 2), topics
-        assert site.bridge()["dropped"] == 0 and site.logged("only without the retain flag"), site.log()
+        assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0
+        assert site.logged("only without the retain flag"), site.log()
 
 
 @test
@@ -163,7 +165,7 @@ def a_message_that_breaks_the_rules_of_mqtt_is_acknowledged_and_dropped():
 
 @test
 @within(120)
-def a_message_above_the_message_size_limit_of_mosquitto_is_dropped():
+def a_message_above_the_message_size_limit_of_mosquitto_is_a_dead_letter():
     """It answers with "Packet too large", which the standard does not list for PUBACK and PUBREC."""
     with Mosquitto("allow_anonymous true", "message_size_limit 1000") as far, Site(far.port, OUT) as site:
         site.await_bridge()
@@ -173,8 +175,8 @@ def a_message_above_the_message_size_limit_of_mosquitto_is_dropped():
             writer.published("large", b"x" * 2000, qos)
             writer.published("small", b"%d" % qos, qos)
             reader.expect_publish("small", b"%d" % qos)
-        site.await_bridge(dropped=2, backlog=0)
-        assert site.logged("a message was dropped: Packet too large .*topic=large"), site.log()
+        site.await_bridge(dead_letters=2, backlog=0)
+        assert site.logged("a message is a dead letter: Packet too large .*topic=large"), site.log()
         assert not site.logged("lost the connection"), site.log()
 
 
@@ -199,7 +201,7 @@ def with_options_for_its_limits_the_other_broker_has_nothing_to_refuse():
         writer.published("a", b"x" * 11, 1)
         writer.published("b" * 50, b"x", 1)
         writer.published("c", b"x" * 10, 2, retain=True)
-        site.await_bridge(backlog=0, dropped=2)
+        site.await_bridge(backlog=0, dead_letters=2)
         assert forms(cloud) == [("c", 1, 0)] and cloud.filters == {"in/#": 1}
 
 
@@ -229,7 +231,7 @@ def the_limits_of_aws_apply_when_it_announces_itself():
         for topic, size in (("a", 131073), ("a", 131072), ("t" * 257, 1), ("t" * 256, 1), ("/".join("123456789"), 1),
                             (rule, 1)):
             writer.published(topic, b"x" * size, 2)
-        site.await_bridge(backlog=0, dropped=3)
+        site.await_bridge(backlog=0, dead_letters=3)
         assert forms(cloud) == [("a", 1, 0), ("t" * 256, 1, 0), (rule, 1, 0)]
         assert cloud.filters == {"in/%d" % n: 1 for n in range(20)} and len(cloud.attempts) == 1
 
@@ -256,13 +258,13 @@ def the_limits_of_azure_apply_when_it_is_named():
         writer = site.client("writer")
         writer.published("a", b"x" * 512 * 1024, 2)
         writer.published("b", b"x" * 511 * 1024, 2)
-        site.await_bridge(backlog=0, dropped=1)
+        site.await_bridge(backlog=0, dead_letters=1)
         assert forms(cloud) == [("b", 1, 0)]
         assert [(one.level, one.keep_alive, one.has_will) for one in cloud.attempts] == [(4, 1160, False)]
 
 
 @test
-def what_azure_cannot_retain_is_adapted_and_a_deep_topic_is_dropped():
+def what_azure_cannot_retain_is_adapted_and_a_deep_topic_is_a_dead_letter():
     cloud, deep, year_s = Cloud({"maximum_packet_size": 1 << 20}), "/".join("x" * 15), 365 * 86400
     with bridged(cloud, OUT, service="azure") as site:
         site.await_bridge(retained_synced=True)
@@ -274,12 +276,12 @@ def what_azure_cannot_retain_is_adapted_and_a_deep_topic_is_dropped():
         assert forms(cloud) == [(deep, 1, 1), ("large", 1, 0), ("announced", 1, 0), ("lasting", 1, 1)]
         assert cloud.messages[-1].properties["message_expiry_interval"] == year_s
         assert control.ask(site, "counters", counter="vibemq_bridge_adapted_total")[0]["value"] == 3
-        assert site.bridge()["dropped"] == 1 and site.logged("larger than that broker retains")
+        assert site.bridge()["dead_letters"] == 1 and site.logged("larger than that broker retains")
 
 
 @test
 @within(120)
-def a_message_with_too_large_a_property_for_the_service_is_dropped():
+def a_message_with_too_large_a_property_for_the_service_is_a_dead_letter():
     limits = {"azure": {"content_type": 256, "response_topic": 256, "correlation_data": 256, "user_property": 32768},
               "aws": {"correlation_data": 8192, "user_property": 8192}}
     makers = {"correlation_data": bytes, "user_property": lambda size: [("a", "b"), ("c", "x" * (size - 3))]}
@@ -292,7 +294,7 @@ def a_message_with_too_large_a_property_for_the_service_is_dropped():
                 writer.published("a", b"too large", 1, properties={name: make(most + 1)})
                 writer.published("a", b"fits", 1, properties={name: make(most)})
             site.until(lambda: len(cloud.messages) >= len(sizes))
-            assert cloud.payloads() == [b"fits"] * len(sizes) and site.bridge()["dropped"] == len(sizes)
+            assert cloud.payloads() == [b"fits"] * len(sizes) and site.bridge()["dead_letters"] == len(sizes)
 
 
 @test
@@ -372,7 +374,7 @@ def a_refused_subscription_is_asked_for_again():
 def a_subscription_that_this_broker_refuses_is_asked_for_again():
     cloud = Cloud()
     with bridged(cloud, {"out": "a"}, {"out": "b"}, settings={"limits": {"max_subscriptions": 1}}) as site:
-        site.await_bridge(refused_filters=1)
+        site.await_bridge(refused_filters=2)        # the second one is for resent dead letters
         site.reload(limits={"max_subscriptions": 0})
         site.await_bridge(refused_filters=0)
         site.client("writer").published("b", b"x", 1)

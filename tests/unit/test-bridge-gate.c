@@ -395,8 +395,9 @@ START_TEST(a_broken_publish_is_never_read_beyond_its_end)
 			if (message_salvage((VmqBytes){bytes, size}, &message, &used) !=
 			    MQTT_DECODED)
 				continue;
-			ck_assert(used <= size &&
-			          message.topic.data + message.topic.size <= bytes + used);
+			ck_assert(message.topic.data + message.topic.size +
+			                  (message.qos > 0 ? 2 : 0) <=
+			          bytes + MIN(used, size));
 		}
 	}
 }

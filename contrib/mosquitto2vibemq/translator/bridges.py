@@ -232,6 +232,20 @@ class Bridge:
             self.report.note(self.line, "here the state is at $SYS/broker/connection/%s/state" % self.name)
         if not self.switches["notifications_local_only"] and values.is_topic(topic):
             self.plain["state_topic"] = topic
+        if "local_state_topic" in self.plain:
+            self.forward_state(topic)
+
+    def forward_state(self, state: str) -> None:
+        """mosquitto forwards the state like any local message. Here that needs an entry without wildcards."""
+        for topic in self.topics:
+            pattern, here = topic.get("out", topic.get("both")), str(topic.get("local_prefix", ""))
+            if pattern is None or not state.startswith(here) or not values.matches(here + str(pattern), state):
+                continue
+            entry = {"out": state[len(here):], **{key: topic[key] for key in topic if key not in ("out", "both")}}
+            there = str(topic.get("prefix", "")) + state[len(here):]
+            if entry not in self.topics and there not in ("", self.plain.get("state_topic")):
+                self.topics.append(entry)
+            return
 
     def finish_session(self) -> None:
         is_clean = self.plain.get("clean_session", False)

@@ -94,6 +94,11 @@ def is_filter(name: str) -> bool:
     return name != "" and all(level == "+" or is_topic(level) for level in levels + ["+" if last == "#" else last])
 
 
+def matches(pattern: str, topic: str) -> bool:
+    wildcards = re.escape(pattern).replace(r"\+", "[^/]*").replace(r"/\#", "(/.*)?").replace(r"\#", ".*")
+    return re.fullmatch(wildcards, topic) is not None and not (topic.startswith("$") and pattern[0] in "+#")
+
+
 def address(host: str, port: int) -> str:
     """mosquitto writes addresses of IPv6 without brackets."""
     bare = host[1:-1] if host.startswith("[") and host.endswith("]") else host

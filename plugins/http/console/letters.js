@@ -46,5 +46,5 @@ export function show({of}, signal) {
 		patch(root, errors(answer), names.map((name) => card(name, lines.filter((line) => line.of === name), name === chosen && shown, update)),
 			!names.length && note('idle', 'There are no dead letters.'));
 	});
-	return [heading('Dead letters', 'Messages that an export or a shared subscription could not deliver, oldest first.'), root];
+	return [heading('Dead letters', 'Messages that an export, a bridge or a shared subscription could not deliver, oldest first.'), root];
 }

@@ -34,7 +34,7 @@ function decode(word) {
 
 function read_subject({kind, name, mount}) {
 	const text = decode(name), is_cut = name.endsWith('...');
-	const queue = {client: text, group: text, export: '$export/' + text}[kind];
+	const queue = {client: text, group: text, export: '$export/' + text, bridge: 'bridge.' + text}[kind];
 	return {kind, word: name, text, is_cut, queue: !is_cut && queue, mount_point: mount && decode(mount)};
 }
 

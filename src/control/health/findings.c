@@ -5,6 +5,7 @@
 #include "control/health/damage.h"
 #include "control/health/health_events.h"
 #include "core/core.h"
+#include "session/kind.h"
 
 #include <vibemq/loop.h>
 
@@ -160,10 +161,14 @@ add_dead_letters(const Loss *loss, const char *who)
 	              g_strdup_printf("many messages of %s have lately become dead letters", who),
 	              loss->n, core_limits()->health_dead_letters);
 
-	if (finding == NULL || !g_str_equal(consumer.kind, "export"))
+	if (finding == NULL || g_str_equal(consumer.kind, "group"))
 		return;
 
-	g_autofree char *remedy = g_strdup_printf(RESEND_REMEDY " '$export/%s'`", consumer.name);
+	g_autofree char *owner =
+		g_strconcat(g_str_equal(consumer.kind, "export") ? "$export/" : BRIDGE_PREFIX,
+	                    consumer.name, NULL);
+	g_autofree char *quoted = g_shell_quote(owner);
+	g_autofree char *remedy = g_strdup_printf(RESEND_REMEDY " %s`", quoted);
 
 	finding->remedy = g_intern_string(remedy);
 }

@@ -48,10 +48,11 @@ next_queue(const VmqRequest *request, VmqAnswer *answer, Progress *progress)
 	const char *owner = vmq_request_get(request, "of");
 	Session    *queue = dead_letters_next(owner, progress->last->str);
 
-	if (!tap_owns(vmq_bytes(owner)) && !g_str_has_prefix(owner, "$share/")) {
+	if (!tap_owns(vmq_bytes(owner)) && !g_str_has_prefix(owner, "$share/") &&
+	    !g_str_has_prefix(owner, BRIDGE_PREFIX)) {
 		vmq_answer_error(answer,
-		                 "of: \"%s\" is neither $export/NAME nor $share/GROUP/FILTER; "
-		                 "in a shell, put the name in single quotes",
+		                 "of: \"%s\" is neither $export/NAME nor $share/GROUP/FILTER nor "
+		                 "bridge.NAME; in a shell, put the name in single quotes",
 		                 owner);
 		return NULL;
 	}
@@ -170,6 +171,9 @@ run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 			answer, "the dead letters stay, because %s, and try again",
 			tap_owns(vmq_bytes(owner))
 				? "no node runs this export: configure it, or upgrade its node"
+			: g_str_has_prefix(owner, BRIDGE_PREFIX)
+				? "no node runs this bridge with outgoing topics: configure it, or "
+				  "upgrade its node"
 				: "this group has no member: start one");
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
 		return VMQ_ANSWER_DONE;
@@ -198,7 +202,7 @@ run_discard(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *an
 /* clang-format off */
 #define OWNER_ARGUMENT \
 	{.name = "of", .value = "NAME", .is_first = true, .is_required = true, \
-	 .help = "$export/NAME or $share/GROUP/FILTER, as \"dead-letters\" shows it"}
+	 .help = "$export/NAME, bridge.NAME or $share/GROUP/FILTER, as \"dead-letters\" shows it"}
 /* clang-format on */
 
 static const VmqArgument arguments_of_show[] = {
@@ -213,13 +217,13 @@ static const VmqArgument arguments[] = {OWNER_ARGUMENT, {.name = NULL}};
 #define CHANGES (VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE)
 
 const VmqCommand letters_commands[] = {
-	{"dead-letters", "counts the messages that exports and groups have given up", NULL, 0,
-         run_list, NULL},
+	{"dead-letters", "counts the messages that exports, bridges and groups have given up", NULL,
+         0, run_list, NULL},
 	{"dead-letters-show", "lists the oldest dead letters with their reasons", arguments_of_show,
          VMQ_COMMAND_EACH_WORKER, run_show, NULL},
-	{"dead-letters-resend", "gives dead letters back to their export or group", arguments,
-         CHANGES, run_resend, NULL},
-	{"dead-letters-discard", "deletes the dead letters of an export or a group", arguments,
-         CHANGES, run_discard, NULL},
+	{"dead-letters-resend", "gives dead letters back to their export, bridge or group",
+         arguments, CHANGES, run_resend, NULL},
+	{"dead-letters-discard", "deletes the dead letters of an export, a bridge or a group",
+         arguments, CHANGES, run_discard, NULL},
 	{.name = NULL},
 };

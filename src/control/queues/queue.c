@@ -36,7 +36,7 @@ typedef struct {
 
 static const Kind kinds[] = {
 	{"group", "$share/", GROUP_QUEUE_MOUNT},
-	{"bridge", "bridge.", INSIDE_MOUNT},
+	{"bridge", BRIDGE_PREFIX, INSIDE_MOUNT},
 	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
 	{"dead letters", DEAD_LETTERS_PREFIX, INSIDE_MOUNT},
 	{"session", "", NULL},

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* resend.c - gives the dead letters that are due back to their export or group */
+/* resend.c - gives the dead letters that are due back to their export, bridge or group */
 #include "control/queues/resend.h"
 
 #include "base/clock.h"
@@ -41,14 +41,22 @@ static struct {
 
 /* ---- the destination ---- */
 
-/* The queue of an export that was removed stays, but has no connection. */
+static bool
+is_group(const char *owner)
+{
+	return g_str_has_prefix(owner, "$share/");
+}
+
+/* A removed export keeps its queue, but has no connection. A removed bridge has no subscriptions. */
 static Session *
 find_destination(const char *owner)
 {
-	if (tap_owns(vmq_bytes(owner))) {
+	if (!is_group(owner)) {
 		Session *session = session_named(owner, INSIDE_MOUNT);
 
-		return session != NULL && session->outlet != NULL ? session : NULL;
+		if (session != NULL && tap_owns(vmq_bytes(owner)))
+			return session->outlet != NULL ? session : NULL;
+		return session != NULL && session_count_filters(session) > 0 ? session : NULL;
 	}
 	if (session_worker_for(owner) != vmq_worker_here() || !groups_have(owner) ||
 	    !dispatch_take_census(core.router, router_find_group(core.router, owner)).has_members)
@@ -92,7 +100,7 @@ run_room(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 Survey *
 resend_ask_for_room(const char *owner)
 {
-	return survey_new(tap_owns(vmq_bytes(owner)) ? VMQ_ASK_INTERNAL : VMQ_ASK_ONLY_HERE,
+	return survey_new(is_group(owner) ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL,
 	                  "dead-letters-room", "of", owner, NULL);
 }
 
@@ -127,13 +135,13 @@ static bool
 send_letter(const char *owner, const VmqMsg *kept)
 {
 	DeadLetter          letter = dead_letter_read(kept);
-	bool                is_job = !tap_owns(vmq_bytes(owner));
+	bool                is_job = is_group(owner);
 	g_autofree uint8_t *marked = is_job ? NULL : dup_as_resent(letter.properties);
 
 	if (marked != NULL)
 		letter.properties.data = marked;
 
-	VmqDraft draft = {.topic = is_job ? msg_topic(kept) : vmq_bytes(owner),
+	VmqDraft draft = {.topic = msg_topic(kept),
 	                  .payload = msg_payload(kept),
 	                  .properties = letter.properties,
 	                  .expiry_s = VMQ_NO_EXPIRY,
@@ -272,7 +280,7 @@ resend_all(Session *queue)
 
 static const VmqCommand commands[] = {
 	{.name = "dead-letters-room",
-         .help = "tells how many dead letters an export or a group takes back now",
+         .help = "tells how many dead letters an export, a bridge or a group takes back now",
          .arguments = (const VmqArgument[]){{"of", "NAME", .is_required = true}, {.name = NULL}},
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL,
          .run = run_room},

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resend.h - sends dead letters back to the export or shared group that gave them up, their *owner*
+ * resend.h - sends dead letters back to the export, bridge or shared group that gave them up, their *owner*
  *
  * The command "dead-letters resend" starts this, and it continues in the background. A node sends
  * one batch at a time. Before each batch it asks the owner, which may be on another node, how much
@@ -22,7 +22,7 @@ Survey *resend_ask_for_room(const char *owner);
 
 /*
  * Returns the answer line that tells how many messages and bytes the owner can take, from a
- * finished survey of resend_ask_for_room(). Returns NULL if no such export or group is running.
+ * finished survey of resend_ask_for_room(). Returns NULL if no such owner is running.
  */
 JsonObject *resend_find_room(const Survey *answered);
 

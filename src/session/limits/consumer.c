@@ -12,8 +12,6 @@
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
-#define BRIDGE_PREFIX "bridge."
-
 /* The shortest time between two warnings of consumer_note_end(). */
 #define END_INTERVAL_MS 60000
 

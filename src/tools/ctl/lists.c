@@ -27,7 +27,7 @@ static const char *const optional[][2] = {
 	{"clients", OF_CLIENTS},
 	{"find", OF_CLIENTS},
 	{"status", "commit memory_limit_bytes retained subscriptions sessions version uptime_s"},
-	{"bridges", "retained_synced oldest_s refused_filters received sent"},
+	{"bridges", "retained_synced oldest_s refused_filters received sent dead_letters"},
 	{"exports", "query_ms recovered_ago_s dead_letter_ago_s lag_s queueing query_failures "
                     "expired skips_all suspicious_ago_s dead_letters_waiting oldest_s failures "
                     "kind suspicious_topic suspicious_cause last_dead_letter suspicious "
