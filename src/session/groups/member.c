@@ -43,7 +43,8 @@ find_room(const Session *session)
 	    !(session->has_deferred && burst_blocks_whole_queue(session) &&
 	      room_suffices(session, NULL)))
 		n = 0;
-	if (followers_block_all(session) || session->scans != NULL || !window_is_all_sent(window))
+	if (followers_block_all(session) || !window_is_all_sent(window) ||
+	    (session->scans != NULL && !retained_scans_are_delayed(session->scans)))
 		bytes = 0; /* not even with QoS 0 */
 
 	uint32_t n_idle =
