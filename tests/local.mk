@@ -255,6 +255,7 @@ dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
 dist_check_SCRIPTS += tests/plugins/bridge_backlog.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
 dist_check_SCRIPTS += tests/plugins/bridge_disk.py
+dist_check_SCRIPTS += tests/plugins/bridge_doubles.py
 dist_check_SCRIPTS += tests/plugins/bridge_expiry.py
 dist_check_SCRIPTS += tests/plugins/bridge_identifier.py
 dist_check_SCRIPTS += tests/plugins/bridge_letters.py

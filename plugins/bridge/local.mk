@@ -5,6 +5,7 @@ librelay_la_SOURCES = \
 	plugins/bridge/gate.c plugins/bridge/gate.h \
 	plugins/bridge/handshake.c plugins/bridge/handshake.h \
 	plugins/bridge/message.c plugins/bridge/message.h \
+	plugins/bridge/overlaps.c plugins/bridge/overlaps.h \
 	plugins/bridge/pace.c plugins/bridge/pace.h \
 	plugins/bridge/probe.c plugins/bridge/probe.h \
 	plugins/bridge/refusals.c plugins/bridge/refusals.h \
@@ -17,6 +18,7 @@ librelay_la_CFLAGS = $(AM_CFLAGS)
 plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/digests.c plugins/bridge/digests.h \
+	plugins/bridge/leftovers.c plugins/bridge/leftovers.h \
 	plugins/bridge/letters.c plugins/bridge/letters.h \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \

@@ -22,11 +22,13 @@
 #define AHEAD     OWN "ahead/"
 #define LOST      "lost"
 #define FILTERS   "subscribed"
+#define BY_NAME   NOTES_ROOT "filters/"
 
 struct Notes {
 	VmqHost   *host;
 	GPtrArray *topics;
 	char      *name, *client_id;
+	char      *filters;  /* the topic of that note */
 	char      *root;     /* "$bridge/ID" */
 	char      *old_root; /* the same with the old ID; NULL: the two are equal */
 	VmqStamp   lost;     /* of that note; 0: there is none */
@@ -67,6 +69,7 @@ notes_new(VmqHost *host, const RemoteSettings *settings)
 	notes->topics = g_ptr_array_ref(settings->topics);
 	notes->name = g_strdup(settings->name);
 	notes->client_id = g_strconcat(LOCAL_ID_PREFIX, settings->name, NULL);
+	notes->filters = g_strconcat(BY_NAME, settings->name, NULL);
 	notes->root = make_root(settings->route_checksum, settings->name);
 	if (!g_str_equal(settings->old_route_checksum, settings->route_checksum))
 		notes->old_root = make_root(settings->old_route_checksum, settings->name);
@@ -79,6 +82,7 @@ notes_free(Notes *notes)
 	g_ptr_array_unref(notes->topics);
 	g_free(notes->name);
 	g_free(notes->client_id);
+	g_free(notes->filters);
 	g_free(notes->root);
 	g_free(notes->old_root);
 	g_free(notes);
@@ -457,21 +461,31 @@ notes_read_key(const Notes *notes, const VmqMsg *note)
 
 /* ---- own ---- */
 
-VmqMsg *
-notes_get_own(const Notes *notes, const char *name)
+/* Takes the reference. */
+static VmqMsg *
+unless_of_client(VmqMsg *note)
 {
-	VmqMsg *note = find_note(notes, OWN, name);
-
 	if (note != NULL && vmq_msg_get_client_id(note) != NULL)
 		g_clear_pointer(&note, vmq_msg_unref);
 	return note;
 }
 
-/* With QoS 1 the journal is written at once, but a full one takes only QoS 0. */
-void
-notes_set_own(Notes *notes, const char *name, VmqBytes payload)
+VmqMsg *
+notes_get_own(const Notes *notes, const char *name)
 {
-	g_autofree char *topic = g_strconcat(get_root(notes), OWN, name, NULL);
+	return unless_of_client(find_note(notes, OWN, name));
+}
+
+VmqMsg *
+notes_get_filters(const Notes *notes)
+{
+	return unless_of_client(notes_look_up(notes, notes->filters));
+}
+
+/* With QoS 1 the journal is written at once, but a full one takes only QoS 0. */
+static void
+write_own(Notes *notes, const char *topic, VmqBytes payload)
+{
 	g_autoptr(VmqMsg) old = notes_look_up(notes, topic);
 
 	if (old == NULL && payload.size == 0)
@@ -483,6 +497,23 @@ notes_set_own(Notes *notes, const char *name, VmqBytes payload)
 	                                     .retain = true});
 	if (payload.size > 0)
 		notes->mark = vmq_journal_mark();
+}
+
+void
+notes_set_own(Notes *notes, const char *name, VmqBytes payload)
+{
+	g_autofree char *topic = g_strconcat(get_root(notes), OWN, name, NULL);
+
+	write_own(notes, topic, payload);
+}
+
+void
+notes_set_filters(Notes *notes, VmqBytes payload)
+{
+	g_autoptr(VmqMsg) old = notes_get_filters(notes);
+
+	if (!says(old, payload))
+		write_own(notes, notes->filters, payload);
 }
 
 bool
@@ -674,10 +705,14 @@ notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
 {
 	VmqBytes topic = vmq_msg_get_topic(msg);
 
-	for (guint i = 0; i < all->len; i++)
-		if (begins_with(topic, ((const Notes *) all->pdata[i])->root) ||
-		    is_old_note(all->pdata[i], msg))
+	for (guint i = 0; i < all->len; i++) {
+		const Notes *notes = all->pdata[i];
+
+		if (begins_with(topic, notes->root) || is_old_note(notes, msg) ||
+		    (begins_with(topic, notes->filters) && topic.size == strlen(notes->filters)))
 			return;
-	if (has_form_of_note(topic))
+	}
+	if (has_form_of_note(topic) ||
+	    (begins_with(topic, BY_NAME) && vmq_msg_get_client_id(msg) == NULL))
 		remove_note(host, msg);
 }

@@ -12,6 +12,7 @@
  *				called "lost" has the stamp of the last loss of that session, and
  *				"subscribed" says that it was asked for all filters.
  *	$bridge/ID/own/ahead/KEY  It went out while older messages waited there for room. The payload is "1".
+ *	$bridge/filters/NAME	See leftovers.h. It has the bridge's name instead of ID, so it outlasts other changes.
  *
  * Otherwise the payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not
  * fit what is stored means nothing. After a restart, a missing message alone does not count as cleared
@@ -114,6 +115,10 @@ bool notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here);
 
 VmqMsg *notes_get_own(const Notes *notes, const char *name); /* a reference; NULL: there is none */
 void notes_set_own(Notes *notes, const char *name, VmqBytes payload); /* an empty one removes it */
+
+/* The same two for the note about the filters. */
+VmqMsg *notes_get_filters(const Notes *notes);
+void    notes_set_filters(Notes *notes, VmqBytes payload);
 
 /* Whether those that were set would survive a crash. A full disk is not waited for. */
 bool notes_are_safe(const Notes *notes);

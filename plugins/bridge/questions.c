@@ -24,9 +24,6 @@
 /* The number of an UNSUBSCRIBE that belongs to no round. */
 #define STRAY (ROUND + 1)
 
-/* The filters in one packet for a service. */
-#define SERVICE_FILTERS 8u
-
 typedef enum {
 	STEP_IDLE,
 	STEP_DUE, /* the round waits for its note, and for its time */

@@ -2,6 +2,8 @@
 /* subscriptions.c - the subscriptions of a bridge at one broker */
 #include "subscriptions.h"
 
+#include "overlaps.h"
+
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
 
@@ -26,12 +28,16 @@
 #define COSTLY_MIN_MS 30000
 #define COSTLY_MAX_MS 3600000
 
+/* The numbers of further subscriptions from here on, plus the number of filters, are not the caller's. */
+#define FIRST_OWN_NUMBER 256
+
 typedef enum {
 	FILTER_IDLE,
 	FILTER_DUE,
 	FILTER_ASKED,
 	FILTER_REFUSED,
 	FILTER_LISTING, /* it is granted, and subscriptions_list_all() has no answer */
+	FILTER_COVERED, /* it is not asked for, as another filter brings its messages */
 	N_FILTER_STATES
 } FilterState;
 
@@ -54,6 +60,7 @@ typedef struct {
 	int64_t      lowered_until_ms; /* it is asked for with QoS 1 */
 	uint8_t      qos;              /* as it was asked for */
 	Listing      listing;          /* the same */
+	bool         is_curtailed; /* the last SUBACK has granted less than the options ask for */
 	Wait         wait;
 	uint64_t     ping;      /* of WAIT_PINGRESP */
 	unsigned     n_overdue; /* SUBSCRIBE packets of this connection that were given up */
@@ -72,6 +79,12 @@ struct Subscriptions {
 	Listing  listing;       /* of filters that are asked for at the other broker */
 	unsigned n_list_closes; /* connections in a row that have ended in FILTER_LISTING */
 	int64_t  no_list_until_ms;
+
+	GArray  *overlaps;     /* of Overlap, one for each filter at the other broker; else empty */
+	bool     has_changed;  /* a state has, since the last subscriptions_pump() */
+	bool     lacks_labels; /* a SUBSCRIBE has replaced them */
+	bool     avoids_labels; /* the broker seems to fail on identifiers */
+	unsigned n_grants;
 };
 
 Subscriptions *
@@ -92,6 +105,8 @@ subscriptions_new(Relay *relay, SideName side)
 	if (side == SIDE_LOCAL && subscriptions->n_filters > 0 && relay->letter_topic != NULL)
 		subscriptions->filters[subscriptions->n_filters++].topic = &subscriptions->letters;
 	subscriptions->n_in_state[FILTER_IDLE] = subscriptions->n_filters;
+	subscriptions->overlaps = side == SIDE_REMOTE ? overlaps_find(relay->topics)
+	                                              : g_array_new(FALSE, FALSE, sizeof(Overlap));
 	return subscriptions;
 }
 
@@ -100,6 +115,7 @@ subscriptions_free(Subscriptions *subscriptions)
 {
 	if (subscriptions == NULL)
 		return;
+	g_array_unref(subscriptions->overlaps);
 	g_free(subscriptions->filters);
 	g_free(subscriptions);
 }
@@ -108,17 +124,81 @@ static void
 set_state(Subscriptions *subscriptions, Filter *filter, FilterState next)
 {
 	static const unsigned may_follow[N_FILTER_STATES] = {
-		[FILTER_IDLE] = 1u << FILTER_DUE | 1u << FILTER_LISTING,
-		[FILTER_DUE] = 1u << FILTER_ASKED | 1u << FILTER_IDLE,
+		[FILTER_IDLE] = 1u << FILTER_DUE | 1u << FILTER_LISTING | 1u << FILTER_COVERED,
+		[FILTER_DUE] = 1u << FILTER_ASKED | 1u << FILTER_IDLE | 1u << FILTER_COVERED,
 		[FILTER_ASKED] = 1u << FILTER_IDLE | 1u << FILTER_DUE | 1u << FILTER_REFUSED,
-		[FILTER_REFUSED] = 1u << FILTER_DUE | 1u << FILTER_IDLE,
+		[FILTER_REFUSED] = 1u << FILTER_DUE | 1u << FILTER_IDLE | 1u << FILTER_COVERED,
 		[FILTER_LISTING] = 1u << FILTER_IDLE | 1u << FILTER_DUE,
+		[FILTER_COVERED] = 1u << FILTER_IDLE | 1u << FILTER_DUE,
 	};
 
 	g_assert(may_follow[filter->state] & 1u << next);
 	subscriptions->n_in_state[filter->state]--;
 	subscriptions->n_in_state[next]++;
+	subscriptions->has_changed = true;
 	filter->state = next;
+}
+
+/* ---- filters that overlap ---- */
+
+static const Overlap *
+get_overlap(const Subscriptions *subscriptions, const Filter *filter)
+{
+	static const Overlap none = {.cover = -1};
+	size_t               i = (size_t) (filter - subscriptions->filters);
+
+	return i < subscriptions->overlaps->len
+	               ? &g_array_index(subscriptions->overlaps, Overlap, i)
+	               : &none;
+}
+
+static bool
+is_in_force(const Filter *filter)
+{
+	return filter->retry_ms == 0 && !filter->is_curtailed;
+}
+
+/* A service may list a retained message only for a subscription to its topic. */
+static bool
+is_covered(const Subscriptions *subscriptions, const Filter *filter)
+{
+	int cover = get_overlap(subscriptions, filter)->cover;
+
+	return cover >= 0 && is_in_force(&subscriptions->filters[cover]) &&
+	       (subscriptions->relay->sides[SIDE_REMOTE].terms.lists_retained ||
+	        mqtt_filter_has_wildcard(vmq_bytes(filter->topic->filters[SIDE_REMOTE])));
+}
+
+static void
+review_cover(Subscriptions *subscriptions, Filter *filter)
+{
+	if (filter->state == FILTER_ASKED || filter->state == FILTER_LISTING ||
+	    is_covered(subscriptions, filter) == (filter->state == FILTER_COVERED))
+		return;
+	filter->retry_ms = 0;
+	set_state(subscriptions, filter,
+	          filter->state == FILTER_COVERED ? FILTER_DUE : FILTER_COVERED);
+}
+
+static bool
+needs_id(const Subscriptions *subscriptions, const Filter *filter)
+{
+	return get_overlap(subscriptions, filter)->overlaps && !subscriptions->avoids_labels &&
+	       subscriptions->relay->sides[SIDE_REMOTE].terms.has_ids;
+}
+
+/* The Subscription Identifier of a filter without its label; 0: none. */
+static uint32_t
+get_id(const Subscriptions *subscriptions, const Filter *filter)
+{
+	return subscriptions->has_ids || needs_id(subscriptions, filter) ? FOR_FILTER : 0;
+}
+
+bool
+subscriptions_prove_copy(const Subscriptions *subscriptions, const Message *message)
+{
+	return !subscriptions->avoids_labels &&
+	       overlaps_prove_copy(subscriptions->overlaps, message);
 }
 
 /* ---- asking ---- */
@@ -162,19 +242,18 @@ get_packet_id(unsigned i)
 /* Of the messages that come only for a question, only the answer has the retain flag. */
 static void
 send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos,
-               Purpose purpose, Listing listing)
+               uint32_t id, Listing listing)
 {
 	RelaySide       *side = &subscriptions->relay->sides[subscriptions->side];
 	bool             is_local = subscriptions->side == SIDE_LOCAL;
 	uint8_t          protocol = is_local ? MQTT_V5 : side->terms.protocol;
-	bool             has_id = subscriptions->has_ids;
 	Buf              filters = {0}, properties = {0};
 	MqttSubscription wanted = {.filter = vmq_bytes(filter),
 	                           .no_local = true,
-	                           .retain_as_published = !has_id || purpose == FOR_FILTER};
+	                           .retain_as_published = id != FOR_QUESTION};
 
-	if (has_id)
-		mqtt_property_append_varint(&properties, MQTT_PROP_SUBSCRIPTION_ID, purpose);
+	if (id != 0)
+		mqtt_property_append_varint(&properties, MQTT_PROP_SUBSCRIPTION_ID, id);
 	if (listing == LIST_WITH_QOS0)
 		mqtt_subscribe_append(&filters, protocol, &wanted);
 	wanted.qos = qos;
@@ -227,10 +306,32 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
 	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
-	               FOR_FILTER, filter->listing);
+	               get_id(subscriptions, filter), filter->listing);
+	subscriptions->lacks_labels = true;
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	filter->wait = WAIT_SUBACK;
 	set_state(subscriptions, filter, FILTER_ASKED);
+}
+
+/* A list comes without a label, so that none of its messages is taken for a copy. */
+static void
+send_labels(Subscriptions *subscriptions)
+{
+	subscriptions->lacks_labels = false;
+	for (unsigned i = 0; i < subscriptions->n_filters; i++)
+		if (needs_id(subscriptions, &subscriptions->filters[i]) &&
+		    !is_in_force(&subscriptions->filters[i]))
+			return;
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		const Filter *filter = &subscriptions->filters[i];
+		uint32_t      label = get_overlap(subscriptions, filter)->label;
+
+		if (label != 0 && needs_id(subscriptions, filter))
+			send_subscribe(subscriptions,
+			               2 * subscriptions->n_filters + FIRST_OWN_NUMBER + i,
+			               filter->topic->filters[SIDE_REMOTE], filter->qos, label,
+			               LIST_NEVER);
+	}
 }
 
 /* ---- lists with QoS 0 ---- */
@@ -255,7 +356,9 @@ subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms)
 
 		if (filter->state != FILTER_IDLE || !can_overflow(subscriptions, filter))
 			continue;
-		send_subscribe(subscriptions, i, text, filter->qos, FOR_FILTER, LIST_WITH_QOS0);
+		send_subscribe(subscriptions, i, text, filter->qos, get_id(subscriptions, filter),
+		               LIST_WITH_QOS0);
+		subscriptions->lacks_labels = true;
 		set_state(subscriptions, filter, FILTER_LISTING);
 	}
 	return subscriptions->n_in_state[FILTER_LISTING] > 0;
@@ -269,7 +372,7 @@ subscriptions_count_lists(const Subscriptions *subscriptions, VmqBytes topic)
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		const Filter *filter = &subscriptions->filters[i];
 
-		if (filter->state == FILTER_REFUSED ||
+		if (filter->state == FILTER_REFUSED || filter->state == FILTER_COVERED ||
 		    !vmq_filter_matches(filter->topic->filters[subscriptions->side], topic))
 			continue;
 		lists.n_first++;
@@ -333,6 +436,10 @@ fail(Subscriptions *subscriptions, Filter *filter, unsigned n_failures, FilterSt
      int64_t now_ms)
 {
 	filter->n_failures = MIN(filter->n_failures + n_failures, FAILURES);
+	if (filter->n_failures == FAILURES && needs_id(subscriptions, filter)) {
+		subscriptions->avoids_labels = true;
+		filter->n_failures = 1;
+	}
 	if (filter->n_failures == FAILURES && filter->qos < 2) {
 		refuse(subscriptions, filter, "it closes the connection, or does not answer",
 		       now_ms);
@@ -364,8 +471,11 @@ subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_
 {
 	bool has_doubt = false;
 
-	if (subscriptions->n_in_state[FILTER_IDLE] == subscriptions->n_filters)
+	if (!subscriptions->has_changed &&
+	    subscriptions->n_in_state[FILTER_IDLE] + subscriptions->n_in_state[FILTER_COVERED] ==
+	            subscriptions->n_filters)
 		return;
+	subscriptions->has_changed = false;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
@@ -376,9 +486,12 @@ subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_
 		}
 		if (filter->state == FILTER_REFUSED && now_ms >= filter->at_ms)
 			set_state(subscriptions, filter, FILTER_DUE);
+		review_cover(subscriptions, filter);
 		has_doubt |= filter->n_failures > 0 &&
 		             (filter->state == FILTER_DUE || filter->state == FILTER_ASKED);
 	}
+	if (subscriptions->lacks_labels && !subscriptions_are_busy(subscriptions))
+		send_labels(subscriptions);
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		if (has_doubt && (!is_line_free || subscriptions->n_in_state[FILTER_ASKED] > 0))
 			return;
@@ -449,6 +562,10 @@ subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int
 		vmq_info("bridge", "%s: %s now accepts the subscription to %s",
 		         subscriptions->relay->name, relay_side_name(subscriptions->side), text);
 	filter->retry_ms = 0;
+	filter->is_curtailed =
+		reason < MIN(filter->topic->qos,
+	                     subscriptions->relay->sides[subscriptions->side].terms.max_qos);
+	subscriptions->n_grants++;
 	set_state(subscriptions, filter, FILTER_IDLE);
 }
 
@@ -460,7 +577,7 @@ subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
 
 	if (is_closed && is_listing)
 		blame_list(subscriptions, now_ms);
-	subscriptions->has_ids = false;
+	subscriptions->has_ids = subscriptions->lacks_labels = false;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
@@ -518,7 +635,8 @@ int
 subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter)
 {
 	for (unsigned i = subscriptions->n_filters; i-- > 0;)
-		if (g_str_equal(subscriptions->filters[i].topic->filters[subscriptions->side],
+		if (subscriptions->filters[i].state != FILTER_COVERED &&
+		    g_str_equal(subscriptions->filters[i].topic->filters[subscriptions->side],
 		                filter))
 			return subscriptions->filters[i].qos;
 	return -1;
@@ -545,8 +663,8 @@ void
 subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
                         uint8_t qos, Purpose purpose)
 {
-	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose,
-	               LIST_AGAIN);
+	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos,
+	               subscriptions->has_ids ? purpose : 0, LIST_AGAIN);
 }
 
 void
@@ -558,7 +676,8 @@ subscriptions_identify(Subscriptions *subscriptions, unsigned number)
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		const Filter *filter = &subscriptions->filters[i];
 
-		if (filter->state != FILTER_REFUSED)
+		if (filter->state != FILTER_REFUSED && filter->state != FILTER_COVERED &&
+		    !needs_id(subscriptions, filter))
 			send_subscribe(subscriptions, subscriptions->n_filters + number + i,
 			               filter->topic->filters[SIDE_REMOTE], filter->qos, FOR_FILTER,
 			               LIST_IF_NEW);
@@ -598,4 +717,46 @@ unsigned
 subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t packet_id)
 {
 	return (2u * UINT16_MAX - packet_id - subscriptions->n_filters) % UINT16_MAX;
+}
+
+/* ---- subscriptions that are no longer needed ---- */
+
+unsigned
+subscriptions_count_grants(const Subscriptions *subscriptions)
+{
+	return subscriptions->n_grants;
+}
+
+void
+subscriptions_list_covered(const Subscriptions *subscriptions, GPtrArray *filters)
+{
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		char *text = subscriptions->filters[i].topic->filters[SIDE_REMOTE];
+
+		if (subscriptions->filters[i].state == FILTER_COVERED &&
+		    subscriptions_find_qos(subscriptions, text) < 0)
+			g_ptr_array_add(filters, text);
+	}
+}
+
+bool
+subscriptions_may_need(const Subscriptions *subscriptions, const char *other)
+{
+	for (unsigned i = 0; i < subscriptions->n_filters; i++)
+		if (subscriptions->filters[i].state == FILTER_REFUSED &&
+		    overlaps_share_topic(subscriptions->filters[i].topic->filters[SIDE_REMOTE],
+		                         other))
+			return true;
+	return false;
+}
+
+void
+subscriptions_remove(const Subscriptions *subscriptions, const GPtrArray *filters)
+{
+	for (guint i = 0; i < filters->len; i += SERVICE_FILTERS)
+		subscriptions_remove_extra(subscriptions,
+		                           2 * subscriptions->n_filters + FIRST_OWN_NUMBER +
+		                                   i / SERVICE_FILTERS,
+		                           (const char *const *) filters->pdata + i,
+		                           MIN(SERVICE_FILTERS, filters->len - i));
 }

@@ -7,12 +7,17 @@
  * In the last two cases the filter is tried with QoS 1. What is refused is asked for again, ever less
  * often. A SUBACK counts however late it is.
  *
+ * A covered filter (overlaps.h) is asked for only while the other broker refuses its cover, or lowers its QoS.
+ *
  * Pure: it writes into the relay, and the caller passes the time.
  * Threads: control.
  */
 #pragma once
 
 #include "relay.h"
+
+/* The filters in one packet for a service. */
+#define SERVICE_FILTERS 8u
 
 typedef struct Subscriptions Subscriptions;
 
@@ -83,6 +88,21 @@ unsigned subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t p
 
 /*
  * Before a question: subscribes to the filters again, with identifiers if the other broker has them. Until
- * then they have none, as a broker may fail on them. This uses the numbers from `number` on.
+ * then only those that overlap have one, as a broker may fail on them. This uses the numbers from `number` on.
  */
 void subscriptions_identify(Subscriptions *subscriptions, unsigned number);
+
+/* Whether the other broker sends this message once more, for another filter. */
+bool subscriptions_prove_copy(const Subscriptions *subscriptions, const Message *message);
+
+/* It grows with each SUBACK that grants a filter. */
+unsigned subscriptions_count_grants(const Subscriptions *subscriptions);
+
+/* Adds the filters that are covered now. The array must not free them. */
+void subscriptions_list_covered(const Subscriptions *subscriptions, GPtrArray *filters);
+
+/* Whether a subscription to `other` would bring messages of a filter that is refused. */
+bool subscriptions_may_need(const Subscriptions *subscriptions, const char *other);
+
+/* Sends UNSUBSCRIBE for these strings. Nobody reads the answers. */
+void subscriptions_remove(const Subscriptions *subscriptions, const GPtrArray *filters);

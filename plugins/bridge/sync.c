@@ -2,6 +2,7 @@
 /* sync.c - makes the retained messages of both brokers agree, once on each connection */
 #include "sync.h"
 
+#include "leftovers.h"
 #include "proof.h"
 #include "questions.h"
 #include "relist.h"
@@ -50,6 +51,7 @@ struct Sync {
 	Mirror               *mirror;
 	Proof                *proof;
 	Questions            *questions;
+	Leftovers            *leftovers;
 	Relist                relist;
 	Phase                 phase;
 	int64_t               since_ms; /* the phase began, or in a list the quiet time */
@@ -65,12 +67,14 @@ struct Sync {
 	GByteArray      *topic;          /* only used during a call */
 };
 
-/* These two know nothing that must be kept but what is in the notes. */
+/* These know nothing that must be kept but what is in the notes. */
 static void
 make_helpers(Sync *sync)
 {
 	g_clear_pointer(&sync->proof, proof_free);
 	g_clear_pointer(&sync->questions, questions_free);
+	g_clear_pointer(&sync->leftovers, leftovers_free);
+	sync->leftovers = leftovers_new(sync->relay, sync->remote, sync->notes);
 	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
 	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
 	                                sync->notes, sync->mirror);
@@ -102,6 +106,7 @@ sync_free(Sync *sync)
 	sync_end(sync, false);
 	proof_free(sync->proof);
 	questions_free(sync->questions);
+	leftovers_free(sync->leftovers);
 	mirror_free(sync->mirror);
 	notes_free(sync->notes);
 	g_byte_array_unref(sync->topic);
@@ -193,6 +198,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 		lose_session(sync);
 	proof_begin(sync->proof, has_session);
 	questions_begin(sync->questions, has_session, now_ms);
+	leftovers_begin(sync->leftovers, has_session);
 	sync->retry_ms = RETRY_MIN_MS;
 	sync->may_clear = false;
 	sync->has_queue = has_session && has_filters;
@@ -212,6 +218,7 @@ sync_end(Sync *sync, bool is_closed)
 	bool has_suspect = questions_end(sync->questions, is_closed);
 
 	has_suspect |= proof_end(sync->proof, is_closed);
+	has_suspect |= leftovers_end(sync->leftovers, is_closed);
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
 	relist_end(&sync->relist, false);
@@ -767,6 +774,8 @@ sync_step(Sync *sync, int64_t now_ms)
 			enter(sync, sync->phase + 1, now_ms);
 		sync->is_interrupted &= sync->phase != SYNC_DONE;
 	}
+	if (sync->phase >= SYNC_LIST)
+		leftovers_step(sync->leftovers);
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
 		return -1; /* for a retry, the check of the connection each second suffices */
 	if (!notes_are_safe(sync->notes))

@@ -207,7 +207,9 @@ traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 		relay_drop(relay, from, &message, "it has expired as a dead letter");
 		return;
 	}
-	if (is_own_state(traffic, from, message.topic)) {
+	if (is_own_state(traffic, from, message.topic) ||
+	    (from == SIDE_REMOTE &&
+	     subscriptions_prove_copy(traffic->subscriptions[from], &message))) {
 		relay_skip(relay, from, &message);
 		return;
 	}

@@ -154,6 +154,8 @@ class Cloud(Server):
             sock.sendall(p.raw(p.PINGRESP << 4))
         elif kind == p.PUBREL:
             sock.sendall(p.raw(p.PUBCOMP << 4, body[:2]))
+        elif kind == p.UNSUBSCRIBE:
+            self.take_unsubscribe(p.Reader(body[2:]))
         elif kind == p.PUBACK:
             self.acks.append(p.Reader(body).u16())
         return kind != p.DISCONNECT
@@ -182,6 +184,13 @@ class Cloud(Server):
             reasons = bytes(verdict or qos for qos in filters.values())
             sock.sendall(p.raw(p.SUBACK << 4, packet_id + p.properties_of(self.version, None) + reasons))
         return verdict != CLOSE
+
+    def take_unsubscribe(self, reader):
+        """It sends no answer."""
+        if self.version == 5:
+            props.decode(reader, p.UNSUBSCRIBE)
+        while reader.left():
+            self.filters.pop(reader.string(), None)
 
     def publish(self, topic, payload=b"", qos=0, **how):
         self.sock.sendall(p.publish(self.version, topic, payload, qos, **how))
