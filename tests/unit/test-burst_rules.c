@@ -216,7 +216,8 @@ unsubscribe_topic(int topic)
 {
 	uint64_t n_others = (uint64_t) world.n_retained_owed;
 
-	session_unsubscribe(viewer.session, topics[topic]);
+	if (session_unsubscribe(viewer.session, topics[topic]) != VMQ_REASON_SUCCESS)
+		return; /* it had no subscription, so nothing has ended */
 	world.is_subscribed[topic] = false;
 	world.unsubscribes[topic] = (Unsubscribe){n_messages, viewer.client.n_sent,
 	                                          queue_count_qos(&viewer.session->queue, 0)};
