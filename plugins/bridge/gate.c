@@ -98,6 +98,8 @@ struct Gate {
 	/* an answer ends the connection, and a trial is to follow soon */
 	bool          has_suspect;
 	int64_t       credit, credit_ms;
+	Traits  refused; /* The last answer has refused this with QoS 2; else its topic is 0. */
+	int64_t reconsidered_ms;
 
 	GHashTable *postponed; /* the digests of topics, see let_other_topic_pass(); usually NULL */
 	bool        may_pass;  /* the first waiting message has none of these topics */
@@ -229,6 +231,7 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 	bool comes_again = packet->ack.reason == VMQ_REASON_QUOTA_EXCEEDED && !flight->is_own;
 	bool is_letter = is_refused && !comes_again && flight->letter != NULL;
 
+	gate->refused = is_letter && packet->type == MQTT_PUBREC ? flight->traits : (Traits){0};
 	if (comes_again)
 		gate->has_suspect =
 			refusals_deferred(gate->refusals, &flight->traits, flight->plan, now_ms);
@@ -734,6 +737,15 @@ gate_note_change(Gate *gate, VmqBytes key)
 }
 
 void
+gate_reconsider(Gate *gate, int64_t letter_ms, int64_t now_ms)
+{
+	if (letter_ms < gate->reconsidered_ms && gate->reconsidered_ms != 0)
+		return;
+	gate->reconsidered_ms = now_ms + 1;
+	refusals_reconsider(gate->refusals);
+}
+
+void
 gate_pause(Gate *gate, bool is_paused)
 {
 	gate->is_paused = is_paused;
@@ -802,6 +814,11 @@ gate_end(Gate *gate, Blame blame, int64_t now_ms)
 	GQueue *const queues[] = {&gate->flights, &gate->unconfirmed};
 	bool          has_suspect = gate->has_suspect;
 
+	if (gate->refused.topic != 0 && blame == BLAME_CLOSED && gate->trial == NULL) {
+		refusals_refused_and_closed(gate->refusals, &gate->refused, now_ms);
+		has_suspect = true;
+	}
+	gate->refused = (Traits){0};
 	for (unsigned i = 0; i < N_RECENT; i++) {
 		if (gate->trial == NULL && now_ms < gate->recent[i].until_ms)
 			has_suspect |= refusals_ended(gate->refusals, &gate->recent[i].traits,

@@ -45,6 +45,12 @@ const char *gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms);
 /* The broker that gets messages has sent one with this key, which it may have retained. */
 void gate_note_change(Gate *gate, VmqBytes key);
 
+/*
+ * A dead letter from that time is resent. The first one of a run makes the gate try again what it gives up
+ * without a trial; all others of the run are older than that moment.
+ */
+void gate_reconsider(Gate *gate, int64_t letter_ms, int64_t now_ms);
+
 /* While it is paused nothing is sent. */
 void gate_pause(Gate *gate, bool is_paused);
 

@@ -109,7 +109,7 @@ read_hex(VmqBytes label, size_t at, size_t n_digits)
 	return g_ascii_strtoull(digits, NULL, 16);
 }
 
-bool
+int64_t
 letters_unwrap(const Letters *letters, const Notes *notes, Message *message)
 {
 	VmqBytes     rest = message->properties;
@@ -120,7 +120,7 @@ letters_unwrap(const Letters *letters, const Notes *notes, Message *message)
 	    !mqtt_property_next(&rest, &first) || first.id != MQTT_PROP_USER ||
 	    first.name.size < VMQ_TAP_EXPIRY_AT || !vmq_topic_is_valid(first.value) ||
 	    !mqtt_property_next(&rest, &unused) || !mqtt_property_next(&rest, &unused))
-		return true;
+		return -1;
 
 	VmqBytes         label = first.name;
 	g_autofree char *key = g_strndup((const char *) first.value.data, first.value.size);
@@ -130,14 +130,16 @@ letters_unwrap(const Letters *letters, const Notes *notes, Message *message)
 	message->properties = rest;
 	message->retain = label.data[VMQ_TAP_ID_SIZE + 1] == '1' &&
 	                  notes_digest(here) == message_digest(message->payload);
-	if (label.size < VMQ_TAP_EXPIRY_AT + VMQ_TAP_EXPIRY_SIZE)
-		return true;
 
 	int64_t age_ms = vmq_tap_get_age_ms(
 		read_hex(label, 0, 16), read_hex(label, VMQ_TAP_LABEL_SIZE, VMQ_TAP_CLOCK_SIZE));
-	int64_t left_s = (int64_t) read_hex(label, VMQ_TAP_EXPIRY_AT, VMQ_TAP_EXPIRY_SIZE) -
-	                 MAX(age_ms, 0) / 1000;
 
-	message->expiry_s = (uint32_t) MAX(left_s, 0);
-	return left_s > 0;
+	age_ms = MAX(age_ms, 0);
+	if (label.size >= VMQ_TAP_EXPIRY_AT + VMQ_TAP_EXPIRY_SIZE) {
+		int64_t expiry_s =
+			(int64_t) read_hex(label, VMQ_TAP_EXPIRY_AT, VMQ_TAP_EXPIRY_SIZE);
+
+		message->expiry_s = (uint32_t) MAX(expiry_s - age_ms / 1000, 0);
+	}
+	return age_ms;
 }

@@ -27,6 +27,7 @@ bool letters_keep(void *letters, const Message *message, const char *why);
 
 /*
  * If the message is a resent letter, turns it into the original. That keeps its retain flag only if this broker
- * still retains the same payload. Returns false if the original has expired.
+ * still retains the same payload, and its expiry is 0 if it has expired. Returns the age of the letter in
+ * milliseconds, or -1 for any other message.
  */
-bool letters_unwrap(const Letters *letters, const Notes *notes, Message *message);
+int64_t letters_unwrap(const Letters *letters, const Notes *notes, Message *message);

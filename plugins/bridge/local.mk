@@ -12,11 +12,13 @@ librelay_la_SOURCES = \
 	plugins/bridge/relay.c plugins/bridge/relay.h \
 	plugins/bridge/spacing.c plugins/bridge/spacing.h \
 	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
+	plugins/bridge/tag.c plugins/bridge/tag.h \
 	plugins/bridge/topics.c plugins/bridge/topics.h
 librelay_la_CFLAGS = $(AM_CFLAGS)
 
 plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
+	plugins/bridge/crossings.c plugins/bridge/crossings.h \
 	plugins/bridge/digests.c plugins/bridge/digests.h \
 	plugins/bridge/leftovers.c plugins/bridge/leftovers.h \
 	plugins/bridge/letters.c plugins/bridge/letters.h \

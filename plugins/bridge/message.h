@@ -11,6 +11,7 @@
 typedef struct {
 	VmqBytes    topic, payload, properties;
 	const char *key;      /* of a retained message: its topic at this broker; else NULL */
+	uint64_t    stamp;    /* for its tag (tag.h), or from it; 0: it has none */
 	uint32_t    expiry_s; /* or VMQ_NO_EXPIRY */
 	uint16_t    packet_id;
 	uint8_t     qos;

@@ -556,6 +556,16 @@ is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
 	       more_s > EXPIRY_SLACK_S + list_age_s;
 }
 
+/* Whether the bridge itself has sent this message, before what this broker has now. */
+static bool
+is_own_and_older(const Entry *entry, const Message *there, const VmqMsg *here)
+{
+	if (there->stamp == 0)
+		return false;
+	return here != NULL ? there->stamp < vmq_msg_get_stamp(here)
+	                    : entry->sent_on != 0 && entry->sent == 0;
+}
+
 Listed
 mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
               bool *is_first)
@@ -583,6 +593,11 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	}
 	if (goes_out && is_former(mirror, message->key, there) &&
 	    (!is_same || there != entry->sent)) {
+		pass_over(entry, there);
+		return LISTED_OUTDATED;
+	}
+	if (goes_out && !is_same && !is_received && is_own_and_older(entry, message, here)) {
+		agree(entry, there);
 		pass_over(entry, there);
 		return LISTED_OUTDATED;
 	}
@@ -686,6 +701,21 @@ mirror_end_comparison(Mirror *mirror)
 	vmq_retained_scan_free(scan);
 	mirror->stage = STAGE_LIVE;
 	mirror->has_compared = true;
+}
+
+Crossing
+mirror_check_crossing(const Mirror *mirror, const char *key, const VmqMsg *here)
+{
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry == NULL || entry->received_on != mirror->connection)
+		return CROSSING_NONE;
+	if (entry->n_arriving > 0)
+		return CROSSING_UNDECIDED;
+	return notes_digest(here) == entry->sent || notes_is_pending(mirror->notes, key, here) ||
+	                       is_behind(mirror, entry, key, here)
+	               ? CROSSING_NONE
+	               : CROSSING_POSSIBLE;
 }
 
 /* A broker need not list what the bridge itself has published [MQTT-3.8.3-3]. */

@@ -100,6 +100,15 @@ Presence mirror_compare(const Mirror *mirror, const char *key, const VmqMsg *her
 /* All that may be missing is sent. The traces (notes.h) go, each as soon as its topic is confirmed. */
 void mirror_end_comparison(Mirror *mirror);
 
+typedef enum {
+	CROSSING_NONE,
+	CROSSING_UNDECIDED, /* a message from there is still on its way into the store */
+	CROSSING_POSSIBLE,  /* `here` came from there, and is not the one that was sent last */
+} Crossing;
+
+/* For a topic that was sent on this connection. See crossings.h. */
+Crossing mirror_check_crossing(const Mirror *mirror, const char *key, const VmqMsg *here);
+
 /* Whether a message came from there in this session, and was not listed on this connection. */
 bool mirror_is_unlisted(const Mirror *mirror, const char *key);
 

@@ -45,6 +45,7 @@ struct Questions {
 	Subscriptions *remote;
 	Notes         *notes;
 	Mirror        *mirror;
+	Crossings     *crossings;
 	Step           step;
 	int64_t        since_ms; /* the step began */
 	int64_t        next_ms;  /* the rate allows the next round */
@@ -75,7 +76,8 @@ question_free(void *data)
 }
 
 Questions *
-questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes, Mirror *mirror)
+questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes, Mirror *mirror,
+              Crossings *crossings)
 {
 	Questions *questions = g_new0(Questions, 1);
 
@@ -85,6 +87,7 @@ questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *note
 		.remote = remote,
 		.notes = notes,
 		.mirror = mirror,
+		.crossings = crossings,
 		.round = g_ptr_array_new_with_free_func(question_free),
 		.by_topic = g_hash_table_new(vmq_str_hash, g_str_equal),
 		.unproven = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL),
@@ -156,6 +159,8 @@ take_answer(Questions *questions, Question *question, const Message *message)
 
 	question->has_message = questions->has_answered = true;
 	probe_restart(&questions->probe);
+	if (crossings_is_asked(questions->crossings, message->key))
+		return crossings_answer(questions->crossings, message);
 	return mirror_listed(
 		       questions->mirror, message,
 		       topics_match(questions->relay->topics, SIDE_LOCAL, vmq_bytes(message->key)),
@@ -268,7 +273,8 @@ prepare(Questions *questions, int64_t now_ms)
 	while (questions->round->len < size && questions->waiting.length > 0) {
 		Question *question = g_queue_pop_head(&questions->waiting);
 
-		if (!mirror_is_unlisted(questions->mirror, question->key)) {
+		if (!mirror_is_unlisted(questions->mirror, question->key) &&
+		    !crossings_is_asked(questions->crossings, question->key)) {
 			question_free(question);
 			continue;
 		}

@@ -7,6 +7,8 @@
  * round that brings no message has overflowed no queue, however small: its topics are absent. What
  * remains open in another round is asked again. A refusal, silence or a closed connection prove nothing.
  *
+ * The bridge asks in the same way for messages that may have crossed (crossings.h).
+ *
  * These subscriptions are noted first, and the next connection removes them. A broker may send a live
  * message once more for them. If it has Subscription Identifiers, such a copy is left out, and shows a
  * subscription whose note is lost. Then they have QoS 0, so nothing is queued for them.
@@ -15,7 +17,7 @@
  */
 #pragma once
 
-#include "mirror.h"
+#include "crossings.h"
 #include "probe.h"
 #include "subscriptions.h"
 
@@ -23,7 +25,7 @@ typedef struct Questions Questions;
 
 /* All of these must live as long. `gate` has the messages of the other broker. */
 Questions *questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes,
-                         Mirror *mirror);
+                         Mirror *mirror, Crossings *crossings);
 void       questions_free(Questions *questions);
 
 void questions_begin(Questions *questions, bool has_session, int64_t now_ms);

@@ -340,6 +340,31 @@ refusals_forget(Refusals *refusals, const Traits *traits)
 		remove_suspect(refusals, traits);
 }
 
+void
+refusals_refused_and_closed(Refusals *refusals, const Traits *traits, int64_t now_ms)
+{
+	learn(refusals, &(Traits){.topic = traits->topic}, FORM_DROPPED, now_ms);
+}
+
+static gboolean
+is_drop_lesson(G_GNUC_UNUSED void *key, void *lesson, G_GNUC_UNUSED void *unused)
+{
+	return ((const Lesson *) lesson)->form == FORM_DROPPED;
+}
+
+static gboolean
+is_condemned(G_GNUC_UNUSED void *key, void *suspect, G_GNUC_UNUSED void *unused)
+{
+	return ((const Suspect *) suspect)->form == FORM_DROPPED;
+}
+
+void
+refusals_reconsider(Refusals *refusals)
+{
+	g_hash_table_foreach_remove(refusals->by_topic, is_drop_lesson, NULL);
+	g_hash_table_foreach_remove(refusals->suspects, is_condemned, NULL);
+}
+
 static unsigned
 count_trials(const Refusals *refusals, const Traits *traits, int64_t now_ms)
 {

@@ -2,6 +2,8 @@
 /* relay.c - what a bridge sends to each of two brokers when the other one has sent something */
 #include "relay.h"
 
+#include "tag.h"
+
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
 
@@ -440,11 +442,27 @@ relay_is_too_large(Relay *relay, const Message *message)
 	return excess != NULL;
 }
 
+/* A service does not go back to an older state. Afterwards `head` may point into `tagged`. */
+static void
+add_tag(const Relay *relay, const Message *message, MqttPublishHead *head, Buf *tagged)
+{
+	const BrokerTerms *terms = &relay->sides[SIDE_REMOTE].terms;
+	MqttPublishHead    larger = *head;
+
+	if (terms->protocol < MQTT_V5 || !terms->lists_retained || !head->retain)
+		return;
+	buf_append_bytes(tagged, head->properties);
+	tag_append(tagged, relay->client_id, head->topic, message);
+	larger.properties = buf_bytes(tagged);
+	if (find_excess(terms, &larger) == NULL)
+		*head = larger;
+}
+
 bool
 relay_forward(Relay *relay, SideName from, const Message *message, unsigned form)
 {
 	const BrokerTerms *terms = &relay->sides[1 - from].terms;
-	Buf                scratch = {0};
+	Buf                scratch = {0}, tagged = {0};
 	MqttPublishHead    head = make_head(relay, from, message, form, &scratch);
 	const char        *excess = message->is_too_large ? too_large : find_excess(terms, &head);
 
@@ -452,8 +470,11 @@ relay_forward(Relay *relay, SideName from, const Message *message, unsigned form
 		relay_give_up(relay, from, message, excess);
 	} else {
 		limit_expiry(relay, terms, message, &head);
+		if (from == SIDE_LOCAL && message->stamp != 0)
+			add_tag(relay, message, &head, &tagged);
 		send_head(relay, from, message, &head);
 	}
+	buf_free(&tagged);
 	buf_free(&scratch);
 	return excess == NULL;
 }

@@ -93,6 +93,7 @@ typedef struct {
 	char            *problem; /* the last drop or refusal, or NULL; the caller may take it */
 	Echoes          *echoes;  /* NULL: the other broker sends none */
 	GByteArray      *topic;   /* only used during a call */
+	const char      *client_id;    /* at the other broker, for tags; the owner sets it */
 	bool             is_disk_full; /* at this broker; the owner sets it */
 	bool             is_clean;     /* no broker sends a message again; likewise */
 

@@ -6,6 +6,7 @@
 #include "proof.h"
 #include "questions.h"
 #include "relist.h"
+#include "tag.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -41,6 +42,9 @@ typedef enum {
 	SYNC_DONE,
 } Phase;
 
+/* The search for messages that have crossed. It goes on only in SYNC_DONE. */
+typedef enum { SEARCH_IDLE, SEARCH_QUEUE_THERE, SEARCH_ASK } Search;
+
 struct Sync {
 	const RemoteSettings *settings;
 	VmqHost              *host;
@@ -52,6 +56,9 @@ struct Sync {
 	Proof                *proof;
 	Questions            *questions;
 	Leftovers            *leftovers;
+	Crossings            *crossings;
+	Search                search;
+	int64_t               search_ms; /* the last one began */
 	Relist                relist;
 	Phase                 phase;
 	int64_t               since_ms; /* the phase began, or in a list the quiet time */
@@ -77,7 +84,7 @@ make_helpers(Sync *sync)
 	sync->leftovers = leftovers_new(sync->relay, sync->remote, sync->notes);
 	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
 	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
-	                                sync->notes, sync->mirror);
+	                                sync->notes, sync->mirror, sync->crossings);
 }
 
 Sync *
@@ -94,6 +101,7 @@ sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay, Gate *cons
 	sync->notes = notes_new(host, settings);
 	sync->mirror = mirror_new(sync->notes);
 	sync->topic = g_byte_array_new();
+	sync->crossings = crossings_new();
 	make_helpers(sync);
 	return sync;
 }
@@ -107,6 +115,7 @@ sync_free(Sync *sync)
 	proof_free(sync->proof);
 	questions_free(sync->questions);
 	leftovers_free(sync->leftovers);
+	crossings_free(sync->crossings);
 	mirror_free(sync->mirror);
 	notes_free(sync->notes);
 	g_byte_array_unref(sync->topic);
@@ -222,6 +231,8 @@ sync_end(Sync *sync, bool is_closed)
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
 	relist_end(&sync->relist, false);
+	crossings_end(sync->crossings);
+	sync->search = SEARCH_IDLE;
 	free_lists(sync);
 	sync->phase = SYNC_OFF;
 	return has_suspect;
@@ -368,10 +379,29 @@ sync_count(Sync *sync, SideName from, const Message *message)
 		questions_count(sync->questions, message);
 }
 
+/* A retained message goes out. One that has been replaced here gets the lowest stamp. */
+static void
+note_sent(Sync *sync, Message *message, int64_t now_ms)
+{
+	mirror_sent(sync->mirror, message);
+	if (!notes_comes_in(sync->notes, vmq_bytes(message->key)))
+		return;
+
+	g_autoptr(VmqMsg) here = notes_look_up(sync->notes, message->key);
+
+	crossings_sent(sync->crossings, message, now_ms);
+	if (message->payload.size > 0)
+		message->stamp = notes_digest(here) == message_digest(message->payload)
+		                         ? vmq_msg_get_stamp(here)
+		                         : 1;
+}
+
 bool
-sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
+sync_pass(Sync *sync, SideName from, Message *message, int64_t now_ms)
 {
 	if (from == SIDE_REMOTE) {
+		if (message->key != NULL && is_listing(sync))
+			message->stamp = tag_read(sync->settings->client_id, message);
 		if (sync->has_queue || sync->phase > SYNC_QUEUE_THERE) {
 			proof_settle(sync->proof);
 			if (message->key != NULL)
@@ -388,7 +418,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		return true;
 	if (from == SIDE_LOCAL) {
 		relist_replace(&sync->relist, message->key);
-		mirror_sent(sync->mirror, message);
+		note_sent(sync, message, now_ms);
 		return true;
 	}
 	if (sync->phase < SYNC_LIST && goes_out(sync, message->key) &&
@@ -399,6 +429,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		return false;
 	relist_replace(&sync->relist, message->key);
 	mirror_received(sync->mirror, message);
+	crossings_received(sync->crossings, message->key, now_ms);
 	return true;
 }
 
@@ -412,10 +443,13 @@ sync_answer(Sync *sync, const MqttPacket *packet, int64_t now_ms)
 void
 sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_retained)
 {
-	if (from == SIDE_LOCAL)
-		mirror_taken_there(sync->mirror, key, payload, is_retained);
-	else
+	if (from == SIDE_REMOTE) {
 		mirror_taken_here(sync->mirror, key);
+		return;
+	}
+	mirror_taken_there(sync->mirror, key, payload, is_retained);
+	if (is_retained)
+		crossings_taken(sync->crossings, key, payload, vmq_now_ms());
 }
 
 /* ---- the phases ---- */
@@ -626,11 +660,17 @@ send_own(Sync *sync, SideName from, const char *key, const VmqMsg *msg, int64_t 
 		message.qos = MIN(vmq_msg_get_qos(msg), qos);
 	}
 	if (from == SIDE_LOCAL)
-		mirror_sent(sync->mirror, &message);
+		note_sent(sync, &message, now_ms);
 	else
 		mirror_received(sync->mirror, &message);
 	sync->is_interrupted = true;
 	gate_put(sync->gates[from], &message, now_ms);
+}
+
+static bool
+may_send(const Sync *sync, const char *key, const VmqMsg *here)
+{
+	return !notes_would_stray(sync->notes, key, here) && !vmq_msg_is_withheld(here);
 }
 
 /* `found` is what the scan has found. A message that has replaced it goes the usual way. */
@@ -652,8 +692,7 @@ compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 		return;
 	}
 	if (msg == found && mirror_compare(sync->mirror, key, msg) == wanted &&
-	    (msg == NULL ||
-	     (!notes_would_stray(sync->notes, key, msg) && !vmq_msg_is_withheld(msg))))
+	    (msg == NULL || may_send(sync, key, msg)))
 		send_own(sync, SIDE_LOCAL, key, msg, now_ms);
 }
 
@@ -751,6 +790,59 @@ sync_repeat(Sync *sync, int64_t now_ms)
 	return true;
 }
 
+/* ---- messages that have crossed ---- */
+
+static void
+ask_for_crossed(Sync *sync)
+{
+	g_autoptr(GPtrArray) keys = g_ptr_array_new();
+
+	questions_reset(sync->questions);
+	crossings_review(sync->crossings, sync->mirror, sync->notes, sync->search_ms - CROSSING_MS,
+	                 keys);
+	for (guint i = 0; i < keys->len; i++)
+		questions_add(sync->questions, keys->pdata[i]);
+}
+
+static void
+send_crossed(Sync *sync, int64_t now_ms)
+{
+	g_autoptr(GPtrArray) keys = g_ptr_array_new_with_free_func(g_free);
+
+	crossings_conclude(sync->crossings, keys);
+	for (guint i = 0; i < keys->len; i++) {
+		const char *key = keys->pdata[i];
+		g_autoptr(VmqMsg) here = notes_look_up(sync->notes, key);
+
+		if (mirror_check_crossing(sync->mirror, key, here) == CROSSING_POSSIBLE &&
+		    (here == NULL || may_send(sync, key, here)))
+			send_own(sync, SIDE_LOCAL, key, here, now_ms);
+	}
+	sync->is_interrupted = false;
+}
+
+/* Returns whether a search is under way. */
+static bool
+search_crossed(Sync *sync, int64_t now_ms)
+{
+	if (sync->search == SEARCH_IDLE && now_ms - sync->search_ms >= CROSSING_MS) {
+		sync->search_ms = now_ms;
+		probe_restart(&sync->probes[SIDE_REMOTE]);
+		if (crossings_are_due(sync->crossings, now_ms - CROSSING_MS))
+			sync->search = SEARCH_QUEUE_THERE;
+	}
+	if (sync->search == SEARCH_QUEUE_THERE && !questions_have_timed_out(sync->questions) &&
+	    is_queue_empty(sync, SIDE_REMOTE, now_ms)) {
+		ask_for_crossed(sync);
+		sync->search = SEARCH_ASK;
+	}
+	if (sync->search == SEARCH_ASK && questions_are_over(sync->questions)) {
+		send_crossed(sync, now_ms);
+		sync->search = SEARCH_IDLE;
+	}
+	return sync->search != SEARCH_IDLE;
+}
+
 int
 sync_step(Sync *sync, int64_t now_ms)
 {
@@ -776,6 +868,8 @@ sync_step(Sync *sync, int64_t now_ms)
 	}
 	if (sync->phase >= SYNC_LIST)
 		leftovers_step(sync->leftovers);
+	if (sync->phase == SYNC_DONE && search_crossed(sync, now_ms))
+		return POLL_MS;
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
 		return -1; /* for a retry, the check of the connection each second suffices */
 	if (!notes_are_safe(sync->notes))

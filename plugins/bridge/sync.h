@@ -19,6 +19,7 @@
  *	   comes last, so that step 4 gets further on each connection.
  *
  * If questions have timed out, or this broker has dropped messages, steps 3 to 5 are repeated later.
+ * Afterwards, only messages that cross on the line can make the brokers differ (crossings.h).
  *
  * Threads: control.
  */
@@ -59,8 +60,8 @@ void sync_inherit(Sync *sync, Sync *old);
 /* Every message of a broker, also an echo, or one of a topic that the bridge does not have. */
 void sync_count(Sync *sync, SideName from, const Message *message);
 
-/* Then each that is wanted. False: it is not to be forwarded. */
-bool sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms);
+/* Then each that is wanted. It sets the stamp. False: it is not to be forwarded. */
+bool sync_pass(Sync *sync, SideName from, Message *message, int64_t now_ms);
 
 void sync_answer(Sync *sync, const MqttPacket *packet,
                  int64_t now_ms); /* SUBACK or UNSUBACK there */

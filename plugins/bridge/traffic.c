@@ -69,6 +69,7 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 	traffic->overtaken = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	traffic->letters = letters_new(settings->name);
 	relay->is_clean = settings->is_clean;
+	relay->client_id = settings->client_id;
 	relay->keep_letter = letters_keep;
 	relay->letters = traffic->letters;
 	relay->letter_topic = letters_get_topic(traffic->letters);
@@ -201,12 +202,17 @@ traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 {
 	Relay           *relay = traffic->relay;
 	g_autofree char *key = NULL;
+	int64_t          letter_age_ms = from == SIDE_LOCAL
+	                                         ? letters_unwrap(traffic->letters, traffic->notes, &message)
+	                                         : -1;
 
 	sync_count(traffic->sync, from, &message);
-	if (from == SIDE_LOCAL && !letters_unwrap(traffic->letters, traffic->notes, &message)) {
+	if (letter_age_ms >= 0 && message.expiry_s == 0) {
 		relay_drop(relay, from, &message, "it has expired as a dead letter");
 		return;
 	}
+	if (letter_age_ms >= 0)
+		gate_reconsider(traffic->gates[from], now_ms - letter_age_ms, now_ms);
 	if (is_own_state(traffic, from, message.topic) ||
 	    (from == SIDE_REMOTE &&
 	     subscriptions_prove_copy(traffic->subscriptions[from], &message))) {

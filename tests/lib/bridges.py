@@ -30,14 +30,14 @@ class Site(Daemon):
 
 
 class Guarded(Cloud):
-    """It answers "Not authorized" to the messages that `denies` chooses."""
+    """It answers "Not authorized" to the messages that `denies` chooses. With `closes`, it then hangs up."""
 
     def __init__(self):
         super().__init__()
-        self.denies = lambda message: False
+        self.denies, self.closes = lambda message: False, False
 
     def take_publish(self, sock, message):
         if not self.denies(message):
             return super().take_publish(sock, message)
         sock.sendall(p.ack(p.PUBACK if message.qos == 1 else p.PUBREC, self.version, message.id, 0x87))
-        return True
+        return not self.closes

@@ -117,6 +117,21 @@ def denied_messages_stop_no_other_topic_and_arrive_when_they_are_resent():
 
 @test
 @within(120)
+def a_broker_that_closes_after_each_refusal_stops_no_other_topic_and_takes_the_letters_at_once():
+    with Guarded() as hub, Site(hub.port, OUT) as site:
+        site.await_bridge()
+        hub.denies, hub.closes = lambda message: message.topic == "out/a", True
+        send(site, range(300), qos=2)
+        send(site, [300], "out/b")
+        site.await_bridge(backlog=0, dead_letters=300)
+        assert numbers_at(hub) == [300] and len(hub.connects) < 30, len(hub.connects)
+        hub.denies = lambda message: False
+        control.vibemqctl(site, "dead-letters", "resend", OWNER)
+        site.until(lambda: len(hub.messages) == 301)
+
+
+@test
+@within(120)
 def a_resent_letter_replaces_no_newer_retained_message_and_a_reconnect_makes_none():
     with Guarded() as hub, Site(hub.port, OUT) as site:
         site.await_bridge(retained_synced=True)
