@@ -31,6 +31,8 @@ Turn hide_outages off if your clients need reason codes:
   hosts-digests.json: [limits.hide_outages]
 Write ->> within a topic, key or header:
 Mount a tmpfs to keep the image in memory:
+Watch the dead letters of bridges:
+Discard the queue of a removed bridge yourself:
 Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
