@@ -98,7 +98,7 @@ struct Gate {
 	/* an answer ends the connection, and a trial is to follow soon */
 	bool          has_suspect;
 	int64_t       credit, credit_ms;
-	Traits  refused; /* The last answer has refused this with QoS 2; else its topic is 0. */
+	Traits  refused; /* The last answer has refused this; else its topic is 0. */
 	int64_t reconsidered_ms;
 
 	GHashTable *postponed; /* the digests of topics, see let_other_topic_pass(); usually NULL */
@@ -231,7 +231,7 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 	bool comes_again = packet->ack.reason == VMQ_REASON_QUOTA_EXCEEDED && !flight->is_own;
 	bool is_letter = is_refused && !comes_again && flight->letter != NULL;
 
-	gate->refused = is_letter && packet->type == MQTT_PUBREC ? flight->traits : (Traits){0};
+	gate->refused = is_refused && !comes_again ? flight->traits : (Traits){0};
 	if (comes_again)
 		gate->has_suspect =
 			refusals_deferred(gate->refusals, &flight->traits, flight->plan, now_ms);

@@ -50,7 +50,10 @@ unsigned refusals_accepted(Refusals *refusals, const Traits *traits, Plan plan, 
 /* The message will not come again: it was dropped, or the broker has refused it with an answer. */
 void refusals_forget(Refusals *refusals, const Traits *traits);
 
-/* The broker has refused the message with an answer, and has then closed the connection, as mosquitto 2.0 does with QoS 2. */
+/*
+ * The broker has refused the message with an answer, and has then closed the connection. mosquitto 2.0.11 does
+ * that with max_queued_messages 0.
+ */
 void refusals_refused_and_closed(Refusals *refusals, const Traits *traits, int64_t now_ms);
 
 /* The operator says that the cause is gone, so no message is given up without a new trial. */

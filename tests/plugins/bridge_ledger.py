@@ -14,6 +14,7 @@ from lib import control, packet as p
 from lib.mosquitto import Mosquitto
 from lib.paired import add_journal, paired
 from lib.tap import run, test, within
+from lib.wait import wait_until
 
 N_STEPS = 14
 FOR_EVER = {"clean": False, "properties": {"session_expiry_interval": 0xFFFFFFFF}}
@@ -71,7 +72,7 @@ class Run:
         self.site.reload()      # it connects at once
         self.allow("up/a/#")
         self.send()
-        self.site.await_bridge(backlog=0)
+        wait_until(lambda: self.site.bridge()["backlog"] == 0, 180, self.site.brief_log)
         self.allow("up/#")
 
     def resend(self):
@@ -139,8 +140,8 @@ def write_acl(hub, filters):
     os.replace(hub.path("acl.new"), hub.path("acl"))
 
 
-def account_for(seed):
-    hub = Mosquitto("allow_anonymous true", "persistence true", "max_queued_messages 0")
+def account_for(seed, max_queued=100000):
+    hub = Mosquitto("allow_anonymous true", "persistence true", "max_queued_messages %d" % max_queued)
     with open(hub.path("mosquitto.conf"), "a", encoding="ascii") as file:
         file.write("acl_file %s\n" % hub.path("acl"))
     write_acl(hub, ["up/#"])
@@ -168,8 +169,8 @@ def with_a_second_seed_too():
 
 @test
 @within(300)
-def with_a_third_seed_too():
-    account_for(2)
+def also_if_mosquitto_closes_the_connection_after_each_refusal():
+    account_for(2, max_queued=0)
 
 
 run()
