@@ -6,7 +6,7 @@
 
 /*
  * Ends all subscriptions of the plugin's session except `filters`, a list that it takes. Queued messages stay.
- * With an empty list, it ends a session that had no subscription, message or connection left.
+ * With an empty list, it ends a session that had no subscription, message, packet identifier or connection left.
  *
  * It happens a little later, and only if the session is on this node. Any worker.
  */

@@ -50,7 +50,7 @@ keep_filters(void *data)
 		if (info.n_filters > 0)
 			unsubscribe_others(session, request->filters);
 		else if (request->filters[0] == NULL && session->outlet == NULL &&
-		         info.n_queued + info.n_in_flight == 0)
+		         info.n_queued + info.n_in_flight + session->received.n == 0)
 			session_end(session);
 	}
 	request_free(request);

@@ -8,7 +8,7 @@ from lib.cloud import shut
 from lib.daemon import is_sanitized
 from lib.mosquitto import Mosquitto
 from lib.paired import Barrier, add_journal, mosquitto, paired, vibemqd
-from lib.tap import run, test, within
+from lib.tap import run, test, versions, within
 
 NEVER = 0x20    # Retain Handling
 
