@@ -94,11 +94,12 @@ struct Gate {
 	uint16_t      last_id, own_offset;
 	Room          room;
 	bool          is_paused;
-	bool          is_delayed; /* the first waiting message is counted as such */
+	bool    needs_ping; /* for a message with QoS 0 that may cross another (crossings.h) */
+	bool    is_delayed; /* the first waiting message is counted as such */
 	/* an answer ends the connection, and a trial is to follow soon */
-	bool          has_suspect;
-	int64_t       credit, credit_ms;
-	Traits  refused; /* The last answer has refused this; else its topic is 0. */
+	bool    has_suspect;
+	int64_t credit, credit_ms;
+	Traits  refused; /* by the last answer; else its topic is 0 */
 	int64_t reconsidered_ms;
 
 	GHashTable *postponed; /* the digests of topics, see let_other_topic_pass(); usually NULL */
@@ -554,6 +555,8 @@ add_flight(Gate *gate, const Flight *model, const Message *message)
 	gate->n_in_state[FLIGHT_SENT]++;
 	if (flight->plan.is_trial)
 		gate->trial = flight;
+	gate->needs_ping |=
+		flight->packet_id == 0 && gate->to == SIDE_REMOTE && message->stamp != 0;
 }
 
 /* A message with QoS 0 that is not retained never comes again. Others of its topic and size stand for it. */
@@ -761,8 +764,9 @@ gate_pump(Gate *gate, int64_t now_ms)
 	       try_to_send(gate, g_queue_peek_head(&gate->waiting), now_ms))
 		remove_first(gate);
 	/* A message with QoS 0 has no answer of its own. */
-	if (gate->trial != NULL && gate->trial->packet_id == 0)
+	if (gate->needs_ping || (gate->trial != NULL && gate->trial->packet_id == 0))
 		ask_for_confirmation(gate);
+	gate->needs_ping = false;
 }
 
 /* ---- messages that are not answered ---- */

@@ -13,7 +13,8 @@ librelay_la_SOURCES = \
 	plugins/bridge/spacing.c plugins/bridge/spacing.h \
 	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
 	plugins/bridge/tag.c plugins/bridge/tag.h \
-	plugins/bridge/topics.c plugins/bridge/topics.h
+	plugins/bridge/topics.c plugins/bridge/topics.h \
+	plugins/bridge/twins.c plugins/bridge/twins.h
 librelay_la_CFLAGS = $(AM_CFLAGS)
 
 plugin_LTLIBRARIES += bridge.la

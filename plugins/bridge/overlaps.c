@@ -87,8 +87,7 @@ find_overlap(GArray *overlaps, guint wide, guint other)
 	    !overlaps_share_topic(one->topic->filters[SIDE_REMOTE],
 	                          two->topic->filters[SIDE_REMOTE]))
 		return;
-	one->overlaps = two->overlaps = true;
-	(is_better(one, two) ? two : one)->label = FIRST_LABEL;
+	one->label = two->label = FIRST_LABEL;
 }
 
 GArray *
@@ -125,38 +124,30 @@ overlaps_find(const GPtrArray *topics)
 	return overlaps;
 }
 
-/* Whether this is the label of a filter that matches the topic, but is not the best one for it. */
-static bool
-is_outranked(const GArray *overlaps, uint32_t label, VmqBytes topic)
+uint32_t
+overlaps_read_label(const GArray *overlaps, const Message *message, bool *may_be_outdone)
 {
-	const Overlap *best = NULL, *labelled = NULL;
+	VmqBytes       rest = message->properties;
+	uint32_t       label = 0;
+	const Overlap *own = NULL;
+	int            other_qos = -1;
 
-	for (guint i = 0; i < overlaps->len; i++) {
+	for (MqttProperty property; mqtt_property_next(&rest, &property);)
+		if (property.id == MQTT_PROP_SUBSCRIPTION_ID)
+			label = label == 0 ? property.number : 1;
+	for (guint i = 0; label >= FIRST_LABEL && i < overlaps->len; i++) {
 		const Overlap *overlap = AT(overlaps, i);
 
-		if (!overlap->overlaps || !mqtt_filter_matches(get_filter(overlap), topic))
+		if (overlap->label == 0 ||
+		    !mqtt_filter_matches(get_filter(overlap), message->topic))
 			continue;
-		if (best == NULL || is_better(overlap, best))
-			best = overlap;
 		if (overlap->label == label)
-			labelled = overlap;
+			own = overlap;
+		else
+			other_qos = MAX(other_qos, overlap->topic->qos);
 	}
-	return labelled != NULL && labelled != best;
-}
-
-bool
-overlaps_prove_copy(const GArray *overlaps, const Message *message)
-{
-	VmqBytes rest = message->properties;
-	bool     has_label = false;
-
-	for (MqttProperty property; mqtt_property_next(&rest, &property);) {
-		if (property.id != MQTT_PROP_SUBSCRIPTION_ID)
-			continue;
-		if (property.number < FIRST_LABEL ||
-		    !is_outranked(overlaps, property.number, message->topic))
-			return false;
-		has_label = true;
-	}
-	return has_label;
+	if (own == NULL || other_qos < 0)
+		return 0;
+	*may_be_outdone = message->qos == own->topic->qos && other_qos > message->qos;
+	return label;
 }

@@ -159,12 +159,25 @@ take_answer(Questions *questions, Question *question, const Message *message)
 
 	question->has_message = questions->has_answered = true;
 	probe_restart(&questions->probe);
-	if (crossings_is_asked(questions->crossings, message->key))
-		return crossings_answer(questions->crossings, message);
 	return mirror_listed(
 		       questions->mirror, message,
 		       topics_match(questions->relay->topics, SIDE_LOCAL, vmq_bytes(message->key)),
 		       1, &is_first) == LISTED_NEW;
+}
+
+/* Returns whether it is the answer. */
+static bool
+take_crossed(Questions *questions, Question *question, const Message *message, unsigned purposes)
+{
+	if ((question->is_extra && purposes & FOR_FILTER) ||
+	    !crossings_take_answer(questions->crossings, message, purposes == FOR_QUESTION))
+		return false;
+	question->has_message = questions->has_answered = true;
+	probe_restart(&questions->probe);
+	if (question->is_extra && purposes == 0) /* until it ends, live messages may be doubled */
+		subscriptions_remove_extra(questions->remote, STRAY,
+		                           (const char *const *) &question->topic, 1);
+	return true;
 }
 
 /* One at a time: each further message shows the others again. */
@@ -196,8 +209,12 @@ questions_pass(Questions *questions, const Message *message)
 	                                    ? g_hash_table_lookup(questions->by_topic, topic)
 	                                    : NULL;
 
-	if (question != NULL && is_answer(questions, question, message))
-		return take_answer(questions, question, message);
+	if (question != NULL && is_answer(questions, question, message)) {
+		if (!crossings_is_asked(questions->crossings, message->key))
+			return take_answer(questions, question, message);
+		if (take_crossed(questions, question, message, purposes))
+			return false;
+	}
 	if (!(purposes & FOR_QUESTION) || subscriptions_find_qos(questions->remote, topic) >= 0)
 		return true;
 	if (question == NULL)
@@ -274,7 +291,7 @@ prepare(Questions *questions, int64_t now_ms)
 		Question *question = g_queue_pop_head(&questions->waiting);
 
 		if (!mirror_is_unlisted(questions->mirror, question->key) &&
-		    !crossings_is_asked(questions->crossings, question->key)) {
+		    !crossings_needs_answer(questions->crossings, question->key)) {
 			question_free(question);
 			continue;
 		}

@@ -80,9 +80,8 @@ struct Subscriptions {
 	unsigned n_list_closes; /* connections in a row that have ended in FILTER_LISTING */
 	int64_t  no_list_until_ms;
 
-	GArray  *overlaps;     /* of Overlap, one for each filter at the other broker; else empty */
-	bool     has_changed;  /* a state has, since the last subscriptions_pump() */
-	bool     lacks_labels; /* a SUBSCRIBE has replaced them */
+	GArray  *overlaps;    /* of Overlap, one for each filter at the other broker; else empty */
+	bool     has_changed; /* a state has, since the last subscriptions_pump() */
 	bool     avoids_labels; /* the broker seems to fail on identifiers */
 	unsigned n_grants;
 };
@@ -183,22 +182,24 @@ review_cover(Subscriptions *subscriptions, Filter *filter)
 static bool
 needs_id(const Subscriptions *subscriptions, const Filter *filter)
 {
-	return get_overlap(subscriptions, filter)->overlaps && !subscriptions->avoids_labels &&
+	return get_overlap(subscriptions, filter)->label != 0 && !subscriptions->avoids_labels &&
 	       subscriptions->relay->sides[SIDE_REMOTE].terms.has_ids;
 }
 
-/* The Subscription Identifier of a filter without its label; 0: none. */
+/* The Subscription Identifier of a filter; 0: none. */
 static uint32_t
 get_id(const Subscriptions *subscriptions, const Filter *filter)
 {
-	return subscriptions->has_ids || needs_id(subscriptions, filter) ? FOR_FILTER : 0;
+	if (needs_id(subscriptions, filter))
+		return get_overlap(subscriptions, filter)->label;
+	return subscriptions->has_ids ? FOR_FILTER : 0;
 }
 
-bool
-subscriptions_prove_copy(const Subscriptions *subscriptions, const Message *message)
+uint32_t
+subscriptions_read_label(const Subscriptions *subscriptions, const Message *message,
+                         bool *may_be_outdone)
 {
-	return !subscriptions->avoids_labels &&
-	       overlaps_prove_copy(subscriptions->overlaps, message);
+	return overlaps_read_label(subscriptions->overlaps, message, may_be_outdone);
 }
 
 /* ---- asking ---- */
@@ -307,31 +308,9 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 		filter->qos = MIN(filter->qos, 1);
 	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
 	               get_id(subscriptions, filter), filter->listing);
-	subscriptions->lacks_labels = true;
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	filter->wait = WAIT_SUBACK;
 	set_state(subscriptions, filter, FILTER_ASKED);
-}
-
-/* A list comes without a label, so that none of its messages is taken for a copy. */
-static void
-send_labels(Subscriptions *subscriptions)
-{
-	subscriptions->lacks_labels = false;
-	for (unsigned i = 0; i < subscriptions->n_filters; i++)
-		if (needs_id(subscriptions, &subscriptions->filters[i]) &&
-		    !is_in_force(&subscriptions->filters[i]))
-			return;
-	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
-		const Filter *filter = &subscriptions->filters[i];
-		uint32_t      label = get_overlap(subscriptions, filter)->label;
-
-		if (label != 0 && needs_id(subscriptions, filter))
-			send_subscribe(subscriptions,
-			               2 * subscriptions->n_filters + FIRST_OWN_NUMBER + i,
-			               filter->topic->filters[SIDE_REMOTE], filter->qos, label,
-			               LIST_NEVER);
-	}
 }
 
 /* ---- lists with QoS 0 ---- */
@@ -358,7 +337,6 @@ subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms)
 			continue;
 		send_subscribe(subscriptions, i, text, filter->qos, get_id(subscriptions, filter),
 		               LIST_WITH_QOS0);
-		subscriptions->lacks_labels = true;
 		set_state(subscriptions, filter, FILTER_LISTING);
 	}
 	return subscriptions->n_in_state[FILTER_LISTING] > 0;
@@ -490,8 +468,6 @@ subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_
 		has_doubt |= filter->n_failures > 0 &&
 		             (filter->state == FILTER_DUE || filter->state == FILTER_ASKED);
 	}
-	if (subscriptions->lacks_labels && !subscriptions_are_busy(subscriptions))
-		send_labels(subscriptions);
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		if (has_doubt && (!is_line_free || subscriptions->n_in_state[FILTER_ASKED] > 0))
 			return;
@@ -577,7 +553,7 @@ subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
 
 	if (is_closed && is_listing)
 		blame_list(subscriptions, now_ms);
-	subscriptions->has_ids = subscriptions->lacks_labels = false;
+	subscriptions->has_ids = false;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
@@ -631,15 +607,23 @@ subscriptions_list(const Subscriptions *subscriptions)
 }
 
 /* Of equal filters, the last one has replaced the others. */
-int
-subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter)
+static const Filter *
+find_filter(const Subscriptions *subscriptions, const char *text)
 {
 	for (unsigned i = subscriptions->n_filters; i-- > 0;)
 		if (subscriptions->filters[i].state != FILTER_COVERED &&
 		    g_str_equal(subscriptions->filters[i].topic->filters[subscriptions->side],
-		                filter))
-			return subscriptions->filters[i].qos;
-	return -1;
+		                text))
+			return &subscriptions->filters[i];
+	return NULL;
+}
+
+int
+subscriptions_find_qos(const Subscriptions *subscriptions, const char *text)
+{
+	const Filter *filter = find_filter(subscriptions, text);
+
+	return filter != NULL ? filter->qos : -1;
 }
 
 uint8_t
@@ -663,8 +647,11 @@ void
 subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
                         uint8_t qos, Purpose purpose)
 {
+	const Filter *own = purpose == FOR_FILTER ? find_filter(subscriptions, filter) : NULL;
+	uint32_t      id = subscriptions->has_ids ? purpose : 0;
+
 	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos,
-	               subscriptions->has_ids ? purpose : 0, LIST_AGAIN);
+	               own != NULL ? get_id(subscriptions, own) : id, LIST_AGAIN);
 }
 
 void

@@ -92,8 +92,9 @@ unsigned subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t p
  */
 void subscriptions_identify(Subscriptions *subscriptions, unsigned number);
 
-/* Whether the other broker sends this message once more, for another filter. */
-bool subscriptions_prove_copy(const Subscriptions *subscriptions, const Message *message);
+/* See overlaps_read_label(). */
+uint32_t subscriptions_read_label(const Subscriptions *subscriptions, const Message *message,
+                                  bool *may_be_outdone);
 
 /* It grows with each SUBACK that grants a filter. */
 unsigned subscriptions_count_grants(const Subscriptions *subscriptions);

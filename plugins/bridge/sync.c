@@ -334,8 +334,8 @@ forward_before(Sync *sync, const Message *live, int64_t now_ms)
 	relist_replace(&sync->relist, key);
 }
 
-static bool
-is_listing(const Sync *sync)
+bool
+sync_is_listing(const Sync *sync)
 {
 	return sync->phase == SYNC_LIST || sync->relist.state != RELIST_NONE;
 }
@@ -400,7 +400,7 @@ bool
 sync_pass(Sync *sync, SideName from, Message *message, int64_t now_ms)
 {
 	if (from == SIDE_REMOTE) {
-		if (message->key != NULL && is_listing(sync))
+		if (message->key != NULL && sync_is_listing(sync))
 			message->stamp = tag_read(sync->settings->client_id, message);
 		if (sync->has_queue || sync->phase > SYNC_QUEUE_THERE) {
 			proof_settle(sync->proof);
@@ -425,11 +425,11 @@ sync_pass(Sync *sync, SideName from, Message *message, int64_t now_ms)
 	    mirror_is_left_over(sync->mirror, message,
 	                        subscriptions_count_lists(sync->remote, message->topic).n_first))
 		return false;
-	if (is_listing(sync) && !message->dup && !take_listed(sync, message, now_ms))
+	if (sync_is_listing(sync) && !message->dup && !take_listed(sync, message, now_ms))
 		return false;
 	relist_replace(&sync->relist, message->key);
 	mirror_received(sync->mirror, message);
-	crossings_received(sync->crossings, message->key, now_ms);
+	crossings_received(sync->crossings, message, now_ms);
 	return true;
 }
 
@@ -804,12 +804,18 @@ ask_for_crossed(Sync *sync)
 		questions_add(sync->questions, keys->pdata[i]);
 }
 
+static bool
+is_absent(void *questions, const char *key)
+{
+	return questions_is_absent(questions, key);
+}
+
 static void
 send_crossed(Sync *sync, int64_t now_ms)
 {
 	g_autoptr(GPtrArray) keys = g_ptr_array_new_with_free_func(g_free);
 
-	crossings_conclude(sync->crossings, keys);
+	crossings_conclude(sync->crossings, is_absent, sync->questions, keys);
 	for (guint i = 0; i < keys->len; i++) {
 		const char *key = keys->pdata[i];
 		g_autoptr(VmqMsg) here = notes_look_up(sync->notes, key);

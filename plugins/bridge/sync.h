@@ -77,4 +77,5 @@ int sync_step(Sync *sync, int64_t now_ms);
 
 bool sync_needs_line(const Sync *sync);     /* no message may go to the other broker now */
 bool sync_has_subscribed(const Sync *sync); /* step 1 is over */
+bool sync_is_listing(const Sync *sync);     /* a retained message may be part of a list */
 bool sync_is_done(const Sync *sync);

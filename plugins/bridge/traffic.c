@@ -57,6 +57,8 @@ is_current(void *data, const Message *message)
 	       vmq_msg_get_expiry_s(here) <= (uint64_t) message->expiry_s + 1;
 }
 
+static void pass_twin(void *traffic, const Message *message);
+
 Traffic *
 traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 {
@@ -77,6 +79,7 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 		traffic->gates[side] = gate_new(relay, side, on_taken, is_current, traffic);
 		traffic->subscriptions[side] = subscriptions_new(relay, side);
 	}
+	traffic->twins = (Twins){relay, traffic->subscriptions[SIDE_REMOTE], pass_twin, traffic};
 	traffic->sync = sync_new(host, settings, relay, traffic->gates,
 	                         traffic->subscriptions[SIDE_REMOTE]);
 	return traffic;
@@ -197,25 +200,13 @@ check_overtaking(Traffic *traffic, SideName from, Message *message)
 	}
 }
 
-void
-traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
+static void
+pass(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 {
 	Relay           *relay = traffic->relay;
 	g_autofree char *key = NULL;
-	int64_t          letter_age_ms = from == SIDE_LOCAL
-	                                         ? letters_unwrap(traffic->letters, traffic->notes, &message)
-	                                         : -1;
 
-	sync_count(traffic->sync, from, &message);
-	if (letter_age_ms >= 0 && message.expiry_s == 0) {
-		relay_drop(relay, from, &message, "it has expired as a dead letter");
-		return;
-	}
-	if (letter_age_ms >= 0)
-		gate_reconsider(traffic->gates[from], now_ms - letter_age_ms, now_ms);
-	if (is_own_state(traffic, from, message.topic) ||
-	    (from == SIDE_REMOTE &&
-	     subscriptions_prove_copy(traffic->subscriptions[from], &message))) {
+	if (is_own_state(traffic, from, message.topic)) {
 		relay_skip(relay, from, &message);
 		return;
 	}
@@ -237,6 +228,33 @@ traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 		gate_put(traffic->gates[from], &message, now_ms);
 	else
 		relay_skip(relay, from, &message);
+}
+
+static void
+pass_twin(void *traffic, const Message *message)
+{
+	pass(traffic, SIDE_REMOTE, *message, vmq_now_ms());
+}
+
+void
+traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
+{
+	sync_count(traffic->sync, from, &message);
+	if (from == SIDE_REMOTE) {
+		twins_put(&traffic->twins, &message,
+		          message.retain && sync_is_listing(traffic->sync));
+		return;
+	}
+
+	int64_t letter_age_ms = letters_unwrap(traffic->letters, traffic->notes, &message);
+
+	if (letter_age_ms >= 0 && message.expiry_s == 0) {
+		relay_drop(traffic->relay, from, &message, "it has expired as a dead letter");
+		return;
+	}
+	if (letter_age_ms >= 0)
+		gate_reconsider(traffic->gates[from], now_ms - letter_age_ms, now_ms);
+	pass(traffic, from, message, now_ms);
 }
 
 const char *
@@ -282,6 +300,7 @@ pump_subscriptions(Traffic *traffic, int64_t now_ms)
 int
 traffic_pump(Traffic *traffic, int64_t now_ms)
 {
+	twins_pump(&traffic->twins);
 	pump_subscriptions(traffic, now_ms);
 	for (SideName side = 0; side < N_SIDES; side++)
 		gate_pump(traffic->gates[side], now_ms);
@@ -329,6 +348,7 @@ traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms)
 
 	subscriptions_end(traffic->subscriptions[SIDE_LOCAL], false, now_ms);
 	overflow_end(&traffic->overflow);
+	twins_end(&traffic->twins);
 	has_suspect |= gate_end(traffic->gates[1 - side], blame, now_ms);
 	has_suspect |= gate_end(traffic->gates[side], BLAME_NONE, now_ms);
 	has_suspect |= sync_end(traffic->sync, is_closed_there);

@@ -14,6 +14,7 @@
 #include "pace.h"
 #include "settings.h"
 #include "sync.h"
+#include "twins.h"
 
 typedef struct {
 	VmqHost              *host;
@@ -25,6 +26,7 @@ typedef struct {
 	Notes                *notes;
 	Letters              *letters;
 	Overflow              overflow;
+	Twins                 twins;
 	GHashTable           *overtaken; /* keys that went out while older messages waited there */
 	/* the session there has the filters of these settings */
 	bool                  has_subscribed;

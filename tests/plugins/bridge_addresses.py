@@ -283,7 +283,8 @@ def no_message_is_lost_while_each_node_of_the_hub_is_killed_and_one_is_drained()
             for writer, reader in zip(writers, readers):
                 checked.finish([writer], [reader])
                 reader.is_done = True
-            assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0 and not site.logged("lacks the session")
+            assert site.bridge()["dropped"] == site.bridge()["dead_letters"] == 0
+            assert not site.logged("lacks the session")
 
 
 @test

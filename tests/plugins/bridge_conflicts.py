@@ -7,8 +7,9 @@ import threading
 from lib import packet as p
 from lib.cloud import shut
 from lib.mosquitto import Mosquitto
-from lib.paired import Wire, add_journal, mosquitto, paired, vibemqd
+from lib.paired import Barrier, Wire, add_journal, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
+from lib.wait import wait_until
 
 
 class Lock(Wire):
@@ -79,6 +80,49 @@ def an_answer_on_the_same_topic_is_not_sent_back(version):
         cross(pair, {"both/b": b"ours"}, {"both/b": b"theirs"}, 1)      # its repair comes no sooner
         pair.agree_on({"both/a": b"answer", "both/b": b"theirs"})
         assert (pair.site.bridge()["sent"], pair.site.bridge()["received"]) == (3, 2)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def a_command_that_is_cleared_or_too_large_there_causes_no_further_message(version):
+    with paired(mosquitto(), version, wire=Lock, settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
+        pair.agree_on({})
+        pair.retain(pair.site, {"both/cleared": b"do", "both/large": b"do"}, 1)
+        pair.site.await_bridge(sent=2, backlog=0)
+        pair.retain(pair.far, {"both/cleared": b"", "both/large": b""}, 1)
+        pair.retain(pair.far, {"both/large": bytes(3000)}, 1)
+        for topic in "both/later", "both/last":
+            cross(pair, {topic: b"ours"}, {topic: b"theirs"}, 1)
+            pair.site.await_bridge(backlog=0)
+            pair.site.until(lambda: pair.retained(pair.far)[topic] == b"theirs")
+        assert (pair.site.bridge()["sent"], pair.site.bridge()["dropped"]) == (6, 1)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def changes_during_the_question_arrive_once_and_the_last_one_stays(version):
+    with paired(mosquitto(), version, wire=Barrier) as pair:
+        pair.agree_on({})
+        reader = pair.site.client("")
+        reader.subscribed("t/#")
+        pair.line.stop_at(lambda kind, body: kind == p.SUBSCRIBE and b"both/a" in body)
+        pair.retain(pair.site, {"both/a": b"1"}, 2)
+        pair.site.await_bridge(sent=1)
+        wait_until(lambda: pair.retained(pair.far), 60)
+        pair.retain(pair.far, {"both/a": b"2"}, 2)
+        if not pair.line.reached.wait(20):      # the machine stood still, so the bridge has not asked
+            pair.line.is_chosen = None
+        pair.retain(pair.far, {"both/a": b"3"}, 2)
+        for payload in b"1", b"2", b"3":
+            reader.expect_publish("t/both/a", payload, timeout=60)
+        pair.retain(pair.site, {"both/a": b"4"}, 2)
+        pair.line.opened.set()
+        pair.agree_on({"both/a": b"4"})
+        pair.retain(pair.far, {"both/end": b"x"}, 2)
+        reader.expect_publish("t/both/a", b"4")
+        reader.expect_publish("t/both/end", b"x", timeout=60)
 
 
 @contextlib.contextmanager

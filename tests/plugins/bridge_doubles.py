@@ -5,6 +5,7 @@ import collections
 from lib import control, packet as p
 from lib.bridges import Site
 from lib.cloud import Cloud
+from lib.mosquitto import Mosquitto
 from lib.paired import add_journal, has_all_answers, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
 
@@ -70,8 +71,9 @@ def a_filter_that_a_new_one_covers_ends():
 
 def arrives_once_through_overlapping_filters(hub, is_acknowledged):
     topics = [{"in": "+/door", "qos": 1}, {"in": "hall/+"}, {"in": "+/+/lock"}, {"in": "hall/door/+"},
-              {"in": "cellar/#", "qos": 0}]
-    expected = {("hall/door", 2): 2, ("roof/door", 1): 1, ("hall/door/lock", 2): 1, ("cellar/door", 1): 1}
+              {"in": "cellar/#", "qos": 0}, {"in": "attic/+"}]
+    expected = {("hall/door", 2): 2, ("roof/door", 1): 1, ("hall/door/lock", 2): 1, ("cellar/door", 1): 1,
+                ("attic/door", 2): 1}
     with paired(hub, topics=topics) as pair:
         reader = listen(pair.site)
         pair.site.await_bridge(retained_synced=True)
@@ -96,6 +98,23 @@ def a_broker_that_merges_the_copies_loses_none():
     arrives_once_through_overlapping_filters(
         control.with_control(vibemqd()),
         lambda pair: not any(line["in_flight"] for line in control.ask(pair.far, "clients", client="*.far")))
+
+
+@test
+@within(120)
+def the_single_copies_that_mosquitto_queues_after_a_restart_all_arrive():
+    topics = [{"in": "+/door"}, {"in": "hall/+"}, {"in": "roof/+", "qos": 1}]
+    with paired(Mosquitto("allow_anonymous true", "persistence true"), topics=topics) as pair:
+        reader = listen(pair.site)
+        pair.site.await_bridge(retained_synced=True)
+        with pair.outage():
+            pair.far.stop()
+            pair.far.start()
+            send(pair, *["hall/door"] * 3, *["roof/door"] * 3)
+        pair.site.await_bridge(retained_synced=True)
+        send(pair, "hall/door", "roof/door")
+        assert collections.Counter(topic for topic, _ in collect(pair, reader).elements()) == \
+            {"hall/door": 4, "roof/door": 4}
 
 
 @test

@@ -318,8 +318,7 @@ START_TEST(a_comparison_with_one_result_for_all_values_is_an_error)
 		"SELECT number(payload) AS payload FROM message WHERE payload > 80",
 		"SELECT id FROM (SELECT * FROM message) WHERE payload > 80",
 		"SELECT id FROM (SELECT id, payload FROM message) WHERE payload > 80",
-		"WITH m AS (SELECT data->'deg' AS deg FROM message) SELECT deg FROM m WHERE m.deg "
-		"> 30",
+		"WITH m AS (SELECT data->'t' AS t FROM message) SELECT t FROM m WHERE m.t > 30",
 		"SELECT 1 AS a FROM message WHERE data->'a' > 1 UNION SELECT 2",
 	};
 

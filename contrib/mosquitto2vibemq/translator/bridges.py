@@ -241,7 +241,8 @@ class Bridge:
             pattern, here = topic.get("out", topic.get("both")), str(topic.get("local_prefix", ""))
             if pattern is None or not state.startswith(here) or not values.matches(here + str(pattern), state):
                 continue
-            entry = {"out": state[len(here):], **{key: topic[key] for key in topic if key not in ("out", "both")}}
+            entry: Section = {"out": state[len(here):]}
+            entry.update((key, value) for key, value in topic.items() if key not in ("out", "both"))
             there = str(topic.get("prefix", "")) + state[len(here):]
             if entry not in self.topics and there not in ("", self.plain.get("state_topic")):
                 self.topics.append(entry)
