@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
 #include "digests.h"
-#include "notes.h"
 #include "remote.h"
 #include "report.h"
+#include "retained/notes.h"
+#include "retained/upgrade.h"
 #include "startup.h"
 #include "status.h"
-#include "upgrade.h"
 
 #include <stdatomic.h>
 

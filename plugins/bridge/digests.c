@@ -2,7 +2,7 @@
 /* digests.c - has the nodes compare their bridges */
 #include "digests.h"
 
-#include "settings.h"
+#include "common/settings.h"
 
 #include <internal/digest.h>
 

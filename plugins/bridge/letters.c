@@ -2,7 +2,7 @@
 /* letters.c - the dead letters of a bridge */
 #include "letters.h"
 
-#include "handshake.h"
+#include "setup/handshake.h"
 
 #include "mqtt/property.h"
 

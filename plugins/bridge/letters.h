@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "notes.h"
+#include "retained/notes.h"
 
 typedef struct Letters Letters;
 

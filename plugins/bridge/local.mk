@@ -1,44 +1,45 @@
 # plugins/bridge: copies messages between this broker and others.
 noinst_LTLIBRARIES += librelay.la
 librelay_la_SOURCES = \
-	plugins/bridge/echoes.c plugins/bridge/echoes.h \
-	plugins/bridge/gate.c plugins/bridge/gate.h \
-	plugins/bridge/handshake.c plugins/bridge/handshake.h \
-	plugins/bridge/message.c plugins/bridge/message.h \
-	plugins/bridge/overlaps.c plugins/bridge/overlaps.h \
-	plugins/bridge/pace.c plugins/bridge/pace.h \
-	plugins/bridge/probe.c plugins/bridge/probe.h \
-	plugins/bridge/refusals.c plugins/bridge/refusals.h \
-	plugins/bridge/relay.c plugins/bridge/relay.h \
-	plugins/bridge/spacing.c plugins/bridge/spacing.h \
-	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
-	plugins/bridge/tag.c plugins/bridge/tag.h \
-	plugins/bridge/topics.c plugins/bridge/topics.h \
-	plugins/bridge/twins.c plugins/bridge/twins.h
-librelay_la_CFLAGS = $(AM_CFLAGS)
+	plugins/bridge/common/message.c plugins/bridge/common/message.h \
+	plugins/bridge/common/topics.c plugins/bridge/common/topics.h \
+	plugins/bridge/forward/echoes.c plugins/bridge/forward/echoes.h \
+	plugins/bridge/forward/gate.c plugins/bridge/forward/gate.h \
+	plugins/bridge/forward/pace.c plugins/bridge/forward/pace.h \
+	plugins/bridge/forward/probe.c plugins/bridge/forward/probe.h \
+	plugins/bridge/forward/refusals.c plugins/bridge/forward/refusals.h \
+	plugins/bridge/forward/relay.c plugins/bridge/forward/relay.h \
+	plugins/bridge/forward/spacing.c plugins/bridge/forward/spacing.h \
+	plugins/bridge/forward/tag.c plugins/bridge/forward/tag.h \
+	plugins/bridge/setup/handshake.c plugins/bridge/setup/handshake.h \
+	plugins/bridge/setup/overlaps.c plugins/bridge/setup/overlaps.h \
+	plugins/bridge/setup/subscriptions.c plugins/bridge/setup/subscriptions.h \
+	plugins/bridge/setup/twins.c plugins/bridge/setup/twins.h
+librelay_la_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/bridge
 
 plugin_LTLIBRARIES += bridge.la
-bridge_la_SOURCES = plugins/bridge/bridge.c \
-	plugins/bridge/crossings.c plugins/bridge/crossings.h \
+bridge_la_SOURCES = \
+	plugins/bridge/bridge.c \
 	plugins/bridge/digests.c plugins/bridge/digests.h \
-	plugins/bridge/leftovers.c plugins/bridge/leftovers.h \
+	plugins/bridge/keep_alive.c plugins/bridge/keep_alive.h \
 	plugins/bridge/letters.c plugins/bridge/letters.h \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
-	plugins/bridge/mirror.c plugins/bridge/mirror.h \
-	plugins/bridge/overflow.c plugins/bridge/overflow.h \
-	plugins/bridge/notes.c plugins/bridge/notes.h \
-	plugins/bridge/proof.c plugins/bridge/proof.h \
-	plugins/bridge/questions.c plugins/bridge/questions.h \
-	plugins/bridge/relist.c plugins/bridge/relist.h \
-	plugins/bridge/keep_alive.c plugins/bridge/keep_alive.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/report.c plugins/bridge/report.h \
-	plugins/bridge/settings.c plugins/bridge/settings.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
-	plugins/bridge/sync.c plugins/bridge/sync.h \
 	plugins/bridge/traffic.c plugins/bridge/traffic.h \
-	plugins/bridge/upgrade.c plugins/bridge/upgrade.h
-bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE -I$(top_srcdir)/plugins/inside
+	plugins/bridge/common/settings.c plugins/bridge/common/settings.h \
+	plugins/bridge/retained/crossings.c plugins/bridge/retained/crossings.h \
+	plugins/bridge/retained/leftovers.c plugins/bridge/retained/leftovers.h \
+	plugins/bridge/retained/mirror.c plugins/bridge/retained/mirror.h \
+	plugins/bridge/retained/notes.c plugins/bridge/retained/notes.h \
+	plugins/bridge/retained/overflow.c plugins/bridge/retained/overflow.h \
+	plugins/bridge/retained/proof.c plugins/bridge/retained/proof.h \
+	plugins/bridge/retained/questions.c plugins/bridge/retained/questions.h \
+	plugins/bridge/retained/relist.c plugins/bridge/retained/relist.h \
+	plugins/bridge/retained/sync.c plugins/bridge/retained/sync.h \
+	plugins/bridge/retained/upgrade.c plugins/bridge/retained/upgrade.h
+bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE -I$(top_srcdir)/plugins/bridge -I$(top_srcdir)/plugins/inside
 bridge_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 bridge_la_LIBADD = librelay.la libinside.la
 

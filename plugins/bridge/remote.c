@@ -2,11 +2,11 @@
 /* remote.c - a bridge to one other broker: its two connections, and their life */
 #include "remote.h"
 
-#include "handshake.h"
 #include "keep_alive.h"
 #include "lookup.h"
-#include "proof.h"
 #include "report.h"
+#include "retained/proof.h"
+#include "setup/handshake.h"
 
 #include <internal/losses.h>
 #include <vibemq/hooks.h>

@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "settings.h"
+#include "common/settings.h"
 #include "startup.h"
 
 #include <vibemq/broker.h>

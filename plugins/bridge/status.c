@@ -2,8 +2,8 @@
 /* status.c - the command "bridges", their health check, and the sessions of removed bridges */
 #include "status.h"
 
-#include "handshake.h"
 #include "remote.h"
+#include "setup/handshake.h"
 
 #include <internal/inside.h>
 #include <internal/losses.h>

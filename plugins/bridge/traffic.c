@@ -2,7 +2,7 @@
 /* traffic.c - all that a bridge sends and receives after both brokers have accepted it */
 #include "traffic.h"
 
-#include "handshake.h"
+#include "setup/handshake.h"
 
 #include <internal/inside.h>
 #include <vibemq/hash.h>

@@ -8,13 +8,13 @@
  */
 #pragma once
 
+#include "common/settings.h"
+#include "forward/pace.h"
 #include "letters.h"
-#include "notes.h"
-#include "overflow.h"
-#include "pace.h"
-#include "settings.h"
-#include "sync.h"
-#include "twins.h"
+#include "retained/notes.h"
+#include "retained/overflow.h"
+#include "retained/sync.h"
+#include "setup/twins.h"
 
 typedef struct {
 	VmqHost              *host;

@@ -4,7 +4,7 @@
  *
  * What is found lies within the packet. If the codec accepts the packet, both agree about it.
  */
-#include "message.h"
+#include "common/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

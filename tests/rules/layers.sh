@@ -76,6 +76,7 @@ subfolders()
 {
 	case $1 in
 	plugins/auth) echo common rights password token service postgresql ;;
+	plugins/bridge) echo common forward setup retained ;;
 	plugins/export) echo common drivers rules ;;
 	src/net) echo transport tls stream listener ;;
 	src/control) echo common queues health messages clients ;;
@@ -108,7 +109,7 @@ allowed_folders()
 	src/*) ;;
 	include/*) ;;
 	plugins/auth/*) echo . "$(subfolders plugins/auth)" ;;
-	plugins/bridge/*) echo mqtt base . ;; # it has the codec and plugins/inside
+	plugins/bridge/*) echo mqtt base . "$(subfolders plugins/bridge)" ;; # it has the codec and plugins/inside
 	plugins/export/*) echo mqtt base . "$(subfolders plugins/export)" ;; # likewise
 	plugins/cluster/*/*) cluster_folders_up_to "$1" ;;
 	plugins/cluster/*) echo . "$cluster_folders" ;;
@@ -140,7 +141,7 @@ no_file_includes_a_higher_layer()
 
 no_subfolder_includes_a_later_one_or_its_parent()
 {
-	for parent in plugins/auth plugins/export src/net src/control; do
+	for parent in plugins/auth plugins/bridge plugins/export src/net src/control; do
 		order=" $(subfolders $parent) "
 		includes $parent/*/ | grep ' " ' | while read -r file _ header; do
 			own=${file#"$parent"/} header=${header#"${parent#src/}"/}

@@ -4,10 +4,10 @@
 
 #include "unit.h"
 
-#include "../../plugins/bridge/gate.h"
-#include "../../plugins/bridge/handshake.h"
-#include "../../plugins/bridge/subscriptions.h"
+#include "forward/gate.h"
 #include "mqtt/decode.h"
+#include "setup/handshake.h"
+#include "setup/subscriptions.h"
 
 #include <vibemq/message.h>
 

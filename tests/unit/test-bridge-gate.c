@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The messages and subscriptions of a bridge, with a simulated broker and a simulated clock. */
 #include "bridge_sim.h"
-#include "pace.h"
+#include "forward/pace.h"
 
 /* ---- how brokers react ---- */
 

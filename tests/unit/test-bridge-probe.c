@@ -2,7 +2,7 @@
 /* A probe, and a simulated broker that sends its queue as far as its window allows. */
 #include "unit.h"
 
-#include "probe.h"
+#include "forward/probe.h"
 
 #include <vibemq/message.h>
 

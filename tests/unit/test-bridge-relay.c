@@ -3,8 +3,8 @@
 #include "mqtt_text.h"
 #include "unit.h"
 
+#include "forward/relay.h"
 #include "mqtt/decode.h"
-#include "relay.h"
 
 #define HERE  SIDE_LOCAL
 #define THERE SIDE_REMOTE

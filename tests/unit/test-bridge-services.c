@@ -2,8 +2,8 @@
 /* A bridge keeps to the rates of AWS IoT Core and Azure Event Grid. */
 #include "bridge_sim.h"
 
-#include "pace.h"
-#include "spacing.h"
+#include "forward/pace.h"
+#include "forward/spacing.h"
 
 static void
 setup_service(Service service)
