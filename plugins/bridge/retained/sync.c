@@ -7,6 +7,7 @@
 #include "retained/proof.h"
 #include "retained/questions.h"
 #include "retained/relist.h"
+#include "retained/search.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -42,9 +43,6 @@ typedef enum {
 	SYNC_DONE,
 } Phase;
 
-/* The search for messages that have crossed. It goes on only in SYNC_DONE. */
-typedef enum { SEARCH_IDLE, SEARCH_QUEUE_THERE, SEARCH_ASK } Search;
-
 struct Sync {
 	const RemoteSettings *settings;
 	VmqHost              *host;
@@ -58,7 +56,6 @@ struct Sync {
 	Leftovers            *leftovers;
 	Crossings            *crossings;
 	Search                search;
-	int64_t               search_ms; /* the last one began */
 	Relist                relist;
 	Phase                 phase;
 	int64_t               since_ms; /* the phase began, or in a list the quiet time */
@@ -85,6 +82,13 @@ make_helpers(Sync *sync)
 	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
 	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
 	                                sync->notes, sync->mirror, sync->crossings);
+	sync->search = (Search){sync->relay,
+	                        sync->gates[SIDE_REMOTE],
+	                        &sync->probes[SIDE_REMOTE],
+	                        sync->notes,
+	                        sync->mirror,
+	                        sync->crossings,
+	                        sync->questions};
 }
 
 Sync *
@@ -231,8 +235,7 @@ sync_end(Sync *sync, bool is_closed)
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
 	relist_end(&sync->relist, false);
-	crossings_end(sync->crossings);
-	sync->search = SEARCH_IDLE;
+	search_end(&sync->search);
 	free_lists(sync);
 	sync->phase = SYNC_OFF;
 	return has_suspect;
@@ -790,33 +793,13 @@ sync_repeat(Sync *sync, int64_t now_ms)
 	return true;
 }
 
-/* ---- messages that have crossed ---- */
-
-static void
-ask_for_crossed(Sync *sync)
-{
-	g_autoptr(GPtrArray) keys = g_ptr_array_new();
-
-	questions_reset(sync->questions);
-	crossings_review(sync->crossings, sync->mirror, sync->notes, sync->search_ms - CROSSING_MS,
-	                 keys);
-	for (guint i = 0; i < keys->len; i++)
-		questions_add(sync->questions, keys->pdata[i]);
-}
-
+/* Returns whether a search for messages that have crossed is under way. */
 static bool
-is_absent(void *questions, const char *key)
+repair_crossed(Sync *sync, int64_t now_ms)
 {
-	return questions_is_absent(questions, key);
-}
+	g_autoptr(GPtrArray) keys = search_step(&sync->search, now_ms);
 
-static void
-send_crossed(Sync *sync, int64_t now_ms)
-{
-	g_autoptr(GPtrArray) keys = g_ptr_array_new_with_free_func(g_free);
-
-	crossings_conclude(sync->crossings, is_absent, sync->questions, keys);
-	for (guint i = 0; i < keys->len; i++) {
+	for (guint i = 0; keys != NULL && i < keys->len; i++) {
 		const char *key = keys->pdata[i];
 		g_autoptr(VmqMsg) here = notes_look_up(sync->notes, key);
 
@@ -825,28 +808,7 @@ send_crossed(Sync *sync, int64_t now_ms)
 			send_own(sync, SIDE_LOCAL, key, here, now_ms);
 	}
 	sync->is_interrupted = false;
-}
-
-/* Returns whether a search is under way. */
-static bool
-search_crossed(Sync *sync, int64_t now_ms)
-{
-	if (sync->search == SEARCH_IDLE && now_ms - sync->search_ms >= CROSSING_MS) {
-		sync->search_ms = now_ms;
-		probe_restart(&sync->probes[SIDE_REMOTE]);
-		if (crossings_are_due(sync->crossings, now_ms - CROSSING_MS))
-			sync->search = SEARCH_QUEUE_THERE;
-	}
-	if (sync->search == SEARCH_QUEUE_THERE && !questions_have_timed_out(sync->questions) &&
-	    is_queue_empty(sync, SIDE_REMOTE, now_ms)) {
-		ask_for_crossed(sync);
-		sync->search = SEARCH_ASK;
-	}
-	if (sync->search == SEARCH_ASK && questions_are_over(sync->questions)) {
-		send_crossed(sync, now_ms);
-		sync->search = SEARCH_IDLE;
-	}
-	return sync->search != SEARCH_IDLE;
+	return sync->search.step != SEARCH_IDLE;
 }
 
 int
@@ -874,7 +836,7 @@ sync_step(Sync *sync, int64_t now_ms)
 	}
 	if (sync->phase >= SYNC_LIST)
 		leftovers_step(sync->leftovers);
-	if (sync->phase == SYNC_DONE && search_crossed(sync, now_ms))
+	if (sync->phase == SYNC_DONE && repair_crossed(sync, now_ms))
 		return POLL_MS;
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
 		return -1; /* for a retry, the check of the connection each second suffices */
