@@ -31,7 +31,7 @@ FEATURES = {"0.9": "v09", "0.10": "v010", "0.13": "v013"}
 HERE = os.path.dirname(os.path.abspath(__file__))
 CRATE = os.path.join(HERE, "chitchat-peer")
 TARGET = os.environ.get("VMQ_CARGO_DIR") or os.path.join(BUILD, "cargo")
-OLDEST_CARGO = (1, 85)      # that the locked crates build with
+OLDEST_CARGO = (1, 100)     # rust-version in Cargo.toml
 
 
 # ---- the programs
