@@ -100,6 +100,16 @@ def no_message_passes_one_of_its_topic_with_qos_2_that_waits_for_the_disk(broker
 
 
 @test
+def messages_with_qos_1_keep_their_order_across_topics_while_one_of_them_waits_for_that(broker):
+    client, source = reader(broker), broker.client("source")
+    client.subscribed("#", qos=2)
+    messages = [("state", 2), ("state", 1), ("other", 1)] * 5
+    source.send(b"".join(p.publish(5, topic, b"%d" % n, qos, n + 1) for n, (topic, qos) in enumerate(messages)))
+    got = [client.expect(p.PUBLISH) for _ in messages]
+    assert [int(one.payload) for one in got if one.qos == 1] == [n for n in range(len(messages)) if n % 3]
+
+
+@test
 @config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
 def at_half_of_a_limit_qos_0_goes_ahead_and_that_is_counted_once(broker):
     client, first, source = block(broker)
