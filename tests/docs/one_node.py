@@ -237,7 +237,7 @@ def the_hook_for_certbot_installs_and_renews_a_certificate_while_a_client_stays(
             return root.context().wrap_socket(socket.create_connection(("127.0.0.1", 8883)),
                                               server_hostname="localhost")
 
-        machine.type("apt install ./vibemqd_*.deb")
+        machine.type("apt install ./vibemq{d,-auth}_*.deb")
         save_listing(text)
         machine.type(re.search(r"# (chmod .*)", text)[1])
         first = deploy()
