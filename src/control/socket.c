@@ -29,6 +29,7 @@
 #include "control/queues/resend.h"
 #include "control/restore.h"
 #include "net/stream/acceptor.h"
+#include "net/stream/stream.h"
 #include "net/transport/unix_socket.h"
 
 #include <unistd.h>
@@ -37,6 +38,7 @@
 
 /* The longest request. */
 #define REQUEST_BYTES (64 * 1024)
+#define TOO_LONG      "{\"type\":\"error\",\"error\":\"a request may have at most 64 KiB\"}\n"
 
 /* The next part of an answer is made when no more than this is unsent. */
 #define UNSENT_BYTES (256 * 1024)
@@ -106,23 +108,40 @@ on_drained(void *data)
 
 /* ---- requests ---- */
 
+static void
+refuse_long_request(Caller *caller)
+{
+	vmq_warn_limited(10000, "control",
+	                 "%s was disconnected: it has sent more than %d KiB in one request",
+	                 vmq_stream_get_address(caller->stream), REQUEST_BYTES / 1024);
+	vmq_stream_write(caller->stream, vmq_bytes(TOO_LONG VMQ_ANSWER_END));
+	streams_cut(STREAM_LINGER_MOST - 1);
+	stream_finish(g_steal_pointer(&caller->stream));
+	g_ptr_array_remove_fast(control.callers, caller);
+}
+
+/* Further requests wait in the socket, not in our memory, until read_on() is called. */
+static size_t
+consume(const Caller *caller, VmqBytes bytes, size_t size)
+{
+	if (bytes.size - size > REQUEST_BYTES)
+		vmq_stream_set_reading(caller->stream, false);
+	return size;
+}
+
 static size_t
 on_bytes(void *data, VmqBytes bytes)
 {
-	Caller        *caller = data;
-	const uint8_t *end = memchr(bytes.data, '\n', bytes.size);
-	bool           is_busy = caller->ask != NULL ||
-	               vmq_stream_get_unsent(caller->stream) >= UNSENT_BYTES;
+	Caller *caller = data;
 
-	if (bytes.size > REQUEST_BYTES && (end == NULL || is_busy)) {
-		vmq_warn_limited(10000, "control",
-		                 "%s was disconnected: it has sent more than %d KiB %s",
-		                 vmq_stream_get_address(caller->stream), REQUEST_BYTES / 1024,
-		                 is_busy ? "during a command" : "in one request");
-		g_ptr_array_remove_fast(control.callers, caller);
-		return 0;
-	}
-	if (end == NULL || is_busy)
+	if (caller->ask != NULL || vmq_stream_get_unsent(caller->stream) >= UNSENT_BYTES)
+		return consume(caller, bytes, 0);
+
+	const uint8_t *end = memchr(bytes.data, '\n', MIN(bytes.size, REQUEST_BYTES + 1));
+
+	if (end == NULL && bytes.size > REQUEST_BYTES)
+		refuse_long_request(caller);
+	if (end == NULL)
 		return 0;
 
 	size_t size = (size_t) (end - bytes.data);
@@ -132,7 +151,7 @@ on_bytes(void *data, VmqBytes bytes)
 		VMQ_ASK_MAY_CHANGE | VMQ_ASK_PAYLOADS | VMQ_ASK_INTERNAL, on_lines, caller);
 	audit_note_step(&caller->audit, vmq_stream_get_address(caller->stream),
 	                ask_get_request(caller->ask));
-	return size + 1;
+	return consume(caller, bytes, size + 1);
 }
 
 static void

@@ -5,6 +5,7 @@ import contextlib
 import os
 import re
 import socket
+import threading
 
 from lib import packet as p
 from lib.cluster import free_port
@@ -41,7 +42,27 @@ def commands_whose_answers_nobody_reads_take_no_memory(broker):
     operator.send("trace", client="*")
     flood(operator.socket, b"x" * 100000, 1000)
     assert broker.peak_kib() - before < 30000, broker.peak_kib() - before
-    assert broker.logged("disconnected: it has sent more than 64 KiB during a command")
+
+
+@test
+def requests_that_are_written_at_once_are_answered_in_order_and_wait_outside_the_broker(broker):
+    operator, before = Operator(broker), broker.resident_kib()
+    requests = b"".join(b'{"command":"no-%d"}%s\n' % (n, b" " * 20000) for n in range(3000))
+    threading.Thread(target=operator.socket.sendall, args=(requests,), daemon=True).start()
+    for n in range(3000):
+        assert re.search(r"\bno-%d\b" % n, operator.rest()[0]["error"]), n
+    assert broker.peak_kib() - before < 30000, broker.peak_kib() - before
+
+
+@test
+def a_request_that_is_too_long_gets_an_error_after_the_answers_to_earlier_ones(broker):
+    longest = b'{"command":"status"}'.ljust(64 * 1024)
+    for excess in b" \n", b" " * 100000:
+        operator = Operator(broker)
+        operator.socket.sendall(longest + b"\n" + longest + excess)
+        assert operator.rest()[0]["type"] == "status"
+        assert "at most 64 KiB" in operator.rest()[0]["error"] and operator.lines.read() == b""
+    assert broker.logged("disconnected: it has sent more than 64 KiB in one request")
 
 
 @test
