@@ -173,10 +173,13 @@ static void
 answer_ready(const Asked *asked)
 {
 	static const char *const commands[] = {"status", NULL};
+	g_autofree char *query = g_strndup((const char *) asked->rest.data, asked->rest.size);
+	g_auto(GStrv) parameters = g_strsplit_set(query, "?&", -1);
 
 	begin_report(asked->exchange, commands,
-	             vmq_http_equals(asked->rest, "?draining=404") ? on_ready_for_haproxy
-	                                                           : on_ready);
+	             g_strv_contains((const char *const *) parameters, "draining=404")
+	                     ? on_ready_for_haproxy
+	                     : on_ready);
 }
 
 static void

@@ -110,21 +110,37 @@ put_counter(const char *name, const char *help, int64_t value, void *out)
 	g_string_append_printf(out, "%s %" G_GINT64_FORMAT "\n", name, value);
 }
 
+/* Clients choose names of up to 64 KiB. The broker's own sentences may be longer than a name. */
+#define NAME_BYTES     200
+#define SENTENCE_BYTES 1000
+
+/* A value that was cut is longer than any whole one, and its checksum tells it from other cut ones. */
 static void
 put_label(GString *out, const char *label, const char *value)
 {
+	bool        is_sentence = g_str_equal(label, "reason") || g_str_equal(label, "remedy");
+	const char *whole = value;
+
 	if (out->len > 0 && out->str[out->len - 1] == '}') /* it follows another label */
 		out->str[out->len - 1] = ',';
 	else
 		g_string_append_c(out, '{');
 	g_string_append_printf(out, "%s=\"", label);
-	for (; *value != '\0'; value++) {
+
+	size_t end = out->len + (is_sentence ? SENTENCE_BYTES : NAME_BYTES);
+
+	for (; *value != '\0' && (out->len < end || (*value & 0xc0) == 0x80); value++) {
 		if (*value == '"' || *value == '\\')
 			g_string_append_c(out, '\\');
 		if (*value == '\n')
 			g_string_append(out, "\\n");
 		else
 			g_string_append_c(out, *value);
+	}
+	if (*value != '\0') {
+		g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, whole, -1);
+
+		g_string_append_printf(out, "...%.24s", sum);
 	}
 	g_string_append(out, "\"}");
 }

@@ -111,13 +111,13 @@ def a_token_that_may_only_publish_can_use_no_other_route(broker):
 def the_status_names_the_node_in_each_format(broker):
     wait_until(lambda: request(broker, "GET", "status")[0] == 200, 10)
     for path in "/status", "status":
-        for query in "", "?format=text", "?format=xml":
+        for query in "", "?format=text", "?format=xml", "?page=1", "?_=17&probe", "?load=5%&=%ff":
             assert gives(200, broker, "GET", path + query, credentials="").decode() == (
                 "Node %s is started\nemqx is running" % socket.gethostname())
-        answer = gives(200, broker, "GET", path + "?format=json", credentials="")
+        answer = gives(200, broker, "GET", path + "?t=1&format=json", credentials="")
         assert re.match(r"v\d+\.\d+", answer.pop("rel_vsn"))
         assert answer == {"node_name": socket.gethostname(), "broker_status": "started", "app_status": "running"}
-    gives(400, broker, "GET", "status?page=1")
+    gives(400, broker, "GET", "authentication?page=1")
     gives(400, broker, "GET", "clients?format=json")
 
 

@@ -139,6 +139,21 @@ def the_health_checks_of_vibemq_need_no_token(broker):
     assert check() == [200, 200, 200, 200, 200, 404]
     broker.lines("drain", "POST", TOKEN)
     assert check() == [200, 200, 503, 503, 404, 404]
+    paths = ("/health?t=1", "/ready?t=%", "/ready?t=1&draining=404", "/ready?draining=404&t", "/ready?xdraining=404")
+    assert check() == [200, 503, 404, 404, 503]
+
+
+@test
+def long_names_are_cut_in_metrics_and_stay_distinct(broker):
+    names = [text * 9000 + end for text in ("x", "厨", '"') for end in "ab"] + ["short"]
+    client = broker.client("c")
+    for name in names:
+        client.subscribed("$share/pool/" + name)
+    text = broker.ask("/metrics")[1]
+    assert max(map(len, text.splitlines())) < 600
+    for series in "members", "member_sent_total":
+        groups = re.findall(r'^vibemq_group_%s\{group="((?:[^"\\]|\\.)*)"[,}]' % series, text, re.M)
+        assert len(set(groups)) == len(groups) == len(names) and "$share/pool/short" in groups, groups
 
 
 # ---- commands ----

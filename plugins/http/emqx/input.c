@@ -115,17 +115,20 @@ static bool
 read_parameter(Query *query, QueryKind kind, char *text, char **why)
 {
 	g_auto(GStrv) pair = g_strsplit(g_strdelimit(text, "+", ' '), "=", 2);
+	bool is_decoded = decode_all(pair);
 
-	if (!decode_all(pair))
+	/* Health checks add parameters of their own, such as the time. */
+	if (kind == QUERY_STATUS) {
+		if (is_decoded && g_str_equal(pair[0], "format"))
+			query->wants_json = g_strcmp0(pair[1], "json") == 0;
+		return true;
+	}
+	if (!is_decoded)
 		return input_fail(why, "the query must be UTF-8, with escapes such as %%23");
 
 	const char *name = pair[0], *value = pair[1] != NULL ? pair[1] : "";
 	bool        has_pages = kind == QUERY_PAGE || kind == QUERY_CLIENTS;
 
-	if (kind == QUERY_STATUS && g_str_equal(name, "format")) {
-		query->wants_json = g_str_equal(value, "json");
-		return true;
-	}
 	if (has_pages && g_str_equal(name, "page"))
 		return read_number(name, value, G_MAXINT32, &query->page, why);
 	if (has_pages && g_str_equal(name, "limit"))
