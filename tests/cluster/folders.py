@@ -227,4 +227,24 @@ def a_folder_continues_under_a_new_host_name(nodes):
     take(find_session(nodes[3], "c"), b"1", b"2")
 
 
+@test
+@within(120)
+def a_node_may_take_another_name_only_after_it_has_left(nodes):
+    leave_session(nodes[3], "c", qos=2)
+    nodes.crash(nodes[3])
+    nodes[3].options["node_id"] = "renamed"
+    assert nodes[3].spawn().wait_exit() != 0 and nodes[3].logged("this folder belongs to node node3"), nodes[3].log()
+    nodes[3].options["node_id"] = "node3"
+    nodes[3].start()
+    await_whole(nodes.nodes)
+    publish(nodes[1], b"1")
+    nodes[3].stop()
+    assert nodes[3].logged("holds no more data"), nodes[3].log()
+    nodes[3].options["node_id"] = nodes[3].name = "renamed"
+    nodes[3].start()
+    await_whole(nodes.nodes)
+    assert set(nodes[1].map().members) == {"node1", "node2", "renamed"}, nodes[1].map().lines
+    take(find_session(nodes[3], "c"), b"1")
+
+
 run(given=lambda _: Nodes(on_disk=True))

@@ -54,6 +54,23 @@ refuse(GError **error, MapError code, const char *why)
 
 #define DAMAGED "is damaged: move its folder away, so that it joins as a new node"
 
+/* A node that has handed over its journal may end before it sees a map without itself. */
+static bool
+has_left(const Agent *agent)
+{
+	const Map *map = agent->latest;
+
+	if (map == NULL || agent->carried.id != 0)
+		return false;
+	for (unsigned i = 0; i < map->n_journals; i++)
+		if (map->journals[i].writer_disk == agent->self.disk)
+			return false;
+
+	const MapMember *own = map_find_disk(map, agent->self.disk);
+
+	return own == NULL || own->is_leaving;
+}
+
 bool
 agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error)
 {
@@ -81,16 +98,18 @@ agent_restore(Agent *agent, GBytes *state, VmqBytes *vote, GError **error)
 	}
 	if (in.why != NULL || agent->self.disk == 0 || !wire_is_name(name, MAP_MAX_NAME))
 		return refuse(error, MAP_ERROR_DAMAGED, DAMAGED);
-	if (!agent->may_be_renamed && (name.size != strlen(agent->self.name) ||
-	                               memcmp(name.data, agent->self.name, name.size) != 0)) {
+	if (map.size > 0 && (agent->latest = map_decode(map, error)) == NULL)
+		return false;
+	if (!agent->may_be_renamed && !has_left(agent) &&
+	    (name.size != strlen(agent->self.name) ||
+	     memcmp(name.data, agent->self.name, name.size) != 0)) {
 		g_set_error(error, AGENT_ERROR, AGENT_ERROR_OTHER_NODE,
 		            "this folder belongs to node %.*s, not to %s: give the node that name "
-		            "again, or an empty folder if this one was copied",
+		            "again, or an empty folder if this one was copied. To rename a node, "
+		            "first stop it while the others run",
 		            (int) name.size, (const char *) name.data, agent->self.name);
 		return false;
 	}
-	if (map.size > 0 && (agent->latest = map_decode(map, error)) == NULL)
-		return false;
 
 	/* The kind of store must not change, or both stores could decide on the next map. */
 	if (agent->latest != NULL && (vote->size > 0) != agent->self.is_builtin) {
