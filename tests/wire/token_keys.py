@@ -66,7 +66,22 @@ def keys_that_cannot_be_used_do_not_spoil_a_set(broker):
     assert try_token(broker, good.token("EdDSA")) == 0 and try_token(broker, weak.token("RS256")) == REFUSED
     assert try_token(broker, signed(SECRET.encode(), kid="good", typ="Application/JWT")) == 0
     assert broker.logged("keys: key 1: an RSA key needs at least 2048 bits, so it is left out")
-    assert broker.logged("keys: key 4: its kty, .* is not known")
+    assert broker.logged("keys: key 4: its kty is not RSA, EC, OKP or oct")
+
+
+@test
+def an_empty_member_of_a_key_counts_as_missing_and_a_wrong_one_is_named(broker):
+    key = Key(broker.dir, "Ed25519", "k")
+    for members in {"use": "sig", "key_ops": [], "x5c": []}, {"key_ops": []}, {"use": "", "alg": "", "kid": ""}:
+        use(broker, "keys", {"keys": [key.jwk() | members]})
+        assert try_token(broker, key.token("EdDSA")) == 0, members
+    wrong = {"crv": "X25519", "use": "tls", "key_ops": ["wrapKey"], "alg": "none"}
+    other = Key(broker.dir, "P-256", "other").jwk()
+    use(broker, "keys", {"keys": [key.jwk() | {name: value} for name, value in wrong.items()] +
+                         [key.jwk() | {"use": "enc", "key_ops": []}, key.jwk() | {"key_ops": "sign"}, other]})
+    assert try_token(broker, key.token("EdDSA")) == REFUSED
+    for n, name in enumerate(wrong, 1):
+        assert broker.logged("keys: key %d: its %s " % (n, name)), name
 
 
 @test

@@ -51,18 +51,33 @@ may_verify(JsonNode *operations)
 	return false;
 }
 
-bool
-jwk_is_for_signatures(JsonObject *jwk)
+const char *
+jwk_get_text(JsonObject *jwk, const char *key)
 {
-	const char *type = json_get_string(jwk, "kty"), *use = json_get_string(jwk, "use");
-	const char *algorithm = json_get_string(jwk, "alg");
-	JsonNode   *operations = json_object_get_member(jwk, "key_ops");
+	const char *text = json_get_string(jwk, key);
 
-	return (g_strcmp0(type, "RSA") == 0 || g_strcmp0(type, "oct") == 0 ||
-	        find_curve(jwk) != NULL) &&
-	       (use == NULL || strcmp(use, "sig") == 0) &&
-	       (operations == NULL || JSON_NODE_HOLDS_NULL(operations) || may_verify(operations)) &&
-	       (algorithm == NULL || signature_find_algorithm(algorithm) != NULL);
+	return text != NULL && *text != '\0' ? text : NULL;
+}
+
+const char *
+jwk_find_other_purpose(JsonObject *jwk)
+{
+	const char *type = jwk_get_text(jwk, "kty"), *use = jwk_get_text(jwk, "use");
+	const char *algorithm = jwk_get_text(jwk, "alg");
+	JsonNode   *operations = json_object_get_member(jwk, "key_ops");
+	bool        has_curve = g_strcmp0(type, "EC") == 0 || g_strcmp0(type, "OKP") == 0;
+
+	if (!has_curve && g_strcmp0(type, "RSA") != 0 && g_strcmp0(type, "oct") != 0)
+		return "its kty is not RSA, EC, OKP or oct";
+	if (has_curve && find_curve(jwk) == NULL)
+		return "its crv is not P-256, P-384 or P-521 (EC), or Ed25519 or Ed448 (OKP)";
+	if (use != NULL && strcmp(use, "sig") != 0)
+		return "its use is not \"sig\"";
+	if (operations != NULL && !json_is_empty(operations) && !may_verify(operations))
+		return "its key_ops is not a list with \"verify\"";
+	if (algorithm != NULL && signature_find_algorithm(algorithm) == NULL)
+		return "its alg is not one of the algorithms in vibemq-auth(7)";
+	return NULL;
 }
 
 bool

@@ -112,19 +112,18 @@ add_jwk(Keys *keys, JsonNode *node, bool is_public)
 
 	if (jwk == NULL)
 		return "it is not an object";
-	if (!jwk_is_for_signatures(jwk))
-		return jwk_is_for_encryption(jwk)
-		               ? NULL
-		               : "its kty, crv, use, key_ops or alg is not known";
+
+	const char *fault = jwk_find_other_purpose(jwk), *algorithm = jwk_get_text(jwk, "alg");
+
+	if (fault != NULL)
+		return jwk_is_for_encryption(jwk) ? NULL : fault;
 	if (is_public && g_strcmp0(json_get_string(jwk, "kty"), "oct") == 0)
 		return "it is a secret, with which everybody who can fetch it could sign";
-
-	const char *fault = jwk_read(jwk, &key.key), *algorithm = json_get_string(jwk, "alg");
-
+	fault = jwk_read(jwk, &key.key);
 	if (fault != NULL)
 		return fault;
 	key.only = algorithm != NULL ? signature_find_algorithm(algorithm) : NULL;
-	key.kid = g_strdup(json_get_string(jwk, "kid"));
+	key.kid = g_strdup(jwk_get_text(jwk, "kid"));
 	return add_key(keys, key);
 }
 
