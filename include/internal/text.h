@@ -11,6 +11,17 @@
 
 #include <vibemq/text.h>
 
+/* The limit for files that grow with the number of users or certificates: over a million fit. */
+#define VMQ_TEXT_MAX_BYTES ((size_t) 256 << 20)
+
+/*
+ * Names what a shell or a file of settings has left around a secret, as "quotes around it". NULL:
+ * there is nothing. The result is static.
+ */
+VMQ_EXPORT const char *vmq_text_find_wrapping(const char *secret);
+
+#define VMQ_TEXT_WRAPPING "the secret has %s, but the whole line counts: keep only the secret"
+
 /* Names the first such artifact, as "a typographic dash". NULL: there is none. The result is static. */
 VMQ_EXPORT const char *vmq_text_find_artifact(const char *name);
 

@@ -41,7 +41,10 @@ typedef struct {
 	VmqBytes    whole;  /* with those spaces, without the end of the line */
 } VmqTextLine;
 
-/* These return NULL on failure. `name` is for messages; `max_bytes` 0 is no limit. */
+/*
+ * These return NULL on failure. `name` is for messages; `max_bytes` 0 is no limit. A device, such as
+ * a terminal, may never give more than 1 MiB.
+ */
 VMQ_EXPORT VmqText *vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes,
                                   GError **error);
 VMQ_EXPORT VmqText *vmq_text_read(int fd, const char *name, VmqTextFlags flags, size_t max_bytes,

@@ -19,6 +19,8 @@
 /* The console leaves Authorization to the browser, which may need it for a proxy. */
 #define CONSOLE_FIELD "Vibemq-Authorization"
 
+#define MAX_FILE_BYTES (4u << 20)
+
 #define NAME_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-@"
 
 const VmqOption access_options[] = {
@@ -88,7 +90,7 @@ static bool
 read_file(GArray *holders, const char *path, const Holder *like, GError **error)
 {
 	const char *name = like->name;
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, error);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, MAX_FILE_BYTES, error);
 
 	if (text == NULL)
 		return false;

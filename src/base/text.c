@@ -12,9 +12,10 @@
 #define MARK      "\xef\xbb\xbf"
 #define MARK_SIZE 3
 #define SAVE      "save the file as UTF-8"
+#define NO_MEMORY "it does not fit into memory"
 
-/* The authorities of a whole system take 200 KiB; a list of revoked certificates can be long. */
-#define MAX_PEM_BYTES ((size_t) 256 << 20)
+/* More than anybody pastes into a terminal. Other devices tell no size, and may have no end. */
+#define MAX_DEVICE_BYTES ((size_t) 1 << 20)
 
 /* So many ASCII characters in a row with a NUL after each are UTF-16, and never chance. */
 #define WIDE_RUN 4
@@ -48,20 +49,27 @@ block_clear(Block *block)
 	*block = (Block){0};
 }
 
-static void
-block_reserve(Block *block, size_t more)
+static bool
+block_try_resize(Block *block, size_t room)
 {
-	if (block->data != NULL && block->room > block->size + more)
-		return;
+	Block larger = {g_try_malloc(room), block->size, room};
 
-	Block larger = {.size = block->size, .room = MAX(block->size + more + 1, block->room * 2)};
-
-	larger.data = g_malloc(larger.room);
+	if (larger.data == NULL)
+		return false;
 	if (block->data != NULL)
 		memcpy(larger.data, block->data, block->size);
 	larger.data[larger.size] = '\0';
 	block_clear(block);
 	*block = larger;
+	return true;
+}
+
+static void
+block_reserve(Block *block, size_t more)
+{
+	if ((block->data == NULL || block->room <= block->size + more) &&
+	    !block_try_resize(block, MAX(block->size + more + 1, block->room * 2)))
+		g_error("out of memory");
 }
 
 static void
@@ -324,8 +332,20 @@ vmq_text_new(VmqBytes content, const char *name, VmqTextFlags flags, GError **er
 {
 	g_autoptr(VmqText) text = new_empty(name, flags);
 
+	if (!block_try_resize(&text->raw, content.size + 1))
+		return refuse(name, ENOMEM, NO_MEMORY, error);
 	block_add(&text->raw, content.data, content.size);
 	return decode(text, error) ? g_steal_pointer(&text) : NULL;
+}
+
+static VmqText *
+refuse_size(const char *name, size_t limit, GError **error)
+{
+	unsigned         shift = limit % (1 << 20) == 0 ? 20 : limit % (1 << 10) == 0 ? 10 : 0;
+	const char      *unit = shift == 20 ? "MiB" : shift == 10 ? "KiB" : "bytes";
+	g_autofree char *cause = g_strdup_printf("it is larger than %zu %s", limit >> shift, unit);
+
+	return refuse(name, EINVAL, cause, error);
 }
 
 VmqText *
@@ -333,28 +353,36 @@ vmq_text_read(int fd, const char *name, VmqTextFlags flags, size_t max_bytes, GE
 {
 	g_autoptr(VmqText) text = new_empty(name, flags);
 	Block      *raw = &text->raw;
-	size_t      limit = max_bytes > 0 ? max_bytes : G_MAXSSIZE / 4;
+	size_t      limit = MIN(max_bytes > 0 ? max_bytes : G_MAXSIZE, G_MAXSSIZE / 4);
 	struct stat status;
 
-	if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode))
-		block_reserve(raw, (size_t) MIN((uint64_t) status.st_size, limit) + 1);
+	if (fstat(fd, &status) != 0)
+		return refuse(name, errno, NULL, error);
+
+	bool     is_device = S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode);
+	uint64_t size = S_ISREG(status.st_mode) ? (uint64_t) status.st_size : 0;
+
+	if (size > limit)
+		return refuse_size(name, limit, error);
+	if (is_device)
+		limit = MIN(limit, MAX_DEVICE_BYTES);
 	for (ssize_t n = -1; n != 0 && raw->size <= limit;) {
-		block_reserve(raw, raw->room > 0 ? 1 : 4095);
+		/* One byte more shows whether the file ends, and another one is the NUL. */
+		size_t room = MIN(MAX(raw->room * 2, MAX((size_t) size, 4094)), limit) + 2;
+
+		if (raw->size + 1 >= raw->room && !block_try_resize(raw, room))
+			return refuse(name, ENOMEM, NO_MEMORY, error);
 		n = read(fd, raw->data + raw->size, raw->room - raw->size - 1);
 		if (n < 0 && errno != EINTR)
 			return refuse(name, errno, NULL, error);
 		raw->size += (size_t) MAX(n, 0);
 		raw->data[raw->size] = '\0';
 	}
-	if (raw->size > limit) {
-		unsigned shift = limit % (1 << 20) == 0 ? 20 : limit % (1 << 10) == 0 ? 10 : 0;
-		g_autofree char *cause = g_strdup_printf("it is larger than %zu %s", limit >> shift,
-		                                         shift == 20   ? "MiB"
-		                                         : shift == 10 ? "KiB"
-		                                                       : "bytes");
-
-		return refuse(name, EINVAL, cause, error);
-	}
+	if (raw->size > limit && is_device)
+		return refuse(name, EINVAL, "it is a device: give the path of a regular file",
+		              error);
+	if (raw->size > limit)
+		return refuse_size(name, limit, error);
 	return decode(text, error) ? g_steal_pointer(&text) : NULL;
 }
 
@@ -542,6 +570,24 @@ vmq_text_next(VmqText *text, VmqTextLine *line)
 }
 
 const char *
+vmq_text_find_wrapping(const char *secret)
+{
+	/* A random password may have "=" in it, and Base64 ends with it. */
+	static const char *const kinds[][2] = {
+		{"^([\"'`]).*\\1$|^(“|„|‘).*(”|“|’)$", "quotes around it"},
+		{"^(export |set )?([A-Z][A-Z_]{2,}=[^=]|"
+	         "[\\w.-]*(?i:secret|pass|token|key)[\\w.-]*\\s*(=|: )\\s*[^=\\s])",
+	         "a name before it"},
+		{"\\s#\\s", "a comment after it"},
+	};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++)
+		if (g_regex_match_simple(kinds[i][0], secret, G_REGEX_RAW, 0))
+			return kinds[i][1];
+	return NULL;
+}
+
+const char *
 vmq_text_get_secret(VmqText *text, char **doubt)
 {
 	VmqBytes    secret = vmq_bytes("");
@@ -559,6 +605,8 @@ vmq_text_get_secret(VmqText *text, char **doubt)
 
 	if (odd == NULL && !g_utf8_validate_len((const char *) secret.data, secret.size, NULL))
 		odd = "a byte that is not UTF-8";
+	if (odd == NULL)
+		odd = vmq_text_find_wrapping(keep_line(text, secret));
 	*doubt = NULL;
 	if (odd != NULL)
 		*doubt = g_strdup_printf("%s:%u: the password has %s, which counts as a part of it",
@@ -572,8 +620,9 @@ vmq_text_get_secret(VmqText *text, char **doubt)
 static const char *
 name_invisible(gunichar c)
 {
+	if (c >= ' ' && c <= '~')
+		return NULL;
 	switch (c) {
-	case ' ':
 	case '\t':
 	case '\n':
 		return NULL;
@@ -633,20 +682,42 @@ static const struct {
 	{"", "•◦▪", ",;", "a bullet or a separator of a list"},
 };
 
+/* Keyboards give "ü" as one character; file names of macOS have two. Hindi has no such choice. */
+static const char *
+find_other_spelling(gunichar before, gunichar c)
+{
+	gunichar same, mark;
+
+	if (g_unichar_compose(before, c, &same))
+		return "a letter with a combining mark, for which keyboards give one character";
+	if (g_unichar_decompose(c, &same, &mark) && mark == 0)
+		return "a character for which keyboards give another code";
+	return NULL;
+}
+
 const char *
 vmq_text_find_artifact(const char *name)
 {
 	if (!g_utf8_validate(name, -1, NULL))
 		return "a byte that is not UTF-8";
 	for (const char *at = name; *at != '\0'; at = g_utf8_next_char(at)) {
+		if (g_ascii_isalnum(*at) || strchr("/-_.#+", *at) != NULL)
+			continue;
+
 		gunichar c = g_utf8_get_char(at);
 		bool     is_last = *g_utf8_next_char(at) == '\0';
 
-		for (size_t i = 0; i < G_N_ELEMENTS(artifacts) && !g_ascii_isalnum(*at); i++)
+		for (size_t i = 0; i < G_N_ELEMENTS(artifacts); i++)
 			if (g_utf8_strchr(artifacts[i].anywhere, -1, c) != NULL ||
 			    (at == name && g_utf8_strchr(artifacts[i].first, -1, c) != NULL) ||
 			    (is_last && g_utf8_strchr(artifacts[i].last, -1, c) != NULL))
 				return artifacts[i].name;
+
+		gunichar    before = at > name ? g_utf8_get_char(g_utf8_prev_char(at)) : 0;
+		const char *spelling = find_other_spelling(before, c);
+
+		if (spelling != NULL)
+			return spelling;
 	}
 	if (strstr(name, "E+") != NULL &&
 	    g_regex_match_simple("^[0-9]([.,][0-9]+)?E\\+[0-9]+$", name, 0, 0))
@@ -733,7 +804,7 @@ add_pem_line(Block *out, const char *line)
 VmqText *
 vmq_text_load_pem(const char *path, GError **error)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_PEM_BYTES, error);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, VMQ_TEXT_MAX_BYTES, error);
 	Block pem = {0};
 
 	if (text == NULL)

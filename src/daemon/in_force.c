@@ -18,7 +18,7 @@
 
 #include <internal/control.h>
 #include <internal/loopback.h>
-#include <vibemq/text.h>
+#include <internal/text.h>
 
 /*
  * The only texts and lists that are shown, as patterns for Section.kind and a key. Any other one
@@ -507,7 +507,7 @@ list_pem_blocks(const char *path, GPtrArray *items)
 static void
 list_identities(const char *path, GPtrArray *items)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, NULL);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, VMQ_TEXT_MAX_BYTES, NULL);
 
 	for (VmqTextLine line; text != NULL && vmq_text_next(text, &line);) {
 		const char *colon = strrchr(line.text, ':');

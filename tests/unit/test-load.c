@@ -148,7 +148,8 @@ START_TEST(reading_a_file_without_end_stops)
 	g_autoptr(GError) error = NULL;
 
 	ck_assert_ptr_null(conf_load_all("/dev/zero", &error));
-	ck_assert_str_eq(error->message, "/dev/zero: it is larger than 4 MiB");
+	ck_assert_str_eq(error->message,
+	                 "/dev/zero: it is a device: give the path of a regular file");
 }
 END_TEST
 

@@ -117,6 +117,9 @@ START_TEST(a_password_keeps_its_spaces_and_doubts_are_told)
 	expect_secret("\n", "", NULL);
 	expect_secret("a \n", "a ", "f:1: the password has a space at");
 	expect_secret("a\xc2\xa0", "a\xc2\xa0", "f:1: the password has a no-break space");
+	expect_secret("'a'\n", "'a'", "f:1: the password has quotes around it");
+	expect_secret("PASSWORD=a\n", "PASSWORD=a", "f:1: the password has a name before it");
+	expect_secret("a=b'\n", "a=b'", NULL);
 	expect_secret("a\n\nb\n", "a", "f:3: this line is ignored");
 }
 END_TEST

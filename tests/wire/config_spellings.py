@@ -422,7 +422,8 @@ def a_mount_point_with_an_unknown_placeholder_is_refused(folder):
 def what_a_document_adds_to_a_name_is_told_in_every_file(folder):
     for name, why in (("“a”", "typographic quotes"), ("a’", "typographic quotes"), ("`a`", "quotes"), ("a–b", "dash"),
                       ('="007"', "quotes"), ("a/＃", "looks like"), ("oﬃce", "ligature"), ("•a", "bullet"),
-                      ("Ann’s/küche-1", None)):
+                      ("ku\u0308che", "combining"), ("\u304b\u3099", "combining"), ("\u1112\u1161", "combining"),
+                      ("5k\u2126", "another code"), ("Ann’s/küche-1", None), ("ज़िला/ห้องน้ำ/한/❤\ufe0f", None)):
         (folder / "acl").write_text("user %s\ntopic deny %s\n" % (name, name))
         (folder / "passwd").write_text("%s:%s\n" % (name, HASH))
         found = check(folder, AUTH + "acl: acl\n    users: passwd\nlimits:\n  clients:\n    - user: ${N}\n"

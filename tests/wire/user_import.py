@@ -244,4 +244,16 @@ def each_refusal_computes_the_costliest_hash_and_no_other_password_counts(broker
     assert {try_login(broker, user, PASSWORD) for user in ("slow", "ann", "nobody")} == {BAD_PASSWORD}
 
 
+@test
+def a_device_or_a_huge_file_is_refused_without_being_read(broker):
+    path = os.path.join(broker.dir, "disk.img")
+    with open(path, "wb") as file:
+        file.truncate(2 << 30)
+    for name, why in (path, "it is larger than 512 MiB"), ("/dev/zero", "it is a device"):
+        with open(name, "rb") as file, start_vibemqctl(broker, "user", "import", "-", stdin=file, stderr=PIPE) as ctl:
+            assert why in ctl.stderr.read() and ctl.wait() == 1
+            assert file.tell() == 0
+        assert why in vibemqctl(broker, "user", "import", name, status=1)
+
+
 run(given=for_test)

@@ -8,9 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A password file of this size has more than a million users. */
-#define MAX_FILE_MIB 256
-
 /* What the operator can do about a file that cannot be opened. */
 static const char *
 find_remedy(const char *path, int code, const char *if_missing)
@@ -27,7 +24,7 @@ find_remedy(const char *path, int code, const char *if_missing)
 static bool
 is_inherited(const char *path)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, 0, NULL);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, VMQ_TEXT_MAX_BYTES, NULL);
 
 	return text != NULL;
 }
@@ -64,9 +61,9 @@ file_check(const VmqConf *conf, const char *key, const char *if_missing, GError 
 		vmq_conf_set_error(conf, error, key,
 		                   "\"%s\" is a pipe or a device: give the path of a regular file",
 		                   path);
-	else if (status.st_size > (off_t) MAX_FILE_MIB << 20)
-		vmq_conf_set_error(conf, error, key, "\"%s\" is larger than %d MiB", path,
-		                   MAX_FILE_MIB);
+	else if (status.st_size > (off_t) VMQ_TEXT_MAX_BYTES)
+		vmq_conf_set_error(conf, error, key, "\"%s\" is larger than %zu MiB", path,
+		                   VMQ_TEXT_MAX_BYTES >> 20);
 	else
 		return true;
 	return false;
@@ -87,7 +84,7 @@ file_warn_if_public(const char *path)
 uint32_t
 file_digest(const char *path)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, NULL);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, VMQ_TEXT_MAX_BYTES, NULL);
 	g_autoptr(GChecksum) checksum = g_checksum_new(G_CHECKSUM_SHA256);
 	uint32_t words[8];
 	gsize    size = sizeof(words);

@@ -226,7 +226,7 @@ passwd_parse(VmqBytes content, const char *path, GError **error)
 Passwd *
 passwd_load(const char *path, GError **error)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, VMQ_TEXT_MAX_BYTES, error);
 
 	return text != NULL ? read_lines(text, error) : NULL;
 }

@@ -4,7 +4,8 @@
 #include "common/file.h"
 #include "common/wipe.h"
 
-#include <vibemq/text.h>
+#include <internal/text.h>
+#include <vibemq/log.h>
 
 #define MAX_SECRET_FILE 16384u
 
@@ -304,8 +305,11 @@ read_value(const VmqConf *item, const char *prefix, GError **error)
 
 	g_autofree char *secret =
 		g_strdup(text != NULL ? (const char *) vmq_text_get(text).data : "");
-	char *whole = g_strconcat(prefix, value, g_strstrip(secret), NULL);
+	char       *whole = g_strconcat(prefix, value, g_strstrip(secret), NULL);
+	const char *wrapping = vmq_text_find_wrapping(secret);
 
+	if (wrapping != NULL)
+		vmq_warn("auth", "%s:1: " VMQ_TEXT_WRAPPING, path, wrapping);
 	if (g_utf8_validate(whole, -1, NULL) && strpbrk(whole, "\r\n") == NULL &&
 	    (path == NULL || *secret != '\0'))
 		return whole;

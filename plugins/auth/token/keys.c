@@ -3,7 +3,7 @@
 
 #include "token/jwk.h"
 
-#include <vibemq/text.h>
+#include <internal/text.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -271,8 +271,15 @@ doubt_secret(Keys *keys, VmqText *text, const char *path)
 			                                path));
 		return;
 	}
-	for (unsigned n = 0; odd == NULL && vmq_text_next(text, &line); n++)
+	for (unsigned n = 0; odd == NULL && vmq_text_next(text, &line); n++) {
 		odd = n > 0 ? "a second line" : vmq_text_find_invisible(line.whole);
+
+		const char *wrapping = odd == NULL ? vmq_text_find_wrapping(line.text) : NULL;
+
+		if (wrapping != NULL)
+			g_ptr_array_add(keys->doubts, g_strdup_printf("%s:%u: " VMQ_TEXT_WRAPPING,
+			                                              path, line.number, wrapping));
+	}
 	if (odd != NULL)
 		g_ptr_array_add(keys->doubts,
 		                g_strdup_printf("%s:%u: there is %s, which is a part of the secret",

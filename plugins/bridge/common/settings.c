@@ -9,9 +9,9 @@
 #include <gio/gio.h>
 
 #include <internal/certificates.h>
+#include <internal/text.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 #define PORT     1883
 #define TLS_PORT 8883
@@ -396,8 +396,9 @@ make_checksum(const RemoteSettings *settings, const VmqConf *conf)
 	add_text(sum, settings->has_max_rate ? "max_rate" : NULL);
 	for (unsigned i = 0; i < G_N_ELEMENTS(files); i++) {
 		const char *path = vmq_conf_get_string(conf, files[i]);
-		g_autoptr(VmqText) text =
-			path != NULL ? vmq_text_load(path, VMQ_TEXT_OR_BYTES, 0, NULL) : NULL;
+		g_autoptr(VmqText) text = path != NULL ? vmq_text_load(path, VMQ_TEXT_OR_BYTES,
+		                                                       VMQ_TEXT_MAX_BYTES, NULL)
+		                                       : NULL;
 
 		if (text != NULL)
 			g_checksum_update(sum, vmq_text_get_raw(text).data,

@@ -275,7 +275,8 @@ bool
 tls_read_shared_keys(GHashTable *keys, const char *path, GError **error)
 {
 	g_autoptr(GError) cause = NULL;
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, &cause);
+	g_autoptr(VmqText) text =
+		vmq_text_load(path, VMQ_TEXT_COMMENTS, VMQ_TEXT_MAX_BYTES, &cause);
 
 	if (text == NULL || !tls_parse_shared_keys(keys, text, path, &cause)) {
 		refuse_unreadable(error, "psk_file", path, cause);

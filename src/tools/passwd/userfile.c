@@ -6,7 +6,7 @@
 #include "password/passwd.h"
 #include "common/wipe.h"
 
-#include <vibemq/text.h>
+#include <internal/text.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -233,7 +233,8 @@ read_lines(UserFile *file, int fd, GError **error)
 	file->group = status.st_gid;
 	file->mode = status.st_mode & 0777;
 
-	g_autoptr(VmqText) text = vmq_text_read(fd, file->path, VMQ_TEXT_PLAIN, 0, error);
+	g_autoptr(VmqText) text =
+		vmq_text_read(fd, file->path, VMQ_TEXT_PLAIN, VMQ_TEXT_MAX_BYTES, error);
 
 	if (text != NULL)
 		split_lines(file, (const char *) vmq_text_get(text).data);
