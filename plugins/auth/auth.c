@@ -16,6 +16,7 @@
 #include "password/exchange.h"
 #include "password/verified.h"
 #include "postgresql/postgresql.h"
+#include "rights/acl_file.h"
 #include "rights/login_rights.h"
 #include "service/asker.h"
 #include "service/http.h"
@@ -693,6 +694,8 @@ auth_on_review(void *state, const VmqReview *review)
 static bool
 auth_on_check(const VmqConf *conf, GError **error)
 {
+	acl_forget_files(); /* each check repeats the warnings */
+
 	g_autoptr(Settings) settings = settings_load(conf, NULL, error);
 
 	if (settings == NULL || !settings_check_listeners(conf, error))
@@ -726,6 +729,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 	g_autoptr(GError) error = NULL;
 	Settings *settings = settings_load(conf, get_settings(auth), &error);
 
+	acl_forget_files();
 	if (settings == NULL) {
 		vmq_counter_add(auth->failed_reloads, 1);
 		vmq_error("auth", "reload failed, the old users and rights stay in force: %s",
@@ -757,6 +761,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
 	Settings *settings = settings_load(conf, NULL, error);
 
+	acl_forget_files();
 	if (settings == NULL)
 		return NULL;
 

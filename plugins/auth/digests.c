@@ -210,7 +210,11 @@ digests_tell(const Settings *settings, const VmqConf *conf)
 			of_logins,
 			describe_logins(policy, policy_names_users(own) ? own : conf, hosts));
 		g_ptr_array_add(of_passwords, describe_passwords(policy));
-		g_ptr_array_add(of_acls, policy->has_acl ? describe_acl(policy->acl) : NULL);
+		if (i > 0 && policy->acl == settings->policy->acl)
+			g_ptr_array_add(of_acls, g_strdup(of_acls->pdata[0]));
+		else
+			g_ptr_array_add(of_acls,
+			                policy->has_acl ? describe_acl(policy->acl) : NULL);
 	}
 	add_digest(&logins, of_logins, conf);
 	add_digest(&passwords, of_passwords, conf);

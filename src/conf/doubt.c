@@ -24,6 +24,8 @@ doubt_find_lookalike(const char *text)
 		return g_strdup("YAML does not know this typographic quote: write \" instead");
 	for (const char *at = text, *next; *at != '\0'; at = next) {
 		next = g_utf8_next_char(at);
+		if (g_ascii_isgraph(*at))
+			continue;
 
 		const char *name = vmq_text_find_invisible(
 			(VmqBytes){(const uint8_t *) at, (size_t) (next - at)});
@@ -48,11 +50,13 @@ doubt_lacks_space(const char *text)
 static void
 check_host(VmqConf *node, const VmqOption *option)
 {
+	if (strchr(node->text, ',') == NULL)
+		return;
 	if (g_regex_match_simple("^https?://[^/?#]*,[^/?#@]*([/?#]|$)", node->text,
 	                         G_REGEX_CASELESS | G_REGEX_RAW, 0))
 		warn(node, option, "the host name has a comma, so it names no host",
 		     "; a URL has only one");
-	if (g_str_equal(option->key, "server_reference") && strchr(node->text, ',') != NULL)
+	if (g_str_equal(option->key, "server_reference"))
 		warn(node, option, "a host name has a comma", "; separate servers with spaces");
 }
 

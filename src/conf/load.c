@@ -13,11 +13,11 @@
 #define PREFIX "VIBEMQ__"
 
 static VmqText *
-load_text(const char *path, GError **error)
+load_text(const char *path, size_t max_bytes, GError **error)
 {
 	g_autoptr(GError) fault = NULL;
 	g_autofree char *prefix = g_strdup_printf("cannot read \"%s\": ", path);
-	VmqText         *text = vmq_text_load(path, VMQ_TEXT_COMMENTS, YAML_MAX_BYTES, &fault);
+	VmqText         *text = vmq_text_load(path, VMQ_TEXT_COMMENTS, max_bytes, &fault);
 
 	if (text == NULL && g_str_has_prefix(fault->message, prefix))
 		g_set_error(error, CONF_ERROR, 0, "%s: %s", path, fault->message + strlen(prefix));
@@ -27,10 +27,10 @@ load_text(const char *path, GError **error)
 }
 
 static VmqConf *
-parse(const VmqText *text, const char *path, GError **error)
+parse(const VmqText *text, const char *path, unsigned max_nodes, GError **error)
 {
-	return yaml_read((const char *) vmq_text_get(text).data, vmq_text_get(text).size, path,
-	                 error);
+	return yaml_read_up_to((const char *) vmq_text_get(text).data, vmq_text_get(text).size,
+	                       path, max_nodes, error);
 }
 
 /* The names of variables that look like settings and are none, but for those of Kubernetes' Services. */
@@ -67,21 +67,21 @@ remove_used(GPtrArray *strays, VmqBytes text)
 static VmqConf *
 read_file(const char *path, GPtrArray *strays, GError **error)
 {
-	g_autoptr(VmqText) text = load_text(path, error);
+	g_autoptr(VmqText) text = load_text(path, YAML_MAX_BYTES, error);
 	g_autofree char *foreign = text != NULL ? foreign_explain(text, path) : NULL;
 
 	if (text != NULL)
 		remove_used(strays, vmq_text_get(text));
 	if (foreign != NULL)
 		g_set_error_literal(error, CONF_ERROR, 0, foreign);
-	return text != NULL && foreign == NULL ? parse(text, path, error) : NULL;
+	return text != NULL && foreign == NULL ? parse(text, path, YAML_MAX_NODES, error) : NULL;
 }
 
 VmqConf *
 vmq_conf_load(const char *path, const VmqOption *options, GError **error)
 {
-	g_autoptr(VmqText) text = load_text(path, error);
-	g_autoptr(VmqConf) root = text != NULL ? parse(text, path, error) : NULL;
+	g_autoptr(VmqText) text = load_text(path, YAML_LARGE_BYTES, error);
+	g_autoptr(VmqConf) root = text != NULL ? parse(text, path, YAML_LARGE_NODES, error) : NULL;
 
 	if (root == NULL || !conf_check(root, options, error))
 		return NULL;

@@ -4,6 +4,9 @@
 
 G_DEFINE_QUARK(vmq_conf_error, conf_error)
 
+/* Smaller mappings are searched. An ACL file may have 200,000, and an index would double their size. */
+#define INDEX_FROM 8
+
 static void
 clear_entry(void *data)
 {
@@ -24,8 +27,6 @@ node_new(NodeKind kind, NodePlace place)
 		node->entries = g_array_new(FALSE, FALSE, sizeof(NodeEntry));
 		g_array_set_clear_func(node->entries, clear_entry);
 	}
-	if (kind == NODE_MAPPING)
-		node->index = g_hash_table_new(g_str_hash, g_str_equal);
 	return node;
 }
 
@@ -52,15 +53,25 @@ vmq_conf_free(VmqConf *conf)
 	g_free(conf);
 }
 
+/* Brings the index up to date for the entries from number `i` on. */
+static void
+update_index(VmqConf *node, unsigned i)
+{
+	if (node->index == NULL && node->kind == NODE_MAPPING && node_length(node) >= INDEX_FROM) {
+		node->index = g_hash_table_new(g_str_hash, g_str_equal);
+		i = 0;
+	}
+	for (; node->index != NULL && i < node_length(node); i++)
+		g_hash_table_insert(node->index, node_entry(node, i)->key, GUINT_TO_POINTER(i));
+}
+
 void
 node_add(VmqConf *node, const char *key, NodePlace place, VmqConf *value)
 {
 	NodeEntry entry = {g_strdup(key), place, value};
 
 	g_array_append_val(node->entries, entry);
-	if (node->kind == NODE_MAPPING)
-		g_hash_table_insert(node->index, entry.key,
-		                    GUINT_TO_POINTER(node->entries->len - 1));
+	update_index(node, node->entries->len - 1);
 }
 
 unsigned
@@ -81,10 +92,14 @@ node_find(const VmqConf *mapping, const char *key)
 {
 	void *i;
 
-	if (mapping->kind != NODE_MAPPING ||
-	    !g_hash_table_lookup_extended(mapping->index, key, NULL, &i))
-		return NULL;
-	return node_entry(mapping, GPOINTER_TO_UINT(i));
+	if (mapping->index != NULL)
+		return g_hash_table_lookup_extended(mapping->index, key, NULL, &i)
+		               ? node_entry(mapping, GPOINTER_TO_UINT(i))
+		               : NULL;
+	for (unsigned k = 0; mapping->kind == NODE_MAPPING && k < node_length(mapping); k++)
+		if (g_str_equal(node_entry(mapping, k)->key, key))
+			return node_entry(mapping, k);
+	return NULL;
 }
 
 void
@@ -110,11 +125,10 @@ node_take(VmqConf *mapping, const char *key)
 	VmqConf *value = g_steal_pointer(&entry->value);
 	unsigned i = (unsigned) (entry - node_entry(mapping, 0));
 
-	g_hash_table_remove(mapping->index, key);
+	if (mapping->index != NULL)
+		g_hash_table_remove(mapping->index, key);
 	g_array_remove_index(mapping->entries, i);
-	for (; i < node_length(mapping); i++)
-		g_hash_table_insert(mapping->index, node_entry(mapping, i)->key,
-		                    GUINT_TO_POINTER(i));
+	update_index(mapping, i);
 	return value;
 }
 

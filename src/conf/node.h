@@ -37,7 +37,7 @@ struct VmqConf {
 	char            *unfolded; /* `text` with the lines of the file, if it has "--"; or NULL */
 	VmqConf         *as_list; /* of a scalar from a variable: its text as a list, if it is one */
 	GArray          *entries; /* of a mapping or sequence: NodeEntry */
-	GHashTable      *index;   /* of a mapping: from the key to the number of the entry */
+	GHashTable      *index;   /* of a large mapping: from the key to the number of the entry */
 	const VmqOption *options; /* of a mapping that was checked */
 	bool             is_added; /* a section that was left out, or a list without a value */
 	bool             is_plain; /* a scalar that was written without quotes */

@@ -17,7 +17,7 @@ typedef struct {
 	const char   *text;
 	size_t        size;
 	const char   *file;
-	unsigned      depth, n_nodes;
+	unsigned      depth, n_nodes, max_nodes;
 	const char   *cursor;          /* in `text`, which is valid UTF-8 up to there */
 	size_t        n_before_cursor; /* characters, as libyaml counts them */
 } Reader;
@@ -513,8 +513,8 @@ read_node(Reader *reader, GError **error)
 
 	if (!check_event(reader, error))
 		return NULL;
-	if (++reader->n_nodes > YAML_MAX_NODES) {
-		node_set_error(place, error, "the file has more than %d values", YAML_MAX_NODES);
+	if (++reader->n_nodes > reader->max_nodes) {
+		node_set_error(place, error, "the file has more than %u values", reader->max_nodes);
 		return NULL;
 	}
 	if (reader->event.type == YAML_SCALAR_EVENT)
@@ -560,18 +560,13 @@ read_document(Reader *reader, GError **error)
 }
 
 VmqConf *
-yaml_read(const char *text, size_t size, const char *file, GError **error)
+yaml_read_up_to(const char *text, size_t size, const char *file, unsigned max_nodes, GError **error)
 {
 	g_autoptr(GError) fault = NULL;
 	g_autoptr(VmqText) clean = vmq_text_new((VmqBytes){(const uint8_t *) text, size}, file,
 	                                        VMQ_TEXT_PLAIN, &fault);
-	Reader reader = {.file = g_intern_string(file)};
+	Reader reader = {.file = g_intern_string(file), .max_nodes = max_nodes};
 
-	if (size > YAML_MAX_BYTES) {
-		node_set_error((NodePlace){reader.file, 0, 0}, error,
-		               "the file has more than %d bytes", YAML_MAX_BYTES);
-		return NULL;
-	}
 	if (clean == NULL) {
 		g_set_error_literal(error, CONF_ERROR, 0, fault->message);
 		return NULL;
@@ -588,6 +583,16 @@ yaml_read(const char *text, size_t size, const char *file, GError **error)
 	yaml_event_delete(&reader.event);
 	yaml_parser_delete(&reader.parser);
 	return root;
+}
+
+VmqConf *
+yaml_read(const char *text, size_t size, const char *file, GError **error)
+{
+	if (size <= YAML_MAX_BYTES)
+		return yaml_read_up_to(text, size, file, YAML_MAX_NODES, error);
+	node_set_error((NodePlace){file, 0, 0}, error, "the file has more than %d bytes",
+	               YAML_MAX_BYTES);
+	return NULL;
 }
 
 static void

@@ -95,6 +95,22 @@ START_TEST(every_key_of_a_large_mapping_is_found)
 }
 END_TEST
 
+START_TEST(the_other_keys_are_found_after_one_was_taken)
+{
+	static const char *const texts[] = {"{a: 1, b: 2, z: 3}",
+	                                    "{a: 1, b: 2, c: , d: , e: , f: , g: , h: , z: 3}"};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
+		g_autoptr(VmqConf) root = read_text(texts[i]);
+
+		vmq_conf_free(node_take(root, "b"));
+		ck_assert_ptr_null(node_find(root, "b"));
+		ck_assert_str_eq(conf_text(root, "a"), "1");
+		ck_assert_str_eq(conf_text(root, "z"), "3");
+	}
+}
+END_TEST
+
 START_TEST(only_mappings_have_keys)
 {
 	g_autoptr(VmqConf) scalar = node_new_scalar("x", (NodePlace){"f.yaml", 1, 1});
@@ -110,4 +126,4 @@ END_TEST
 
 UNIT_MAIN("node", trees_are_merged_by_the_documented_rules,
           a_value_that_replaced_another_has_its_own_place, every_key_of_a_large_mapping_is_found,
-          only_mappings_have_keys)
+          the_other_keys_are_found_after_one_was_taken, only_mappings_have_keys)

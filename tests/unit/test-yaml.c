@@ -233,6 +233,7 @@ START_TEST(the_number_of_values_is_limited)
 	g_string_append(text, "- 1\n");
 	assert_refused(text->str, text->len,
 	               "f.yaml:100000:3: the file has more than 100000 values");
+	ck_assert_ptr_null(yaml_read_up_to("a: [1, 2]", 9, "f.yaml", 3, NULL));
 }
 END_TEST
 

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 from lib.daemon import BUILD
-from lib.tap import run, test
+from lib.tap import run, test, within
 from lib.users import HASH
 
 EX_CONFIG = 78
@@ -431,6 +431,53 @@ def what_a_document_adds_to_a_name_is_told_in_every_file(folder):
         for place in "acl:1:", "acl:2:", "acl:4:", "passwd:1:", "v.yaml:8:":
             told = [line for line in found.splitlines() if place in line]
             assert len(told) == 1 and why in told[0] if why else not told, (name, place, found)
+
+
+@test
+def quotes_or_a_name_around_a_secret_are_told(folder):
+    secret = "0123456789abcdef" * 2
+    service = "sources: [{http: {url: 'http://127.0.0.1:1/', headers: [{name: X-Key, value_file: ./hidden}]}}]"
+    for line, why in (('"%s" \r', "quotes"), ("'%s'", "quotes"), ("“%s”", "quotes"), ("JWT_SECRET=%s", "a name"),
+                      ('export HMAC="%s"', "a name"), ("secret: %s", "a name"), ("%s # old", "a comment"),
+                      ("%s", None), ("KEY%s==", None), ("k3=%s#'", None)):
+        (folder / "hidden").write_text(line % secret + "\n")
+        (folder / "hidden").chmod(0o600)
+        for source in "sources: [{jwt: {secret: ./hidden}}]", service:
+            found = check(folder, AUTH + source)
+            assert re.search("hidden:1: .*" + why, found) if why else "hidden:" not in found, (line, source, found)
+            assert secret not in found
+
+
+@test
+def a_device_or_a_huge_file_is_refused(folder):
+    with open(folder / "huge", "wb") as file:
+        file.truncate(2 << 30)
+    for text in ("plugins: [{name: http, token_file: %s}]",
+                 "plugins: [{name: http, tokens: [{name: a, file: %s, rights: read}]}]",
+                 "listeners: [{address: 127.0.0.1:1, tls: {psk_file: %s}}]",
+                 "listeners: [{address: 127.0.0.1:1, tls: {cert: %s, key: ./huge}}]"):
+        assert "it is a device" in check(folder, text % "/dev/zero", EX_CONFIG), text
+        assert "it is larger than" in check(folder, text % "./huge", EX_CONFIG), text
+
+
+@test
+def listeners_share_one_reading_of_the_acl_file(folder):
+    (folder / "acl").write_text(ROLE + "deny: a/*\n")
+    found = check(folder, "listeners: [{address: 127.0.0.1:1}]\n" + AUTH +
+                  "acl: acl\n    listeners: [{address: 127.0.0.1:1, allow_anonymous: false}]\n")
+    assert found.count("no wildcard") == 1, found
+
+
+@test
+@within(120)
+def an_acl_file_holds_100000_users_with_a_role_each(folder):
+    role = '  - name: r{0}\n    publish: ["plant/{0}/up/#", "plant/{0}/state"]\n    subscribe: ["plant/{0}/down/#"]\n'
+    user = "  - name: device-{0}\n    roles: [r{0}]\n"
+    (folder / "acl").write_text("roles:\n" + "".join(map(role.format, range(100000))) +
+                                "users:\n" + "".join(map(user.format, range(100000))))
+    assert "acl:" not in check(folder, AUTH + "acl: acl\n")
+    (folder / "acl").write_text("roles:\n" + "#" * (64 << 20))
+    assert "it is larger than 64 MiB" in check(folder, AUTH + "acl: acl\n", EX_CONFIG)
 
 
 run(given=new_folder)

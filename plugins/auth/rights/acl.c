@@ -13,7 +13,7 @@ clear_prefix(void *data)
 Acl *
 acl_new(void)
 {
-	Acl *acl = g_new0(Acl, 1);
+	Acl *acl = g_atomic_rc_box_new0(Acl);
 
 	acl->all = g_ptr_array_new_with_free_func(rights_free);
 	acl->users = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
@@ -26,18 +26,30 @@ acl_new(void)
 	return acl;
 }
 
-void
-acl_free(Acl *acl)
+Acl *
+acl_ref(Acl *acl)
 {
-	if (acl == NULL)
-		return;
+	return g_atomic_rc_box_acquire(acl);
+}
+
+static void
+clear(void *data)
+{
+	Acl *acl = data;
+
 	g_ptr_array_unref(acl->anonymous);
 	g_ptr_array_unref(acl->authenticated);
 	g_array_unref(acl->prefixes);
 	g_hash_table_unref(acl->users);
 	g_hash_table_unref(acl->roles);
 	g_ptr_array_unref(acl->all);
-	g_free(acl);
+}
+
+void
+acl_free(Acl *acl)
+{
+	if (acl != NULL)
+		g_atomic_rc_box_release_full(acl, clear);
 }
 
 Rights *

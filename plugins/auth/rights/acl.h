@@ -37,7 +37,8 @@ typedef struct {
 } Acl;
 
 Acl *acl_new(void);      /* without any rights */
-void acl_free(Acl *acl); /* accepts NULL */
+Acl *acl_ref(Acl *acl);
+void acl_free(Acl *acl); /* drops a reference; accepts NULL */
 
 /* New Rights without filters, which belong to the Acl. */
 Rights *acl_add_rights(Acl *acl);

@@ -82,13 +82,9 @@ load_roles(const char *content, const char *path, GError **error)
 	return acl;
 }
 
-Acl *
-acl_load(const char *path, GError **error)
+static Acl *
+parse(const VmqText *text, const char *path, GError **error)
 {
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
-
-	if (text == NULL)
-		return NULL;
 	if (!mosquitto_is_acl((const char *) vmq_text_get(text).data))
 		return load_roles((const char *) vmq_text_get(text).data, path, error);
 
@@ -99,4 +95,32 @@ acl_load(const char *path, GError **error)
 		warn_of_artifacts(vmq_text_get(text), path);
 	}
 	return acl;
+}
+
+static GHashTable *loaded; /* from the path and content of a file to its Acl */
+
+Acl *
+acl_load(const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, VMQ_TEXT_MAX_BYTES, error);
+
+	if (text == NULL)
+		return NULL;
+	if (loaded == NULL)
+		loaded = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
+		                               (GDestroyNotify) acl_free);
+
+	g_autofree char *key = g_strconcat(path, "\n", vmq_text_get(text).data, NULL);
+	Acl             *acl = g_hash_table_lookup(loaded, key);
+
+	if (acl == NULL && (acl = parse(text, path, error)) != NULL)
+		g_hash_table_insert(loaded, g_steal_pointer(&key), acl);
+	return acl != NULL ? acl_ref(acl) : NULL;
+}
+
+/* After --check-config, the plugin is unloaded without any other call. */
+__attribute__((destructor)) void
+acl_forget_files(void)
+{
+	g_clear_pointer(&loaded, g_hash_table_unref);
 }

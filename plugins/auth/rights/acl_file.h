@@ -4,5 +4,11 @@
 
 #include "rights/acl.h"
 
-/* The content tells which form the file has. NULL with `error`, which begins with file:line. */
+/*
+ * The content tells which form the file has. NULL with `error`, which begins with file:line.
+ *
+ * A large file takes seconds. So until acl_forget_files(), a file with the same path and content gives the
+ * same Acl, and no more warnings: to each listener, and to the reload after its check. Control thread.
+ */
 Acl *acl_load(const char *path, GError **error);
+void acl_forget_files(void);

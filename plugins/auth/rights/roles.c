@@ -63,7 +63,7 @@ length_of(const VmqConf *list)
 const char *
 roles_find_doubt(const char *filter)
 {
-	if (g_regex_match_simple(ROLES_STAR, filter, 0, 0))
+	if (strchr(filter, '*') != NULL && g_regex_match_simple(ROLES_STAR, filter, 0, 0))
 		return ROLES_STAR_ADVICE;
 	if (strchr(filter, '{') != NULL && g_regex_match_simple(ROLES_BRACES, filter, 0, 0))
 		return ROLES_BRACES_ADVICE;
