@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """options_in_force.py - limits that differ between nodes, "config", "reload --all", and new addresses"""
+import contextlib
 import json
 import pathlib
+import socket
 import subprocess
 
 from lib.cluster import await_whole, gossip_address, start_together, stop_together
-from lib.control import ask, start_vibemqctl, vibemqctl
+from lib.control import Overheard, ask, start_vibemqctl, vibemqctl
 from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
@@ -99,13 +101,31 @@ def reload_all_stops_at_a_failure_and_skips_a_draining_node(nodes):
 @test
 @within(180)
 def reload_all_replaces_the_secret_although_that_interrupts_the_links(nodes):
-    old, new = pathlib.Path(nodes[1].options["secret_file"]).read_text(), "the next key of the test cluster: 22\n"
-    for asked, keys in zip(nodes.nodes, (old + new, new + old, new)):
-        for node in nodes.nodes:
-            pathlib.Path(node.options["secret_file"]).write_text(keys)
-        table, warnings, status = call(asked, "reload", "--all")
-        assert (status, table.count("reloaded")) == (0, 3), warnings
-    await_whole(nodes.nodes)
+    new = pathlib.Path(nodes[1].options["secret_file"]).read_text()
+    for n, asked in enumerate(nodes.nodes):
+        old, new = new, "the next key of the test cluster: %d\n" % n
+        for keys in old + new, new + old, new:
+            for node in nodes.nodes:
+                pathlib.Path(node.options["secret_file"]).write_text(keys)
+            table, warnings, status = call(asked, "reload", "--all")
+            assert (status, table.count("reloaded")) == (0, 3), warnings
+            await_whole(nodes.nodes)
+
+
+@test
+def reload_all_asks_a_node_again_that_is_out_of_reach_for_a_moment(nodes):
+    class Forgetful(Overheard):
+        def forward(self, source, target, commands):
+            """The first two requests to reload name a node that the asked one does not know."""
+            with contextlib.suppress(OSError), source.makefile("rb") as lines:
+                for line in lines:
+                    commands.append(json.loads(line).get("command"))
+                    is_early = commands[-1] == "reload" and commands.count("reload") <= 2
+                    target.sendall(line.replace(b"node1", b"node9") if is_early else line)
+                target.shutdown(socket.SHUT_WR)
+    with Forgetful(nodes[2]) as asked:
+        _, warnings, status = call(asked, "reload", "--all")
+    assert (status, reloads(nodes), asked.commands.count("reload")) == (0, [1, 1, 1], 5), warnings
 
 
 @test

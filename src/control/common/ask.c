@@ -600,7 +600,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	if (ask->n_left > 0)
 		return ask;
 	if (ask->answer.text->len == 0) {
-		vmq_answer_error(&ask->answer, "there is no node %s that is alive",
+		vmq_answer_error(&ask->answer, "there is no node %s, or it is out of reach",
 		                 ask->request.node);
 		vmq_answer_text(&ask->answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
 	}

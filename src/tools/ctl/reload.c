@@ -6,11 +6,13 @@
 #include "tools/ctl/table.h"
 #include "tools/ctl/warnings.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <vibemq/control.h>
 
 /* A node that reloads a new secret renews its links. A command that this cuts off is repeated for so long. */
 #define RELINK_S 10
+#define PAUSE_MS 100
 
 typedef struct {
 	Connection *connection;
@@ -47,11 +49,13 @@ skip(const Run *run, const char *node, const char *code, const char *warning)
 	put_line(run, line);
 }
 
+/* The node was listed a moment ago, so "not found" means that the asked node has no link to it. */
 static bool
 is_link_lost(const GPtrArray *lines)
 {
 	return lines->len > 0 && line_is(lines->pdata[0], "error") &&
 	       (line_has_code(lines->pdata[0], VMQ_ERROR_UNAVAILABLE) ||
+	        line_has_code(lines->pdata[0], VMQ_ERROR_NOT_FOUND) ||
 	        json_object_has_member(lines->pdata[0], "outcome"));
 }
 
@@ -81,9 +85,9 @@ reload_node(const Run *run, const char *node, GError **error)
 	g_autoptr(GPtrArray) lines = try_node(run, node, error);
 	int64_t deadline_us = g_get_monotonic_time() + (int64_t) RELINK_S * G_USEC_PER_SEC;
 
-	/* The nodes pause for a moment before they report a lost link, so this loop needs no pause. */
 	while (lines != NULL && is_link_lost(lines) && g_get_monotonic_time() < deadline_us) {
 		g_ptr_array_unref(lines);
+		poll(NULL, 0, PAUSE_MS);
 		lines = try_node(run, node, error);
 	}
 	for (unsigned i = 0; lines != NULL && i < lines->len; i++) {
