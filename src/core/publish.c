@@ -13,6 +13,7 @@
 #include "core/retained.h"
 #include "core/sink.h"
 #include "core/tap.h"
+#include "core/throttle.h"
 #include "core/trace.h"
 #include "core/traffic.h"
 #include "mqtt/topic.h"
@@ -352,6 +353,19 @@ find_sender(const VmqDraft *draft)
 	return vmq_addr_is_none(draft->publisher) ? draft->publisher.slot & VMQ_MAX_SENDER : 0;
 }
 
+/* A client's connection reports the PUBLISH packets. This is for all other publishers. */
+static G_GNUC_NO_INLINE void
+trace_publisher(const VmqDraft *given, const VmqMsg *msg)
+{
+	if (given->client != NULL && given->is_will)
+		trace_decision(given->client->id, "published", msg, msg->qos, "will");
+	else if (vmq_addr_equal(given->publisher, THROTTLE_COMMANDS))
+		trace_decision(TRACE_OPERATOR, "published", msg, msg->qos,
+		               msg->retain ? "retain" : NULL);
+	else if (given->client == NULL)
+		trace_decision(NULL, "published", msg, msg->qos, "by the broker or a plugin");
+}
+
 static VmqReason
 submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 {
@@ -408,6 +422,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	}
 	if (G_UNLIKELY(traffic_here != NULL) && !(flags & ROUTE_LOCAL_ONLY))
 		traffic_record(msg, worker_now_ms(worker_here()));
+	if (trace_is_on() && draft.origin == NULL)
+		trace_publisher(given, msg);
 	if (trace_has_viewers() && draft.origin == NULL)
 		trace_message(msg, draft.client);
 	/* on_retained_changed may have published, and so have ended what on_rewrite gave the draft. */

@@ -284,7 +284,7 @@ HookedMessage *
 publish_hook_run(const VmqDraft *draft)
 {
 	static const VmqClient operator_client = {
-		.id = "$operator", .address = "-", .protocol = MQTT_V5};
+		.id = TRACE_OPERATOR, .address = "-", .protocol = MQTT_V5};
 
 	HookedMessage *message = g_new(HookedMessage, 1);
 	VmqPublish     publish = {&message->draft, &operator_client, VMQ_PUBLISHER_OPERATOR};

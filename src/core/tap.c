@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/real_time.h"
 #include "core/core.h"
+#include "core/trace.h"
 #include "journal/steady.h"
 #include "mqtt/property.h"
 #include "run/worker.h"
@@ -267,14 +268,17 @@ vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties)
 }
 
 static void
-note_loss(const Tap *tap, VmqReason reason)
+note_loss(const Tap *tap, const VmqMsg *msg, VmqReason reason)
 {
+	const char *why = reason == VMQ_REASON_NO_MATCHING_SUBSCRIBERS
+	                          ? "no node has its queue yet; give all nodes the same exports"
+	                          : "the disk of the journal is full";
+
 	vmq_counter_add(n_unqueued, 1);
 	vmq_warn_limited(10000, "export", "%s: a message is not exported, because %s",
-	                 tap->topic + strlen(VMQ_TAP_PREFIX),
-	                 reason == VMQ_REASON_NO_MATCHING_SUBSCRIBERS
-	                         ? "no node has its queue yet; give all nodes the same exports"
-	                         : "the disk of the journal is full");
+	                 tap->topic + strlen(VMQ_TAP_PREFIX), why);
+	if (trace_is_on())
+		trace_decision(tap->topic, "dropped", msg, msg->qos, why);
 }
 
 bool
@@ -305,7 +309,7 @@ taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg 
 		if (reason == VMQ_REASON_SUCCESS)
 			is_taken = true;
 		else
-			note_loss(tap, reason);
+			note_loss(tap, msg, reason);
 	}
 	if (buf_size(&properties) > 0)
 		worker_give_buf(worker_here(), &properties);

@@ -9,10 +9,12 @@
 
 #include "base/clock.h"
 #include "base/quote.h"
+#include "mqtt/property.h"
 #include "mqtt/utf8.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/loop.h>
+#include <vibemq/tap.h>
 
 /* The most events that wait for one watcher. Others are left out, and counted. */
 #define MAX_WAITING 5000
@@ -131,6 +133,30 @@ trace(const TraceEvent *event)
 		atomic_fetch_sub(&watcher->n_waiting, 1);
 		atomic_fetch_add(&watcher->n_left_out, 1);
 	}
+}
+
+VmqBytes
+trace_get_topic(const VmqMsg *msg)
+{
+	VmqBytes     topic = msg_topic(msg), properties = msg_properties(msg);
+	MqttProperty first;
+	bool         is_copy = topic.size >= strlen(VMQ_TAP_PREFIX) &&
+	               memcmp(topic.data, VMQ_TAP_PREFIX, strlen(VMQ_TAP_PREFIX)) == 0 &&
+	               mqtt_property_next(&properties, &first) && first.id == MQTT_PROP_USER;
+
+	return is_copy ? first.value : topic;
+}
+
+void
+trace_decision(const char *client, const char *what, const VmqMsg *msg, uint8_t qos,
+               const char *detail)
+{
+	trace(&(TraceEvent){.client = client,
+	                    .what = what,
+	                    .topic = trace_get_topic(msg),
+	                    .qos = qos,
+	                    .payload_size = msg->payload_size,
+	                    .detail = detail});
 }
 
 void

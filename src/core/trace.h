@@ -38,6 +38,16 @@ typedef struct {
 /* To be called only if trace_is_on(). */
 void trace(const TraceEvent *event);
 
+/* The topic on which a message was published. The copy for an export has another one itself. */
+VmqBytes trace_get_topic(const VmqMsg *msg);
+
+/* trace() for what happens to a message. `client` and `detail` may be NULL. */
+void trace_decision(const char *client, const char *what, const VmqMsg *msg, uint8_t qos,
+                    const char *detail);
+
+/* The client of an event that a command has caused. */
+#define TRACE_OPERATOR "$operator"
+
 static inline bool
 trace_has_viewers(void)
 {

@@ -69,7 +69,7 @@ conn_trace_publish(const Conn *conn, const Delivery *delivery, uint16_t packet_i
 	                    .what = "sent",
 	                    .packet = mqtt_type_name(MQTT_PUBLISH),
 	                    .packet_id = packet_id,
-	                    .topic = msg_topic(delivery->msg),
+	                    .topic = trace_get_topic(delivery->msg),
 	                    .qos = delivery->qos,
 	                    .payload_size = delivery->msg->payload_size,
 	                    .detail = dup ? "again" : NULL});

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """export_explained.py - the commands tell which topics an export takes, and show its messages as they were published"""
+import itertools
 import socket
 import subprocess
 
 
 from lib import cluster
-from lib.control import ask, start_vibemqctl, vibemqctl
+from lib.control import Operator, ask, start_vibemqctl, vibemqctl
 from lib.exports import Exporter, Hook
 from lib.pair import Secured
 from lib.tap import run, test, within
@@ -50,6 +51,23 @@ def why_says_that_the_messages_of_an_export_wait_for_its_target(hook):
         broker.client().published("a", b"1", 1)
         wait_until(lambda: why(broker, "a")["result"][0] == "maybe", 25, lambda: why(broker, "a"))
         assert "vibemqctl exports out" in why(broker, "a")["target"][1]
+
+
+@test
+def a_trace_of_a_topic_shows_what_an_export_gets_queues_and_drops(hook):
+    hook.always(503)
+    broker = Exporter(topics=["a/b"], webhook=hook.url, batch_size=1)
+    broker.settings["limits"] = {"clients": [{"client_id": "$export/out", "max_queued_messages": 1}]}
+    with broker:
+        broker.await_line(queueing=True)
+        operator, device = Operator(broker), broker.client("probe")
+        operator.send("trace", topic="a/#")
+        wait_until(lambda: device.published("a/probe", b"", 1) and operator.has_line(), 10)
+        wait_until(lambda: broker.send(*[b"1"] * 20, topic="a/b") or broker.logged("queue full"), 25)
+        device.published("a/end", b"", 1)
+        lines = itertools.takewhile(lambda line: line["topic"] != "a/end", iter(operator.line, None))
+        assert {(line["what"], line["topic"]) for line in lines if line["client"] == "$export/out"} == {
+            ("sent", "a/b"), ("queued", "a/b"), ("dropped", "a/b")}
 
 
 @test

@@ -307,6 +307,27 @@ def a_trace_shows_packets_and_decisions_until_the_operator_leaves(broker):
 
 
 @test
+@config(limits={"max_retained_messages": 1})
+def a_trace_names_publishers_that_send_no_packet(broker):
+    operator, probe = Operator(broker), broker.client("probe")
+    operator.send("trace", topic="a/#")
+    wait_until(lambda: probe.published("a/probe", b"", 1) and operator.has_line(), 10)
+    lines = (line for line in iter(operator.line, None) if line["topic"] != "a/probe")
+
+    def expect(*wanted):
+        line = next(lines)
+        assert tuple(line.get(key) for key in ("client", "what", "topic", "detail")) == wanted, line
+    ask(broker, "publish", topic="a/kept", payload="x", retain=True)
+    expect("$operator", "published", "a/kept", "retain")
+    error = ask(broker, "publish", topic="a/more", payload="x", retain=True)[0]["error"]
+    expect("$operator", "refused", "a/more", error.removeprefix("nothing was published: "))
+    ask(broker, "retained", filter="a/kept", clear=True)
+    expect(None, "published", "a/kept", "by the broker or a plugin")
+    broker.client("lamp", will=p.Will("a/gone", b"x", 1)).drop()
+    expect("lamp", "published", "a/gone", "will")
+
+
+@test
 def a_trace_that_nobody_reads_does_not_fill_the_memory(broker):
     operator = Operator(broker)
     operator.send("trace", topic="#")

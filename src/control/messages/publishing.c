@@ -12,6 +12,7 @@
 #include "core/publish.h"
 #include "core/publish_hook.h"
 #include "core/throttle.h"
+#include "core/trace.h"
 #include "journal/journal.h"
 #include "net/conn.h"
 
@@ -193,6 +194,14 @@ publish_some(Batch *batch, const VmqRequest *request, VmqAnswer *answer)
 			batch->refusal = submit_hooked(batch, request, &message->draft, answer);
 		else
 			batch->refusal = submit(&message->draft, answer);
+		/* The refusal of a plugin is in the trace already. */
+		if (trace_is_on() && batch->refusal != NULL && batch->plugin_refusal == NULL)
+			trace(&(TraceEvent){.client = TRACE_OPERATOR,
+			                    .what = "refused",
+			                    .topic = message->draft.topic,
+			                    .qos = message->draft.qos,
+			                    .payload_size = message->draft.payload.size,
+			                    .detail = batch->refusal});
 		/* a part with an error would not wait for the journal */
 		if (batch->refusal != NULL)
 			return VMQ_ANSWER_MORE;

@@ -35,12 +35,7 @@ drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why, boo
 	*drop = (SessionDrop){.why = why, .at_ms = vmq_now_ms()};
 	memcpy(drop->topic, topic.data, MIN(topic.size, sizeof(drop->topic) - 1));
 	if (trace_is_on())
-		trace(&(TraceEvent){.client = session->owner.client_id,
-		                    .what = "dropped",
-		                    .topic = topic,
-		                    .qos = msg->qos,
-		                    .payload_size = msg->payload_size,
-		                    .detail = why});
+		trace_decision(session->owner.client_id, "dropped", msg, msg->qos, why);
 }
 
 uint64_t

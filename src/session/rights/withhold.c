@@ -74,12 +74,8 @@ void
 withhold_new(Session *session, Delivery delivery)
 {
 	if (trace_is_on())
-		trace(&(TraceEvent){.client = session->owner.client_id,
-		                    .what = "dropped",
-		                    .topic = msg_topic(delivery.msg),
-		                    .qos = delivery.qos,
-		                    .payload_size = delivery.msg->payload_size,
-		                    .detail = unreadable});
+		trace_decision(session->owner.client_id, "dropped", delivery.msg, delivery.qos,
+		               unreadable);
 	if (discard(session, delivery))
 		vmq_counter_add(core.counters.deliveries_denied, 1);
 }
