@@ -92,6 +92,7 @@ def a_look_at_the_first_messages_crosses_segments_and_takes_none(broker):
     assert shown(broker, "backend") == list(range(10))
     assert shown(broker, "backend", count=500) == list(range(400))
     line, = ask(broker, "queue-show", queue="backend", count=1)
+    assert 0 <= line.pop("age_s") <= queues(broker)[0]["oldest_s"] + 1, line
     assert line == {"type": "queued", "topic": "jobs/a", "qos": 1, "in_segment": True, "payload_bytes": SIZE}
     impatient = Operator(broker)
     impatient.send("queue-show", queue="backend", count=500)
@@ -203,6 +204,25 @@ def a_queue_that_is_stuck_is_named_until_it_goes_on(broker):
     set_version(broker, 1)
     assert drain(worker, 399) == list(range(400))
     assert ask(broker, "health")[0]["health"] == "healthy"
+
+
+@test
+@config(limits={"max_inflight": 1})
+def a_message_is_shown_with_its_expiry_and_marked_if_it_will_not_be_sent(broker):
+    def states():
+        return [(line["topic"], line.get("state"), line.get("expires_after_s"))
+                for line in ask(broker, "queue-show", queue="device", in_flight=True)]
+    client, office = broker.client("device", clean=False, properties=LASTING), broker.client("office")
+    client.subscribed("#", qos=1)
+    for topic, expiry_s in ("sent", 3), ("lasting", None), ("old", 3), ("fresh", 3600):
+        office.published(topic, b"x", 1, properties={"message_expiry_interval": expiry_s} if expiry_s else {})
+    wait_until(lambda: ("old", "expired", 0) in states(), 20, states)
+    *first, fresh = states()
+    assert first == [("sent", None, 0), ("lasting", None, None), ("old", "expired", 0)], first
+    assert fresh[:2] == ("fresh", None) and 0 < fresh[2] < 3600, fresh
+    assert all(line["age_s"] >= 1 for line in ask(broker, "queue-show", queue="device", count=2))
+    assert [row.split()[0] for row in vibemqctl(broker, "queue", "show", "device").splitlines()
+            if "expired" in row] == ["old"]
 
 
 run(given)

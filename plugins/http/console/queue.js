@@ -3,8 +3,8 @@
 import {ask, change, link, may} from './api.js';
 import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
-import {bytes, count, number, sum} from './format.js';
-import {NODE, button, errors, facts, heading, section, table} from './parts.js';
+import {bytes, count, duration, number, sum} from './format.js';
+import {NODE, button, errors, facts, heading, pill, section, table} from './parts.js';
 import {has_value, preview} from './payload.js';
 import {poll} from './poll.js';
 import {FIGURES, queue_title, troubles} from './queues.js';
@@ -27,6 +27,7 @@ const messages = (answer) => section('First messages', null, errors(answer), h('
 	PAYLOAD, NODE,
 	{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.payload_bytes)},
+	{title: 'Expires', get: ({state, expires_after_s: s}) => state === 'expired' ? pill('warn', 'expired') : s != null && 'in ' + duration(s)},
 ], answer.of('queued'), answer.errors.length ? 'The messages could not be loaded.' : 'No messages waiting to be sent. In-flight messages are not shown.')));
 
 /* A group may have a queue on each node. */

@@ -223,10 +223,26 @@ begin_queue(const VmqRequest *request, VmqAnswer *answer, Show *show)
 	return VMQ_ANSWER_MORE;
 }
 
+/* A message in flight is sent again even if it has expired [MQTT-4.4.0-1]. */
+static void
+put_times(VmqAnswer *answer, const Delivery *delivery, bool is_in_flight)
+{
+	const VmqMsg *msg = delivery->msg;
+	int64_t       now_ms = vmq_now_ms();
+	uint32_t      since_s = delivery->n_ids <= 1 ? delivery->queued_s : 0;
+
+	if (!is_in_flight)
+		vmq_answer_number(answer, "age_s", delivery_get_age_s(delivery, since_s));
+	if (msg->expires_ms != 0)
+		vmq_answer_number(answer, "expires_after_s", msg_interval_s(msg, now_ms));
+	if (!is_in_flight && msg_is_expired(msg, now_ms))
+		vmq_answer_text(answer, "state", "expired");
+}
+
 /* An export queues copies, whose first property has the original topic (<vibemq/tap.h>). */
 static void
 put_message(const VmqRequest *request, VmqAnswer *answer, const Delivery *delivery,
-            bool is_in_segment)
+            bool is_in_segment, bool is_in_flight)
 {
 	VmqBytes     payload = msg_payload(delivery->msg), rest = msg_properties(delivery->msg);
 	MqttProperty first;
@@ -239,6 +255,7 @@ put_message(const VmqRequest *request, VmqAnswer *answer, const Delivery *delive
 	vmq_answer_number(answer, "qos", delivery->qos);
 	vmq_answer_switch(answer, "in_segment", is_in_segment);
 	vmq_answer_number(answer, "payload_bytes", (int64_t) payload.size);
+	put_times(answer, delivery, is_in_flight);
 	if (is_copy)
 		properties_put_original(request, answer, msg_properties(delivery->msg));
 	value_put(request, answer, payload, payload.size, VALUE_MAX_BYTES);
@@ -265,11 +282,12 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	for (; show->in_flight->len > 0; g_array_remove_index(show->in_flight, 0)) {
 		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
-		put_message(request, answer, &g_array_index(show->in_flight, Delivery, 0), false);
+		put_message(request, answer, &g_array_index(show->in_flight, Delivery, 0), false,
+		            true);
 		vmq_answer_switch(answer, "in_flight", true);
 	}
 	while ((result = queue_reader_next(reader, &delivery)) < READ_WAITS) {
-		put_message(request, answer, &delivery, result == READ_FROM_SEGMENT);
+		put_message(request, answer, &delivery, result == READ_FROM_SEGMENT, false);
 		delivery_clear(&delivery);
 		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
