@@ -62,6 +62,8 @@ on_lost(Queue *queue, const QueueLoss *loss)
 
 	if (session->rare->scheduler != NULL)
 		scheduler_note_loss(session->rare->scheduler, loss);
+	if (session->scans != NULL && loss->place != QUEUE_NOWHERE)
+		retained_scans_note_gone(session->scans, loss->place, loss->n);
 	dead_letters_note_loss(session, loss);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
 		drops_note(session, loss->n, loss->msg, loss->reason.name,

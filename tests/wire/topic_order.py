@@ -210,6 +210,71 @@ def a_retained_message_precedes_a_newer_one_behind_a_long_backlog(broker):
     assert take(client, 1503)[-2:] == [b"old", b"new"]
 
 
+def subscribe_to_lamps(client, source, *lamps):
+    for lamp in lamps:
+        source.published(lamp, b"old", retain=True)
+        client.expect_publish(lamp, b"old")
+    client.subscribed(*lamps, qos=1)
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_bytes": 200000, "drop_policy": "oldest"})
+def a_retained_message_does_not_wait_for_messages_that_the_queue_has_dropped(broker):
+    client, first, source = block(broker)
+    publish_jobs(source, range(19), size=9000)
+    subscribe_to_lamps(client, source, "lamp")
+    source.published("large", bytes(195000), 1)
+    publish_jobs(source, range(2))
+    assert count(broker, "vibemq_dropped_queue_full_total") == 20
+    client.acknowledged(first)
+    take(client, 1)
+    source.published("lamp", b"new", 1)
+    assert take(client, 4) == [b"old", b"0", b"1", b"new"]
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
+def retained_messages_do_not_wait_for_messages_that_have_expired(broker):
+    client, first, source = block(broker)
+    subscribe_to_lamps(client, source, "door")
+    publish_jobs(source, range(18), properties={"message_expiry_interval": 2})
+    source.published("state", b"last", 1)
+    subscribe_to_lamps(client, source, "lamp")
+    wait_until(lambda: not any(line["topic"] == "jobs/a" and line.get("state") != "expired"
+                               for line in ask(broker, "queue-show", queue="reader", count=20)), 20)
+    source.published("lamp", b"new", 1)
+    assert count(broker, "vibemq_dropped_expired_total") == 18
+    client.acknowledged(first)
+    assert take(client, 5) == [b"offline", b"old", b"last", b"old", b"new"]
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_messages": 20})
+def a_retained_message_does_not_wait_for_a_purged_queue(broker):
+    client, first, source = block(broker)
+    subscribe_to_lamps(client, source, "lamp")
+    ask(broker, "queue-purge", queue="reader")
+    source.published("lamp", b"new", 1)
+    client.acknowledged(first)
+    assert take(client, 2) == [b"old", b"new"]
+
+
+@test
+@config(limits={**ONE_AT_A_TIME, "max_queued_messages": 40})
+def a_retained_message_does_not_wait_for_qos_0_that_has_left_the_queue_early(broker):
+    client, first, source = block(broker)
+    for _ in range(5):
+        source.published("state", b"value")
+    subscribe_to_lamps(client, source, "lamp")
+    while count(broker, WAIVED) == 0:
+        source.published("state", b"value")
+    source.published("lamp", b"new", 1)
+    client.acknowledged(first)
+    lamps = (message.payload for message in map(client.acknowledged, iter(client.receive, None))
+             if message.topic == "lamp")
+    assert (next(lamps), next(lamps)) == (b"old", b"new")
+
+
 @test
 @within(120)
 @config(limits=ONE_AT_A_TIME)

@@ -46,7 +46,7 @@ struct RetainedScans {
 	const char *client_id;
 	GArray     *heard; /* of Span: what was stored during earlier connections of the client */
 	uint64_t    hears_after; /* the same for the present one */
-	uint64_t    n_passed;    /* queued messages that have passed delayed scans */
+	uint64_t    n_passed;    /* messages that have left the queue before all delayed scans */
 };
 
 RetainedScans *
@@ -225,10 +225,27 @@ retained_scans_are_delayed(const RetainedScans *scans)
 	return first(scans) != NULL && first(scans)->due_at > scans->n_passed;
 }
 
+/* Bounds the work for a message that only some scans wait for. The others then wait too long. */
+#define SCANS_PER_GAP 256
+
 void
-retained_scans_note_passed(RetainedScans *scans)
+retained_scans_note_gone(RetainedScans *scans, uint64_t place, uint64_t n)
 {
-	scans->n_passed++;
+	uint64_t from = scans->n_passed + place;
+	uint64_t first_due = first(scans) != NULL ? MAX(first(scans)->due_at, from) : from;
+	uint64_t n_before_all = place == 0 ? n : MIN(n, first_due - from);
+	GList   *link = scans->queue.tail;
+
+	scans->n_passed += n_before_all;
+	from += n_before_all;
+	n -= n_before_all;
+	for (unsigned i = 0; n > 0 && link != NULL && i < SCANS_PER_GAP; i++, link = link->prev) {
+		Scan *scan = link->data;
+
+		if (scan->due_at <= from)
+			break;
+		scan->due_at -= MIN(n, scan->due_at - from);
+	}
 }
 
 void

@@ -35,8 +35,10 @@ void retained_scans_delay(RetainedScans *scans, const char *filter, uint64_t n);
 /* Whether the next scan waits for such messages. */
 bool retained_scans_are_delayed(const RetainedScans *scans);
 
-void retained_scans_note_passed(RetainedScans *scans); /* one has left the queue */
-void retained_scans_end_delay(RetainedScans *scans);   /* of the next scan, which is delayed */
+/* No scan waits any more for the `n` messages that were at `place` of the queue and behind it. */
+void retained_scans_note_gone(RetainedScans *scans, uint64_t place, uint64_t n);
+
+void retained_scans_end_delay(RetainedScans *scans); /* of the next scan, which is delayed */
 
 bool retained_scans_has(const RetainedScans *scans, const char *filter);
 
