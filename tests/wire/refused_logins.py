@@ -10,6 +10,7 @@ import re
 import socket
 import ssl
 import subprocess
+from unittest import mock
 
 from lib import packet as p
 from lib.control import ask, vibemqctl, with_control
@@ -337,7 +338,7 @@ def a_client_with_the_wrong_protocol_is_listed_by_its_host_and_counted_once():
                  (WS, UPGRADE + b"\x81\x81\0\0\0\0a", "text frame"),
                  (WS, UPGRADE + b"\x82\x04abcd", "malformed WebSocket"),
                  (PROXY, connect, "no header"), (PROXY, b"PROXY TCP4 a\r\n", "malformed"),
-                 (ELSEWHERE, HEADER, '"from"')]
+                 (TLS, hello + b"\x15\3\3\0\2\2\x50", "host name.*internal error")]    # as libmosquitto 2.0 does
         for n, (at, data, cause) in enumerate(cases, 1):
             send_and_leave(broker, at, data, "127.0.1.%d" % n)
             await_cause(broker, "127.0.1.%d" % n, cause)
@@ -381,22 +382,61 @@ def a_client_that_stalls_stays_or_meets_a_limit_is_listed_but_not_a_silent_one()
         await_cause(broker, "127.0.2.1", "max_connections of its listener is reached")
 
 
+CHECKS = (b"", b"GET /health HTTP/1.1\r\nHost: a\r\n\r\n", b"OPTIONS * HTTP/1.0\r\n\r\n",
+          b"HEAD /mqtt HTTP/1.0\r\n\r\n", b"GET /%s HTTP/1.1\r\n\r\n" % (b"long" * 50),
+          b"\x10\x0c\0\4MQTT\0\2\0\5\0\0", b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0",
+          b"\x16\3\0\0\x2d\1\0\0\x29\3\0\0\0\0\0HAPROXYSSLCHK\n" + b"\0" * 15 + b"\0\2\0\x2f\1\0")
+NO_READ_AHEAD = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <openssl/ssl.h>
+long SSL_CTX_ctrl(SSL_CTX *context, int command, long number, void *pointer) {
+    long (*real)(SSL_CTX *, int, long, void *) = dlsym(RTLD_NEXT, "SSL_CTX_ctrl");
+    return command == SSL_CTRL_SET_READ_AHEAD ? 0 : real(context, command, number, pointer);
+}
+"""
+
+
+@test
+def health_checks_are_recognised_if_openssl_reads_only_the_header_of_a_record_as_3_5_does():
+    with Authority() as files:
+        subprocess.run(["cc", "-fPIC", "-shared", "-xc", "-", "-o", files.path("shim.so"), "-ldl"],
+                       input=NO_READ_AHEAD, text=True, check=True)
+        with contextlib.ExitStack() as stack:
+            with mock.patch.dict(os.environ, LD_PRELOAD=files.path("shim.so"),
+                                 ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"):
+                broker = stack.enter_context(with_all_listeners(files))
+            for data in CHECKS:
+                send_and_leave(broker, TLS, data)
+                assert count(broker, "handshakes_failed") == 0, data
+            for version in VERSIONS:
+                conversation(broker, tls(files.context(version=version))).connected("meter")
+            for n, data in enumerate((p.connect(5, "c"), UPGRADE), 1):
+                send_and_leave(broker, TLS, data, "127.0.1.%d" % n)
+                await_cause(broker, "127.0.1.%d" % n, "did not begin with TLS")
+
+
 @test
 def health_checks_at_any_listener_are_neither_listed_nor_counted():
-    checks = (b"", b"GET /health HTTP/1.1\r\nHost: a\r\n\r\n", b"OPTIONS * HTTP/1.0\r\n\r\n",
-              b"HEAD /mqtt HTTP/1.0\r\n\r\n",
-              b"\x10\x0c\0\4MQTT\0\2\0\5\0\0", b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0",
-              b"\x16\3\0\0\x2d\1\0\0\x29\3\0\0\0\0\0HAPROXYSSLCHK\n" + b"\0" * 15 + b"\0\2\0\x2f\1\0")
     with Authority() as files, with_all_listeners(files) as broker:
-        for at, data in itertools.product((PLAIN, TLS, WS, PROXY, WSS), checks):
+        for at, data in itertools.product((PLAIN, TLS, WS, PROXY, WSS), CHECKS):
             send_and_leave(broker, at, data)
             assert count(broker, "handshakes_failed") == 0, (at, data)
-        for at, version, data in itertools.product((TLS, WSS), VERSIONS, checks[:2]):
+        for at, version, data in itertools.product((TLS, WSS), VERSIONS, CHECKS[:2]):
             with tls(files.context(version=version))(dial(broker, at)) as sock:
                 sock.sendall(data)
         broker.await_idle()
         assert ask(broker, "refused") == []
         assert count(broker, "handshakes_failed") == count(broker, "connects_refused") == 0
+
+
+@test
+def a_host_that_is_no_proxy_is_listed_but_not_counted_as_it_may_only_check_the_port():
+    with Authority() as files, with_all_listeners(files) as broker:
+        for host, data in ("127.0.1.1", b""), ("127.0.1.2", HEADER):
+            send_and_leave(broker, ELSEWHERE, data, host)
+            await_cause(broker, host, '"from"')
+        assert count(broker, "handshakes_failed") == 0
 
 
 @test

@@ -113,9 +113,10 @@ layers_apply(const Layers *layers, VmqStream *stream)
 				10000, "listener",
 				"refused %s: its address is not in \"from\" of the listener",
 				vmq_stream_get_address(stream));
-			recent_note_failed_handshake(vmq_stream_get_address(stream),
-			                             "its address is not in \"from\" of the "
-			                             "listener, which only accepts proxies");
+			/* It is not counted, as it may only check whether the port is open. */
+			recent_note_host(vmq_stream_get_address(stream),
+			                 "its address is not in \"from\" of the "
+			                 "listener, which only accepts proxies");
 			return false;
 		}
 		stream_wrap(stream, proxy_accept, GINT_TO_POINTER(layers->proxy_identifies));

@@ -40,8 +40,8 @@ void recent_note_refusal(const VmqClient *client, const char *mount, const char 
 
 /*
  * These list a connection by its host, after all other refusals: one that has sent no certificate although
- * one is required, one that a limit has refused, and one that has failed before its login was checked.
- * The last function also counts it.
+ * one is required, one that a limit or its address has refused, and one that has failed before its login
+ * was checked. The last function also counts it.
  */
 void recent_note_uncertified(const char *address);
 void recent_note_host(const char *address, const char *why);

@@ -9,6 +9,8 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include <vibemq/http.h>
+
 /* The most that is encrypted before it is sent. */
 #define ENCRYPT_AT_ONCE (64 * 1024)
 
@@ -28,6 +30,7 @@ typedef struct {
 	SSL        *ssl;
 	VmqTls     *context;
 	Buf         encrypted;      /* bytes that `lower` has not taken yet */
+	Buf           first;          /* what OpenSSL has not taken yet of a client's first bytes */
 	size_t      n_without_data; /* bytes that this read has received since the last data */
 	size_t      packet_left;    /* bytes of a packet that has begun in an earlier record */
 	bool        is_at_end;      /* `lower` is */
@@ -46,26 +49,51 @@ typedef struct {
 
 /* ---- between OpenSSL and the transport below ---- */
 
-static int
-bio_read(BIO *bio, char *into, size_t room, size_t *size)
+/* Returns the number of bytes; 0: there are none. */
+static size_t
+receive(Tls *tls, BIO *bio, void *into, size_t room)
 {
-	Tls    *tls = BIO_get_data(bio);
 	ssize_t n = -1;
 
-	BIO_clear_retry_flags(bio);
 	errno = EAGAIN;
 	if (!tls->is_drained && tls->n_without_data < BYTES_WITHOUT_DATA)
 		n = tls->lower->ops->read(tls->lower, into, room);
-	*size = n > 0 ? (size_t) n : 0;
-	tls->n_without_data += *size;
-	if (n > 0 && !tls->has_received)
-		tls->is_health_check = health_check_matches((VmqBytes){(uint8_t *) into, *size});
+
+	size_t size = n > 0 ? (size_t) n : 0;
+
+	tls->n_without_data += size;
 	tls->has_received |= n > 0;
 	tls->is_at_end = n == 0;
-	tls->is_drained |= n > 0 && *size < room && !tls->lower->has_unread;
+	tls->is_drained |= n > 0 && size < room && !tls->lower->has_unread;
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		BIO_set_retry_read(bio);
-	return n > 0;
+	return size;
+}
+
+/*
+ * Some versions of OpenSSL ask only for the header of a record, which is too little to recognise a health
+ * check. So the first read has its own buffer. That is empty before a server's handshake can wait or end.
+ */
+static int
+bio_read(BIO *bio, char *into, size_t room, size_t *size)
+{
+	Tls *tls = BIO_get_data(bio);
+
+	BIO_clear_retry_flags(bio);
+	if (tls->has_received ? buf_size(&tls->first) == 0 : !SSL_is_server(tls->ssl))
+		return (*size = receive(tls, bio, into, room)) > 0;
+	if (!tls->has_received) {
+		uint8_t *first = buf_reserve(&tls->first, VMQ_HTTP_HEAD_MAX);
+
+		buf_added(&tls->first, receive(tls, bio, first, VMQ_HTTP_HEAD_MAX));
+		tls->is_health_check = health_check_matches(buf_bytes(&tls->first));
+	}
+	*size = MIN(room, buf_size(&tls->first));
+	memcpy(into, buf_bytes(&tls->first).data, *size);
+	buf_consume(&tls->first, *size);
+	if (buf_size(&tls->first) == 0)
+		buf_free(&tls->first);
+	return *size > 0;
 }
 
 /* Takes everything, so OpenSSL never has to write a record again. */
@@ -150,6 +178,10 @@ explain_client(int reason)
 		return "it cannot verify a signature: it may trust another authority of the same "
 		       "name "
 		       "(alert decrypt error)";
+	case SSL_R_TLSV1_ALERT_INTERNAL_ERROR: /* libmosquitto 2.0 sends it for a wrong host name */
+		return "it may reject the broker's certificate: check its host name (alert "
+		       "internal "
+		       "error)";
 	case SSL_R_UNSUPPORTED_PROTOCOL:
 	case SSL_R_VERSION_TOO_LOW:
 		return "its TLS version is older than tls.min_version of the listener (unsupported "
@@ -696,6 +728,7 @@ tls_close(Transport *transport)
 	SSL_free(tls->ssl);
 	vmq_tls_free(tls->context);
 	buf_free(&tls->encrypted);
+	buf_free(&tls->first);
 	g_free(tls->credential.identity);
 	g_free(tls->user);
 	X509_free(tls->offered);
