@@ -2,14 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """config_check.py - vibemqd --check-config finds the ports and certificates with which a start would not work"""
 import os
+import select
 import socket
 import subprocess
 
 from lib import machine
 from lib.control import ask, with_control
-from lib.daemon import Daemon
+from lib.daemon import Daemon, shadow
 from lib.secure import Authority
-from lib.tap import PATIENCE, run, test
+from lib.tap import PATIENCE, run, skip, test
 
 AS_ME = ["--user", "root"] if os.getuid() == 0 else []
 ANY = "127.0.0.1:0"
@@ -141,6 +142,23 @@ def a_certificate_that_is_not_valid_yet_is_found_beside_the_running_broker_which
             listener["tls"] = files.certificate("good")
             broker.reload()
             assert not [line for line in ask(broker, "health") if "warning" in line]
+
+
+@test
+def kafka_properties_that_contradict_each_other_cause_a_warning():
+    def exporting(*properties):
+        return {"plugins": [{"name": "export", "to": [{"kafka": "127.0.0.1:%d" % free_port(),
+                                                       "properties": list(properties)}]}]}
+    if shadow() > 1:
+        skip("the thread sanitizer crashes in the C11 threads of librdkafka")
+    for written, word in (("max.in.flight.requests.per.connection=10", "max.in.flight"), ("retries=0", "retries"),
+                          ("message.timeout.ms=500", "linger.ms")):
+        done = check(exporting(written))
+        assert done.returncode == 0 and done.stderr.count("cannot send") == 1 and word in done.stderr, done
+    assert "cannot send" not in check(exporting("enable.idempotence=false", "retries=0")).stderr
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        assert check(exporting("metadata.broker.list=127.0.0.1:%d" % server.getsockname()[1])).returncode == 0
+        assert not select.select([server], [], [], 0)[0], "the check has connected to Kafka"
 
 
 run()

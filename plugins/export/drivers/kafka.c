@@ -10,6 +10,8 @@
 #include "common/driver.h"
 
 #include <librdkafka/rdkafka.h>
+#include <vibemq/broker.h>
+#include <vibemq/log.h>
 
 #define ERROR_SIZE  512
 #define METADATA_MS 1000
@@ -473,6 +475,39 @@ find_fault(Settings *settings)
 	return NULL;
 }
 
+#ifdef __SANITIZE_THREAD__ /* it crashes in the C11 threads of librdkafka */
+#	define MAY_MAKE_PRODUCER false
+#else
+#	define MAY_MAKE_PRODUCER true
+#endif
+
+/*
+ * librdkafka compares the properties with each other only when it makes a producer. This one has no
+ * servers, and runs no kinit. Takes `conf`.
+ */
+static void
+warn_of_conflict(const Settings *settings, rd_kafka_conf_t *conf)
+{
+	char    text[ERROR_SIZE];
+	Attempt attempt = {.settings = settings};
+
+	set(conf, "bootstrap.servers", "", text);
+	set(conf, "sasl.kerberos.min.time.before.relogin", "0", text);
+	rd_kafka_conf_set_log_cb(conf, NULL);
+
+	rd_kafka_t *producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, text, ERROR_SIZE);
+
+	if (producer != NULL) {
+		rd_kafka_destroy(producer);
+		return;
+	}
+	rd_kafka_conf_destroy(conf);
+	attempt_fail(&attempt, "%s", text); /* hides the secrets */
+	vmq_warn("export", "%s: cannot send to Kafka, so its messages would wait: %s",
+	         settings->name, attempt.error);
+	g_free(attempt.error);
+}
+
 static bool
 kafka_check(Settings *settings, const VmqConf *conf, GError **error)
 {
@@ -484,7 +519,10 @@ kafka_check(Settings *settings, const VmqConf *conf, GError **error)
 		vmq_conf_set_error(conf, error, NULL, "%s", fault != NULL ? fault : text);
 		return false;
 	}
-	rd_kafka_conf_destroy(made);
+	if (vmq_checks_all() && MAY_MAKE_PRODUCER)
+		warn_of_conflict(settings, made);
+	else
+		rd_kafka_conf_destroy(made);
 	return true;
 }
 
