@@ -93,6 +93,13 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 
 /* ---- listeners ---- */
 
+static void
+put_expiry(VmqAnswer *answer, const char *key, int64_t left_s)
+{
+	if (left_s != INT64_MAX)
+		vmq_answer_number(answer, key, left_s);
+}
+
 static VmqAnswerState
 run_listeners(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -105,8 +112,10 @@ run_listeners(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64
 		vmq_answer_line(answer, "listener");
 		vmq_answer_text(answer, "listener", info.address);
 		vmq_answer_number(answer, "connections", info.n_connections);
-		if (info.expires_s != INT64_MAX)
-			vmq_answer_number(answer, "certificate_expires_s", info.expires_s);
+		put_expiry(answer, "certificate_expires_s", info.expires.certificate_s);
+		put_expiry(answer, "client_ca_expires_s", info.expires.client_ca_s);
+		put_expiry(answer, "crl_expires_s", info.expires.crl_s);
+		put_expiry(answer, "first_expires_s", info.expires.first_s);
 	}
 	return VMQ_ANSWER_DONE;
 }

@@ -3,6 +3,7 @@
 """console_certificates.py - the console shows refused logins and the certificates of clients, in Chromium"""
 import contextlib
 import socket
+import time
 
 from lib import packet as p
 from lib.console import given, look, open_page
@@ -13,10 +14,10 @@ from lib.tap import run, test, within
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
 
 
-def add_listener(broker, files):
+def add_listener(broker, files, **more):
     broker.stop()
     broker.settings["listeners"] = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "tls": {
-        **files.certificate("server", days=100), "client_ca": files.path("ca.pem"), "identity": "cn"}}]
+        **files.certificate("server", days=100), "client_ca": files.path("ca.pem"), "identity": "cn", **more}}]
     broker.start()
 
 
@@ -53,6 +54,22 @@ def refused_certificates_are_on_the_overview_as_text_and_a_useless_client_ca_is_
         broker.reload()
         browser.click("nav a", "Overview")
         assert "Degraded" in browser.sees(".verdict", "has no valid authority")
+
+
+@test
+@within(240)
+def a_revocation_list_that_is_due_is_named_apart_from_the_certificate(broker):
+    with Authority() as files:
+        renew_authority(files, "works")
+        end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 5.5 * 86400))
+        files.run("ca", *files.new_signer(), "-gencrl", "-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", end,
+                  "-out", "crl.pem")
+        add_listener(broker, files, crl=files.path("crl.pem"))
+        browser = open_page(broker, "Overview")
+        assert "expires in 5 days" in browser.sees("main", "the crl of")
+        browser.click("nav a", "Cluster")
+        browser.sees("[data-title='Revocation list']", "expires in 5 days")
+        browser.sees("[data-title=Certificate]", "expires in 99 days")
 
 
 @test

@@ -413,8 +413,8 @@ make_context(void)
 		       &(TlsSettings){.certificates = &certificate, .n_certificates = 1}, &error);
 
 	ck_assert_msg(context != NULL, "%s", error != NULL ? error->message : "");
-	ck_assert_int_gt(tls_context_expires_s(context), 3500);
-	ck_assert_int_le(tls_context_expires_s(context), 3600);
+	ck_assert_int_gt(tls_context_get_times(context).certificate_s, 3500);
+	ck_assert_int_le(tls_context_get_times(context).certificate_s, 3600);
 	return context;
 }
 

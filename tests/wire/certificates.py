@@ -62,7 +62,7 @@ def only_what_clients_need_of_a_chain_changes_the_verdict():
                 broker.reload()
                 assert bool(reasons(broker)) == is_broken, (len(above), is_broken)
                 assert (ask(broker, "listeners")[1]["certificate_expires_s"] < 0) == is_broken
-                assert re.search("error .*crl has expired" if is_broken else "warn .*further .* has expired",
+                assert re.search("error .*a certificate has expired" if is_broken else "warn .*further .* has expired",
                                  broker.log()[before:]), broker.log()
 
 
@@ -129,7 +129,9 @@ def a_client_ca_without_a_valid_root_changes_the_verdict_until_a_reload_mends_it
                 before = len(broker.log())
                 broker.reload()
                 assert ["client_ca" in reason for reason in reasons(broker)] == [True] * (days < 0), (days, line)
-                left_s = ask(broker, "listeners")[1]["certificate_expires_s"]
+                line_of_listener = ask(broker, "listeners")[1]
+                left_s = line_of_listener["client_ca_expires_s"]
+                assert round(line_of_listener["certificate_expires_s"] / DAY_S) == LONG
                 assert left_s < 0 if days < 0 else round(left_s / DAY_S) == days, (days, left_s)
                 assert re.search(line, broker.log()[before:]) if line else "client_ca" not in broker.log()[before:]
 

@@ -120,7 +120,7 @@ def a_reload_brings_a_new_certificate_and_keeps_connections():
 @test
 def a_certificate_that_expires_soon_is_in_the_log():
     with brokers(tls=certified) as (broker, _):
-        assert broker.logged("warn +listener: 127.0.0.1:\\d+: a certificate or the crl expires in \\d days"), broker.log()
+        assert broker.logged("warn +listener: 127.0.0.1:\\d+: a certificate expires in \\d days"), broker.log()
 
 
 @test
@@ -129,7 +129,7 @@ def the_log_tells_when_a_certificate_expires():
         broker = with_clock(Daemon({"listeners": [{"address": "127.0.0.1:0", "tls": authority.certificate("server")}]}))
         set_clock(broker, 2 * 86400 - 3)
         with broker:
-            wait_until(lambda: broker.logged("error +listener: .* a certificate or the crl has expired"), 20, broker.log)
+            wait_until(lambda: broker.logged("error +listener: .* a certificate has expired"), 20, broker.log)
 
 
 @test

@@ -87,9 +87,13 @@ function map_sections(map, members) {
 		], journals, 'There are no journals yet.')))];
 }
 
+const expiry = (s) => s != null && (s < 0 ? pill('bad', 'expired') : 'expires in ' + duration(s));
+
 const listeners = (lines) => section('Listeners', null, h('div.card.list', table([
 	{title: 'Address', kind: 'main', get: (line) => line.listener}, NODE,
-	{title: 'Certificate', get: ({certificate_expires_s: s}) => s != null && (s < 0 ? pill('bad', 'expired') : 'expires in ' + duration(s))},
+	{title: 'Certificate', get: (line) => expiry(line.certificate_expires_s)},
+	{title: 'Client CA', get: (line) => expiry(line.client_ca_expires_s)},
+	{title: 'Revocation list', get: (line) => expiry(line.crl_expires_s)},
 	{title: 'Connections', kind: 'number', get: (line) => number(line.connections)},
 ], lines, 'There are no listeners.')));
 

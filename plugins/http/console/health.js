@@ -75,9 +75,11 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	for (const error of status.errors)
 		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
 	check_nodes(add, nodes, health.of('warning'));
-	for (const {node, listener, certificate_expires_s: s} of listeners)
+	for (const {node, listener, first_expires_s: s, crl_expires_s, client_ca_expires_s} of listeners) {
+		const what = s === crl_expires_s ? 'the crl' : s === client_ca_expires_s ? 'client_ca' : 'a certificate';
 		if (s >= 0 && s < CERTIFICATE_WARNING_S)
-			add('warn', node, `a certificate, crl or client_ca of ${listener} expires in ${duration(s)}`, 'cluster');
+			add('warn', node, `${what} of ${listener} expires in ${duration(s)}`, 'cluster');
+	}
 	for (const bridge of bridges.filter((bridge) => bridge_level(bridge) === 'bad'))
 		add('bad', bridge.node, `the bridge ${bridge.bridge} is not connected`, 'bridges');
 	if (flapping.length)

@@ -145,9 +145,3 @@ layers_get_tls(const Layers *layers)
 {
 	return layers->tls;
 }
-
-int64_t
-layers_expire_s(const Layers *layers)
-{
-	return layers->tls != NULL ? tls_context_expires_s(layers->tls) : INT64_MAX;
-}

@@ -47,6 +47,3 @@ bool layers_have_proxy(const Layers *layers); /* accepts NULL */
 bool layers_trust_forwarder(const Layers *layers, const char *address);
 
 const VmqTls *layers_get_tls(const Layers *layers); /* NULL: there is none */
-
-/* Seconds until a certificate expires; INT64_MAX: there is none. */
-int64_t layers_expire_s(const Layers *layers);

@@ -531,8 +531,9 @@ listeners_get(unsigned i, ListenerInfo *info)
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
 		if (listener->state != LISTENER_OPEN || listener->owner != NULL || i-- > 0)
 			continue;
-		*info = (ListenerInfo){listener->address, listener_count(listener, 0),
-		                       layers_expire_s(atomic_load(&listener->layers))};
+		*info = (ListenerInfo){
+			listener->address, listener_count(listener, 0),
+			tls_context_get_times(layers_get_tls(atomic_load(&listener->layers)))};
 		return true;
 	}
 	return false;

@@ -90,7 +90,7 @@ void listeners_note_certificates(void);
 typedef struct {
 	const char *address; /* as configured, interned */
 	unsigned    n_connections;
-	int64_t expires_s; /* until the first of its certificates expires; INT64_MAX: there is none */
+	TlsTimes    expires;
 } ListenerInfo;
 
 /* The open listener with the number `i`, counted from 0. False: there are no more. */

@@ -9,8 +9,7 @@
 #include <vibemq/loop.h>
 
 #define DAY_S     86400
-#define WARNING_S (14 * DAY_S)
-#define REREAD_MS 60000 /* only a file that expires within WARNING_S is read again */
+#define REREAD_MS 60000 /* only a file that expires within TLS_WARNING_S is read again */
 
 typedef enum {
 	VALID,
@@ -23,11 +22,13 @@ typedef enum {
 	NO_VALID_ROOT,
 } State;
 
+typedef enum { OWN_CHAIN, CLIENT_CA, CRL } Subject;
+
 typedef struct {
 	char     *kind, *name;
 	char     *path; /* NULL: only a reload renews it */
 	TlsExpiry expiry;
-	bool      is_client_ca;
+	Subject   subject;
 	bool      is_optional; /* the listener accepts clients without a certificate, too */
 	State     logged;
 	int64_t   logged_ms, read_ms;
@@ -51,9 +52,9 @@ get_state(TlsExpiry expiry)
 		return NO_VALID_ROOT;
 	if (needed_s >= 0 && get_left_s(expiry.valid_from_s) > 0)
 		return NOT_YET_VALID;
-	if (needed_s < WARNING_S)
+	if (tls_expiry_is_due(expiry))
 		return needed_s < 0 ? EXPIRED : EXPIRES;
-	return any_s < 0 ? SPARE_EXPIRED : any_s < WARNING_S ? SPARE_EXPIRES : VALID;
+	return any_s < 0 ? SPARE_EXPIRED : any_s < TLS_WARNING_S ? SPARE_EXPIRES : VALID;
 }
 
 static void
@@ -61,9 +62,9 @@ log_state(const Owner *owner, State state)
 {
 	int64_t     left_s = get_left_s(owner->expiry.needed_s);
 	bool        is_listener = g_str_equal(owner->kind, CERTIFICATE_OF_LISTENER);
-	const char *what = owner->is_client_ca ? "the last authority in client_ca"
-	                   : is_listener       ? "a certificate or the crl"
-	                                       : "a certificate";
+	const char *what = owner->subject == CLIENT_CA ? "the last authority in client_ca"
+	                   : owner->subject == CRL     ? "the crl"
+	                                               : "a certificate";
 	const char *effect = owner->is_optional ? "clients that send a certificate cannot connect"
 	                     : is_listener      ? "clients cannot connect"
 	                                        : "new connections fail";
@@ -92,7 +93,7 @@ log_state(const Owner *owner, State state)
 		vmq_warn(owner->kind, "%s: %s expires in %d %s: renew it and send SIGHUP",
 		         owner->name, what, (int) (left_s / (left_s >= DAY_S ? DAY_S : 60)),
 		         left_s >= DAY_S ? "days" : "minutes");
-	else if (state != VALID && owner->is_client_ca)
+	else if (state != VALID && owner->subject == CLIENT_CA)
 		vmq_warn(owner->kind,
 		         "%s: the last intermediate authority in client_ca %s, which locks out the "
 		         "clients that need it: renew or remove it, and send SIGHUP",
@@ -116,12 +117,12 @@ log_if_due(Owner *owner)
 	log_state(owner, state);
 }
 
-/* `verifier` is the context whose client_ca this is, or NULL. */
+/* `verifier` is the context whose client_ca or crl this is, or NULL. */
 static void
-add(const char *kind, const char *name, const char *path, TlsExpiry expiry, const SSL_CTX *verifier)
+add(const char *kind, const char *name, const char *path, TlsExpiry expiry, Subject subject,
+    const SSL_CTX *verifier)
 {
-	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path), expiry,
-	               .is_client_ca = verifier != NULL};
+	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path), expiry, subject};
 
 	owner.is_optional = verifier != NULL &&
 	                    !(SSL_CTX_get_verify_mode(verifier) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT);
@@ -138,9 +139,11 @@ void
 vmq_certificates_add(const char *kind, const char *name, const VmqTls *tls)
 {
 	if (tls != NULL && tls->expiry.needed_s != INT64_MAX)
-		add(kind, name, NULL, tls->expiry, NULL);
+		add(kind, name, NULL, tls->expiry, OWN_CHAIN, NULL);
 	if (tls != NULL && tls->client_ca.needed_s != INT64_MAX)
-		add(kind, name, NULL, tls->client_ca, tls->ssl->pdata[0]);
+		add(kind, name, NULL, tls->client_ca, CLIENT_CA, tls->ssl->pdata[0]);
+	if (tls != NULL && tls->revocations->len > 0)
+		add(kind, name, NULL, tls->crl, CRL, tls->ssl->pdata[0]);
 }
 
 /* The owner reports a file that cannot be used, when it connects. */
@@ -150,7 +153,7 @@ vmq_certificates_add_file(const char *kind, const char *name, const char *path)
 	TlsExpiry expiry;
 
 	if (path != NULL && tls_expiry_read_file(path, &expiry))
-		add(kind, name, path, expiry, NULL);
+		add(kind, name, path, expiry, OWN_CHAIN, NULL);
 }
 
 void
@@ -176,9 +179,9 @@ certificates_get(unsigned i, CertificateInfo *info)
 	const Owner *owner = g_slist_nth_data(owners, i);
 
 	if (owner != NULL)
-		*info = (CertificateInfo){owner->kind, owner->name,
-		                          tls_expiry_get_left_s(owner->expiry), owner->is_client_ca,
-		                          get_state(owner->expiry) == NOT_YET_VALID};
+		*info = (CertificateInfo){
+			owner->kind, owner->name, tls_expiry_get_left_s(owner->expiry),
+			owner->subject == CLIENT_CA, get_state(owner->expiry) == NOT_YET_VALID};
 	return owner != NULL;
 }
 

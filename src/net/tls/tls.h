@@ -96,11 +96,15 @@ char *tls_doubt_ciphers(const char *list, bool is_1_3);
  */
 const char *tls_context_find_revocation(const VmqTls *context, const TlsCredential *credential);
 
-/*
- * Returns the seconds until the first certificate expires that the other end needs, or the last
- * authority of client_ca. The result is negative if that has happened, or no authority is valid yet.
- */
-int64_t tls_context_expires_s(const VmqTls *context);
+/* Seconds until something expires, which are negative after that. INT64_MAX: there is none. */
+typedef struct {
+	int64_t certificate_s; /* the first one that the other end needs */
+	int64_t client_ca_s;   /* the last authority; also negative if none is valid yet */
+	int64_t crl_s;
+	int64_t first_s; /* the least of these; a crl counts only once it is due for renewal */
+} TlsTimes;
+
+TlsTimes tls_context_get_times(const VmqTls *context); /* accepts NULL */
 
 /*
  * The ends of TLS, of a server and of a client, above `lower`, which they take over. `context` is a

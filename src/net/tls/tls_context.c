@@ -91,10 +91,8 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		X509_CRL *crl = X509_OBJECT_get0_X509_CRL(
 			sk_X509_OBJECT_value(X509_STORE_get0_objects(store), i));
 
-		if (crl == NULL)
-			continue;
-		tls_expiry_note(&context->expiry, X509_CRL_get0_nextUpdate(crl), true);
-		tls_expiry_note_start(&context->expiry, X509_CRL_get0_lastUpdate(crl));
+		if (crl != NULL)
+			tls_expiry_note_crl(&context->crl, crl);
 	}
 	return true;
 }
@@ -167,7 +165,7 @@ make_context(TlsIdentity identity)
 	context->authorities = g_ptr_array_new();
 	context->revocations = g_ptr_array_new();
 	context->bio = tls_bio_method();
-	context->expiry = context->client_ca = TLS_NO_EXPIRY;
+	context->expiry = context->client_ca = context->crl = TLS_NO_EXPIRY;
 	context->identity = identity;
 	return context;
 }
@@ -379,9 +377,18 @@ vmq_tls_free(VmqTls *context)
 	g_free(context);
 }
 
-int64_t
-tls_context_expires_s(const VmqTls *context)
+TlsTimes
+tls_context_get_times(const VmqTls *context)
 {
-	return MIN(tls_expiry_get_left_s(context->expiry),
-	           tls_expiry_get_left_s(context->client_ca));
+	if (context == NULL)
+		return (TlsTimes){INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX};
+
+	TlsTimes times = {tls_expiry_get_left_s(context->expiry),
+	                  tls_expiry_get_left_s(context->client_ca),
+	                  tls_expiry_get_left_s(context->crl)};
+
+	times.first_s = MIN(times.certificate_s, times.client_ca_s);
+	if (tls_expiry_is_due(context->crl))
+		times.first_s = MIN(times.first_s, times.crl_s);
+	return times;
 }

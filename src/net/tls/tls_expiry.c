@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls_expiry.c - when a chain of certificates stops working */
+/* tls_expiry.c - when a chain of certificates or a revocation list stops working */
 #include "net/tls/tls_priv.h"
 
 #include "base/clock.h"
@@ -32,25 +32,29 @@ tls_expiry_get_left_s(TlsExpiry expiry)
 	return now_s < expiry.start_s ? -1 : expiry.needed_s - now_s;
 }
 
-void
-tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end, bool is_needed)
+bool
+tls_expiry_is_due(TlsExpiry expiry)
 {
-	if (end == NULL)
-		return;
-
-	int64_t end_s = tls_expiry_to_unix(end);
-
-	expiry->any_s = MIN(expiry->any_s, end_s);
-	if (is_needed)
-		expiry->needed_s = MIN(expiry->needed_s, end_s);
+	return clock_wall_ms() / 1000 > expiry.due_s;
 }
 
-void
-tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start)
+static void
+note_needed(TlsExpiry *expiry, int64_t start_s, int64_t end_s, int64_t warning_s)
 {
-	int64_t start_s = tls_expiry_to_unix(start);
-
 	expiry->valid_from_s = MAX(expiry->valid_from_s, start_s);
+	expiry->needed_s = MIN(expiry->needed_s, end_s);
+	expiry->due_s = MIN(expiry->due_s, end_s - warning_s);
+}
+
+/* A list often lasts only a week or a day, so it is due in the last quarter of its time. */
+void
+tls_expiry_note_crl(TlsExpiry *expiry, const X509_CRL *crl)
+{
+	const ASN1_TIME *end = X509_CRL_get0_nextUpdate(crl);
+	int64_t          start_s = tls_expiry_to_unix(X509_CRL_get0_lastUpdate(crl));
+	int64_t          end_s = end != NULL ? tls_expiry_to_unix(end) : INT64_MAX;
+
+	note_needed(expiry, start_s, end_s, CLAMP(end_s / 4 - start_s / 4, 0, TLS_WARNING_S));
 }
 
 /* Of several copies of the issuer, the one that is valid longest. NULL: the chain has none. */
@@ -90,13 +94,15 @@ tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl)
 
 	SSL_CTX_get0_chain_certs(ssl, &chain);
 	for (int i = 0; i < sk_X509_num(chain); i++)
-		tls_expiry_note(expiry, X509_get0_notAfter(sk_X509_value(chain, i)), false);
+		expiry->any_s =
+			MIN(expiry->any_s,
+		            tls_expiry_to_unix(X509_get0_notAfter(sk_X509_value(chain, i))));
 	/* A root is its own issuer, so only the length of the chain ends the search there. */
 	for (int depth = 0; cert != NULL && depth <= MAX(sk_X509_num(chain), 0) &&
 	                    !may_be_cross_signature(cert, depth);
 	     depth++) {
-		tls_expiry_note(expiry, X509_get0_notAfter(cert), true);
-		tls_expiry_note_start(expiry, X509_get0_notBefore(cert));
+		note_needed(expiry, tls_expiry_to_unix(X509_get0_notBefore(cert)),
+		            tls_expiry_to_unix(X509_get0_notAfter(cert)), TLS_WARNING_S);
 		cert = find_issuer(chain, cert);
 	}
 }
@@ -134,7 +140,8 @@ tls_expiry_of_authorities(X509_STORE *store)
 	}
 	sk_X509_pop_free(all, X509_free);
 	return (TlsExpiry){MAX(until_s, 0),
-	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s, 0};
+	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s, 0,
+	                   MAX(until_s, 0) - TLS_WARNING_S};
 }
 
 bool

@@ -17,17 +17,22 @@
 /* When the first of some certificates expires, in Unix time. */
 typedef struct {
 	int64_t needed_s; /* of those without which the other end certainly refuses the connection */
-	int64_t any_s;    /* also of old copies, and of what may be a cross-signature */
+	int64_t any_s; /* of the rest of a chain, with old copies and what may be a cross-signature */
 	int64_t start_s; /* only for authorities: before this time none is valid; INT64_MAX: no root */
 	int64_t valid_from_s; /* not for authorities: the latest start of those that are needed */
+	int64_t due_s;        /* from this time on, the operator is warned of `needed_s` */
 } TlsExpiry;
 
-#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0, 0})
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX, 0, 0, INT64_MAX})
+
+/* So long before a certificate expires, it is due for renewal. */
+#define TLS_WARNING_S (14 * 86400)
 
 int64_t tls_expiry_to_unix(const ASN1_TIME *time); /* 0: it is malformed */
 
 /* Returns the seconds until `needed_s`, which are negative after it; -1 before `start_s`; INT64_MAX for no end. */
 int64_t tls_expiry_get_left_s(TlsExpiry expiry);
+bool    tls_expiry_is_due(TlsExpiry expiry);
 
 /*
  * Returns the present or next period in which the store always has a valid root, or else the last one.
@@ -35,9 +40,7 @@ int64_t tls_expiry_get_left_s(TlsExpiry expiry);
  */
 TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
 
-void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,
-                     bool is_needed);                           /* `end` may be NULL */
-void tls_expiry_note_start(TlsExpiry *expiry, const ASN1_TIME *start);
+void tls_expiry_note_crl(TlsExpiry *expiry, const X509_CRL *crl);
 void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
 bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
 
@@ -58,6 +61,7 @@ struct VmqTls {
 	BIO_METHOD     *bio;
 	TlsExpiry       expiry;
 	TlsExpiry       client_ca;
+	TlsExpiry       crl;
 	TlsIdentity     identity;
 	TlsRecords      records;
 	char           *checksum; /* of settings and certificates; NULL: no session is resumed */

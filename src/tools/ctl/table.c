@@ -448,6 +448,8 @@ table_add(Table *table, JsonObject *line, bool is_record)
 
 	if (g_strcmp0(type, "status") == 0 || g_strcmp0(type, "peer") == 0)
 		json_object_remove_member(line, "code"); /* people read the state */
+	if (g_strcmp0(type, "listener") == 0)
+		json_object_remove_member(line, "first_expires_s"); /* it repeats a column */
 	name_by_owner(line);
 	if (is_record) {
 		begin_table(table);
