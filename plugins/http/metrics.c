@@ -37,7 +37,7 @@ static const Series all_series[] = {
 	{"vibemq_listener_connections", "Connections at each listener", "listener", "listener",
          "connections", NULL},
 	{"vibemq_listener_certificate_seconds", "The time until a certificate expires", "listener",
-         "listener", "certificate_expires_s", NULL},
+         "listener", "first_expires_s", NULL},
 	{"vibemq_plugin_certificate_seconds", "The time until a certificate of a plugin expires",
          "certificate", "owner", "expires_s", NULL},
 	{"vibemq_setting_differs_seconds", "How long the nodes have differed in the setting",
