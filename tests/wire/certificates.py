@@ -8,7 +8,7 @@ import time
 
 from lib.clock import set_clock, with_clock
 from lib.cluster import free_port
-from lib.control import ask, with_control
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.secure import Authority
 from lib.tap import run, test
@@ -172,6 +172,37 @@ def the_verdict_follows_a_client_ca_that_expires_while_the_broker_runs():
             set_clock(broker, 2 * DAY_S)
             wait_until(lambda: broker.logged("error .*client_ca has expired"), 20, broker.log)
             assert "has no valid authority" in reasons(broker)[0]
+
+
+@test
+def a_revocation_list_has_its_own_expiry_and_is_due_in_the_last_quarter_of_its_time():
+    with Authority() as files:
+        settings = trusting(files, make_root(files, "root", -DAY_S, 2 * LONG * DAY_S))
+        settings["listeners"][1]["tls"]["crl"] = files.path("crl.pem")
+
+        def issue_list(from_days, until_days):
+            first, last = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * DAY_S))
+                           for days in (from_days, until_days))
+            files.run("ca", *files.new_signer(), "-gencrl", "-crl_lastupdate", first, "-crl_nextupdate", last,
+                      "-out", "crl.pem")
+        issue_list(0, 7)
+        broker = with_control(Daemon({**settings, "plugins": []}))
+        add_http(broker)
+        with broker:
+            for start, end, is_due in (0, 7, False), (0, 1, False), (-6, 1, True), (-300, 20, False), (-300, 10, True):
+                issue_list(start, end)
+                before = len(broker.log())
+                broker.reload()
+                line = ask(broker, "listeners")[1]
+                assert [round(line[name + "_expires_s"] / DAY_S) for name in ("certificate", "client_ca", "crl")] == [
+                    LONG, 2 * LONG, end], line
+                assert ("the crl expires in" in broker.log()[before:]) == is_due, broker.log()
+                check_alerts(broker, await_metrics(broker, "vibemq_listener_certificate_seconds"),
+                             *["VibemqCertificateExpires"] * is_due)
+            assert re.search("certificate expires +client ca expires +crl expires\n", vibemqctl(broker, "listeners"))
+            issue_list(-8, -1)
+            broker.reload()
+            assert len(reasons(broker)) == 1 and broker.logged("error .*the crl has expired, so clients that send a")
 
 
 run()

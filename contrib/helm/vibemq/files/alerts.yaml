@@ -238,8 +238,8 @@ groups:
         expr: vibemq_listener_certificate_seconds < 14 * 86400 or vibemq_plugin_certificate_seconds < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.listener }}{{ $labels.owner }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Renew it, and reload the broker. For a listener, check its crl and client_ca, too."
+          summary: "A certificate or revocation list of {{ $labels.listener }}{{ $labels.owner }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Renew it, and reload the broker. For a listener, \"vibemqctl listeners\" shows which file it is."
 
       # It expects a daily backup. Remove "> 0" to include brokers that never had one.
       - alert: VibemqBackupOld
