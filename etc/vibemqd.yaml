@@ -221,7 +221,8 @@
 
   # The memory of the broker. At this limit it refuses new clients, subscriptions and retained messages,
   # and queues that cannot go to disk lose messages: see "When memory is short" in vibemqd.yaml(5).
-  # auto: 80 % of the limit of the control group, such as a container or a service. 0: no limit.
+  # auto: 80 % of the limit of the control group, such as a container or a service. Without one it is
+  # 80 % of the machine's memory, and only refuses new retained topics, sessions and subscriptions. 0: no limit.
 #  memory_limit: auto
 
   # -- retained messages

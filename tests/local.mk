@@ -94,7 +94,7 @@ EXTRA_DIST += tests/tsan.h tests/tsan.supp
 # All test programs in Python and shell, sorted.
 dist_check_SCRIPTS += tests/bench/sequences.py
 dist_check_SCRIPTS += tests/bench/vibemq-bench.py
-dist_check_SCRIPTS += tests/bounds/clients.py
+dist_check_SCRIPTS += tests/bounds/clients.py tests/bounds/loops.py
 dist_check_SCRIPTS += tests/clients/mosquitto_bridge.py
 dist_check_SCRIPTS += tests/clients/mosquitto_files.py
 dist_check_SCRIPTS += tests/clients/outages.py

@@ -141,7 +141,7 @@ VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
 VMQ_EXPORT void vmq_set_disk_hung(bool is_hung);
 VMQ_EXPORT bool vmq_disk_is_hung(void);
 
-/* limits.memory_limit in bytes; 0: there is none. Threads: any worker. */
+/* limits.memory_limit in bytes; 0: there is none, or it is taken from the machine. Threads: any worker. */
 VMQ_EXPORT uint64_t vmq_memory_get_limit(void);
 
 /*

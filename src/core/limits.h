@@ -181,6 +181,7 @@ typedef struct {
 
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)
 	uint64_t memory_limit; /* of the process, in bytes; 0: no limit */
+	uint64_t machine_memory_limit; /* "auto" without a control group: see growth.h; else 0 */
 	uint64_t node_memory_limit; /* a stand-in has none, but sizes its buffers by its node's */
 
 	/* Properties for MQTT 5 clients; NULL: none. They live as long as the configuration. */

@@ -19,6 +19,7 @@ libcore_la_SOURCES += src/core/publish_hook.c src/core/publish_hook.h src/core/s
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h src/core/capture.c src/core/capture.h
 libcore_la_SOURCES += src/core/denial_stats.c src/core/denial_stats.h
+libcore_la_SOURCES += src/core/growth.c src/core/growth.h
 libcore_la_SOURCES += src/core/intern.c src/core/intern.h
 libcore_la_SOURCES += src/core/replica_filter.c
 libcore_la_SOURCES += src/core/limits.c

@@ -359,7 +359,7 @@ trim(void)
 
 /*
  * A trim is due when the spare memory has grown by this part of the allocated memory. While the heaps have few free
- * bytes, a trim is quick, so any growth is enough. Otherwise each thread's heap would keep the memory of its highest peak.
+ * bytes, a trim is quick, so any growth is enough. The end of each other thread's heap stays: see memory_keep_blocks().
  */
 #define SPARE_DIVISOR   4
 #define SPARE_FEW_BYTES (16 * 1024 * 1024)
@@ -447,6 +447,42 @@ set_levels(uint64_t bytes, uint64_t limit)
 	reserve_measure(limit);
 }
 
+uint64_t
+memory_measure_machine(void)
+{
+	uint64_t      pages = (uint64_t) sysconf(_SC_PHYS_PAGES);
+	struct rlimit data = {RLIM_INFINITY, RLIM_INFINITY};
+
+	getrlimit(RLIMIT_DATA, &data);
+	return MIN(pages * (uint64_t) sysconf(_SC_PAGESIZE),
+	           data.rlim_cur != RLIM_INFINITY ? (uint64_t) data.rlim_cur : UINT64_MAX);
+}
+
+static uint64_t
+get_installed(void)
+{
+	uint64_t bytes = installed_bytes;
+
+	if (bytes == 0) {
+		uint64_t group = control_group_memory("/"), machine = memory_measure_machine();
+
+		installed_bytes = bytes = MIN(group, machine);
+	}
+	return bytes;
+}
+
+/* Bursts end, and queues that can be sealed go to disk. */
+static void
+measure_growth(uint64_t bytes)
+{
+	int64_t sealable =
+		reserve_closes_queues() ? 0 : vmq_counter_read(core.counters.queue_memory);
+	uint64_t passing =
+		children_bytes + MAX(burst_peak, burst_earlier_peak) + (uint64_t) MAX(sealable, 0);
+
+	growth_measure(bytes - MIN(bytes, passing));
+}
+
 static void
 on_look(void *unused)
 {
@@ -456,6 +492,7 @@ on_look(void *unused)
 	(void) unused;
 	n_admitted = 0;
 	set_levels(bytes, limit);
+	measure_growth(bytes);
 	is_tight = limit != 0 && hooks_has_claim() && bytes >= limit - limit / 10;
 	if (limit == 0) {
 		set_short(false, bytes, limit);
@@ -484,16 +521,29 @@ memory_look(void)
 {
 	const Limits *limits = core_limits(); /* NULL before core_start() */
 	uint64_t      limit = limits != NULL ? limits->memory_limit : 0;
+	uint64_t      growth_limit = limits != NULL ? growth_get_limit() : 0;
 
-	memory_until_look = (int64_t) MAX(limit / LOOK_PART, LOOK_BYTES);
-	if (limit == 0)
+	memory_until_look = (int64_t) MAX(growth_limit / LOOK_PART, LOOK_BYTES);
+	if (growth_limit == 0)
 		return;
 
 	uint64_t bytes = measure() + children_bytes;
 
+	measure_growth(bytes);
+	if (limit == 0)
+		return;
 	set_levels(bytes, limit);
 	if (bytes >= limit)
 		set_short(true, bytes, limit);
+}
+
+/* With a limit that is taken from the machine no timer measures, so a refusal looks again. */
+bool
+memory_stops_growth(GrowthKind kind)
+{
+	if (growth_is_stopped(kind) && core_limits()->memory_limit == 0)
+		memory_look();
+	return growth_is_stopped(kind);
 }
 
 void
@@ -505,6 +555,13 @@ memory_watch(void)
 		vmq_timer_set(spare_timer, SPARE_MIN_PAUSE_MS);
 	}
 	installed_bytes = 0;
+	on_look(NULL);
+}
+
+void
+memory_end_restore(void)
+{
+	on_trim(NULL);
 	on_look(NULL);
 }
 
@@ -521,20 +578,6 @@ uint64_t
 vmq_memory_get_limit(void)
 {
 	return MAX(core_limits()->memory_limit, core_limits()->node_memory_limit);
-}
-
-static uint64_t
-get_installed(void)
-{
-	uint64_t bytes = installed_bytes;
-
-	if (bytes == 0) {
-		uint64_t group = control_group_memory("/");
-		uint64_t pages = (uint64_t) sysconf(_SC_PHYS_PAGES);
-
-		installed_bytes = bytes = MIN(group, pages * (uint64_t) sysconf(_SC_PAGESIZE));
-	}
-	return bytes;
 }
 
 uint64_t

@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include "core/growth.h"
 
 /*
  * Called when memory is still short although free memory was returned to the kernel. It must free
@@ -53,6 +53,15 @@ typedef enum {
 
 MemoryForBursts memory_get_burst_level(void);
 void            memory_count_burst(int64_t bytes); /* bursts have taken this much, or freed it */
+
+/* The journal has been restored: returns the memory that this took, so that it refuses no client. Worker 0. */
+void memory_end_restore(void);
+
+/* The machine's memory in bytes, or "ulimit -d" if that is less. Any thread. */
+uint64_t memory_measure_machine(void);
+
+/* Whether no more of this kind may be added. Any worker. */
+bool memory_stops_growth(GrowthKind kind);
 
 bool memory_is_tight(void); /* also while it is short */
 bool memory_is_short(void);

@@ -115,8 +115,11 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 		*reason = refuse_to_retain(draft, "limits.max_retained_messages");
 		break;
 	case RETAINED_NO_MEMORY:
-		*reason = refuse_to_retain(draft, memory_is_short() ? "limits.memory_limit"
-		                                                    : RESERVE_NAME);
+		*reason = refuse_to_retain(
+			draft, memory_is_short() ? "limits.memory_limit"
+			       : reserve_level == RESERVE_OVER
+				       ? RESERVE_NAME
+				       : "the part of limits.memory_limit for new topics");
 		break;
 	}
 	/*

@@ -144,7 +144,9 @@ check_room(const Retained *store, const VmqMsg *msg, const VmqMsg *old)
 	if ((msg_origin(msg) != NULL ? memory_is_exhausted() : memory_is_short()) &&
 	    (is_additional || msg_bytes(msg) > msg_bytes(old)))
 		return RETAINED_NO_MEMORY;
-	if (reserve_level == RESERVE_OVER && is_additional && msg_origin(msg) == NULL && !msg->is_will)
+	if (is_additional && msg_origin(msg) == NULL &&
+	    ((reserve_level == RESERVE_OVER && !msg->is_will) ||
+	     memory_stops_growth(GROWTH_RETAINED)))
 		return RETAINED_NO_MEMORY;
 	return RETAINED_CHANGED;
 }
@@ -204,12 +206,20 @@ remove_tombstone(Retained *store, VmqMsg *msg)
 	store->tombstone_bytes -= msg_bytes(msg);
 }
 
+/* The tree has the topic once more, and a node for it. */
+static int64_t
+weigh(const VmqMsg *msg)
+{
+	return (int64_t) (msg_bytes(msg) + msg_topic(msg).size + 2 * sizeof(TreeNode));
+}
+
 static void
 store_msg(Retained *store, TreeNode *node, VmqMsg *msg)
 {
 	node->value = vmq_msg_ref(msg);
 	set_number(msg, ++store->newest);
 	reserve_count_retained(1, msg->payload_size);
+	growth_count(GROWTH_RETAINED, weigh(msg));
 	retained_sums_count(&store->sums, msg, origin_of(store, msg), 1);
 	if (is_tombstone(msg)) {
 		add_tombstone(store, msg);
@@ -228,6 +238,7 @@ remove_msg(Retained *store, TreeNode *node)
 		return NULL;
 	set_number(msg, 0);
 	reserve_count_retained(-1, msg->payload_size);
+	growth_count(GROWTH_RETAINED, -weigh(msg));
 	retained_sums_count(&store->sums, msg, origin_of(store, msg), -1);
 	if (is_tombstone(msg)) {
 		remove_tombstone(store, msg);

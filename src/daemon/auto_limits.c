@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* auto_limits.c - the limits that follow from the control group */
+/* auto_limits.c - the limits that follow from the control group or the machine */
 #include "daemon/auto_limits.h"
 
 #include "base/control_group.h"
+#include "core/memory.h"
 
 #include <vibemq/log.h>
 
 /*
- * The share of a control group's memory that the process may fill. The kernel also counts other
- * memory, such as socket buffers, and the process grows between two measurements.
+ * The share of a control group's or machine's memory that the process may fill. The kernel also counts
+ * other memory, such as socket buffers, and the process grows between two measurements.
  */
 #define MEMORY_SHARE_PERCENT 80
 
@@ -32,10 +33,12 @@ resolve_memory_limit(const Settings *settings)
 	logged_group = group;
 	if (group == CONTROL_GROUP_NO_LIMIT) {
 		limits.memory_limit = 0;
+		limits.machine_memory_limit = memory_measure_machine() / 100 * MEMORY_SHARE_PERCENT;
 		if (!is_logged)
 			vmq_info("broker",
-			         "limits.memory_limit: auto: there is no limit, because no control "
-			         "group sets one");
+			         "limits.memory_limit: auto: the limit is %" G_GUINT64_FORMAT
+			         " KiB, %d %% of the machine's memory; it only refuses growth",
+			         limits.machine_memory_limit / 1024, MEMORY_SHARE_PERCENT);
 		return limits;
 	}
 	limits.memory_limit = group / 100 * MEMORY_SHARE_PERCENT;

@@ -83,9 +83,8 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	vmq_answer_number(answer, "sent_per_s",
 	                  (int64_t) (sys_get_rate("load/publish/sent") + 0.5));
 	vmq_answer_number(answer, "memory_bytes", (int64_t) memory_now());
-	if (core_limits()->memory_limit != 0)
-		vmq_answer_number(answer, "memory_limit_bytes",
-		                  (int64_t) core_limits()->memory_limit);
+	if (growth_get_limit() != 0)
+		vmq_answer_number(answer, "memory_limit_bytes", (int64_t) growth_get_limit());
 	facts_put(answer);
 	health_put_down(request, answer);
 	return VMQ_ANSWER_DONE;

@@ -319,24 +319,37 @@ check_session(Conn *conn, const SessionOwner *owner)
 	return true;
 }
 
+/* NULL: the client may begin a session. */
+static const char *
+explain_no_session(const Conn *conn)
+{
+	if (memory_is_tight() && memory_admits_sessions())
+		return "this node takes no new sessions, because it uses 90 % of "
+		       "limits.memory_limit: add nodes, or raise the limit";
+	if (conn->request->expiry_s == 0)
+		return NULL;
+	if (reserve_level == RESERVE_OVER && memory_admits_sessions())
+		return "this node takes no new persistent sessions, because it uses " RESERVE_NAME
+		       ": add nodes, or raise the limit";
+	if (memory_stops_growth(GROWTH_SESSIONS))
+		return "this node takes no new persistent sessions, because it is near "
+		       "limits.memory_limit: \"vibemqctl health\" says what takes the memory";
+	return NULL;
+}
+
 /* A node that is nearly full serves only the sessions that there are. */
 static bool
 deny_if_full(Conn *conn, const SessionOwner *owner)
 {
-	bool has_session, is_tight = memory_is_tight();
-	bool is_burden = reserve_level == RESERVE_OVER && conn->request->expiry_s > 0;
+	const char *why = explain_no_session(conn);
+	bool        has_session;
 
-	if (!(is_tight || is_burden) || !memory_admits_sessions() ||
-	    client_is_inside(&conn->client) || !session_is_claimable(owner, &has_session) ||
-	    has_session)
+	if (why == NULL || client_is_inside(&conn->client) ||
+	    !session_is_claimable(owner, &has_session) || has_session)
 		return false;
 	vmq_counter_add(core.counters.refused_memory, 1);
 	conn_set_outage(conn, OUTAGE_MEMORY);
-	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
-	          is_tight ? "this node takes no new sessions, because it uses 90 % of "
-	                     "limits.memory_limit: add nodes, or raise the limit"
-	                   : "this node takes no new persistent sessions, because it uses " RESERVE_NAME
-	                     ": add nodes, or raise the limit");
+	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED, why);
 	return true;
 }
 
@@ -506,7 +519,7 @@ claim_session(Conn *conn)
 
 	if (!hooks_has_claim()) {
 		/* At the limit it was admitted only because it might have a session. */
-		if (!(conn->request->clean_start && memory_is_short() && deny_if_full(conn, &owner)))
+		if (!(conn->request->clean_start && deny_if_full(conn, &owner)))
 			attach_session(conn);
 		return;
 	}

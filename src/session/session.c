@@ -112,6 +112,13 @@ stop_scans(Session *session)
 	g_clear_pointer(&session->scans, retained_scans_free);
 }
 
+/* Without its subscriptions and messages. */
+static size_t
+weigh_empty(const Session *session)
+{
+	return sizeof(*session) + strlen(session->id);
+}
+
 static void
 session_free(Session *session)
 {
@@ -120,6 +127,7 @@ session_free(Session *session)
 	session_forget_late_will(session);
 	dead_letters_forget(session);
 	vmq_counter_add(core.counters.sessions, -!session_rules(session)->is_only_a_queue);
+	growth_count(GROWTH_SESSIONS, -(int64_t) weigh_empty(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
@@ -372,6 +380,8 @@ session_new(const SessionOwner *owner)
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, !session_rules(session)->is_only_a_queue);
+	growth_count(GROWTH_SESSIONS, (int64_t) weigh_empty(session));
+	memory_allocated(weigh_empty(session));
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
 	rights_begin(session);

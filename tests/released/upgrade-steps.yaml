@@ -36,5 +36,6 @@ Discard the queue of a removed bridge yourself:
 Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
+Check a broker that uses most of its memory:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:

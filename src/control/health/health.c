@@ -223,21 +223,66 @@ explain_small_node(void)
 	return NULL;
 }
 
+static const struct {
+	const char *what, *refused, *remedy;
+} memory_users[N_GROWTH_KINDS] = {
+	[GROWTH_RETAINED] = {"retained messages", "new retained topics",
+                             "find them with `vibemqctl topics`, and clear those that nobody needs "
+                             "with `vibemqctl retained FILTER --clear`"},
+	[GROWTH_SESSIONS] = {"sessions and their subscriptions", "new persistent sessions",
+                             "find them with `vibemqctl clients --away 1m`, and end those that "
+                             "nobody needs with `vibemqctl kick PATTERN --away 1m --end-session`"},
+	[GROWTH_FILTERS] = {"the subscriptions of a few clients", "their further subscriptions",
+                            "find these clients with `vibemqctl find --by subscriptions`, and end "
+                            "their sessions with `vibemqctl kick ID --end-session`"},
+};
+
+/* Returns a new string, or NULL if nothing has stopped growing. */
+static char *
+explain_stopped_growth(GrowthKind largest)
+{
+	if (memory_stops_growth(GROWTH_RETAINED) && memory_stops_growth(GROWTH_SESSIONS))
+		return g_strdup("limits.memory_limit is near, so new retained topics and new "
+		                "persistent sessions are refused");
+	for (GrowthKind i = 0; i < N_GROWTH_KINDS; i++) {
+		GrowthKind kind = (largest + i) % N_GROWTH_KINDS;
+
+		if (memory_stops_growth(kind) &&
+		    (kind != GROWTH_FILTERS || reserve_level == RESERVE_FREE))
+			return g_strdup_printf("limits.memory_limit is near, so %s are refused",
+			                       memory_users[kind].refused);
+	}
+	return NULL;
+}
+
 static void
 check_memory(VmqHealth *health)
 {
-	const char *reason = explain_small_node();
+	GrowthKind       largest = growth_find_largest();
+	g_autofree char *stopped = explain_stopped_growth(largest);
+	const char      *reason = explain_small_node();
 
 	if (memory_is_short())
-		vmq_health_report(health, VMQ_DEGRADED, "memory",
-		                  "raise it, or find long queues with `vibemqctl top`",
-		                  "limits.memory_limit is reached, so clients are refused and "
-		                  "messages dropped");
-	else if (reason != NULL)
-		vmq_health_report(health, VMQ_DEGRADED, "memory",
-		                  "raise the limit, spread the sessions over more nodes, or remove "
-		                  "sessions and retained messages that nobody needs",
-		                  "%s", reason);
+		reason = "limits.memory_limit is reached, so clients are refused and messages "
+			 "dropped";
+	else if (reason == NULL ||
+	         (stopped != NULL && !memory_is_tight() && reserve_level == RESERVE_FREE))
+		reason = stopped;
+	if (reason == NULL)
+		return;
+	if (largest == N_GROWTH_KINDS) {
+		vmq_health_report(
+			health, VMQ_DEGRADED, "memory",
+			"raise the limit, add nodes, or find long queues with `vibemqctl top`",
+			"%s", reason);
+		return;
+	}
+
+	g_autofree char *remedy =
+		g_strconcat(memory_users[largest].remedy, ", or raise the limit", NULL);
+
+	vmq_health_report(health, VMQ_DEGRADED, "memory", remedy,
+	                  "%s, and %s take much of the memory", reason, memory_users[largest].what);
 }
 
 /* Returns a new string, or NULL if the disk has enough room. */

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * growth.h - stops what the broker cannot shed, before it has to shed what belongs to other clients
+ *
+ * A kind that takes an eighth of the limit stops growing when 80 % of the limit are in use. That is below the level at
+ * which queues and bursts begin to pay, and leaves room for the other kinds. All kinds stop at 90 %. With a limit that
+ * is taken from the machine nothing is shed, so there they go on up to the limit. A large kind also stops when the next
+ * start would need more than the limit.
+ *
+ * Threads: any worker.
+ */
+#pragma once
+
+#include <vibemq/types.h>
+
+typedef enum {
+	GROWTH_RETAINED, /* new retained topics */
+	GROWTH_SESSIONS, /* new persistent sessions; their subscriptions count, too */
+	GROWTH_FILTERS,  /* further subscriptions of a session that has very many */
+	N_GROWTH_KINDS,
+} GrowthKind;
+
+/* The memory of very many subscriptions: about 1,000 with short filters. */
+#define GROWTH_MANY_FILTERS_BYTES (512 * 1024)
+
+/* The kind has taken about so many bytes, or has freed them. */
+void growth_count(GrowthKind kind, int64_t bytes);
+
+/* The process uses so many bytes, without those that will be freed by themselves. */
+void growth_measure(uint64_t n_used);
+
+/* As of the last measurement. Callers use memory_stops_growth(). */
+bool growth_is_stopped(GrowthKind kind);
+
+/* Returns the kind that takes most, or N_GROWTH_KINDS if none takes an eighth of the limit. */
+GrowthKind growth_find_largest(void);
+
+/* limits.memory_limit, also if it is taken from the machine; 0: there is none. */
+uint64_t growth_get_limit(void);
