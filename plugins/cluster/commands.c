@@ -393,9 +393,10 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 		vmq_answer_switch(answer, "encrypted",
 		                  link_get_key_name(peer_get_dialled(peer)) != NULL);
 		vmq_answer_number(answer, "unsent_bytes",
-		                  (int64_t) link_get_unsent(peer_get_dialled(peer)));
+		                  (int64_t) (link_get_unsent(peer_get_dialled(peer)) +
+		                             spool_get_unsent(peer_get_spool(peer))));
 	}
-	vmq_answer_number(answer, "unacknowledged", spool_get_length(peer_get_spool(peer)));
+	vmq_answer_number(answer, "unacknowledged", spool_get_awaited(peer_get_spool(peer)));
 	vmq_answer_number(answer, "acknowledged",
 	                  (int64_t) spool_get_acknowledged(peer_get_spool(peer)));
 	vmq_answer_number(answer, "filters", (int64_t) filters_count(peer->filters));

@@ -13,7 +13,7 @@
 /* A frame ends with the entry that reaches this size, so it stays below FRAME_MAX_VIBEMQ. */
 #define FRAME_BYTES (32 * 1024)
 
-/* Nothing is added to a link that has more than this to send. */
+/* No part is added to a link that has more than this to send, besides messages. */
 #define UNSENT_BYTES (256 * 1024)
 
 /* Checksums are compared this long after a change, and at intervals. */
@@ -139,7 +139,7 @@ pump(Peer *peer, void *data)
 	for (; part < VMQ_REGISTRY_PARTS; part++) {
 		if (!exchange->is_due[part])
 			continue;
-		if (MAX(batch.n_sent, link_get_unsent(batch.link)) >= UNSENT_BYTES)
+		if (MAX(batch.n_sent, link_get_other_unsent(batch.link)) >= UNSENT_BYTES)
 			break;
 		exchange->is_due[part] = false;
 		vmq_registry_foreach(part, add_to_batch, &batch);
@@ -218,10 +218,7 @@ compare_soon(Entries *entries)
 
 /* ---- the carrier ---- */
 
-/*
- * One entry is small, and a removal is urgent: it does not wait for messages that fill the link. A peer
- * that has asked for the change must get it before the answer, however full the link is.
- */
+/* A peer that has asked for the change must get it before the answer, however little it reads. */
 static void
 on_changed(void *state, const VmqEntry *entry)
 {
@@ -236,7 +233,7 @@ on_changed(void *state, const VmqEntry *entry)
 		get_exchange(entries, peer)->keeps_all = false;
 		if (link == NULL)
 			continue;
-		if (link_get_unsent(link) < entries->cluster->max_unsent_bytes + UNSENT_BYTES ||
+		if (link_get_other_unsent(link) < entries->cluster->max_unsent_bytes ||
 		    commands_serve_change(entries->cluster->commands, peer)) {
 			send_step(link, FRAME_REGISTRY_ENTRIES,
 			          (VmqBytes){packed->data, packed->len});

@@ -101,6 +101,18 @@ link_send(Link *link, const GByteArray *frames)
 	g_byte_array_append(link->sent, frames->data, frames->len);
 }
 
+void
+link_send_message(Link *link, const GByteArray *frame)
+{
+	link_send(link, frame);
+}
+
+size_t
+link_get_other_unsent(G_GNUC_UNUSED const Link *link)
+{
+	return 0;
+}
+
 uint64_t
 link_get_sent(const Link *link)
 {

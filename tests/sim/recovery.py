@@ -120,14 +120,14 @@ def overload_link(world, near, far):
         camera.connection.write(p.publish(5, "pictures", bytes(100000), 0))
         world.after(50, film)
     film()
-    assert world.run_until(lambda: "too far behind (max_unsent_bytes)" in near.log(), PATIENCE)
+    assert world.run_until(lambda: "messages are dropped" in near.log(), PATIENCE)
 
 
 @test
 @patiently
 def the_move_of_a_member_ends_although_a_link_of_its_new_node_stays_overloaded():
     with World(SEED) as world:
-        far, old, new = found(world, max_unsent_bytes="256KiB")
+        far, old, new = found(world, max_unsent_bytes="256KiB", max_spool_bytes="256KiB")
         ledger = Ledger()
         source = Client(world, ledger, "source", 1, False, home=far)
         member = Client(world, ledger, "member", 1, False, "pool", home=old)
@@ -142,6 +142,83 @@ def the_move_of_a_member_ends_although_a_link_of_its_new_node_stays_overloaded()
         world.run(FLOW)
         assert world.run_until(lambda: not ledger.missing(), PATIENCE), ledger.missing()
         assert len(list(ledger.owed())) > 50 and not ledger.faults, ledger.faults
+
+
+class Burst:
+    """Devices at `near` send 80 messages each for a logger at `far`, over a link of 2 Mbit/s."""
+
+    def __init__(self, world, near, far, levels, n_devices):
+        self.got = {"data/%d" % i: [] for i in range(n_devices)}
+        logger = Client(world, Ledger(), "logger", 0, True, home=far)
+        logger.on_online = lambda: logger.subscribe("data/#")
+        logger.on_publish = lambda packet: self.got[packet.topic].append(int(packet.payload))
+        devices = [Client(world, Ledger(), topic, 0, True, home=near) for topic in self.got]
+        assert world.run_until(lambda: all(one.is_online for one in [logger, *devices]), PATIENCE)
+        world.run(1000)
+        world.network.rates = {near.host: 2}
+        for device, qos in zip(devices, itertools.cycle(levels)):
+            device.on_packet = lambda _: None
+            device.connection.write(b"".join(p.publish(5, device.name, b"%1000d" % n, qos, n + 1 if qos else None)
+                                             for n in range(80)))
+        world.run(3000)
+
+    def await_all(self, world):
+        world.network.rates = {}
+        world.run_until(lambda: all(len(numbers) >= 80 for numbers in self.got.values()), PATIENCE)
+        assert all(numbers == list(range(80)) for numbers in self.got.values()), list(map(len, self.got.values()))
+
+
+def pass_burst(qos, **options):
+    with World(SEED) as world:
+        near, far, _ = found(world, **options)
+        burst = Burst(world, near, far, [qos], 100)
+        began = world.now
+        newcomer = Client(world, Ledger(), "newcomer", 1, False, home=near)
+        assert world.run_until(lambda: newcomer.is_online, 5000), "the login waits behind the burst"
+        figure("the login took %d ms" % (world.now - began))
+        assert near.ask("client", client="logger", node=far.name)[0]["client"] == "logger"
+        assert sum(map(len, burst.got.values())) < 4000, "the burst is nearly over"
+        burst.await_all(world)
+
+
+@test
+@patiently
+def a_login_and_a_command_pass_a_burst_with_qos_0():
+    pass_burst(0)
+
+
+@test
+@patiently
+def a_login_and_a_command_pass_a_burst_with_qos_1():
+    pass_burst(1, copy=False)       # the journal would wait for its replica, behind the same thin line
+
+
+@test
+@patiently
+def a_full_spool_spills_onto_the_link_and_keeps_the_order():
+    with World(SEED) as world:
+        near, far, _ = found(world, max_spool_messages=500)
+        Burst(world, near, far, [0, 0, 1], 60).await_all(world)
+        assert "dropped" not in near.log()
+
+
+@test
+@patiently
+def qos_0_waits_in_a_spool_without_the_journal_or_acknowledgements():
+    def count_written():
+        return near.ask("counters", counter="vibemq_persist_written_bytes_total")[0]["value"]
+
+    def describe_peer():
+        return next(line for line in near.ask("peers") if line.get("peer") == far.name)
+
+    with World(SEED) as world:
+        near, far, _ = found(world)
+        written, acknowledged = count_written(), describe_peer()["acknowledged"]
+        burst = Burst(world, near, far, [0], 40)
+        assert describe_peer()["unsent_bytes"] > 1 << 20
+        burst.await_all(world)
+        assert count_written() - written < 50000, "the burst has 3.2 MB"
+        assert describe_peer()["acknowledged"] == acknowledged
 
 
 @test

@@ -199,7 +199,7 @@ class Node:
     def ask(self, command, **arguments):
         """The lines with which this node answers at its control socket. The world goes on meanwhile."""
         if any(plugin["name"] == "cluster" for plugin in self.settings["plugins"]):
-            arguments["node"] = self.name
+            arguments.setdefault("node", self.name)
         with socket.socket(socket.AF_UNIX) as operator:
             operator.connect(self.path + ".sock")
             operator.sendall(json.dumps(dict(arguments, command=command)).encode() + b"\n")

@@ -212,7 +212,7 @@ START_TEST(a_message_that_is_not_sent_needs_no_acknowledgement)
 
 	add(spool, "expired");
 	expect_sent(spool, "expired", 1);
-	spool_skip(spool);
+	spool_remove_last_sent(spool);
 	ck_assert_uint_eq(spool_get_length(spool), 0);
 
 	add(spool, "sent");
@@ -220,17 +220,17 @@ START_TEST(a_message_that_is_not_sent_needs_no_acknowledgement)
 	add(spool, "expired too");
 	expect_sent(spool, "sent", 2);
 	expect_sent(spool, "expired", 3);
-	spool_skip(spool);
+	spool_remove_last_sent(spool);
 	expect_sent(spool, "expired too", 4);
-	spool_skip(spool);
-	ck_assert_uint_eq(spool_get_length(spool), 3);
+	spool_remove_last_sent(spool);
+	ck_assert_uint_eq(spool_get_length(spool), 1);
 	spool_acknowledge(spool, 2);
 	ck_assert_uint_eq(spool_get_length(spool), 0);
 
 	add(spool, "expired");
 	add(spool, "sent");
 	expect_sent(spool, "expired", 5);
-	spool_skip(spool);
+	spool_remove_last_sent(spool);
 	expect_sent(spool, "sent", 6);
 	ck_assert_uint_eq(spool_get_length(spool), 1);
 	spool_resume(spool, 5); /* the link broke */
@@ -329,6 +329,122 @@ START_TEST(qos_0_pushes_no_acknowledged_message_out)
 }
 END_TEST
 
+START_TEST(there_is_no_room_if_qos_0_would_be_dropped)
+{
+	g_autoptr(VmqMsg) cheap = message_of("a", "cheap", 0);
+	g_autoptr(VmqMsg) dear = message_of("a", "dear", 1);
+	Spool *spool = spool_new(2, 100000);
+
+	add(spool, "one");
+	expect_sent(spool, "one", 1);
+	ck_assert(spool_has_room(spool, cheap));
+	spool_add(spool, cheap, NULL);
+	ck_assert(!spool_has_room(spool, cheap) && !spool_has_room(spool, dear));
+	ck_assert_uint_eq(spool_get_size(spool).n, 1);
+	expect_sent(spool, "cheap", 2);
+	spool_remove_last_sent(spool);
+	ck_assert_uint_eq(add(spool, "two"), 0);
+	ck_assert(!spool_has_room(spool, cheap) && spool_has_room(spool, dear));
+	spool_free(spool);
+}
+END_TEST
+
+START_TEST(only_jobs_with_qos_0_are_dropped_for_other_members)
+{
+	VmqDraft draft = draft_of("a", "job", 0);
+	Spool   *spool = spool_new(100, 100000);
+
+	for (unsigned i = 0; i < 4; i++) {
+		draft.qos = i % 2;
+		draft.group = i < 2 ? "$share/pool/a" : NULL;
+
+		g_autoptr(VmqMsg) msg = msg_freeze(&draft, 0);
+
+		spool_add(spool, msg, NULL);
+	}
+	spool_drop_qos0_jobs(spool);
+	for (unsigned number = 2; number <= 4; number++)
+		expect_sent(spool, "job", number);
+	expect_nothing(spool);
+	spool_free(spool);
+}
+END_TEST
+
+#define MODEL_LIMIT 200
+
+/* What a spool should have: the numbers, of which those that 3 does not divide have QoS 0. */
+typedef struct {
+	uint64_t numbers[MODEL_LIMIT + 1];
+	unsigned n, n_sent;
+} Model;
+
+static void
+model_remove(Model *model, unsigned i)
+{
+	memmove(model->numbers + i, model->numbers + i + 1, (--model->n - i) * sizeof(uint64_t));
+	model->n_sent -= i < model->n_sent;
+}
+
+static void
+model_add(Model *model, Spool *spool)
+{
+	uint64_t         number = spool_next_number(spool);
+	g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, number);
+	g_autoptr(VmqMsg) msg = message_of("a", text, number % 3 == 0);
+
+	spool_add(spool, msg, NULL);
+	model->numbers[model->n++] = number;
+	if (model->n > MODEL_LIMIT && model->numbers[0] % 3 == 0)
+		for (unsigned i = model->n; i-- > 0;)
+			if (model->numbers[i] % 3 != 0)
+				model_remove(model, i);
+	if (model->n > MODEL_LIMIT)
+		model_remove(model, 0);
+}
+
+static void
+model_send(Model *model, Spool *spool)
+{
+	uint64_t         number = model->numbers[model->n_sent++];
+	g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, number);
+
+	ck_assert(spool_sends_qos0(spool) == (number % 3 != 0));
+	expect_sent(spool, text, number);
+	if (number % 3 != 0) {
+		spool_remove_last_sent(spool);
+		model_remove(model, model->n_sent - 1);
+	}
+}
+
+START_TEST(qos_0_leaves_once_and_in_its_place_among_messages_that_stay)
+{
+	g_autoptr(GRand) dice = g_rand_new_with_seed(1);
+	Spool *spool = spool_new(MODEL_LIMIT, 1000000);
+	Model  model = {0};
+
+	for (unsigned step = 0; step < 20000; step++) {
+		int roll = g_rand_int_range(dice, 0, 400);
+
+		if (roll < 200) {
+			model_add(&model, spool);
+		} else if (roll < 397 && model.n_sent < model.n) {
+			model_send(&model, spool);
+		} else if (roll == 397) {
+			spool_resume(spool, 0);
+			model.n_sent = 0;
+		} else if (roll > 397 && model.n_sent > 0) {
+			unsigned n = (unsigned) g_rand_int_range(dice, 0, (int) model.n_sent) + 1;
+
+			spool_acknowledge(spool, model.numbers[n - 1]);
+			while (n-- > 0)
+				model_remove(&model, 0);
+		}
+		ck_assert_uint_eq(spool_get_length(spool), model.n);
+	}
+	spool_free(spool);
+}
+END_TEST
+
 static bool
 on_commit(G_GNUC_UNUSED void *store, G_GNUC_UNUSED const VmqBytes *units, G_GNUC_UNUSED size_t *n)
 {
@@ -358,6 +474,9 @@ START_TEST(a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe
 END_TEST
 
 UNIT_MAIN("spool", a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe,
+          there_is_no_room_if_qos_0_would_be_dropped,
+          only_jobs_with_qos_0_are_dropped_for_other_members,
+          qos_0_leaves_once_and_in_its_place_among_messages_that_stay,
           qos_0_pushes_no_acknowledged_message_out, messages_can_be_listed_before_they_are_dropped,
           after_a_restart_the_peer_may_know_later_numbers_than_the_journal,
           what_follows_the_present_messages_does_not_wait_for_later_ones,

@@ -27,6 +27,12 @@ typedef enum {
 #define LAZY_MS    200
 #define LAZY_BYTES 4096
 
+/* So many bytes are among those that have left when link_get_sent() reaches `end`. */
+typedef struct {
+	size_t   bytes;
+	uint64_t end;
+} Stretch;
+
 /* Counts references: the owner has one, and on_bytes() another, as callbacks may free the link. */
 struct Link {
 	const LinkConfig *config;
@@ -48,6 +54,8 @@ struct Link {
 
 	uint64_t asked, echoed; /* see link_ask_echo() */
 
+	Stretch others[2]; /* see link_get_other_unsent(); the second one grows */
+
 	GByteArray *lazy; /* frames of link_send_lazily() */
 	VmqTimer   *lazy_timer;
 
@@ -64,12 +72,26 @@ struct Link {
 };
 
 static void
+write_others(Link *link, const GByteArray *frames)
+{
+	Stretch *others = link->others;
+
+	if (link_get_sent(link) >= others[0].end) {
+		others[0] = others[1];
+		others[1].bytes = 0;
+	}
+	vmq_stream_write(link->stream, (VmqBytes){frames->data, frames->len});
+	others[1].bytes += frames->len;
+	others[1].end = link_get_sent(link) + link_get_unsent(link);
+}
+
+static void
 send_lazy(void *data)
 {
 	Link *link = data;
 
 	if (link->state == LINK_UP)
-		vmq_stream_write(link->stream, (VmqBytes){link->lazy->data, link->lazy->len});
+		write_others(link, link->lazy);
 	g_byte_array_set_size(link->lazy, 0);
 	vmq_timer_stop(link->lazy_timer);
 }
@@ -79,7 +101,7 @@ send_frames(Link *link, const GByteArray *frames)
 {
 	if (link->lazy->len > 0)
 		send_lazy(link);
-	vmq_stream_write(link->stream, (VmqBytes){frames->data, frames->len});
+	write_others(link, frames);
 }
 
 static void
@@ -658,6 +680,16 @@ link_send(Link *link, const GByteArray *frames)
 }
 
 void
+link_send_message(Link *link, const GByteArray *frame)
+{
+	send_news(link);
+	if (link->lazy->len > 0)
+		send_lazy(link);
+	if (link->state == LINK_UP)
+		vmq_stream_write(link->stream, (VmqBytes){frame->data, frame->len});
+}
+
+void
 link_send_lazily(Link *link, const GByteArray *frames)
 {
 	if (link->state != LINK_UP || link->lazy->len + frames->len > LAZY_BYTES) {
@@ -680,6 +712,18 @@ size_t
 link_get_unsent(const Link *link)
 {
 	return vmq_stream_get_unsent(link->stream);
+}
+
+size_t
+link_get_other_unsent(const Link *link)
+{
+	uint64_t sent = link_get_sent(link);
+	size_t   bytes = 0;
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(link->others); i++)
+		if (sent < link->others[i].end)
+			bytes += link->others[i].bytes;
+	return MIN(bytes, link_get_unsent(link));
 }
 
 void

@@ -136,6 +136,13 @@ void     link_send(Link *link, const GByteArray *frames); /* made with frame_put
 size_t   link_get_unsent(const Link *link);               /* bytes that wait in this process */
 uint64_t link_get_sent(const Link *link);                 /* bytes, ever */
 
+/*
+ * A Publish goes with the first function. The second one returns the unsent bytes of all other frames, and
+ * may include some that have just left. Those frames limit themselves by it, so messages never keep them out.
+ */
+void   link_send_message(Link *link, const GByteArray *frame);
+size_t link_get_other_unsent(const Link *link);
+
 /* Saves a packet: the frames leave ahead of the next other one, or after 200 ms. */
 void link_send_lazily(Link *link, const GByteArray *frames);
 

@@ -283,7 +283,7 @@ peer_may_send_sessions(Peer *peer)
 		return false;
 	if (peer->moves->answered_ms == 0)
 		peer->moves->answered_ms = vmq_now_ms();
-	if (link_get_unsent(peer_get_dialled(peer)) < peer->cluster->max_unsent_bytes)
+	if (link_get_other_unsent(peer_get_dialled(peer)) < peer->cluster->max_unsent_bytes)
 		tell(peer, &(MoveMessage){.type = MOVE_STOPPING});
 	return peer->rules->is_awaited || vmq_now_ms() - peer->moves->answered_ms < ANSWER_MS;
 }
@@ -350,7 +350,7 @@ peer_tell_of_loan(const Peer *peer, const MoveMessage *message)
 	Link *link = peer_get_dialled(peer);
 
 	if (link != NULL && link_can(link, LENDER_CAP) &&
-	    link_get_unsent(link) < peer->cluster->max_unsent_bytes)
+	    link_get_other_unsent(link) < peer->cluster->max_unsent_bytes)
 		tell(peer, message);
 }
 

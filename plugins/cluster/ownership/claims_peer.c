@@ -453,7 +453,7 @@ send_closed(ClaimsPeer *peer, int64_t now_ms)
 	}
 }
 
-/* Messages may fill the link all the time, and must not keep out all clients. */
+/* Claims wait for room only while an answer is due, as nothing else would send them later. */
 static bool
 may_send_claims(const ClaimsPeer *peer)
 {

@@ -7,7 +7,7 @@
 
 #define LOG_INTERVAL_MS 10000
 
-/* More claims wait until so few bytes are unsent. */
+/* More claims wait until so few bytes are unsent, besides messages. */
 #define ROOM_BYTES (256 * 1024)
 
 struct PeerClaims {
@@ -129,7 +129,7 @@ static void
 on_frame(Peer *peer, Link *link, const Frame *frame, void *takeover)
 {
 	if (peer_get_dialled(peer) != NULL &&
-	    link_get_unsent(peer_get_dialled(peer)) / 2 > peer->cluster->max_unsent_bytes) {
+	    link_get_other_unsent(peer_get_dialled(peer)) / 2 > peer->cluster->max_unsent_bytes) {
 		vmq_counter_add(peer->cluster->counters.link_downs, 1);
 		vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
 		                 "peer %s asks about clients and does not read the answers "
@@ -156,7 +156,7 @@ send_frames(void *peer, const GByteArray *frames)
 static bool
 has_room(void *peer)
 {
-	return link_get_unsent(peer_get_dialled(peer)) < ROOM_BYTES;
+	return link_get_other_unsent(peer_get_dialled(peer)) < ROOM_BYTES;
 }
 
 /* A peer with a full disk takes no messages, so those on disk here are not even sent. */

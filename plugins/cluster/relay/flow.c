@@ -167,7 +167,7 @@ flow_count(Flow *flow, const VmqMsg *msg)
 {
 	size_t size = size_of(msg);
 
-	if (spool_get_length(flow->spool) == 1 && flow->backlog == 0)
+	if (vmq_msg_get_qos(msg) > 0 && spool_get_awaited(flow->spool) == 1 && flow->backlog == 0)
 		flow->heard_ms = vmq_now_ms();
 	if (move_message_is(vmq_msg_get_topic(msg)))
 		return;

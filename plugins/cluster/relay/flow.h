@@ -2,7 +2,7 @@
 /*
  * flow.h - flow control towards one peer: the window, and the throttle for those who publish most to it
  *
- * The peer's *load* is its spool, plus its *backlog*: the bytes that it has acknowledged while it was short of
+ * The peer's *load* is its spool without QoS 0, plus its *backlog*: the bytes that it has acknowledged while it was short of
  * memory, and has not made up for by sealing (PROTOCOL.md, 7.5). Publishers are throttled when the load
  * reaches a threshold. The window is twice as large, so moves and marks seldom wait in the spool; only that
  * of a stand-in is small. While the peer answers, busy publishers wait earlier if their load would delay

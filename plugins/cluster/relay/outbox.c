@@ -106,6 +106,48 @@ outbox_get_process(const Outbox *outbox)
 	return outbox->process;
 }
 
+/* Only vibemqd nodes tell their process number, and they acknowledge messages. */
+static bool
+acknowledges(const Outbox *outbox)
+{
+	return outbox->process != 0;
+}
+
+static bool
+needs_ack(const Outbox *outbox, const VmqMsg *msg)
+{
+	return acknowledges(outbox) && vmq_msg_get_qos(msg) > 0;
+}
+
+static bool
+has_batch(const Outbox *outbox)
+{
+	return link_get_unsent(outbox->link) >=
+	       MIN(OUTBOX_BATCH_BYTES, outbox->cluster->max_unsent_bytes);
+}
+
+/* A peer with a full disk acknowledges nothing, and answers to its claims must not wait for that. */
+static bool
+is_window_full(const Outbox *outbox)
+{
+	return !flow_has_room(outbox->flow) && !outbox->is_full;
+}
+
+/* Whether a message waits for the peer's permission. The window is only for those that it acknowledges. */
+static bool
+is_held(const Outbox *outbox, bool is_qos0)
+{
+	return (outbox->state == OUTBOX_PAUSED || (!is_qos0 && is_window_full(outbox))) &&
+	       !vmq_stop_is_requested();
+}
+
+/* Whether the spool counts for the throttle of the link. Otherwise that of flow.h holds all publishers. */
+static bool
+waits_for_link(const Outbox *outbox)
+{
+	return !is_window_full(outbox) && !spool_has_overflow(outbox->spool);
+}
+
 /* ---- backlogs ---- */
 
 static void
@@ -201,28 +243,6 @@ limit_guess(Outbox *outbox)
 }
 
 /* ---- messages ---- */
-
-/* Only vibemqd nodes tell their process number, and they acknowledge messages. */
-static bool
-acknowledges(const Outbox *outbox)
-{
-	return outbox->process != 0;
-}
-
-/* A peer with a full disk acknowledges nothing, and answers to its claims must not wait for that. */
-static bool
-is_window_full(const Outbox *outbox)
-{
-	return !flow_has_room(outbox->flow) && !outbox->is_full;
-}
-
-/* Whether messages wait for the peer's permission. */
-static bool
-is_held(const Outbox *outbox)
-{
-	return (outbox->state == OUTBOX_PAUSED || is_window_full(outbox)) &&
-	       !vmq_stop_is_requested();
-}
 
 static void
 note_loss(const Outbox *outbox, uint64_t n, const char *why)
@@ -321,7 +341,7 @@ send_message(Outbox *outbox, const VmqMsg *msg, uint64_t number)
 
 	if (!make_frame(outbox, msg, asks ? TRAILER_ASKS : 0, number))
 		return false;
-	link_send(outbox->link, outbox->frame);
+	link_send_message(outbox->link, outbox->frame);
 	vmq_counter_add(outbox->cluster->counters.frames_out, 1);
 	return true;
 }
@@ -331,7 +351,7 @@ outbox_repeat(Outbox *outbox, const VmqMsg *retained)
 {
 	if (!make_frame(outbox, retained, TRAILER_REPEATED, 0))
 		return false;
-	link_send(outbox->link, outbox->frame);
+	link_send_message(outbox->link, outbox->frame);
 	vmq_counter_add(outbox->cluster->counters.retained_out, 1);
 	return true;
 }
@@ -340,31 +360,38 @@ outbox_repeat(Outbox *outbox, const VmqMsg *retained)
 static void
 begin_waiting(Outbox *outbox)
 {
-	if (spool_get_length(outbox->spool) == 0)
+	if (spool_get_awaited(outbox->spool) == 0)
 		outbox->confirmed_ms = vmq_now_ms();
+}
+
+/* Whether the link takes more than its batch, so that no message is dropped for this one. */
+static bool
+may_spill(const Outbox *outbox, const VmqMsg *msg)
+{
+	size_t max_bytes = outbox->cluster->max_unsent_bytes;
+
+	return link_get_unsent(outbox->link) < max_bytes ||
+	       vmq_throttle_may_exceed(outbox->throttle, vmq_msg_get_publisher(msg), max_bytes);
 }
 
 static void
 send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
-	VmqAddr publisher = vmq_msg_get_publisher(msg);
-	size_t  max_bytes = outbox->cluster->max_unsent_bytes;
-	bool    needs_ack = acknowledges(outbox) && vmq_msg_get_qos(msg) > 0;
+	bool is_numbered = needs_ack(outbox, msg);
 
-	if (link_get_unsent(outbox->link) >= max_bytes &&
-	    !vmq_throttle_may_exceed(outbox->throttle, publisher, max_bytes)) {
+	if (!may_spill(outbox, msg)) {
 		count_drops(outbox, 1, "it is too far behind (max_unsent_bytes)");
 		return;
 	}
 	report_drops(outbox);
-	if (!send_message(outbox, msg, needs_ack ? spool_next_number(outbox->spool) : 0))
+	if (!send_message(outbox, msg, is_numbered ? spool_next_number(outbox->spool) : 0))
 		return;
-	if (needs_ack) {
+	if (is_numbered) {
 		begin_waiting(outbox);
 		spool_add_sent(outbox->spool, msg, grant);
 		flow_count(outbox->flow, msg);
 	}
-	vmq_throttle_added(outbox->throttle, publisher, outbox->frame->len);
+	vmq_throttle_added(outbox->throttle, vmq_msg_get_publisher(msg), outbox->frame->len);
 }
 
 /* False if there is none that may be sent. */
@@ -378,13 +405,15 @@ send_next(Outbox *outbox)
 		report_drops(outbox);
 		return false;
 	}
-	if (vmq_msg_get_expiry_s(msg) == 0 ||
-	    !send_message(outbox, msg, acknowledges(outbox) ? number : 0))
-		spool_skip(outbox->spool);
-	else
+
+	bool is_numbered = needs_ack(outbox, msg);
+	bool is_sent = vmq_msg_get_expiry_s(msg) != 0 &&
+	               send_message(outbox, msg, is_numbered ? number : 0);
+
+	if (!is_sent || !is_numbered)
+		spool_remove_last_sent(outbox->spool);
+	if (is_sent)
 		count_portion(outbox, outbox->frame->len);
-	if (!acknowledges(outbox))
-		spool_acknowledge(outbox->spool, number);
 	return true;
 }
 
@@ -392,9 +421,8 @@ send_next(Outbox *outbox)
 static void
 make_room(Outbox *outbox, const VmqMsg *msg)
 {
-	while ((outbox->state > OUTBOX_FREE || (outbox_can_send(outbox) && is_held(outbox))) &&
-	       !spool_has_room(outbox->spool, msg) &&
-	       link_get_unsent(outbox->link) < outbox->cluster->max_unsent_bytes)
+	while (outbox_can_send(outbox) && acknowledges(outbox) &&
+	       !spool_has_room(outbox->spool, msg) && may_spill(outbox, msg))
 		if (!send_next(outbox))
 			return;
 }
@@ -427,7 +455,8 @@ send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 	if (!is_taking(outbox) && !spool_has_marks(outbox->spool))
 		spool_forgive(outbox->spool);
 	limit_guess(outbox);
-	flow_count(outbox->flow, msg);
+	if (vmq_msg_get_qos(msg) > 0 || !waits_for_link(outbox))
+		flow_count(outbox->flow, msg);
 	if (outbox->link != NULL)
 		vmq_throttle_added(outbox->throttle, publisher,
 		                   vmq_msg_get_topic(msg).size + vmq_msg_get_payload(msg).size);
@@ -436,9 +465,9 @@ send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 void
 outbox_send_spool(Outbox *outbox)
 {
-	while (outbox_can_send(outbox) && !is_held(outbox) &&
-	       (!outbox->cluster->is_delivering || spool_sends_restored(outbox->spool)) &&
-	       link_get_unsent(outbox->link) < OUTBOX_BATCH_BYTES)
+	while (outbox_can_send(outbox) && !has_batch(outbox) &&
+	       !is_held(outbox, spool_sends_qos0(outbox->spool)) &&
+	       (!outbox->cluster->is_delivering || spool_sends_restored(outbox->spool)))
 		if (!send_next(outbox))
 			break;
 	outbox->on_sent(outbox->peer);
@@ -506,7 +535,7 @@ peer_is_full(const Peer *peer)
 int64_t
 outbox_get_stall_ms(const Outbox *outbox)
 {
-	return spool_get_length(outbox->spool) > 0 ? vmq_now_ms() - outbox->confirmed_ms : 0;
+	return spool_get_awaited(outbox->spool) > 0 ? vmq_now_ms() - outbox->confirmed_ms : 0;
 }
 
 /* A spool that stands still does not count, so two nodes that pass messages to each other cannot wait for ever. */
@@ -559,15 +588,13 @@ outbox_end_early(Outbox *outbox)
 
 /* ---- the sink ---- */
 
-/* A message that the peer will acknowledge waits in the spool while the window or the link is full. */
 static bool
 should_wait(const Outbox *outbox, const VmqMsg *msg)
 {
 	if (outbox->state != OUTBOX_FREE)
 		return true;
-	return vmq_msg_get_qos(msg) > 0 && acknowledges(outbox) &&
-	       (is_held(outbox) ||
-	        link_get_unsent(outbox->link) >= outbox->cluster->max_unsent_bytes);
+	return acknowledges(outbox) &&
+	       (has_batch(outbox) || is_held(outbox, vmq_msg_get_qos(msg) == 0));
 }
 
 void
@@ -575,6 +602,9 @@ outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
+	/* QoS 0 cannot go to disk, but it can pass a full spool that has sent everything. */
+	if (vmq_msg_get_qos(msg) == 0)
+		make_room(outbox, msg);
 	if (outbox_can_send(outbox) && spool_can_pass(outbox->spool, msg) &&
 	    (!should_wait(outbox, msg) || !spool_has_room(outbox->spool, msg))) {
 		send_now(outbox, msg, grant);
@@ -729,7 +759,7 @@ get_unsent_bytes(void *data)
 	if (outbox->link != NULL) {
 		backlog.sent = link_get_sent(outbox->link);
 		backlog.unsent = link_get_unsent(outbox->link);
-		if (!is_window_full(outbox) && !spool_has_overflow(outbox->spool))
+		if (waits_for_link(outbox))
 			backlog.unsent += spool_get_unsent(outbox->spool);
 	}
 	return backlog;

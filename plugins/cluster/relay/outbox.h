@@ -5,6 +5,9 @@
  * To the router a peer is a sink like any other: each message is sent to it once, however many of
  * its clients have subscribed to it. A backlog leaves in portions (portions.h), and all
  * acknowledged messages within a window (flow.h).
+ *
+ * Messages wait in the spool, and the link holds one batch of them, so other frames wait for no more than
+ * that. Only a full spool spills onto the link. Messages for a connected VibeMQ node wait on the link.
  */
 #pragma once
 
@@ -14,7 +17,7 @@
 /* The journal has the peer under this name, followed by its key. */
 #define PEER_SINK_PREFIX "cluster/node/"
 
-/* Messages from the spool, and retained ones, are written until this much waits in the link. */
+/* Messages, also repeated retained ones, are written until this much waits in the link. */
 #define OUTBOX_BATCH_BYTES ((size_t) 256 << 10)
 
 typedef struct Outbox Outbox;

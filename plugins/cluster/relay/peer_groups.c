@@ -18,14 +18,10 @@
 /* Memory for a group besides four copies of its name: three here, and one in the router. */
 #define GROUP_OVERHEAD_BYTES 800
 
-/* Messages can keep a link full without end, so changes of groups may exceed max_unsent_bytes by this part. */
-#define EXCESS_DIVISOR 4
-
 struct PeerGroups {
 	GHashTable *members; /* name -> GroupState */
 	bool        are_told;
 	uint64_t    first_unmoved; /* see peer_move_messages(); the number of a message */
-	size_t      excess_bytes;  /* of the changes that were sent while the link was full */
 };
 
 /* ---- the members on the peer's node ---- */
@@ -207,21 +203,17 @@ peer_send_groups(Peer *peer)
 {
 	if (peer_get_dialled(peer) != NULL)
 		groups_send_all(peer->cluster->groups, peer_get_dialled(peer));
-	peer->groups->excess_bytes = 0;
 	bounds_restart(peer);
 }
 
 static void
 send_change(Peer *peer, const GByteArray *frame)
 {
-	Link   *link = peer_get_dialled(peer);
-	size_t  max_bytes = peer->cluster->max_unsent_bytes;
-	size_t *excess = &peer->groups->excess_bytes;
+	Link *link = peer_get_dialled(peer);
 
 	if (link == NULL || !link_can(link, "groups") || link_get_told(link) != NULL)
 		return;
-	*excess = link_get_unsent(link) < max_bytes ? 0 : *excess + frame->len;
-	if (*excess <= max_bytes / EXCESS_DIVISOR)
+	if (link_get_other_unsent(link) < peer->cluster->max_unsent_bytes)
 		link_send(link, frame);
 	else
 		link_set_told(link, ""); /* it gets all of them when it reads again */
@@ -340,6 +332,8 @@ peer_move_messages(Peer *peer)
 	Search search = {peer, true, found};
 
 	spool_foreach(peer_get_spool(peer), false, find_for_groups, &search);
+	/* They would come twice if the peer returned. */
+	spool_drop_qos0_jobs(peer_get_spool(peer));
 	peer->groups->first_unmoved = spool_next_number(peer_get_spool(peer));
 	choose_others(peer, found);
 }

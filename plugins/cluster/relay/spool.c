@@ -17,7 +17,6 @@ typedef struct {
 	uint64_t mark;        /* it may be sent when this is safe: see vmq_journal_mark() */
 	uint32_t size;        /* size_of() */
 	bool     is_recorded; /* the journal has its number */
-	bool     is_skipped;  /* it was not sent, but would have been */
 	bool     is_move;     /* the limits do not count it: see move_message_must_arrive() */
 	bool     is_fetched;  /* likewise; it comes from the queue */
 } Entry;
@@ -27,8 +26,9 @@ struct Spool {
 	unsigned room; /* a power of 2 */
 	unsigned head, n;
 	unsigned n_sent; /* the first ones */
+	unsigned gap;    /* free places between these and the others */
 	unsigned n_expendable;
-	size_t   bytes, unsent_bytes;
+	size_t   bytes, unsent_bytes, expendable_bytes;
 	uint64_t restored_end; /* lower numbers are from before the start of this process */
 	uint64_t next_number;
 	uint64_t first_number;      /* since this process was started */
@@ -63,9 +63,24 @@ size_of(const VmqMsg *msg)
 }
 
 static Entry *
-entry_at(const Spool *spool, unsigned i)
+place_at(const Spool *spool, unsigned i)
 {
 	return &spool->ring[(spool->head + i) & (spool->room - 1)];
+}
+
+static Entry *
+entry_at(const Spool *spool, unsigned i)
+{
+	return place_at(spool, i < spool->n_sent ? i : i + spool->gap);
+}
+
+static void
+close_gap(Spool *spool)
+{
+	for (unsigned i = spool->n_sent; spool->gap > 0 && i-- > 0;)
+		*place_at(spool, i + spool->gap) = *place_at(spool, i);
+	spool->head = (spool->head + spool->gap) & (spool->room - 1);
+	spool->gap = 0;
 }
 
 static void
@@ -79,7 +94,7 @@ grow(Spool *spool)
 	g_free(spool->ring);
 	spool->ring = ring;
 	spool->room = room;
-	spool->head = 0;
+	spool->head = spool->gap = 0;
 }
 
 static bool
@@ -118,8 +133,10 @@ count(Spool *spool, const Entry *entry, int step)
 		spool->n_marks += (unsigned) step;
 	if (step < 0 && spool->passed_bytes > 0 && is_of_type(entry->msg, MOVE_MESSAGE))
 		spool->passed_bytes -= MIN(spool->passed_bytes, entry->size);
-	if (is_expendable(entry))
+	if (is_expendable(entry)) {
 		spool->n_expendable += (unsigned) step;
+		spool->expendable_bytes += bytes;
+	}
 	if (entry->is_fetched) {
 		spool->n_fetched += (unsigned) step;
 		spool->fetched_bytes += bytes;
@@ -133,7 +150,15 @@ get_limited_size(const Spool *spool)
 	                   spool->bytes - spool->move_bytes - spool->fetched_bytes};
 }
 
-/* The caller closes the gap in the ring. Returns whether the message had still to be sent. */
+static SpoolSize
+get_awaited_size(const Spool *spool)
+{
+	SpoolSize size = get_limited_size(spool);
+
+	return (SpoolSize){size.n - spool->n_expendable, size.bytes - spool->expendable_bytes};
+}
+
+/* The caller frees the place in the ring. Returns whether the message had still to be sent. */
 static bool
 release(Spool *spool, unsigned i)
 {
@@ -154,6 +179,9 @@ release(Spool *spool, unsigned i)
 static bool
 drop(Spool *spool, unsigned i)
 {
+	if (i > 0)
+		close_gap(spool);
+
 	bool is_unsent = release(spool, i);
 
 	for (; i > 0; i--)
@@ -165,19 +193,32 @@ drop(Spool *spool, unsigned i)
 
 /* Drops all at once, so that no entry is passed twice. Returns how many had still to be sent. */
 static unsigned
-drop_expendable(Spool *spool)
+drop_expendable(Spool *spool, bool only_jobs)
 {
 	unsigned n_unsent = 0, end = spool->n, i = end;
 
-	while (spool->n_expendable > 0)
-		if (is_expendable(entry_at(spool, --i))) {
+	close_gap(spool);
+	for (unsigned n_left = spool->n_expendable; n_left > 0;) {
+		Entry *entry = entry_at(spool, --i);
+
+		if (!is_expendable(entry))
+			continue;
+		n_left--;
+		if (!only_jobs || vmq_msg_get_group(entry->msg) != NULL) {
 			n_unsent += release(spool, i);
-			entry_at(spool, i)->msg = NULL;
+			entry->msg = NULL;
 		}
+	}
 	for (spool->n = i; i < end; i++)
 		if (entry_at(spool, i)->msg != NULL)
 			*entry_at(spool, spool->n++) = *entry_at(spool, i);
 	return n_unsent;
+}
+
+void
+spool_drop_qos0_jobs(Spool *spool)
+{
+	drop_expendable(spool, true);
 }
 
 static void
@@ -202,7 +243,7 @@ limit(Spool *spool)
 		uint64_t number = entry_at(spool, oldest)->number;
 
 		if (spool->n_expendable > 0 && !is_expendable(entry_at(spool, oldest))) {
-			n_dropped += drop_expendable(spool);
+			n_dropped += drop_expendable(spool, false);
 		} else if (drop(spool, oldest)) {
 			n_dropped++;
 		} else {
@@ -217,7 +258,7 @@ limit(Spool *spool)
 static Entry *
 append(Spool *spool, VmqMsg *msg, uint64_t number)
 {
-	if (spool->n == spool->room)
+	if (spool->n + spool->gap == spool->room)
 		grow(spool);
 
 	Entry *entry = entry_at(spool, spool->n++);
@@ -304,9 +345,15 @@ spool_add(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
 	return limit(spool);
 }
 
+/* limit() drops sent messages for an unsent one, but not for one with QoS 0. */
 bool
 spool_has_room(const Spool *spool, const VmqMsg *msg)
 {
+	SpoolSize size = get_limited_size(spool);
+
+	if (spool->n_expendable > 0 || vmq_msg_get_qos(msg) == 0)
+		return size.n < spool->max_messages &&
+		       size.bytes + size_of(msg) <= spool->max_bytes;
 	return spool->n - spool->n_sent < spool->max_messages &&
 	       spool->unsent_bytes + size_of(msg) <= spool->max_bytes;
 }
@@ -321,6 +368,8 @@ static void
 count_as_sent(Spool *spool)
 {
 	spool->unsent_bytes -= entry_at(spool, spool->n_sent)->size;
+	if (spool->gap > 0)
+		*place_at(spool, spool->n_sent) = *entry_at(spool, spool->n_sent);
 	spool->n_sent++;
 }
 
@@ -383,7 +432,7 @@ spool_add_to_queue(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
 {
 	if (!spool_has_overflow(spool)) {
 		spool->queue_floor = spool->next_number;
-		spool->debt = get_limited_size(spool).bytes;
+		spool->debt = get_awaited_size(spool).bytes;
 	}
 	record_earlier(spool, spool->n);
 	note_added(spool, msg);
@@ -396,7 +445,7 @@ merge(Spool *spool, const GArray *fetched)
 {
 	unsigned n_old = spool->n, n_new = fetched->len;
 
-	while (spool->n + n_new > spool->room)
+	while (spool->n + spool->gap + n_new > spool->room)
 		grow(spool);
 	spool->n += n_new;
 	while (n_new > 0) {
@@ -459,6 +508,13 @@ spool_send(Spool *spool, uint64_t *number)
 }
 
 bool
+spool_sends_qos0(const Spool *spool)
+{
+	return spool->n_sent < spool->n && is_expendable(entry_at(spool, spool->n_sent)) &&
+	       entry_at(spool, spool->n_sent)->number == get_floor(spool, spool->n_sent);
+}
+
+bool
 spool_has_sent(const Spool *spool, uint64_t *end)
 {
 	if (*end == 0)
@@ -467,19 +523,21 @@ spool_has_sent(const Spool *spool, uint64_t *end)
 }
 
 static void
-drop_skipped(Spool *spool)
+note_taken(Spool *spool, const Entry *entry)
 {
-	while (spool->n_sent > 0 && entry_at(spool, 0)->is_skipped) {
-		drop_first(spool);
-		spool->n_acknowledged++;
-	}
+	if (spool->n_marks == 0)
+		spool->debt -= MIN(spool->debt, entry->size / 2);
 }
 
+/* The gap is closed only when that moves no more entries than were removed. */
 void
-spool_skip(Spool *spool)
+spool_remove_last_sent(Spool *spool)
 {
-	entry_at(spool, spool->n_sent - 1)->is_skipped = true;
-	drop_skipped(spool);
+	note_taken(spool, entry_at(spool, spool->n_sent - 1));
+	release(spool, spool->n_sent - 1);
+	spool->n--;
+	if (++spool->gap >= spool->n_sent)
+		close_gap(spool);
 }
 
 /* ---- acknowledgements ---- */
@@ -488,14 +546,12 @@ static void
 acknowledge(Spool *spool, uint64_t number)
 {
 	while (spool->n > 0 && entry_at(spool, 0)->number <= number) {
-		if (spool->n_marks == 0)
-			spool->debt -= MIN(spool->debt, entry_at(spool, 0)->size / 2);
+		note_taken(spool, entry_at(spool, 0));
 		drop_first(spool);
 		spool->n_acknowledged++;
 	}
 	if (number >= spool->last_dropped_sent)
 		spool->n_dropped_sent = 0;
-	drop_skipped(spool);
 }
 
 static uint64_t
@@ -528,10 +584,9 @@ spool_resume(Spool *spool, uint64_t number)
 	}
 	spool_forgive(spool);
 	spool->last_dropped_sent = spool->n_dropped_sent = 0;
+	close_gap(spool);
 	spool->n_sent = 0;
 	spool->unsent_bytes = spool->bytes;
-	for (unsigned i = 0; i < spool->n; i++)
-		entry_at(spool, i)->is_skipped = false;
 	return n_lost;
 }
 
@@ -634,7 +689,7 @@ spool_get_load(const Spool *spool)
 SpoolSize
 spool_get_size(const Spool *spool)
 {
-	return spool_has_overflow(spool) ? (SpoolSize){0, spool->debt} : get_limited_size(spool);
+	return spool_has_overflow(spool) ? (SpoolSize){0, spool->debt} : get_awaited_size(spool);
 }
 
 void
@@ -665,6 +720,12 @@ unsigned
 spool_get_length(const Spool *spool)
 {
 	return (unsigned) MIN(spool->n + vmq_sink_queue_get_length(spool->queue), UINT_MAX);
+}
+
+unsigned
+spool_get_awaited(const Spool *spool)
+{
+	return spool_get_length(spool) - spool->n_expendable;
 }
 
 uint64_t

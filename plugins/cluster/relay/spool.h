@@ -4,6 +4,7 @@
  *
  * A queue of numbered messages. Some at its end may still have to be sent. Those that have been
  * sent stay until the peer acknowledges them; if the link breaks before that, they are sent again.
+ * A message with QoS 0 only waits for its turn: it is in no journal, and its owner removes it once it is sent.
  * The number of messages and their size are limited, and the oldest are dropped first; but all with
  * QoS 0 go before one that was acknowledged. What moves
  * sessions does not count, and is never dropped: move.c limits it.
@@ -87,10 +88,15 @@ VmqMsg *spool_send(Spool *spool, uint64_t *number);
 bool spool_has_sent(const Spool *spool, uint64_t *end);
 
 /*
- * The message that spool_send() returned last is not sent after all: it has expired, or the peer
- * takes none as large. It counts as acknowledged when those before it are.
+ * Removes the message that spool_send() returned last, as it needs no acknowledgement: it has QoS 0, has
+ * expired, or the peer takes none as large.
  */
-void spool_skip(Spool *spool);
+void spool_remove_last_sent(Spool *spool);
+
+bool spool_sends_qos0(const Spool *spool); /* the next one to be sent has it */
+
+/* Drops the messages for shared groups that have QoS 0, as other members get them. */
+void spool_drop_qos0_jobs(Spool *spool);
 
 /* The peer has processed all messages up to `number`. Ignored if fewer have been sent. */
 void spool_acknowledge(Spool *spool, uint64_t number);
@@ -139,7 +145,7 @@ typedef struct {
 } SpoolSize;
 
 /*
- * The load that publishers are throttled by: what counts towards the limits. An overflow may take minutes to send.
+ * The load that publishers are throttled by: what counts towards the limits, without QoS 0. An overflow may take minutes to send.
  * Meanwhile the load is only what was added beyond half of what the peer has taken, since spool_forgive(). While
  * a mark waits, it is all that was added: the new node of that move holds it in memory (marks.h).
  */
@@ -151,5 +157,6 @@ uint64_t spool_get_passed(const Spool *spool); /* bytes for sessions that have m
 
 size_t   spool_get_in_flight(const Spool *spool);    /* bytes that were sent */
 unsigned spool_get_length(const Spool *spool);       /* messages, also on disk */
+unsigned spool_get_awaited(const Spool *spool);      /* those of them with QoS 1 and 2 */
 uint64_t spool_get_unsent(const Spool *spool);       /* bytes that must be sent; 0: no message */
 uint64_t spool_get_acknowledged(const Spool *spool); /* messages, ever */
