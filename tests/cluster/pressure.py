@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """pressure.py - clients that publish faster than another node reads are throttled"""
+import contextlib
+import socket
 import threading
+import time
 
 from lib import cluster, packet as p
+from lib.pair import Pair
 from lib.stalls import routed
 from lib.tap import config, figure, run, test, within
-from lib.wait import wait_until
+from lib.wait import TooLate, wait_until, with_enough_time
 
 ROOM = {"limits": {"max_unsent_bytes": "1GiB", "max_queued_messages": "0", "max_queued_bytes": "0"}}
 PAYLOAD, COUNT = 32 * 1024, 4000        # 128 MB
@@ -52,6 +56,43 @@ def a_node_that_reads_nothing_throttles_no_client_for_long(nodes):
         wait_until(lambda: nodes[1].logged("messages are dropped"), 10, nodes[1].log)
     finally:
         nodes[2].thaw()
+
+
+def flood_slow_line(stuck_s):
+    """The line carries 20 kB in each stuck_timeout, and a socket takes more only after 64 KiB."""
+    with Pair(behind_proxy=(2,), settings=ROOM, stuck_timeout="%ds" % stuck_s) as nodes:
+        proxy, reads = nodes.proxies[2], []
+        proxy.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+        n_before = len(proxy.connections)
+        proxy.connections[-1].cut()
+        line = proxy.await_connection(n_before + 1)
+        nodes[2].client("reader").subscribed("flood/#")
+        publisher = nodes[1].client("publisher")
+        cluster.await_interest(publisher, "flood/probe")
+
+        def pace():
+            time.sleep(stuck_s / 20)
+            reads.append(time.monotonic())
+            return 1000
+
+        def flood_until_closed():
+            with contextlib.suppress(OSError):
+                flood(publisher)
+        line.pace = pace
+        threading.Thread(target=flood_until_closed, daemon=True).start()
+        wait_until(lambda: len(reads) > 150, 60 * stuck_s)
+        unsent = nodes[1].answer("peers")[0]["unsent_bytes"]
+        nodes[1].kill()
+        if max(later - one for one, later in zip(reads, reads[1:150])) > stuck_s / 6:
+            raise TooLate
+        assert 0 < unsent < 8 << 20, "%d KiB wait" % (unsent >> 10)
+
+
+@test
+@within(300)
+@config(n=0)
+def a_slow_line_is_not_stuck_between_two_writes(_):
+    with_enough_time(flood_slow_line, 1, 3, 10)
 
 
 class Flooder(threading.Thread):

@@ -107,6 +107,12 @@ link_send_message(Link *link, const GByteArray *frame)
 	link_send(link, frame);
 }
 
+uint64_t
+link_get_progress(Link *link)
+{
+	return link->sent->len;
+}
+
 size_t
 link_get_other_unsent(G_GNUC_UNUSED const Link *link)
 {

@@ -6,6 +6,7 @@
         connection.stop()       # reads from both sides, but forwards nothing
         connection.go_on()      # forwards what was read, and everything after it
         connection.cut()        # closes both sides; what was read and not forwarded is lost
+        connection.pace = func  # is called before each read from the dialler, and returns its size
         proxy.stop_after = 1000 # new connections stop by themselves when the dialler has sent so many bytes
         proxy.disconnect()      # cuts all connections, and from now on each new one at once
         proxy.admitting = True  # lets new connections live again
@@ -29,6 +30,7 @@ class Connection:
         self.passing = threading.Event()
         self.passing.set()
         self.is_cut = False
+        self.pace = lambda: 1 << 16
         self.taken = 0      # bytes read from the dialler
         self.ended = 0      # how many of the two sides have closed
 
@@ -42,7 +44,7 @@ class Connection:
         data = None
         while data != END:
             try:
-                data = source.recv(1 << 16)
+                data = source.recv(self.pace() if source is self.sockets[0] else 1 << 16)
             except OSError:
                 data = END
             if source is self.sockets[0]:

@@ -27,6 +27,9 @@ typedef enum {
 #define LAZY_MS    200
 #define LAZY_BYTES 4096
 
+/* While the socket takes nothing, the kernel is asked at this interval whether it sends. */
+#define LOOK_MS 25
+
 /* So many bytes are among those that have left when link_get_sent() reaches `end`. */
 typedef struct {
 	size_t   bytes;
@@ -55,6 +58,11 @@ struct Link {
 	uint64_t asked, echoed; /* see link_ask_echo() */
 
 	Stretch others[2]; /* see link_get_other_unsent(); the second one grows */
+
+	/* See link_get_progress(). */
+	uint64_t    seen_sent, n_moves;
+	int64_t     looked_ms;
+	VmqProgress line;
 
 	GByteArray *lazy; /* frames of link_send_lazily() */
 	VmqTimer   *lazy_timer;
@@ -724,6 +732,22 @@ link_get_other_unsent(const Link *link)
 		if (sent < link->others[i].end)
 			bytes += link->others[i].bytes;
 	return MIN(bytes, link_get_unsent(link));
+}
+
+uint64_t
+link_get_progress(Link *link)
+{
+	uint64_t sent = link_get_sent(link), acknowledged = link->line.n_out;
+
+	if (sent != link->seen_sent || link_get_unsent(link) == 0) {
+		link->seen_sent = sent;
+		link->looked_ms = vmq_now_ms();
+	} else if (vmq_now_ms() - link->looked_ms >= LOOK_MS) {
+		link->looked_ms = vmq_now_ms();
+		vmq_stream_update_progress(link->stream, &link->line, false);
+		link->n_moves += link->line.n_out != acknowledged;
+	}
+	return sent + link->n_moves;
 }
 
 void

@@ -143,6 +143,12 @@ uint64_t link_get_sent(const Link *link);                 /* bytes, ever */
 void   link_send_message(Link *link, const GByteArray *frame);
 size_t link_get_other_unsent(const Link *link);
 
+/*
+ * About link_get_sent(), but it also rises while the kernel sends what it has taken. On a slow line,
+ * seconds can pass before the socket takes more.
+ */
+uint64_t link_get_progress(Link *link);
+
 /* Saves a packet: the frames leave ahead of the next other one, or after 200 ms. */
 void link_send_lazily(Link *link, const GByteArray *frames);
 

@@ -61,6 +61,7 @@ struct Outbox {
 	uint64_t     process;
 	FramePortion portion;     /* what is left of it */
 	int64_t      progress_ms; /* when the peer was last known to keep up with the spool */
+	uint64_t     link_progress;
 	/* when it last acknowledged a message, or had none to acknowledge */
 	int64_t      confirmed_ms;
 	VmqThrottle *throttle; /* by the bytes that the link has not sent */
@@ -175,14 +176,21 @@ pause_if_large(Outbox *outbox)
 		ask_for_portion(outbox);
 }
 
-/* A link may outlive an outage. What is written to it meanwhile would arrive at once, too. */
+/*
+ * A link may outlive an outage. What is written to it meanwhile would arrive at once, too. A link that
+ * is busy and moves has no outage, although it may have brought the peer nothing to acknowledge.
+ */
 static void
 pause_if_stuck(Outbox *outbox)
 {
 	unsigned n_waiting = spool_get_length(outbox->spool);
+	uint64_t progress = link_get_progress(outbox->link);
+	bool     is_busy = has_batch(outbox) ||
+	               (spool_get_unsent(outbox->spool) > 0 && !is_held(outbox, false));
 
-	if (n_waiting == 0)
+	if (n_waiting == 0 || (is_busy && progress != outbox->link_progress))
 		outbox->progress_ms = vmq_now_ms();
+	outbox->link_progress = progress;
 	if (outbox->state != OUTBOX_FREE ||
 	    vmq_now_ms() - outbox->progress_ms < outbox->cluster->stuck_timeout_ms)
 		return;
@@ -757,7 +765,7 @@ get_unsent_bytes(void *data)
 	VmqBacklog    backlog = {.threshold = THROTTLE_BYTES};
 
 	if (outbox->link != NULL) {
-		backlog.sent = link_get_sent(outbox->link);
+		backlog.sent = link_get_progress(outbox->link);
 		backlog.unsent = link_get_unsent(outbox->link);
 		if (waits_for_link(outbox))
 			backlog.unsent += spool_get_unsent(outbox->spool);
