@@ -739,12 +739,13 @@ link_get_progress(Link *link)
 {
 	uint64_t sent = link_get_sent(link), acknowledged = link->line.n_out;
 
-	if (sent != link->seen_sent || link_get_unsent(link) == 0) {
+	if (sent != link->seen_sent) {
 		link->seen_sent = sent;
 		link->looked_ms = vmq_now_ms();
 	} else if (vmq_now_ms() - link->looked_ms >= LOOK_MS) {
 		link->looked_ms = vmq_now_ms();
-		vmq_stream_update_progress(link->stream, &link->line, false);
+		if (link_get_unsent(link) > 0)
+			vmq_stream_update_progress(link->stream, &link->line, false);
 		link->n_moves += link->line.n_out != acknowledged;
 	}
 	return sent + link->n_moves;

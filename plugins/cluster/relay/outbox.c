@@ -176,6 +176,13 @@ pause_if_large(Outbox *outbox)
 		ask_for_portion(outbox);
 }
 
+static bool
+is_link_busy(const Outbox *outbox)
+{
+	return has_batch(outbox) ||
+	       (spool_get_unsent(outbox->spool) > 0 && !is_held(outbox, false));
+}
+
 /*
  * A link may outlive an outage. What is written to it meanwhile would arrive at once, too. A link that
  * is busy and moves has no outage, although it may have brought the peer nothing to acknowledge.
@@ -184,11 +191,15 @@ static void
 pause_if_stuck(Outbox *outbox)
 {
 	unsigned n_waiting = spool_get_length(outbox->spool);
-	uint64_t progress = link_get_progress(outbox->link);
-	bool     is_busy = has_batch(outbox) ||
-	               (spool_get_unsent(outbox->spool) > 0 && !is_held(outbox, false));
 
-	if (n_waiting == 0 || (is_busy && progress != outbox->link_progress))
+	if (n_waiting == 0) {
+		outbox->progress_ms = vmq_now_ms();
+		return;
+	}
+
+	uint64_t progress = link_get_progress(outbox->link);
+
+	if (progress != outbox->link_progress && is_link_busy(outbox))
 		outbox->progress_ms = vmq_now_ms();
 	outbox->link_progress = progress;
 	if (outbox->state != OUTBOX_FREE ||
@@ -605,16 +616,25 @@ should_wait(const Outbox *outbox, const VmqMsg *msg)
 	       (has_batch(outbox) || is_held(outbox, vmq_msg_get_qos(msg) == 0));
 }
 
+/* Whether the message goes to the link without having waited in the spool. */
+static bool
+passes(Outbox *outbox, const VmqMsg *msg)
+{
+	if (spool_can_pass(outbox->spool, msg) && !should_wait(outbox, msg))
+		return true;
+	if (spool_has_room(outbox->spool, msg))
+		return false;
+	if (vmq_msg_get_qos(msg) == 0) /* others may go to disk instead */
+		make_room(outbox, msg);
+	return spool_can_pass(outbox->spool, msg) && !spool_has_room(outbox->spool, msg);
+}
+
 void
 outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
-	/* QoS 0 cannot go to disk, but it can pass a full spool that has sent everything. */
-	if (vmq_msg_get_qos(msg) == 0)
-		make_room(outbox, msg);
-	if (outbox_can_send(outbox) && spool_can_pass(outbox->spool, msg) &&
-	    (!should_wait(outbox, msg) || !spool_has_room(outbox->spool, msg))) {
+	if (outbox_can_send(outbox) && passes(outbox, msg)) {
 		send_now(outbox, msg, grant);
 		return;
 	}

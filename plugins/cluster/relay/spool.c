@@ -19,6 +19,7 @@ typedef struct {
 	bool     is_recorded; /* the journal has its number */
 	bool     is_move;     /* the limits do not count it: see move_message_must_arrive() */
 	bool     is_fetched;  /* likewise; it comes from the queue */
+	bool     is_qos0;
 } Entry;
 
 struct Spool {
@@ -107,7 +108,7 @@ is_kept(const Spool *spool)
 static bool
 is_expendable(const Entry *entry)
 {
-	return vmq_msg_get_qos(entry->msg) == 0 && !entry->is_move;
+	return entry->is_qos0 && !entry->is_move;
 }
 
 static bool
@@ -170,7 +171,7 @@ release(Spool *spool, unsigned i)
 		spool->unsent_bytes -= entry.size;
 	else
 		spool->n_sent--;
-	if (is_kept(spool))
+	if (is_kept(spool) && !entry.is_qos0)
 		vmq_sink_done(spool->sink, entry.msg, entry.is_recorded ? entry.number : 0);
 	vmq_msg_unref(entry.msg);
 	return is_unsent;
@@ -266,7 +267,8 @@ append(Spool *spool, VmqMsg *msg, uint64_t number)
 	*entry = (Entry){.msg = vmq_msg_ref(msg),
 	                 .number = number,
 	                 .size = (uint32_t) size_of(msg),
-	                 .is_move = move_message_must_arrive(msg)};
+	                 .is_move = move_message_must_arrive(msg),
+	                 .is_qos0 = vmq_msg_get_qos(msg) == 0};
 	count(spool, entry, 1);
 	spool->unsent_bytes += entry->size;
 	spool->next_number = number + 1;
@@ -333,6 +335,8 @@ append_new(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
 
 	Entry *entry = append(spool, msg, spool->next_number);
 
+	if (entry->is_qos0)
+		return;
 	if (is_kept(spool))
 		vmq_sink_accept(spool->sink, msg, grant);
 	record_place(spool, entry);
