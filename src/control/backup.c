@@ -25,6 +25,8 @@
 /* The most sessions, or nodes of the tree of topics, that one part visits: about a millisecond. */
 #define STEPS_AT_ONCE 1000
 
+#define HASHED_BYTES_PER_STEP 256
+
 static VmqAnswerState
 run_watch(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -35,6 +37,7 @@ run_watch(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 		movers_watch();
 		vmq_info("control", "an operator takes a backup");
 		vmq_answer_line(answer, "watching");
+		vmq_answer_number(answer, "format", BACKUP_VERSION);
 	}
 	return VMQ_ANSWER_LATER;
 }
@@ -105,6 +108,7 @@ typedef struct {
 	unsigned        n_keys;      /* that have been answered */
 	char          **keys;
 	Snapshot       *snapshot; /* of which parts are left */
+	SnapshotTable  *table;    /* of the request, for all workers; NULL: nothing is shared */
 
 	/* Retained messages: all; those that plugins keep below $; those that bridges here have fetched. */
 	int64_t n_retained, n_internal, n_bridged;
@@ -199,7 +203,7 @@ read_session(Reading *reading, VmqAnswer *answer)
 		if (movers_has(session))
 			movers_note(session);
 		else if (snapshot_is_needed(session))
-			reading->snapshot = snapshot_new(session);
+			reading->snapshot = snapshot_new(session, reading->table);
 		return true;
 	}
 	reading->has_visited = true;
@@ -227,7 +231,7 @@ read_mover(Reading *reading, VmqAnswer *answer)
 	Mover mover = movers_find(key);
 
 	if (mover.at_rest != NULL && snapshot_is_needed(mover.at_rest))
-		reading->snapshot = snapshot_new(mover.at_rest);
+		reading->snapshot = snapshot_new(mover.at_rest, reading->table);
 	else if (mover.n_notes > 0)
 		put_mover(answer, key, &mover);
 	return true;
@@ -275,8 +279,9 @@ static const struct {
 	ReadFunc    read;
 	bool        needs_watch;
 } readers[] = {
-	{"settings", read_setting, false}, {"retained", read_retained, false},
-	{"sessions", read_session, true},  {"movers", read_mover, true},
+	{"settings", read_setting, false},  {"retained", read_retained, false},
+	{"sessions", read_session, true},   {"movers", read_mover, true},
+	{"sessions-2", read_session, true}, {"movers-2", read_mover, true},
 	{"keys", read_key, false},
 };
 
@@ -333,6 +338,17 @@ clear_reading(void *data)
 	snapshot_free(reading->snapshot);
 }
 
+static SnapshotTable *
+need_table(VmqRequest *request)
+{
+	if (request->carried == NULL) {
+		SnapshotTable *table = snapshot_table_new();
+
+		request->carried = g_bytes_new_with_free_func(table, 1, snapshot_table_free, table);
+	}
+	return (SnapshotTable *) g_bytes_get_data(request->carried, NULL);
+}
+
 static VmqAnswerState
 run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
          G_GNUC_UNUSED uint64_t *position)
@@ -348,6 +364,8 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 
 	if (reading->keys == NULL)
 		reading->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
+	if (g_str_has_suffix(vmq_request_get(request, "what"), "-2"))
+		reading->table = need_table((VmqRequest *) request);
 	reading->n_steps = 0;
 	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
 	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
@@ -358,6 +376,9 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 			g_clear_pointer(&reading->snapshot, snapshot_free);
 		else if (step != SNAPSHOT_MORE)
 			break;
+		if (reading->table != NULL)
+			reading->n_steps += (unsigned) (snapshot_table_take_work(reading->table) /
+			                                HASHED_BYTES_PER_STEP);
 	}
 	if (step == SNAPSHOT_FAILED) {
 		vmq_answer_error(answer, "%s", snapshot_get_failure(reading->snapshot));

@@ -2,9 +2,9 @@
 /*
  * backup.h - the commands with which vibemqctl reads a backup from a node
  *
- * "backup-watch" answers with the line "watching", and then runs until it is cancelled. Meanwhile
- * the node records which sessions move between nodes (session/storage/movers.h), so that the backup misses
- * none of them.
+ * "backup-watch" answers with the line "watching", which has the newest `format` of backups that the
+ * node knows, and then runs until it is cancelled. Meanwhile the node records which sessions move between
+ * nodes (session/storage/movers.h), so that the backup misses none of them.
  *
  * "backup-read" answers with lines of the type "data". Together they hold backup entries
  * (journal/backup.h) in base64. The argument `what` selects the content:
@@ -17,6 +17,9 @@
  *              left this node, is again only named in a line "mover".
  *   keys       No entries, but a summary of what the node holds: a line "session" with the key
  *              of each session, and a line "retained" with counts of the retained messages.
+ *
+ * Only "sessions-2" and "movers-2" answer with the shared entries of format 2. An argument of its own
+ * would be refused by a node of 0.9.1 that passes the request on.
  *
  * "backup-done" records the present time as that of the last complete backup, for all nodes.
  *

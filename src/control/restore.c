@@ -23,6 +23,10 @@
 /* A batch is dropped if its next piece does not come within this time. */
 #define PIECE_MS 60000
 
+/* About so many bytes of shared messages are kept that no queue has in memory, or this part of the limit. */
+#define SHARED_BYTES   (UINT64_C(16) << 20)
+#define SHARED_DIVISOR 16
+
 /*
  * Every node is given every retained message, with the same stamp and this origin. So their stores
  * are equal, and none passes the messages on.
@@ -44,6 +48,7 @@ run_look(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	vmq_answer_number(answer, "max_retained", retained_get_max(core.retained));
 	vmq_answer_number(answer, "max_settings", core_limits()->max_registry_entries);
 	vmq_answer_text(answer, "stamp", stamp);
+	vmq_answer_number(answer, "format", BACKUP_VERSION);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -55,19 +60,12 @@ static struct {
 	VmqTimer   *timer;
 } pieces;
 
-void
-restore_stop(void)
+static void
+drop_pieces(G_GNUC_UNUSED void *unused)
 {
 	g_clear_pointer(&pieces.name, g_free);
 	g_clear_pointer(&pieces.bytes, g_byte_array_unref);
 	g_clear_pointer(&pieces.timer, vmq_timer_free);
-}
-
-static void
-on_abandoned(void *unused)
-{
-	(void) unused;
-	restore_stop();
 }
 
 /* An argument that is missing is 0. */
@@ -98,10 +96,10 @@ add_piece(const VmqRequest *request, VmqAnswer *answer)
 		return NULL;
 	}
 	if (offset == 0) {
-		restore_stop();
+		drop_pieces(NULL);
 		pieces.name = g_strdup(name);
 		pieces.bytes = g_byte_array_new();
-		pieces.timer = vmq_timer_new(on_abandoned, NULL);
+		pieces.timer = vmq_timer_new(drop_pieces, NULL);
 	}
 	if (g_strcmp0(pieces.name, name) != 0 || pieces.bytes->len != offset) {
 		vmq_answer_error(answer, "a piece is missing: is another restore running?");
@@ -114,33 +112,178 @@ add_piece(const VmqRequest *request, VmqAnswer *answer)
 
 	GBytes *batch = g_byte_array_free_to_bytes(g_steal_pointer(&pieces.bytes));
 
-	restore_stop();
+	drop_pieces(NULL);
 	return batch;
 }
 
+/* What control leaves for all workers. */
+typedef struct {
+	GBytes     *entries;
+	GHashTable *shared; /* the digest of each reference -> VmqMsg; NULL: there are none */
+} Batch;
+
+static void
+free_batch(void *data)
+{
+	Batch *batch = data;
+
+	g_clear_pointer(&batch->shared, g_hash_table_unref);
+	g_bytes_unref(batch->entries);
+	g_free(batch);
+}
+
 static VmqBytes
-bytes_of(GBytes *batch)
+bytes_of(const Batch *batch)
 {
 	gsize          size;
-	const uint8_t *data = g_bytes_get_data(batch, &size);
+	const uint8_t *data = g_bytes_get_data(batch->entries, &size);
 
 	return (VmqBytes){data, size};
 }
 
 static bool
-check_batch(GBytes *batch, VmqAnswer *answer)
+check_batch(const Batch *batch, BackupCounts *counts, VmqAnswer *answer)
 {
-	VmqBytes     rest = bytes_of(batch);
-	BackupCounts counts = {0};
-	BackupEntry  entry;
-	const char  *fault = NULL;
+	VmqBytes    rest = bytes_of(batch);
+	BackupEntry entry;
+	const char *fault = NULL;
 
 	while (fault == NULL && rest.size > 0)
-		fault = backup_cut(&rest, &entry) ? backup_check(&entry, &counts)
+		fault = backup_cut(&rest, &entry) ? backup_check(&entry, counts)
 		                                  : "its last entry is cut off";
 	if (fault != NULL)
 		vmq_answer_error(answer, "this node cannot read the backup: %s", fault);
 	return fault == NULL;
+}
+
+/* ---- shared messages ---- */
+
+/* The name outlasts the message, so that later queues can share the segments of earlier ones. */
+typedef struct {
+	BackupDigest digest; /* first, as the key of `cache.known` */
+	uint64_t     name;
+	VmqMsg      *msg; /* NULL: it must be sent again */
+} Shared;
+
+static struct {
+	GHashTable *known;     /* a set of Shared; NULL: there is no cache */
+	uint64_t    new_bytes; /* since it was last trimmed */
+	VmqTimer   *timer;
+} cache;
+
+static void
+free_shared(void *data)
+{
+	vmq_msg_unref(((Shared *) data)->msg);
+	g_free(data);
+}
+
+static void
+drop_cache(G_GNUC_UNUSED void *unused)
+{
+	g_clear_pointer(&cache.known, g_hash_table_unref);
+	g_clear_pointer(&cache.timer, vmq_timer_free);
+}
+
+void
+restore_stop(void)
+{
+	drop_pieces(NULL);
+	drop_cache(NULL);
+}
+
+/* A message that a queue has in memory costs nothing here. */
+static void
+drop_if_unused(gpointer key, G_GNUC_UNUSED gpointer value, G_GNUC_UNUSED gpointer unused)
+{
+	Shared *shared = key;
+
+	if (shared->msg != NULL && g_atomic_int_get(&shared->msg->refs) == 1)
+		g_clear_pointer(&shared->msg, vmq_msg_unref);
+}
+
+static void
+prepare_cache(void)
+{
+	uint64_t limit = core_limits()->memory_limit;
+
+	if (cache.known == NULL) {
+		cache.known = g_hash_table_new_full(backup_digest_hash, backup_digest_equal,
+		                                    free_shared, NULL);
+		cache.timer = vmq_timer_new(drop_cache, NULL);
+	}
+	if (g_hash_table_size(cache.known) > 2 * BACKUP_MAX_SHARED)
+		g_hash_table_remove_all(cache.known);
+	if (cache.new_bytes > MIN(SHARED_BYTES, limit != 0 ? limit / SHARED_DIVISOR : UINT64_MAX)) {
+		g_hash_table_foreach(cache.known, drop_if_unused, NULL);
+		cache.new_bytes = 0;
+	}
+	vmq_timer_set(cache.timer, PIECE_MS);
+}
+
+static void
+add_shared(const BackupEntry *entry)
+{
+	Shared *shared = g_hash_table_lookup(cache.known, entry->content.data);
+
+	if (shared == NULL) {
+		shared = g_memdup2(&(Shared){.name = clock_stamp_new()}, sizeof(Shared));
+		memcpy(&shared->digest, entry->content.data, sizeof(BackupDigest));
+		g_hash_table_add(cache.known, shared);
+	}
+	if (shared->msg == NULL) {
+		shared->msg = snapshot_load_shared(entry, shared->name);
+		cache.new_bytes += entry->content.size;
+	}
+}
+
+/* False: the message of a reference is missing. */
+static bool
+find_shared(Batch *batch)
+{
+	VmqBytes    rest = bytes_of(batch);
+	BackupEntry entry;
+	Record      reference;
+
+	prepare_cache();
+	batch->shared = g_hash_table_new_full(backup_digest_hash, backup_digest_equal, NULL,
+	                                      (GDestroyNotify) vmq_msg_unref);
+	while (backup_cut(&rest, &entry)) {
+		VmqBytes records = backup_get_records(&entry);
+
+		if (entry.kind == BACKUP_SHARED)
+			add_shared(&entry);
+		while (backup_cut_reference(&records, &reference)) {
+			const Shared *shared = g_hash_table_lookup(cache.known, reference.key.data);
+
+			if (shared == NULL || shared->msg == NULL)
+				return false;
+			g_hash_table_insert(batch->shared, (void *) reference.key.data,
+			                    vmq_msg_ref(shared->msg));
+		}
+	}
+	return true;
+}
+
+/* Returns a Batch. NULL: there is nothing to load. */
+static GBytes *
+take_batch(const VmqRequest *request, VmqAnswer *answer)
+{
+	GBytes      *entries = add_piece(request, answer);
+	BackupCounts counts = {0};
+
+	if (entries == NULL)
+		return NULL;
+
+	Batch *batch = g_memdup2(&(Batch){entries}, sizeof(Batch));
+	g_autoptr(GBytes) box = g_bytes_new_with_free_func(batch, sizeof(Batch), free_batch, batch);
+
+	if (!check_batch(batch, &counts, answer))
+		return NULL;
+	if (counts.references == 0 || find_shared(batch))
+		return g_steal_pointer(&box);
+	vmq_answer_line(answer, "missing");
+	return NULL;
 }
 
 /* ---- entries: each function returns false if the answer has an error ---- */
@@ -236,7 +379,7 @@ load_retained(const VmqRequest *request, const BackupEntry *entry, VmqAnswer *an
 }
 
 static bool
-load_session(const BackupEntry *entry, VmqAnswer *answer)
+load_session(const Batch *batch, const BackupEntry *entry, VmqAnswer *answer)
 {
 	g_autofree char *client_id = record_dup(backup_first_record(entry).client_id);
 
@@ -245,7 +388,7 @@ load_session(const BackupEntry *entry, VmqAnswer *answer)
 	if (!has_room(entry, answer))
 		return false;
 
-	const char *why = snapshot_load(entry);
+	const char *why = snapshot_load(entry, batch->shared);
 
 	if (why != NULL) {
 		vmq_answer_line(answer, "skipped");
@@ -256,9 +399,9 @@ load_session(const BackupEntry *entry, VmqAnswer *answer)
 }
 
 static void
-load_batch(const VmqRequest *request, VmqAnswer *answer)
+load_batch(const VmqRequest *request, const Batch *batch, VmqAnswer *answer)
 {
-	VmqBytes    rest = bytes_of(request->carried);
+	VmqBytes    rest = bytes_of(batch);
 	bool        is_control = vmq_worker_here() == 0, goes_on = true;
 	BackupEntry entry;
 
@@ -272,12 +415,12 @@ load_batch(const VmqRequest *request, VmqAnswer *answer)
 		else if (entry.kind == BACKUP_RETAINED && is_control)
 			goes_on = load_retained(request, &entry, answer);
 		else if (entry.kind == BACKUP_SESSION || entry.kind == BACKUP_MORE)
-			goes_on = load_session(&entry, answer);
+			goes_on = load_session(batch, &entry, answer);
 	}
 }
 
 static bool
-awaits_segment(GBytes *batch)
+awaits_segment(const Batch *batch)
 {
 	VmqBytes    rest = bytes_of(batch);
 	BackupEntry entry;
@@ -298,15 +441,16 @@ run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	uint64_t most = memory_get_max_unsafe_bytes();
 
 	(void) unused;
-	if (*position == 0 && vmq_worker_here() == 0) {
-		((VmqRequest *) request)->carried = add_piece(request, answer);
-		if (request->carried != NULL && !check_batch(request->carried, answer))
-			return VMQ_ANSWER_DONE;
-	}
-	if (*position == 0 && request->carried != NULL)
-		load_batch(request, answer);
+	if (*position == 0 && vmq_worker_here() == 0)
+		((VmqRequest *) request)->carried = take_batch(request, answer);
+
+	const Batch *batch =
+		request->carried != NULL ? g_bytes_get_data(request->carried, NULL) : NULL;
+
+	if (*position == 0 && batch != NULL)
+		load_batch(request, batch, answer);
 	*position = 1;
-	if (request->carried != NULL && awaits_segment(request->carried))
+	if (batch != NULL && awaits_segment(batch))
 		return VMQ_ANSWER_LATER;
 	return journal_is_open() && most != 0 && commit_unsafe_bytes() > most ? VMQ_ANSWER_LATER
 	                                                                      : VMQ_ANSWER_DONE;
@@ -316,6 +460,8 @@ static VmqAnswerState
 run_sync(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
          G_GNUC_UNUSED uint64_t *position)
 {
+	if (vmq_worker_here() == 0)
+		drop_cache(NULL);
 	return confirm_await_journal(vmq_request_get_state(request, sizeof(VmqSaving), NULL),
 	                             answer);
 }

@@ -2,6 +2,7 @@
 /* backup.c - the entries of a backup */
 #include "journal/backup.h"
 
+#include "base/hash.h"
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 
@@ -121,6 +122,90 @@ backup_key(VmqBytes client_id, VmqBytes mount)
 	return key;
 }
 
+/* ---- shared messages ---- */
+
+guint
+backup_digest_hash(gconstpointer digest)
+{
+	return (guint) hash_bytes((VmqBytes){digest, sizeof(BackupDigest)});
+}
+
+gboolean
+backup_digest_equal(gconstpointer a, gconstpointer b)
+{
+	return memcmp(a, b, sizeof(BackupDigest)) == 0;
+}
+
+static VmqBytes
+skip(VmqBytes bytes, size_t size)
+{
+	return bytes.size > size ? (VmqBytes){bytes.data + size, bytes.size - size} : (VmqBytes){0};
+}
+
+void
+backup_put_shared(Buf *out, const BackupDigest *digest, VmqBytes records)
+{
+	put_head(out, BACKUP_SHARED, sizeof(*digest) + 1 + records.size);
+	buf_append(out, digest, sizeof(*digest));
+	buf_append_u8(out, RECORD_VERSION);
+	buf_append_bytes(out, records);
+}
+
+VmqBytes
+backup_read_shared(const BackupEntry *entry)
+{
+	return skip(entry->content, sizeof(BackupDigest) + 1);
+}
+
+VmqBytes
+backup_get_records(const BackupEntry *entry)
+{
+	bool is_part = entry->kind == BACKUP_SESSION || entry->kind == BACKUP_MORE;
+
+	return is_part ? skip(entry->content, 1) : (VmqBytes){0};
+}
+
+static bool
+is_reference(const Record *record)
+{
+	return record->type == RECORD_RECEIVER && record->key.data != NULL;
+}
+
+bool
+backup_cut_reference(VmqBytes *rest, Record *reference)
+{
+	while (rest->size > 0 && record_decode(rest, reference))
+		if (is_reference(reference))
+			return true;
+	return false;
+}
+
+void
+backup_expand(Buf *out, const BackupEntry *part, VmqBytes shared)
+{
+	VmqBytes    rest = backup_get_records(part);
+	Record      record;
+	BackupEntry entry;
+
+	buf_append_u8(out, part->content.data[0]);
+	for (const uint8_t *start = rest.data; rest.size > 0 && record_decode(&rest, &record);
+	     start = rest.data) {
+		if (is_reference(&record)) {
+			Record   message = {.type = RECORD_MESSAGE, .topic = vmq_bytes("-")};
+			VmqBytes clock = {0};
+
+			if (backup_cut(&shared, &entry)) {
+				clock = backup_read_shared(&entry);
+				record_decode(&clock, &message);
+			}
+			message.message = record.message;
+			record_encode(out, &message);
+			buf_append_bytes(out, clock);
+		}
+		buf_append(out, start, (size_t) (rest.data - start));
+	}
+}
+
 /* ---- checks ---- */
 
 static const char *
@@ -167,6 +252,9 @@ check_record(const Record *record)
 		return "a payload is too large";
 	if (record->type == RECORD_RECEIVER && record->qos == 0)
 		return "a queued message has QoS 0";
+	if (is_reference(record) &&
+	    (record->key.size != sizeof(BackupDigest) || record->flags & RECORD_SHARED))
+		return "a reference to a shared message is malformed";
 	return NULL;
 }
 
@@ -175,6 +263,8 @@ may_begin(BackupKind kind, const Record *record)
 {
 	if (kind == BACKUP_RETAINED)
 		return record->type == RECORD_MESSAGE && record->payload.size > 0;
+	if (kind == BACKUP_SHARED) /* with a key it would be a will */
+		return record->type == RECORD_MESSAGE && record->key.size == 0;
 	return record->type == RECORD_SESSION && record->interval_s > 0 &&
 	       !(record->flags & (RECORD_SINK | RECORD_LEFT));
 }
@@ -210,7 +300,8 @@ is_group_queue(const Record *session)
 static const char *
 check_unit(const BackupEntry *entry, BackupCounts *counts)
 {
-	VmqBytes    rest = entry->content;
+	VmqBytes rest =
+		skip(entry->content, entry->kind == BACKUP_SHARED ? sizeof(BackupDigest) : 0);
 	Record      first, record;
 	const char *fault;
 
@@ -227,6 +318,7 @@ check_unit(const BackupEntry *entry, BackupCounts *counts)
 		fault = check_record(&record);
 		counts->subscriptions += record.type == RECORD_SUBSCRIBE && !is_group_queue(&first);
 		counts->messages += record.type == RECORD_RECEIVER;
+		counts->references += is_reference(&record);
 	}
 	counts->retained += entry->kind == BACKUP_RETAINED;
 	counts->sessions += entry->kind == BACKUP_SESSION && !is_group_queue(&first);
@@ -242,6 +334,7 @@ backup_check(const BackupEntry *entry, BackupCounts *counts)
 	case BACKUP_RETAINED:
 	case BACKUP_SESSION:
 	case BACKUP_MORE:
+	case BACKUP_SHARED:
 		return check_unit(entry, counts);
 	case BACKUP_TIMES:
 		return entry->content.size == 2 * TIME_BYTES ? NULL : "its times are malformed";

@@ -189,6 +189,7 @@
 	ADDED(19, SEGMENT, pinned) /* so many without RECORD_AHEAD come between it and the next one */ \
 	ADDED(20, SUBSCRIBE, stamp) /* only in a copy: the age of a no, see consent_write() */ \
 	ADDED(21, SUBSCRIBE, count) /* the same for a bare 404 */ \
+	ADDED(22, RECEIVER, key)   /* only in a backup: names the entry that has its message */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

@@ -79,6 +79,37 @@ def a_cluster_is_destroyed_and_restored_into_one_of_another_size(path):
 
 @test
 @within(120)
+def a_rollout_is_saved_once_for_each_node_and_shared_in_a_cluster_of_any_size(path):
+    with Secured(secured=True, settings={"workers": 2}) as old:
+        names = backups.roll_out(old.nodes, 8)
+        assert summary(old[2], "backup", path)["queued"] == 5 * len(names)
+    assert backups.read(path).count(backups.FIRMWARE) == 3
+    for n in 2, 4:
+        with Secured(secured=True, n=n, claim_timeout="60s", settings={"workers": 3}) as new:
+            vibemqctl(new[1], "restore", path)
+            assert {line["node"] for line in ask(new[1], "clients")} == {node.name for node in new.nodes}
+            assert all(1 <= backups.count_firmware(node) <= 3 for node in new.nodes)
+            backups.check_rollout(new[2], names)
+
+
+@test
+@within(120)
+def sessions_that_move_during_a_rollout_keep_its_messages(path):
+    with Secured(secured=True, claim_timeout="60s") as cluster:
+        names = backups.roll_out(cluster.nodes, 4)
+        with paused_at_node2(cluster, path) as process:
+            for name in names[:2]:
+                move(name, cluster[3])
+            for name in names[-3:]:
+                move(name, cluster[1])
+        assert process.returncode == 0, process.said
+    with with_control(Daemon()) as broker:
+        assert summary(broker, "restore", path)["sessions"] == len(names) + 1
+        backups.check_rollout(broker, names)
+
+
+@test
+@within(120)
 def sessions_that_move_meanwhile_are_saved_once(path):
     with Secured(secured=True, claim_timeout="60s") as cluster:
         for name, i in (("ahead", 1), ("behind", 3), ("twice", 3), ("ends", 3)):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """backups.py - fills brokers with all that a backup holds, and checks every message after a restore
 
-tests/released has a backup of what fill() makes, so fill(), fill_users() and their checks do not change.
+tests/released has a backup of what fill() makes, so fill(), fill_users(), roll_out() and their checks do not change.
 """
 import hashlib
 import json
@@ -13,6 +13,7 @@ from lib import packet as p
 from lib.accounts import BANNED, LET_IN, add, change, try_login, users
 from lib.cluster import all_retained
 from lib.control import ask, vibemqctl
+from lib.dead_nodes import await_known
 from lib.users import login, write_users
 from lib.wait import wait_until
 
@@ -23,8 +24,9 @@ LARGE = b"".join(b"%06d" % i for i in range(20000))     # more than a request or
 RETAINED = {"kept/%d" % i: b"value %d\0\xff" % i for i in range(250)} | {"kept/large": LARGE}
 ODD = "a \"b\" [{ü}] <c>"
 CLIENTS = ["client%d" % i for i in range(8)] + [ODD]
-START = b"vibemq backup\n" + struct.pack(">I", 1)
+START = b"vibemq backup\n" + struct.pack(">I", 2)
 END_BYTES = 37
+SHARED, MAX_SHARED = 7, 65536       # the kind of entry, and how far back a reference may reach
 
 
 def persistent(node, client_id, is_present=0, **how):
@@ -58,6 +60,16 @@ def last_time(node):
 
 def entry(kind, content):
     return struct.pack(">BI", kind, len(content)) + content
+
+
+def entries(content):
+    """The kind and the content of each entry of a file, without the checksum."""
+    found, at = [], len(START)
+    while at < len(content) - END_BYTES:
+        kind, size = struct.unpack_from(">BI", content, at)
+        found.append((kind, content[at + 5:at + 5 + size]))
+        at += 5 + size
+    return found
 
 
 def sealed(body):
@@ -193,6 +205,48 @@ def check(nodes):
     member = nodes[0].client("another member")
     member.subscribed("$share/workers/jobs", qos=1)
     assert [one.payload for one in take_all(member, 3)] == [b"job %d" % i for i in range(3)]
+
+
+FIRMWARE = b"firmware" * 12000
+ROLLOUT = [(FIRMWARE, 1), (b"reboot", 2), (b"", 1), (b"reboot", 2)]      # Equal messages stay two.
+
+
+def roll_out(nodes, n):
+    """Each node gets n devices, which wait for ROLLOUT and for a message of their own. Returns their names."""
+    names = []
+    for node in nodes:
+        for _ in range(n):
+            names.append("device%d" % len(names))
+            device = persistent(node, names[-1])
+            device.subscribed("all", names[-1], qos=2, properties={"subscription_identifier": [len(names)]})
+            device.disconnect()
+    for node in nodes[1:]:
+        await_known(node, nodes[0])
+    office = nodes[0].client("")
+    for payload, qos in ROLLOUT:
+        office.published("all", payload, qos, properties=dict(PROPERTIES, message_expiry_interval=0xF0000000))
+    for name in names:
+        office.published(name, name.encode(), 2)
+    office.disconnect()
+    wait_until(lambda: sum(line["queued"] for line in ask(nodes[0], "clients")) == 5 * len(names), 60)
+    return names
+
+
+def check_rollout(node, names):
+    for name in names:
+        device = persistent(node, name, 1)
+        found = take_all(device, 5)
+        device.disconnect()
+        assert all(one.properties.pop("subscription_identifier") == [int(name[6:]) + 1] for one in found)
+        assert all(0xA0000000 < one.properties.pop("message_expiry_interval") <= 0xF0000000 for one in found[:4])
+        assert [(one.topic, one.payload, one.qos, one.properties) for one in found] == [
+            ("all", *one, PROPERTIES) for one in ROLLOUT] + [(name, name.encode(), 2, {})], name
+
+
+def count_firmware(node):
+    """The copies in the memory of the node."""
+    lines = ask(node, "counters", counter="vibemq_message_payload_bytes")
+    return next(line["value"] for line in lines if line.get("node", node.name) == node.name) // len(FIRMWARE)
 
 
 def with_users(node):

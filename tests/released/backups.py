@@ -47,6 +47,18 @@ def a_backup_is_restored(_, release):
         backups.check_users([broker])
 
 
+@for_releases("shared-backup.xz")
+def shared_messages_are_restored(_, release):
+    if RECORD:
+        with new_broker() as broker:
+            backups.roll_out([broker], 3)
+            record(broker, path(release, "shared-backup.xz"))
+    with new_broker() as broker:
+        assert restore(broker, path(release, "shared-backup.xz"))["queued"] == 15
+        assert backups.count_firmware(broker) == 1
+        backups.check_rollout(broker, ["device0", "device1", "device2"])
+
+
 @for_releases("queues-backup.xz")
 def long_queues_and_imported_users_are_restored(folder, release):
     if RECORD:

@@ -10,11 +10,13 @@ import random
 import re
 import socket
 import time
+import types
 
+from lib import backups
 from lib.backlogs import await_segments, backend, leave, pile_up
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish, without_repetitions
 from lib.cluster import address, await_filters, await_map, await_whole, free_port, start_together
-from lib.control import ask
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import BUILD, Daemon
 from lib.dead_nodes import Nodes, await_known
 from lib.digests import digests
@@ -386,6 +388,48 @@ def the_way_back_keeps_a_keyed_backlog_on_disk(nodes):
     await_on_disk(*nodes.nodes)
     change_all_at_once(nodes, OLD_BUILD)
     devices.finish([hire(nodes, nodes[2], session_present=True, **KEYED_MEMBER)])
+
+
+def with_ctl(tree, node):
+    """Stands for the node in vibemqctl(), which then is that of this build."""
+    return types.SimpleNamespace(binary=os.path.join(tree, "vibemqd"), control=node.control)
+
+
+def restore_into(tree, ctl_tree, path, names):
+    broker = with_control(Daemon())
+    install(broker, tree)
+    with broker:
+        vibemqctl(with_ctl(ctl_tree, broker), "restore", path)
+        backups.check_rollout(broker, names)
+
+
+@test
+@within(300)
+def backups_and_restores_work_during_the_upgrade_with_either_vibemqctl(nodes):
+    names, path = backups.roll_out(nodes.nodes, 6), os.path.join(nodes.hub.dir, "backup")
+    vibemqctl(with_ctl(BUILD, nodes[1]), "backup", path)
+    restore_into(OLD_BUILD, OLD_BUILD, path, names)
+    nodes.crash(*nodes.nodes)       # so that each keeps its sessions
+    for node in nodes[2], nodes[3]:
+        install(node, BUILD)
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    for node in nodes[1], nodes[2]:
+        vibemqctl(with_ctl(OLD_BUILD, node), "backup", path)
+        assert backups.read(path).count(backups.FIRMWARE) == len(names)
+        restore_into(BUILD, OLD_BUILD, path, names)
+        vibemqctl(with_ctl(BUILD, node), "backup", path)
+        assert backups.read(path).count(backups.FIRMWARE) == 6 + 2
+        for tree in OLD_BUILD, BUILD:
+            restore_into(tree, BUILD, path, names)
+    error = vibemqctl(with_ctl(OLD_BUILD, nodes[1]), "restore", path, "--merge", status=1)
+    assert "nothing was restored" in error and "format 2 of a later version" in error, error
+    for node in nodes[1], nodes[2]:
+        for name in names:
+            vibemqctl(node, "kick", name, "--end-session")
+        vibemqctl(with_ctl(BUILD, node), "restore", path, "--client", "device*")
+        assert len({line["node"] for line in ask(node, "clients", client="device*")}) == 3
+        backups.check_rollout(node, names)
 
 
 run(given=old_nodes)

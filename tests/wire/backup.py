@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """backup.py - vibemqctl backup and restore with one broker: the file, its checks, and the kinds of restore"""
+import base64
 import contextlib
 import http.client
 import os
@@ -13,10 +14,12 @@ import time
 
 from lib import backups, packet as p
 from lib.accounts import LET_IN, add, change, try_login, users
-from lib.backups import END_BYTES, START, entry, persistent, read, sealed, summary, write
+from lib.backlogs import backend, drain
+from lib.backups import END_BYTES, FIRMWARE, SHARED, START, entries, entry, persistent, read, sealed, summary, write
 from lib.cluster import all_retained
-from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.control import Operator, ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon, is_sanitized
+from lib.exports import flood
 from lib.shelves import with_shelf
 from lib.tap import PATIENCE, config, run, skip, test, within
 from lib.wait import wait_until
@@ -115,7 +118,7 @@ def a_damaged_cut_or_later_file_changes_nothing(broker):
     flipped = good.replace(b"the last", b"the lost")
     bad = [(b"", "is empty"), (b"listeners: []\n" * 9, "not a backup"), (flipped, "checksum is wrong"),
            (good + b"\n", "appended"), (good.replace(b"\n", b"\r\n"), "not a backup"),
-           (good[:14] + struct.pack(">I", 2) + good[18:], "format 2 of a later version"),
+           (good[:14] + struct.pack(">I", 3) + good[18:], "format 3 of a later version"),
            (sealed(body + entry(99, b"") + times), "unknown kind"),
            (sealed(body + entry(3, b"\x7f") + times), "records are those of a later version"),
            (sealed(body + entry(3, b"\x02\x01") + times), "does not begin"),
@@ -131,6 +134,131 @@ def a_damaged_cut_or_later_file_changes_nothing(broker):
         assert "cannot open" in vibemqctl(other, "restore", other.dir + "/none", status=1)
         assert "neither a file" in vibemqctl(other, "restore", other.dir, status=1)
         assert is_empty(other)
+
+
+@test
+@config(workers=3)
+def a_message_for_many_clients_is_saved_once_and_restored_once(broker):
+    names = backups.roll_out([broker], 20)
+    device = persistent(broker, names[0], 1)
+    in_flight = [device.expect(p.PUBLISH).id for _ in range(5)]
+    path = saved(broker)
+    assert read(path).count(FIRMWARE) == 1
+    with with_shelf(new_broker(workers=2)) as other:
+        assert summary(other, "restore", path)["queued"] == 100
+        assert backups.count_firmware(other) == 1
+        other.kill()
+        n_words = sum(read(file).count(b"firmware") for file in other.folder.glob("*.wal"))    # frames cut the payload
+        assert 0 < n_words <= 2 * FIRMWARE.count(b"firmware")       # once for each worker
+        assert backups.count_firmware(other.start()) == 1
+        backups.check_rollout(other, names[1:])
+        again = backups.take_all(persistent(other, names[0], 1), 5)
+        assert [(one.id, one.dup) for one in again] == [(id, 1) for id in in_flight] and again[0].payload == FIRMWARE
+
+
+@test
+@config(workers=1)
+def each_client_comes_back_alone_with_its_shared_messages(broker):
+    names = backups.roll_out([broker], 3)
+    path = saved(broker)
+    with new_broker() as other:
+        vibemqctl(other, "restore", path, "--only", "retained")
+        assert is_empty(other) and backups.count_firmware(other) == 0
+        for name in names:
+            line = summary(other, "restore", path, "--client", name)
+            assert (line["sessions"], line["queued"]) == (1, 5)
+            backups.check_rollout(other, [name])
+
+
+@test
+def a_merge_queues_a_shared_message_again_also_for_a_restart(broker):
+    names = backups.roll_out([broker], 3)
+    with with_shelf(new_broker()) as other:
+        vibemqctl(other, "restore", saved(broker))
+        vibemqctl(other, "restore", saved(broker), "--merge")
+        other.kill()
+        found = backups.take_all(persistent(other.start(), names[1], 1), 10)
+        assert [one.payload for one in found] == ([payload for payload, _ in backups.ROLLOUT] + [b"device1"]) * 2
+
+
+@test
+def messages_that_differ_in_more_than_their_payload_are_not_taken_for_one(broker):
+    """Each pair of clients has one message, so that the repetition of a content cannot tell them apart."""
+    kinds = [{}, {"topic": "b"}, {"qos": 2}, {"properties": {"content_type": "a"}},
+             {"properties": {"message_expiry_interval": 1000}}, {"properties": {"message_expiry_interval": 9000}}]
+    for i, kind in enumerate(kinds):
+        pair = [persistent(broker, "c%d%s" % (i, twin)) for twin in "ab"]
+        for client in pair:
+            client.subscribed("#", qos=2)
+        broker.client("").published(kind.get("topic", "a"), b"same", kind.get("qos", 1),
+                                    properties=kind.get("properties", {}))
+        for client in pair:
+            client.expect(p.PUBLISH)
+            client.unsubscribed("#")
+    assert [kind for kind, _ in entries(read(saved(broker)))].count(SHARED) == len(kinds)
+
+
+@test
+def a_node_sends_shared_entries_only_if_it_is_asked_for_them(broker):
+    backups.roll_out([broker], 3)
+    with contextlib.closing(Operator(broker)) as watcher:
+        watcher.send("backup-watch")
+        assert watcher.line()["format"] == 2
+        for what, n_copies, has_shared in ("sessions", 3, False), ("sessions-2", 1, True):
+            data = b"".join(base64.b64decode(line["data"]) for line in ask(broker, "backup-read", what=what))
+            assert data.count(FIRMWARE) == n_copies
+            assert (SHARED in dict(entries(START + data + bytes(END_BYTES)))) == has_shared
+
+
+@test
+@within(180)
+@config(workers=1, limits={"max_queued_messages": 0, "max_queued_bytes": "1GiB"})
+def shared_messages_beyond_the_size_of_the_table_are_saved_as_copies(broker):
+    n = backups.MAX_SHARED + 100
+    for name in "a1", "a2", "b1", "b2", "b3":
+        queue(broker, name, topic=name[0])
+    flood(broker.client("", timeout=60), "a", (b"%d" % i for i in range(n)))
+    broker.client("").published("b", FIRMWARE, 1)
+    wait_until(lambda: backups.session(broker, "b3")["queued"] == 1)
+    content = read(saved(broker))
+    assert content.count(b"\x0612345") == 1 and content.count(FIRMWARE) == 2
+    with new_broker(limits=broker.settings["limits"]) as other:
+        assert summary(other, "restore", saved(broker))["queued"] == 2 * n + 3
+        assert drain(backend(other, "a2", 1000, (), session_present=1), n - 1) == list(range(n))
+        persistent(other, "b3", 1).taken("b", FIRMWARE)
+
+
+@test
+@config(workers=1)
+def a_damaged_or_dangling_reference_changes_nothing(broker):
+    for name in "c1", "c2":
+        queue(broker, name)
+    broker.client("").published("a", b"for both", 1)
+    wait_until(lambda: backups.session(broker, "c2")["queued"] == 1)
+    shared, first, second, times = entries(read(saved(broker)))
+    digest, unit = shared[1][:16], shared[1][16:]
+    others = [(SHARED, b"%16d" % i + unit) for i in range(backups.MAX_SHARED)]
+    short = first[1].replace(b"\x14\0\x16\x11" + digest, b"\x13\0\x16\x10" + digest[1:])
+
+    def forge(*some):
+        return write(broker.dir, "forged", sealed(START + b"".join(entry(*one) for one in (*some, times))))
+    with new_broker() as other:
+        for some, why in [([first, second], "byte 18 cannot be used: it refers to a shared message that is missing"),
+                          ([first, shared, second], "shared message that is missing"),
+                          ([others[0], first], "shared message that is missing"),
+                          ([shared, *others, first], "shared message that is missing"),
+                          ([shared, first, (4, first[1])], "refers to a shared message twice"),
+                          ([shared, (3, short)], "a reference to a shared message is malformed"),
+                          ([(SHARED, digest[:5]), first], "has no version"),
+                          ([(SHARED, shared[1][:-3]), first], "does not begin"),
+                          ([(SHARED, digest + first[1]), first], "does not begin"),
+                          ([shared, first, times, shared], "wrong place")]:
+            for words in [], ["--check"], ["--client", "c2"]:
+                assert why in vibemqctl(other, "restore", forge(*some), *words, status=1), why
+        answer = ask(other, "restore-write", data=base64.b64encode(entry(*first)).decode())
+        assert [line["type"] for line in answer] == ["missing"] and is_empty(other)
+        vibemqctl(other, "restore", forge(shared, *others[1:], first, second))
+        persistent(other, "c2", 1).taken("a", b"for both")
 
 
 @test

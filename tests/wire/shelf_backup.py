@@ -6,12 +6,13 @@ import os
 import subprocess
 
 from lib import packet as p
-from lib.backlogs import backend, drain, leave, pile_up_with
-from lib.backups import summary, write
+from lib.backlogs import SIZE, backend, drain, leave, pile_up, pile_up_with
+from lib.backups import read, summary, write
 from lib.control import start_vibemqctl, vibemqctl
+from lib.daemon import Daemon
 from lib.journal import run_program
 from lib.pools import POOL
-from lib.shelves import await_empty_shelf, broker_with_shelf, counter, dump, files, make_backlog, take_all
+from lib.shelves import await_empty_shelf, broker_with_shelf, counter, dump, files, make_backlog, take_all, with_shelf
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -68,6 +69,41 @@ def sealed_messages_keep_their_properties_and_expiry(broker):
         found = node.client("backend", clean=False, session_present=1).expect(p.PUBLISH, 60).properties
         assert 4000 < found.pop("message_expiry_interval") <= 5001 and found == {"content_type": "a/b"}
     back_up_and_restore(broker, 300, check)
+
+
+def count_sealed(broker):
+    """Of a stopped broker: the messages in all files, where that of a shared file counts once."""
+    found, name = set(), None
+    for line in dump(broker.folder):
+        if line["type"] == "segment":
+            name = line["key"]
+        elif line["type"] == "sealed_message":
+            found.add((name, int(line["payload"])))
+    return len(found)
+
+
+@test
+@within(240)
+def queues_that_share_segments_are_saved_once_and_share_them_again(_):
+    """They have more than a node keeps in memory for a restore. After a restart, only the segments tell of the sharing."""
+    names, n, limits = ["device%d" % i for i in range(6)], 2500, {"max_queued_messages": 0, "max_queued_bytes": "1GiB"}
+    with with_shelf(Daemon({"limits": dict(limits, queue_memory="4MiB")})) as broker:
+        for name in names:
+            leave(backend(broker, name))
+        pile_up(broker, range(n))
+        wait_until(lambda: counter(broker, "message_payload_bytes") < n * SIZE / 4, 60)
+        broker.stop()
+        path = os.path.join(broker.start().dir, "backup")
+        assert summary(broker, "backup", path)["queued"] == n * len(names)
+        assert read(path).count(b"1000".ljust(SIZE)) == 1 and os.path.getsize(path) < 1.2 * n * SIZE
+        with with_shelf(Daemon({"limits": limits})) as new:
+            vibemqctl(new, "restore", path)
+            wait_until(lambda: counter(new, "message_payload_bytes") < n * SIZE / 2, 60)
+            new.stop()
+            assert n / 2 < count_sealed(new) < 2 * n
+            new.start()
+            for name in names[0], names[-1]:
+                assert take_all(new, n, name) == list(range(n))
 
 
 @test

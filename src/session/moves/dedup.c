@@ -136,7 +136,10 @@ dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 	    image_read(stored->record).flags & RECORD_SHARED)
 		return is_lent ? durable_duplicate(content) : vmq_msg_ref(content);
 
-	VmqMsg *msg = find_or_add(dedup, content, !is_lent && stored->message->refs == 1);
+	/* A reference in a backup has named the very message to be queued (journal/backup.h). */
+	VmqMsg *msg = image_read(stored->record).key.data != NULL
+	                      ? vmq_msg_ref(content)
+	                      : find_or_add(dedup, content, !is_lent && stored->message->refs == 1);
 
 	if (journal_is_open() && msg->name != 0 &&
 	    (follows_written_use(dedup->session, msg) ||

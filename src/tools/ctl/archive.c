@@ -124,7 +124,6 @@ ArchiveWriter *
 archive_create(const char *path, GError **error)
 {
 	ArchiveWriter *writer = g_new0(ArchiveWriter, 1);
-	Buf            start = {0};
 	bool           is_open;
 
 	writer->sum = g_checksum_new(G_CHECKSUM_SHA256);
@@ -135,12 +134,18 @@ archive_create(const char *path, GError **error)
 	} else {
 		is_open = open_temporary(writer, path, error);
 	}
-	buf_append(&start, BACKUP_MAGIC, MAGIC_BYTES);
-	buf_append_be32(&start, BACKUP_VERSION);
-	if (!is_open || !archive_write(writer, buf_bytes(&start), error))
+	if (!is_open)
 		g_clear_pointer(&writer, archive_close);
-	buf_free(&start);
 	return writer;
+}
+
+bool
+archive_begin(ArchiveWriter *writer, uint32_t version, GError **error)
+{
+	version = GUINT32_TO_BE(version);
+	return archive_write(writer, vmq_bytes(BACKUP_MAGIC), error) &&
+	       archive_write(writer, (VmqBytes){(const uint8_t *) &version, sizeof(version)},
+	                     error);
 }
 
 bool
@@ -381,19 +386,109 @@ read_entry(FILE *file, uint64_t offset, uint64_t end, Buf *bytes, BackupEntry *e
 	return fault == NULL || fail_at(error, offset, fault);
 }
 
+bool
+archive_read_shared(FILE *file, const GArray *places, Buf *out, GError **error)
+{
+	uint64_t    before = (uint64_t) ftello(file);
+	Buf         bytes = {0};
+	BackupEntry entry;
+	bool        is_good = true;
+
+	for (unsigned i = 0; is_good && i < places->len; i++) {
+		ArchivePlace place = g_array_index(places, ArchivePlace, i);
+
+		is_good = seek(file, place.offset, error) &&
+		          read_entry(file, place.offset, place.offset + place.size, &bytes, &entry,
+		                     &(BackupCounts){0}, error) &&
+		          (entry.kind == BACKUP_SHARED ||
+		           fail_at(error, place.offset, "it has changed meanwhile"));
+		buf_append_bytes(out, buf_bytes(&bytes));
+	}
+	buf_free(&bytes);
+	return is_good && seek(file, before, error);
+}
+
+typedef struct {
+	BackupDigest digest; /* first, as the key of `by_digest` */
+	ArchivePlace place;
+	uint64_t     session; /* the last one that has referred to it */
+} Shared;
+
+/* The last BACKUP_MAX_SHARED shared entries. */
+typedef struct {
+	Shared     *ring; /* NULL: there was none yet */
+	GHashTable *by_digest;
+	uint64_t    n_shared, n_sessions;
+	GArray     *places; /* for the references of the last entry */
+} Index;
+
+static void
+add_shared(Index *index, const BackupEntry *entry, ArchivePlace place)
+{
+	if (index->ring == NULL)
+		index->ring = g_new0(Shared, BACKUP_MAX_SHARED);
+
+	Shared *shared = &index->ring[index->n_shared++ % BACKUP_MAX_SHARED];
+
+	if (g_hash_table_lookup(index->by_digest, shared) == shared)
+		g_hash_table_remove(index->by_digest, shared);
+	*shared = (Shared){.place = place};
+	memcpy(&shared->digest, entry->content.data, sizeof(BackupDigest));
+	g_hash_table_add(index->by_digest, shared);
+}
+
+static bool
+find_places(Index *index, const BackupEntry *entry, uint64_t offset, GError **error)
+{
+	VmqBytes records = backup_get_records(entry);
+	uint64_t size = entry->content.size;
+	Record   reference;
+
+	while (backup_cut_reference(&records, &reference)) {
+		Shared *shared = g_hash_table_lookup(index->by_digest, reference.key.data);
+
+		if (shared == NULL)
+			return fail_at(error, offset,
+			               "it refers to a shared message that is missing");
+		if (shared->session == index->n_sessions)
+			return fail_at(error, offset,
+			               "its session refers to a shared message twice");
+		if ((size += shared->place.size) > BACKUP_MAX_BYTES)
+			return fail_at(error, offset, "it is too large with its shared messages");
+		shared->session = index->n_sessions;
+		g_array_append_val(index->places, shared->place);
+	}
+	return true;
+}
+
 static bool
 read_entries(FILE *file, BackupCounts *counts, ArchiveFunc func, void *data, GError **error)
 {
 	uint64_t    size, offset = START_BYTES;
 	Buf         bytes = {0};
 	BackupEntry entry;
+	Index       index = {.by_digest = g_hash_table_new(backup_digest_hash, backup_digest_equal),
+	                     .places = g_array_new(FALSE, FALSE, sizeof(ArchivePlace))};
 	bool        is_good = measure(file, &size, error) && seek(file, offset, error);
 
 	while (is_good && offset + END_BYTES < size) {
+		uint64_t n_references = counts->references;
+
 		is_good = read_entry(file, offset, size - END_BYTES, &bytes, &entry, counts, error);
+		if (!is_good)
+			break;
+		index.n_sessions += entry.kind == BACKUP_SESSION;
+		g_array_set_size(index.places, 0);
+		if (entry.kind == BACKUP_SHARED)
+			add_shared(&index, &entry, (ArchivePlace){offset, buf_size(&bytes)});
+		else if (counts->references > n_references)
+			is_good = find_places(&index, &entry, offset, error);
 		offset += buf_size(&bytes);
-		is_good = is_good && func(&entry, offset, data, error);
+		is_good = is_good && func(&entry, offset, index.places, data, error);
 	}
+	g_free(index.ring);
+	g_hash_table_unref(index.by_digest);
+	g_array_unref(index.places);
 	buf_free(&bytes);
 	return is_good;
 }
@@ -406,18 +501,23 @@ archive_foreach(FILE *file, ArchiveFunc func, void *data, GError **error)
 
 typedef struct {
 	ArchiveSummary *summary;
-	BackupKind      kind;    /* of the last entry, where a further part counts as a session */
-	BackupKey       session; /* of that one */
+	BackupKind
+		kind; /* of the last entry, where a further part or a shared one counts as a session */
+	BackupKey session; /* of that one */
 } Order;
 
 static bool
-check_order(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
+check_order(const BackupEntry *entry, uint64_t offset, G_GNUC_UNUSED const GArray *shared,
+            void *data, GError **error)
 {
 	Order     *order = data;
 	BackupKind kind = entry->kind == BACKUP_MORE ? BACKUP_SESSION : entry->kind;
 	BackupKey  key = {""};
 
-	if (kind == BACKUP_SESSION) {
+	if (kind == BACKUP_SHARED) {
+		kind = BACKUP_SESSION;
+		key = order->session;
+	} else if (kind == BACKUP_SESSION) {
 		Record first = backup_first_record(entry);
 
 		key = backup_key(first.client_id, first.mount);

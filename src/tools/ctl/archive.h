@@ -22,6 +22,7 @@ typedef struct ArchiveWriter ArchiveWriter;
  * has one writer at a time, as signals that end it remove the temporary file.
  */
 ArchiveWriter *archive_create(const char *path, GError **error);
+bool           archive_begin(ArchiveWriter *writer, uint32_t version, GError **error);
 bool           archive_write(ArchiveWriter *writer, VmqBytes entries, GError **error);
 bool           archive_commit(ArchiveWriter *writer, GError **error);
 void           archive_close(ArchiveWriter *writer); /* accepts NULL */
@@ -35,12 +36,21 @@ typedef struct {
 /* "-" is the standard input. What cannot be read twice is copied into a file without a name. */
 FILE *archive_open(const char *path, GError **error);
 
-/* Checks the version, the checksum, and every entry. */
+/* Checks the version, the checksum, every entry, and every reference to a shared one. */
 bool archive_check(FILE *file, ArchiveSummary *summary, GError **error);
+
+/* Where a shared entry is in the file. */
+typedef struct {
+	uint64_t offset, size;
+} ArchivePlace;
 
 /*
  * Calls `func` for each entry of a file that was checked, until it returns false. `offset` is where
- * the next one begins.
+ * the next one begins. `shared` has an ArchivePlace for each reference of the entry.
  */
-typedef bool (*ArchiveFunc)(const BackupEntry *entry, uint64_t offset, void *data, GError **error);
+typedef bool (*ArchiveFunc)(const BackupEntry *entry, uint64_t offset, const GArray *shared,
+                            void *data, GError **error);
 bool archive_foreach(FILE *file, ArchiveFunc func, void *data, GError **error);
+
+/* Appends the entries at these places. An ArchiveFunc may call it. */
+bool archive_read_shared(FILE *file, const GArray *places, Buf *out, GError **error);

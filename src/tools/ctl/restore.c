@@ -23,6 +23,9 @@
 /* A node loads a batch in one turn. */
 #define BATCH_ENTRIES 200
 
+/* The most that the references of a batch stand for, unless it has only one entry. */
+#define BATCH_SHARED_BYTES (1024 * 1024)
+
 typedef enum {
 	PART_USERS = 1, /* with roles and bans */
 	PART_RETAINED = 2,
@@ -54,6 +57,8 @@ typedef struct {
 	const char *node; /* interned; NULL: all */
 	Buf         entries;
 	unsigned    n;
+	GArray     *places; /* of ArchivePlace, for its references; NULL: there are none */
+	uint64_t    shared_bytes;
 } Batch;
 
 typedef enum {
@@ -71,13 +76,15 @@ typedef struct {
 	bool           merges;
 	RestoreState   state;
 
-	uint64_t    stamp;    /* later than all that the nodes knew */
-	GArray     *homes;    /* of Batch: for the nodes that take sessions */
-	GHashTable *existing; /* the key of each session that is there -> its node, interned */
-	Batch       shared;   /* what is not a session */
-	BackupKind  kind;     /* of the entries there */
-	GHashTable *skipped;  /* a set of the clients whose sessions were left out */
-	uint64_t    n_kept;   /* users, roles and bans that a merge has not restored */
+	uint64_t    stamp;      /* later than all that the nodes knew */
+	GArray     *homes;      /* of Batch: for the nodes that take sessions */
+	GHashTable *existing;   /* the key of each session that is there -> its node, interned */
+	Batch       common;     /* what is not a session */
+	BackupKind  kind;       /* of the entries there */
+	GHashTable *skipped;    /* a set of the clients whose sessions were left out */
+	uint64_t    n_kept;     /* users, roles and bans that a merge has not restored */
+	GHashTable *sharing;    /* a set of the nodes that read shared entries, interned */
+	bool        is_missing; /* a node has not loaded a batch, as it lacks a shared message */
 	bool        is_only_in_memory;
 	bool        has_exports; /* whose queues are left for RESTORE_LOADING_EXPORTS */
 
@@ -122,7 +129,7 @@ select_entry(Restore *restore, const BackupEntry *entry)
 	                                              : PART_SESSIONS;
 	bool  is_selected = restore->patterns->len == 0;
 
-	if (entry->kind == BACKUP_TIMES || !(restore->parts & part))
+	if (entry->kind == BACKUP_TIMES || entry->kind == BACKUP_SHARED || !(restore->parts & part))
 		return false;
 	for (unsigned i = 0; i < restore->patterns->len; i++) {
 		Pattern *pattern = &g_array_index(restore->patterns, Pattern, i);
@@ -134,8 +141,8 @@ select_entry(Restore *restore, const BackupEntry *entry)
 }
 
 static bool
-on_count(const BackupEntry *entry, G_GNUC_UNUSED uint64_t offset, void *data,
-         G_GNUC_UNUSED GError **error)
+on_count(const BackupEntry *entry, G_GNUC_UNUSED uint64_t offset,
+         G_GNUC_UNUSED const GArray *shared, void *data, G_GNUC_UNUSED GError **error)
 {
 	Restore *restore = data;
 
@@ -202,6 +209,8 @@ on_target(JsonObject *line, void *data, GError **error)
 		return false;
 	restore->stamp = MAX(restore->stamp, stamp);
 	restore->is_only_in_memory &= !line_switch(line, "has_journal");
+	if (line_number(line, "format") >= BACKUP_VERSION_OF_SHARED)
+		g_hash_table_add(restore->sharing, (char *) g_intern_string(node));
 	if (line_switch(line, "has_listeners"))
 		g_array_append_val(restore->homes, ((Batch){.node = g_intern_string(node)}));
 	return true;
@@ -286,6 +295,7 @@ on_written(JsonObject *line, void *data, GError **error)
 
 	(void) error;
 	restore->n_kept += line_is(line, "kept");
+	restore->is_missing |= line_is(line, "missing");
 	if (!line_is(line, "skipped") ||
 	    !g_hash_table_add(restore->skipped, g_strdup(line_text(line, "client"))))
 		return true;
@@ -316,11 +326,11 @@ new_write(const Restore *restore, const Batch *batch, VmqBytes piece)
 }
 
 static bool
-send_batch(Restore *restore, Batch *batch, GError **error)
+send_entries(Restore *restore, const Batch *batch, VmqBytes all, GError **error)
 {
-	VmqBytes         all = buf_bytes(&batch->entries);
 	g_autofree char *name = g_uuid_string_random();
 
+	restore->is_missing = false;
 	for (size_t offset = 0; offset < all.size; offset += PIECE_BYTES) {
 		VmqBytes    piece = {all.data + offset, MIN(all.size - offset, PIECE_BYTES)};
 		JsonObject *request = new_write(restore, batch, piece);
@@ -333,9 +343,35 @@ send_batch(Restore *restore, Batch *batch, GError **error)
 		if (!nodes_ask(&restore->nodes, request, on_written, restore, error))
 			return false;
 	}
-	buf_clear(&batch->entries);
-	batch->n = 0;
 	return true;
+}
+
+static bool
+send_with_shared(Restore *restore, const Batch *batch, GError **error)
+{
+	Buf  all = {0};
+	bool is_read = archive_read_shared(restore->file, batch->places, &all, error);
+
+	buf_append_bytes(&all, buf_bytes(&batch->entries));
+
+	bool is_sent = is_read && send_entries(restore, batch, buf_bytes(&all), error);
+
+	buf_free(&all);
+	return is_sent;
+}
+
+static bool
+send_batch(Restore *restore, Batch *batch, GError **error)
+{
+	if (!send_entries(restore, batch, buf_bytes(&batch->entries), error) ||
+	    (restore->is_missing && batch->places != NULL &&
+	     !send_with_shared(restore, batch, error)))
+		return false;
+	buf_clear(&batch->entries);
+	g_clear_pointer(&batch->places, g_array_unref);
+	batch->n = 0;
+	batch->shared_bytes = 0;
+	return !restore->is_missing || nodes_fail(error, "a node cannot read a shared message");
 }
 
 static bool
@@ -347,6 +383,46 @@ add_entry(Restore *restore, Batch *batch, const BackupEntry *entry, GError **err
 		return false;
 	backup_put(&batch->entries, entry->kind, entry->content);
 	batch->n++;
+	return true;
+}
+
+/* A node of 0.9.1 gets a copy of each shared message in its place. */
+static bool
+add_expanded(Restore *restore, Batch *batch, const BackupEntry *part, const GArray *places,
+             GError **error)
+{
+	Buf  shared = {0}, unit = {0};
+	bool is_good = archive_read_shared(restore->file, places, &shared, error);
+
+	if (is_good)
+		backup_expand(&unit, part, buf_bytes(&shared));
+	is_good = is_good &&
+	          add_entry(restore, batch, &(BackupEntry){part->kind, buf_bytes(&unit)}, error);
+	buf_free(&shared);
+	buf_free(&unit);
+	return is_good;
+}
+
+static bool
+add_part(Restore *restore, Batch *batch, const BackupEntry *part, const GArray *places,
+         GError **error)
+{
+	uint64_t bytes = 0;
+
+	if (places->len == 0)
+		return add_entry(restore, batch, part, error);
+	if (!g_hash_table_contains(restore->sharing, batch->node))
+		return add_expanded(restore, batch, part, places, error);
+	for (unsigned i = 0; i < places->len; i++)
+		bytes += g_array_index(places, ArchivePlace, i).size;
+	if ((batch->shared_bytes + bytes > BATCH_SHARED_BYTES &&
+	     !send_batch(restore, batch, error)) ||
+	    !add_entry(restore, batch, part, error))
+		return false;
+	if (batch->places == NULL)
+		batch->places = g_array_new(FALSE, FALSE, sizeof(ArchivePlace));
+	g_array_append_vals(batch->places, places->data, places->len);
+	batch->shared_bytes += bytes;
 	return true;
 }
 
@@ -400,7 +476,8 @@ is_export(const BackupEntry *entry)
  * of exports come last, because a rule would republish its backlog before the subscribers exist.
  */
 static bool
-on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
+on_entry(const BackupEntry *entry, uint64_t offset, const GArray *shared, void *data,
+         GError **error)
 {
 	Restore *restore = data;
 
@@ -411,7 +488,7 @@ on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
 	}
 	report_progress(restore->state == RESTORE_CHECKING ? "checking" : "restoring", offset,
 	                restore->summary.size, offset);
-	if (entry->kind != restore->kind && !send_batch(restore, &restore->shared, error))
+	if (entry->kind != restore->kind && !send_batch(restore, &restore->common, error))
 		return false;
 	restore->kind = entry->kind;
 	if (!select_entry(restore, entry))
@@ -419,9 +496,9 @@ on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
 	if (restore->state == RESTORE_CHECKING && entry->kind != BACKUP_SETTING)
 		return entry->kind != BACKUP_SESSION || check_session(restore, entry, error);
 	if (entry->kind == BACKUP_SESSION || entry->kind == BACKUP_MORE)
-		return add_entry(restore, choose_home(restore, entry), entry, error);
-	restore->shared.node = entry->kind == BACKUP_SETTING ? restore->nodes.nearest->name : NULL;
-	return add_entry(restore, &restore->shared, entry, error);
+		return add_part(restore, choose_home(restore, entry), entry, shared, error);
+	restore->common.node = entry->kind == BACKUP_SETTING ? restore->nodes.nearest->name : NULL;
+	return add_entry(restore, &restore->common, entry, error);
 }
 
 /* ---- all of it ---- */
@@ -481,7 +558,10 @@ report(const Restore *restore, bool is_json)
 static void
 clear_batch(void *data)
 {
-	buf_free(&((Batch *) data)->entries);
+	Batch *batch = data;
+
+	buf_free(&batch->entries);
+	g_clear_pointer(&batch->places, g_array_unref);
 }
 
 /* The file has been checked. Returns the exit status. */
@@ -495,6 +575,7 @@ restore_file(Restore *restore, const BackupOptions *options)
 	g_array_set_clear_func(restore->homes, clear_batch);
 	restore->existing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	restore->skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	restore->sharing = g_hash_table_new(NULL, NULL);
 	signal(SIGPIPE, SIG_IGN); /* there is an error for that */
 
 	bool is_loaded = load(restore, options->socket, &error);
@@ -511,10 +592,11 @@ restore_file(Restore *restore, const BackupOptions *options)
 		fprintf(stderr, "vibemqctl: only a part was restored: %s\n", error->message);
 	connection_close(restore->nodes.connection);
 	nodes_clear(&restore->nodes);
-	clear_batch(&restore->shared);
+	clear_batch(&restore->common);
 	g_array_unref(restore->homes);
 	g_hash_table_unref(restore->existing);
 	g_hash_table_unref(restore->skipped);
+	g_hash_table_unref(restore->sharing);
 	return is_whole ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
