@@ -46,10 +46,11 @@ typedef struct {
 
 struct SnapshotTable {
 	GHashTable *written; /* a set of Written */
-	GHashTable *hashed; /* a set of NamedDigest, so that not each queue hashes a message in memory */
-	uint32_t    session;                 /* counts the snapshots */
-	bool        has_served, has_refused; /* a message of the last one */
-	size_t      work_bytes;
+	GHashTable *
+		hashed; /* a set of NamedDigest, so that not each queue hashes a message in memory */
+	uint32_t session;                 /* counts the snapshots */
+	bool     has_served, has_refused; /* a message of the last one */
+	size_t   work_bytes;
 };
 
 bool
@@ -146,13 +147,14 @@ find_digest(SnapshotTable *table, VmqMsg *msg, ReadResult source)
 	if (source == READ_FROM_SEGMENT)
 		return make_digest(table, msg);
 
-	uint64_t name = durable_name(msg);
-	NamedDigest  *hashed = g_hash_table_lookup(table->hashed, &name);
+	uint64_t     name = durable_name(msg);
+	NamedDigest *hashed = g_hash_table_lookup(table->hashed, &name);
 
 	if (hashed == NULL) {
 		if (g_hash_table_size(table->hashed) == BACKUP_MAX_SHARED)
 			g_hash_table_remove_all(table->hashed);
-		hashed = g_memdup2(&(NamedDigest){name, make_digest(table, msg)}, sizeof(NamedDigest));
+		hashed = g_memdup2(&(NamedDigest){name, make_digest(table, msg)},
+		                   sizeof(NamedDigest));
 		g_hash_table_add(table->hashed, hashed);
 	}
 	return hashed->digest;

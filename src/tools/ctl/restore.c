@@ -23,8 +23,12 @@
 /* A node loads a batch in one turn. */
 #define BATCH_ENTRIES 200
 
-/* The most that the references of a batch stand for, unless it has only one entry. */
+/*
+ * Unless a batch has only one part, these limit its shared messages, and the copies that a node
+ * may have to make of them.
+ */
 #define BATCH_SHARED_BYTES (1024 * 1024)
+#define BATCH_COPIED_BYTES (16 * 1024 * 1024)
 
 typedef enum {
 	PART_USERS = 1, /* with roles and bans */
@@ -58,7 +62,7 @@ typedef struct {
 	Buf         entries;
 	unsigned    n;
 	GArray     *places; /* of ArchivePlace, for its references; NULL: there are none */
-	uint64_t    shared_bytes;
+	uint64_t    shared_bytes, copied_bytes;
 } Batch;
 
 typedef enum {
@@ -370,7 +374,7 @@ send_batch(Restore *restore, Batch *batch, GError **error)
 	buf_clear(&batch->entries);
 	g_clear_pointer(&batch->places, g_array_unref);
 	batch->n = 0;
-	batch->shared_bytes = 0;
+	batch->shared_bytes = batch->copied_bytes = 0;
 	return !restore->is_missing || nodes_fail(error, "a node cannot read a shared message");
 }
 
@@ -403,26 +407,61 @@ add_expanded(Restore *restore, Batch *batch, const BackupEntry *part, const GArr
 	return is_good;
 }
 
+/* The places of a batch are sorted. Returns the index at which this one belongs; -1: it is there. */
+static int
+find_gap(const GArray *places, ArchivePlace place)
+{
+	unsigned first = 0, end = places != NULL ? places->len : 0;
+
+	while (first < end) {
+		unsigned middle = (first + end) / 2;
+		uint64_t offset = g_array_index(places, ArchivePlace, middle).offset;
+
+		if (offset == place.offset)
+			return -1;
+		if (offset < place.offset)
+			first = middle + 1;
+		else
+			end = middle;
+	}
+	return (int) first;
+}
+
 static bool
 add_part(Restore *restore, Batch *batch, const BackupEntry *part, const GArray *places,
          GError **error)
 {
-	uint64_t bytes = 0;
+	uint64_t new_bytes = 0, all_bytes = 0;
 
 	if (places->len == 0)
 		return add_entry(restore, batch, part, error);
 	if (!g_hash_table_contains(restore->sharing, batch->node))
 		return add_expanded(restore, batch, part, places, error);
-	for (unsigned i = 0; i < places->len; i++)
-		bytes += g_array_index(places, ArchivePlace, i).size;
-	if ((batch->shared_bytes + bytes > BATCH_SHARED_BYTES &&
-	     !send_batch(restore, batch, error)) ||
+	for (unsigned i = 0; i < places->len; i++) {
+		ArchivePlace place = g_array_index(places, ArchivePlace, i);
+
+		new_bytes += find_gap(batch->places, place) >= 0 ? place.size : 0;
+		all_bytes += place.size;
+	}
+
+	bool is_full = (new_bytes > 0 && batch->shared_bytes + new_bytes > BATCH_SHARED_BYTES) ||
+	               batch->copied_bytes + all_bytes > BATCH_COPIED_BYTES;
+
+	if ((is_full && !send_batch(restore, batch, error)) ||
 	    !add_entry(restore, batch, part, error))
 		return false;
 	if (batch->places == NULL)
 		batch->places = g_array_new(FALSE, FALSE, sizeof(ArchivePlace));
-	g_array_append_vals(batch->places, places->data, places->len);
-	batch->shared_bytes += bytes;
+	for (unsigned i = 0; i < places->len; i++) {
+		ArchivePlace place = g_array_index(places, ArchivePlace, i);
+		int          gap = find_gap(batch->places, place);
+
+		if (gap >= 0) {
+			g_array_insert_val(batch->places, (unsigned) gap, place);
+			batch->shared_bytes += place.size;
+		}
+	}
+	batch->copied_bytes += all_bytes;
 	return true;
 }
 
