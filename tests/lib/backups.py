@@ -208,7 +208,7 @@ def check(nodes):
 
 
 FIRMWARE = b"firmware" * 12000
-ROLLOUT = [(FIRMWARE, 1), (b"reboot", 2), (b"", 1), (b"reboot", 2)]      # Equal messages stay two.
+ROLLOUT = [(FIRMWARE, 1), (b"", 1), (b"reboot", 2), (b"reboot", 2)]      # Equal messages stay two.
 
 
 def roll_out(nodes, n):
@@ -235,12 +235,13 @@ def roll_out(nodes, n):
 def check_rollout(node, names):
     for name in names:
         device = persistent(node, name, 1)
-        found = take_all(device, 5)
+        found = sorted(take_all(device, 5), key=lambda one: one.qos)      # Only the same QoS keeps its order.
         device.disconnect()
         assert all(one.properties.pop("subscription_identifier") == [int(name[6:]) + 1] for one in found)
         assert all(0xA0000000 < one.properties.pop("message_expiry_interval") <= 0xF0000000 for one in found[:4])
         assert [(one.topic, one.payload, one.qos, one.properties) for one in found] == [
-            ("all", *one, PROPERTIES) for one in ROLLOUT] + [(name, name.encode(), 2, {})], name
+            ("all", *one, PROPERTIES) for one in ROLLOUT] + [(name, name.encode(), 2, {})], (
+                name, [(one.payload[:8], one.qos, one.properties) for one in found])
 
 
 def count_firmware(node):

@@ -141,7 +141,7 @@ def a_damaged_cut_or_later_file_changes_nothing(broker):
 def a_message_for_many_clients_is_saved_once_and_restored_once(broker):
     names = backups.roll_out([broker], 20)
     device = persistent(broker, names[0], 1)
-    in_flight = [device.expect(p.PUBLISH).id for _ in range(5)]
+    in_flight = [device.expect(p.PUBLISH) for _ in range(5)]
     path = saved(broker)
     assert read(path).count(FIRMWARE) == 1
     with with_shelf(new_broker(workers=2)) as other:
@@ -153,7 +153,7 @@ def a_message_for_many_clients_is_saved_once_and_restored_once(broker):
         assert backups.count_firmware(other.start()) == 1
         backups.check_rollout(other, names[1:])
         again = backups.take_all(persistent(other, names[0], 1), 5)
-        assert [(one.id, one.dup) for one in again] == [(id, 1) for id in in_flight] and again[0].payload == FIRMWARE
+        assert {one.id: (one.payload, one.dup) for one in again} == {one.id: (one.payload, 1) for one in in_flight}
 
 
 @test
@@ -178,7 +178,8 @@ def a_merge_queues_a_shared_message_again_also_for_a_restart(broker):
         vibemqctl(other, "restore", saved(broker), "--merge")
         other.kill()
         found = backups.take_all(persistent(other.start(), names[1], 1), 10)
-        assert [one.payload for one in found] == ([payload for payload, _ in backups.ROLLOUT] + [b"device1"]) * 2
+        assert [one.payload for one in found if one.qos == 1] == [FIRMWARE, b""] * 2
+        assert [one.payload for one in found if one.qos == 2] == [b"reboot", b"reboot", b"device1"] * 2
 
 
 @test
