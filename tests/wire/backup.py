@@ -20,7 +20,7 @@ from lib.cluster import all_retained
 from lib.control import Operator, ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon, is_sanitized
 from lib.exports import flood
-from lib.shelves import with_shelf
+from lib.shelves import counter, with_shelf
 from lib.tap import PATIENCE, config, run, skip, test, within
 from lib.wait import wait_until
 
@@ -260,6 +260,30 @@ def a_damaged_or_dangling_reference_changes_nothing(broker):
         assert [line["type"] for line in answer] == ["missing"] and is_empty(other)
         vibemqctl(other, "restore", forge(shared, *others[1:], first, second))
         persistent(other, "c2", 1).taken("a", b"for both")
+
+
+@test
+@within(120)
+@config(workers=1)
+def a_restore_keeps_only_some_of_the_shared_messages_that_no_queue_has(broker):
+    for name in "c1", "c2":
+        queue(broker, name)
+    broker.client("").published("a", bytes(40000), 1)
+    wait_until(lambda: backups.session(broker, "c2")["queued"] == 1)
+    shared, part, *_ = entries(read(saved(broker)))
+
+    def load(i, *some):
+        data = b"".join(entry(*one) for one in some).replace(shared[1][:16], b"%16d" % i)
+        answer = ask(other, "restore-write", data=base64.b64encode(data).decode())
+        ask(other, "kick", client="c1", end_session=True)
+        return [line["type"] for line in answer]
+    with new_broker() as other:
+        for i in range(600):
+            assert load(i, shared, part) == []
+        assert counter(other, "message_payload_bytes") < 17 << 20
+        assert load(0, part) == ["missing"] and load(599, part) == []
+        ask(other, "restore-sync")
+        assert counter(other, "message_payload_bytes") < 40000
 
 
 @test

@@ -85,7 +85,7 @@ def count_sealed(broker):
 @test
 @within(240)
 def queues_that_share_segments_are_saved_once_and_share_them_again(_):
-    """They have more than a node keeps in memory for a restore. After a restart, only the segments tell of the sharing."""
+    """They have more than a node caches in a restore. After a restart, only the segments tell of the sharing."""
     names, n, limits = ["device%d" % i for i in range(6)], 2500, {"max_queued_messages": 0, "max_queued_bytes": "1GiB"}
     with with_shelf(Daemon({"limits": dict(limits, queue_memory="4MiB")})) as broker:
         for name in names:
