@@ -25,7 +25,10 @@
 
 /* About so many bytes of shared messages are kept that no queue has in memory, or this part of the limit. */
 #define SHARED_BYTES   (UINT64_C(16) << 20)
-#define SHARED_DIVISOR 16
+#define SHARED_DIVISOR 32
+
+/* So long a worker waits for memory before it refuses a batch with references. */
+#define MEMORY_WAIT_MS 5000
 
 /*
  * Every node is given every retained message, with the same stamp and this origin. So their stores
@@ -214,7 +217,8 @@ prepare_cache(void)
 	}
 	if (g_hash_table_size(cache.known) > 2 * BACKUP_MAX_SHARED)
 		g_hash_table_remove_all(cache.known);
-	if (cache.new_bytes > MIN(SHARED_BYTES, limit != 0 ? limit / SHARED_DIVISOR : UINT64_MAX)) {
+	if (cache.new_bytes > MIN(SHARED_BYTES, limit != 0 ? limit / SHARED_DIVISOR : UINT64_MAX) ||
+	    (cache.new_bytes > 0 && memory_is_pressed())) {
 		g_hash_table_foreach(cache.known, drop_if_unused, NULL);
 		cache.new_bytes = 0;
 	}
@@ -434,19 +438,38 @@ awaits_segment(const Batch *batch)
 	return backlog.unsent >= backlog.threshold;
 }
 
+/*
+ * A queue is charged only half of a message that the cache has, too, so it goes to disk late. A small
+ * limit can then be reached for a moment.
+ */
+static bool
+awaits_memory(const Batch *batch)
+{
+	if (batch->shared == NULL || !memory_is_short())
+		return false;
+	if (vmq_worker_here() == 0 && cache.known != NULL)
+		g_hash_table_foreach(cache.known, drop_if_unused, NULL);
+	return true;
+}
+
 /* The next batch waits while the disk is behind, as publishers do. */
 static VmqAnswerState
 run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
 	uint64_t most = memory_get_max_unsafe_bytes();
+	int64_t *until_ms = vmq_request_get_state(request, sizeof(int64_t), NULL);
 
 	(void) unused;
-	if (*position == 0 && vmq_worker_here() == 0)
+	if (*until_ms == 0 && vmq_worker_here() == 0)
 		((VmqRequest *) request)->carried = take_batch(request, answer);
 
 	const Batch *batch =
 		request->carried != NULL ? g_bytes_get_data(request->carried, NULL) : NULL;
 
+	if (*until_ms == 0)
+		*until_ms = vmq_now_ms() + MEMORY_WAIT_MS;
+	if (*position == 0 && batch != NULL && awaits_memory(batch) && vmq_now_ms() < *until_ms)
+		return VMQ_ANSWER_LATER;
 	if (*position == 0 && batch != NULL)
 		load_batch(request, batch, answer);
 	*position = 1;

@@ -538,7 +538,7 @@ snapshot_load(const BackupEntry *part, GHashTable *shared)
 	const char *why = load_part(stored, part->kind == BACKUP_SESSION, shared);
 
 	link = image->in_order.head;
-	for (unsigned i = 0; i < own->len; i++, link = link->next) {
+	for (unsigned i = 0; i < own->len && link != NULL; i++, link = link->next) {
 		vmq_msg_unref(((ImageMessage *) link->data)->object);
 		((ImageMessage *) link->data)->object = own->pdata[i];
 	}

@@ -28,7 +28,7 @@
  * may have to make of them.
  */
 #define BATCH_SHARED_BYTES (1024 * 1024)
-#define BATCH_COPIED_BYTES (16 * 1024 * 1024)
+#define BATCH_COPIED_BYTES (4 * 1024 * 1024)
 
 typedef enum {
 	PART_USERS = 1, /* with roles and bans */
@@ -356,6 +356,7 @@ send_with_shared(Restore *restore, const Batch *batch, GError **error)
 	Buf  all = {0};
 	bool is_read = archive_read_shared(restore->file, batch->places, &all, error);
 
+	g_assert(batch->entries.data != NULL);
 	buf_append_bytes(&all, buf_bytes(&batch->entries));
 
 	bool is_sent = is_read && send_entries(restore, batch, buf_bytes(&all), error);
