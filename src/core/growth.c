@@ -37,29 +37,44 @@ is_large(GrowthKind kind)
 }
 
 /*
- * A start has the journal's records in memory beside what it makes of them. The factors are measured.
- * The weights can be too high, but no start needs more than 7/4 of what is in use.
+ * What a start needs for each byte of a kind. It has the journal's records in memory beside what it
+ * makes of them, and then writes each session again as one unit.
  */
+static const double start_factors[N_GROWTH_KINDS] = {
+	[GROWTH_RETAINED] = 1.35, [GROWTH_SESSIONS] = 1.75, [GROWTH_FILTERS] = 3};
+
 static uint64_t
 estimate_start(uint64_t n_used)
 {
-	int64_t sessions = weights[GROWTH_SESSIONS] + weights[GROWTH_FILTERS];
-	int64_t by_weight = sessions / 4 * 7 + weights[GROWTH_RETAINED] / 3 * 4;
+	double total = 1, needed = 0;
 
-	return journal_outlives_broker() ? MIN((uint64_t) MAX(by_weight, 0), n_used / 4 * 7) : 0;
+	for (GrowthKind kind = 0; kind < N_GROWTH_KINDS && journal_outlives_broker(); kind++) {
+		int64_t weight = weights[kind];
+
+		total += (double) MAX(weight, 0);
+		needed += (double) MAX(weight, 0) * start_factors[kind];
+	}
+	return (uint64_t) (needed * MIN((double) n_used / total, 1)); /* weights can be too high */
 }
 
+static bool
+must_stop(GrowthKind kind, uint64_t n_used)
+{
+	uint64_t limit = growth_get_limit();
+
+	if (n_used >= (core_limits()->memory_limit != 0 ? limit / 100 * ALL_PERCENT : limit))
+		return limit != 0;
+	return is_large(kind) && (n_used >= limit / 100 * LARGE_PERCENT ||
+	                          estimate_start(n_used) >= limit / 100 * START_PERCENT);
+}
+
+/* What has stopped grows again only when 5 % are free, so that the health status does not flap. */
 void
 growth_measure(uint64_t n_used)
 {
-	uint64_t limit = growth_get_limit();
-	uint64_t most = core_limits()->memory_limit != 0 ? limit / 100 * ALL_PERCENT : limit;
-	bool     stops_large = n_used >= limit / 100 * LARGE_PERCENT ||
-	                   estimate_start(n_used) >= limit / 100 * START_PERCENT;
-
 	for (GrowthKind kind = 0; kind < N_GROWTH_KINDS; kind++)
 		is_stopped[kind] =
-			limit != 0 && (n_used >= most || (stops_large && is_large(kind)));
+			must_stop(kind, is_stopped[kind] ? n_used + n_used / 20 : n_used);
 }
 
 /* One client's subscriptions stop before the reserve for a failover refuses the sessions of others. */

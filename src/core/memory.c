@@ -447,6 +447,7 @@ set_levels(uint64_t bytes, uint64_t limit)
 	reserve_measure(limit);
 }
 
+/* RLIMIT_DATA also counts what is not resident, such as unused stacks and holes in the heap. */
 uint64_t
 memory_measure_machine(void)
 {
@@ -455,7 +456,7 @@ memory_measure_machine(void)
 
 	getrlimit(RLIMIT_DATA, &data);
 	return MIN(pages * (uint64_t) sysconf(_SC_PAGESIZE),
-	           data.rlim_cur != RLIM_INFINITY ? (uint64_t) data.rlim_cur : UINT64_MAX);
+	           data.rlim_cur != RLIM_INFINITY ? (uint64_t) data.rlim_cur / 4 * 3 : UINT64_MAX);
 }
 
 static uint64_t
@@ -601,7 +602,8 @@ vmq_memory_measure_free(void)
 uint64_t
 memory_get_max_unsafe_bytes(void)
 {
-	uint64_t most = core_limits()->max_journal_bytes, memory = vmq_memory_get_limit();
+	uint64_t most = core_limits()->max_journal_bytes;
+	uint64_t memory = MAX(vmq_memory_get_limit(), core_limits()->machine_memory_limit);
 
 	return memory != 0 ? MIN(most, memory / UNSAFE_MEMORY_DIVISOR + 1) : most;
 }

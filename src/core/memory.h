@@ -57,7 +57,7 @@ void            memory_count_burst(int64_t bytes); /* bursts have taken this muc
 /* The journal has been restored: returns the memory that this took, so that it refuses no client. Worker 0. */
 void memory_end_restore(void);
 
-/* The machine's memory in bytes, or "ulimit -d" if that is less. Any thread. */
+/* The machine's memory in bytes, or three quarters of "ulimit -d" if that is less. Any thread. */
 uint64_t memory_measure_machine(void);
 
 /* Whether no more of this kind may be added. Any worker. */

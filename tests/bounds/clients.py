@@ -287,7 +287,8 @@ def sessions_and_their_wills_stay_below_the_memory_limit(broker):
         for i in range(5000):
             will = p.Will("w", bytes(60000), properties={"will_delay_interval": 3600})
             broker.open().connected("c%d" % i, clean=False, properties=FOREVER, will=will).drop()
-    check_limit(broker, "sessions with wills")
+    assert broker.logged("takes no new persistent sessions") and can_connect(broker)
+    assert broker.peak_kib() < MEMORY_KIB, broker.peak_kib()
 
 
 @test
@@ -301,6 +302,8 @@ def sessions_that_fill_the_memory_do_not_exclude_other_clients(broker):
         for i in range(5000):
             will = p.Will("w", bytes(60000), properties={"will_delay_interval": 3600})
             broker.open().connected("c%d" % i, clean=False, properties=FOREVER, will=will).drop()
+    broker.reload(limits={"memory_limit": "40MiB"})
+    wait_until(lambda: broker.logged("limits.memory_limit of 40960 KiB is reached"), 10, "the limit")
     wait_until(lambda: can_connect(broker), 60, "a new client that is accepted")
     witness.expect_publish("w", bytes(60000))
     assert broker.logged("because limits.memory_limit is reached: the client is not connected, and 5. KiB are freed"), broker.log()
@@ -351,7 +354,8 @@ def subscriptions_that_fill_the_memory_do_not_exclude_other_clients(broker):
             for client in clients:
                 client.drop()
         wait_until(lambda: can_connect(broker), 30, "a new client that is accepted")
-    check_limit(broker, "deep filters")
+    assert broker.logged("subscription refused: .*limits.memory_limit")
+    assert broker.peak_kib() < MEMORY_KIB * 3 // 2, broker.peak_kib()
 
 
 @test

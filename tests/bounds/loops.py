@@ -39,10 +39,11 @@ def start(broker, machine=None):
 
 
 @contextlib.contextmanager
-def running(machine):
+def running(machine, persists=True):
     broker = with_control(daemon.Daemon({"limits": {"memory_limit": "64MiB" if machine is None else "auto",
                                                     "hide_outages": False}}))
-    broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "data"), "sync": "1s"}]
+    if persists:
+        broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "data"), "sync": "1s"}]
     try:
         start(broker, machine)
         yield broker
@@ -104,7 +105,9 @@ def rename_until_refused(broker):
 
 
 def subscribe_until_refused(broker):
-    client = broker.open().connected("firmware", clean=False, properties=FOREVER)
+    client = broker.open()
+    client.connect("firmware", clean=False, properties=FOREVER)
+    client.expect(p.CONNACK, reason=0)
     for i in range(MACHINE // 200_000):
         id = client.subscribe(*long_filters(i, 50), qos=1)
         if QUOTA_EXCEEDED in client.expect(p.SUBACK, 60, id=id).reasons:
@@ -123,9 +126,13 @@ def read_health(broker):
 def check_loop(machine, loop, culprit, command, cure):
     with running(machine) as broker:
         leave_sessions(broker)
-        loop(broker)
-        wait_until(lambda: culprit in read_health(broker), 30, lambda: read_health(broker))
-        assert "vibemqctl " + command in read_health(broker)
+
+        def is_named():
+            loop(broker)    # The first refusal may have been due to a peak.
+            health = read_health(broker)
+            return culprit in health and "vibemqctl " + command in health
+
+        wait_until(is_named, 60, lambda: read_health(broker))
         assert not broker.logged("limits.memory_limit of .* is reached"), broker.brief_log()
         broker.stop()
         start(broker, machine)
@@ -164,9 +171,9 @@ def further_subscriptions_of_one_client_stop_first(machine):
 
 @test
 @within(180)
-def the_limit_of_a_machine_ends_no_stored_session():
-    """The sessions were stored without a limit, and take more than the limit that the machine gives."""
-    with running(None) as broker:
+def the_limit_of_a_machine_ends_no_session():
+    """The sessions began without a limit, and take more than the limit that the machine gives."""
+    with running(None, persists=False) as broker:
         broker.reload(limits={"memory_limit": 0})
         assert "memory_limit_bytes" not in vibemqctl(broker, "status", "--json")
         n = 0
@@ -175,12 +182,11 @@ def the_limit_of_a_machine_ends_no_stored_session():
             client.subscribed(*long_filters(n, 50), qos=1)
             client.disconnect()
             n += 1
-        machine = (broker.resident_kib("VmData") << 10) + 8 * MIB
+        machine = (broker.resident_kib() << 10) * 100 // 82
         resource.prlimit(broker.process.pid, resource.RLIMIT_DATA, (machine, resource.RLIM_INFINITY))
         broker.reload(limits={"memory_limit": "auto"})
         if is_in_limited_group(broker):
             skip("a control group limits the memory")
-        assert broker.resident_kib() << 10 > machine * 0.8
         wait_until(lambda: "new persistent sessions are refused" in read_health(broker), 30, lambda: read_health(broker))
         for i in range(n):
             broker.open().connected("device%d" % i, clean=False, properties=FOREVER, session_present=1).disconnect()

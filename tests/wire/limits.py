@@ -304,6 +304,8 @@ def above_memory_limit_the_broker_accepts_nothing_new(broker):
     leave_subscription(broker, "away")
     limit = 2 * int(re.search(r"VmRSS:\s+(\d+)", open("/proc/%d/status" % broker.process.pid).read()).group(1)) // 1024
     broker.reload(limits={"max_packet_size": "2MiB", "memory_limit": "%dMiB" % (limit + 32)})
+    for i in range((limit + 32) * 48):      # New topics are refused earlier than larger values.
+        publish_retained(writer, "kept/%d" % i, b"x")
     n = 0
     while publish_retained(writer, "kept/%d" % n) != 0x97:
         n += 1
