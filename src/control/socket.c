@@ -37,8 +37,8 @@
 #include <vibemq/log.h>
 
 /* The longest request. */
-#define REQUEST_BYTES (64 * 1024)
-#define TOO_LONG      "{\"type\":\"error\",\"error\":\"a request may have at most 64 KiB\"}\n"
+#define REQUEST_BYTES (128 * 1024)
+#define TOO_LONG      "{\"type\":\"error\",\"error\":\"a request may have at most 128 KiB\"}\n"
 
 /* The next part of an answer is made when no more than this is unsent. */
 #define UNSENT_BYTES (256 * 1024)

@@ -56,13 +56,13 @@ def requests_that_are_written_at_once_are_answered_in_order_and_wait_outside_the
 
 @test
 def a_request_that_is_too_long_gets_an_error_after_the_answers_to_earlier_ones(broker):
-    longest = b'{"command":"status"}'.ljust(64 * 1024)
+    longest = b'{"command":"status"}'.ljust(128 * 1024)
     for excess in b" \n", b" " * 100000:
         operator = Operator(broker)
         operator.socket.sendall(longest + b"\n" + longest + excess)
         assert operator.rest()[0]["type"] == "status"
-        assert "at most 64 KiB" in operator.rest()[0]["error"] and operator.lines.read() == b""
-    assert broker.logged("disconnected: it has sent more than 64 KiB in one request")
+        assert "at most 128 KiB" in operator.rest()[0]["error"] and operator.lines.read() == b""
+    assert broker.logged("disconnected: it has sent more than 128 KiB in one request")
 
 
 @test

@@ -460,8 +460,8 @@ def mistakes_are_explained(broker):
         line, = operator.rest()
         assert line["type"] == "error" and error in line["error"], (request, line)
     assert operator.ask("x")[0]["code"] == "unknown_command"
-    operator.socket.sendall(b"x" * 100000)
-    assert operator.rest()[0]["error"] == "a request may have at most 64 KiB" and operator.lines.read() == b""
+    operator.socket.sendall(b"x" * 200000)
+    assert operator.rest()[0]["error"] == "a request may have at most 128 KiB" and operator.lines.read() == b""
     leave_session(broker, "c", "a")
     assert "there is no such column" in vibemqctl(broker, "clients", "--sort", "x", status=1)
     assert vibemqctl(broker, "clients", "--sort", "queued") == vibemqctl(broker, "--sort", "queued", "clients")

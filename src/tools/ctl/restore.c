@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <vibemq/tap.h>
 
-/* A request has 64 KiB at most, and these bytes are in base64 there. */
+/* A request for another node has 64 KiB at most, and these bytes are in base64 there. */
 #define PIECE_BYTES (44 * 1024)
 
 /* A node loads a batch in one turn. */
