@@ -13,13 +13,20 @@
 #define ALL_PERCENT   90
 #define START_PERCENT 105 /* 84 % of a control group or machine that gives the limit */
 
-static _Atomic int64_t weights[N_GROWTH_KINDS];
+static _Atomic int64_t weights[N_GROWTH_KINDS][2]; /* by whether they last */
 static atomic_bool     is_stopped[N_GROWTH_KINDS];
 
 void
-growth_count(GrowthKind kind, int64_t bytes)
+growth_count(GrowthKind kind, bool lasts, int64_t bytes)
 {
-	atomic_fetch_add_explicit(&weights[kind], bytes, memory_order_relaxed);
+	atomic_fetch_add_explicit(&weights[kind][lasts], bytes, memory_order_relaxed);
+}
+
+/* Clean sessions are not refused, so they count only if they have very many subscriptions. */
+static int64_t
+weigh(GrowthKind kind)
+{
+	return weights[kind][true] + (kind == GROWTH_FILTERS ? weights[kind][false] : 0);
 }
 
 uint64_t
@@ -33,7 +40,7 @@ is_large(GrowthKind kind)
 {
 	uint64_t limit = growth_get_limit();
 
-	return limit != 0 && weights[kind] >= (int64_t) (limit / LARGE_DIVISOR);
+	return limit != 0 && weigh(kind) >= (int64_t) (limit / LARGE_DIVISOR);
 }
 
 /*
@@ -49,12 +56,11 @@ estimate_start(uint64_t n_used)
 	double total = 1, needed = 0;
 
 	for (GrowthKind kind = 0; kind < N_GROWTH_KINDS && journal_outlives_broker(); kind++) {
-		int64_t weight = weights[kind];
-
-		total += (double) MAX(weight, 0);
-		needed += (double) MAX(weight, 0) * start_factors[kind];
+		total += (double) (weights[kind][true] + weights[kind][false]);
+		needed += (double) weights[kind][true] * start_factors[kind];
 	}
-	return (uint64_t) (needed * MIN((double) n_used / total, 1)); /* weights can be too high */
+	/* The weights can be too high. */
+	return (uint64_t) (MAX(needed, 0) * (double) n_used / MAX(total, (double) n_used + 1));
 }
 
 static bool
@@ -92,7 +98,7 @@ growth_find_largest(void)
 	GrowthKind largest = 0;
 
 	for (GrowthKind kind = 1; kind < N_GROWTH_KINDS; kind++)
-		if (weights[kind] > weights[largest])
+		if (weigh(kind) > weigh(largest))
 			largest = kind;
 	return is_large(largest) ? largest : N_GROWTH_KINDS;
 }

@@ -23,8 +23,8 @@ typedef enum {
 /* The memory of very many subscriptions: about 1,000 with short filters. */
 #define GROWTH_MANY_FILTERS_BYTES (512 * 1024)
 
-/* The kind has taken about so many bytes, or has freed them. */
-void growth_count(GrowthKind kind, int64_t bytes);
+/* The kind has taken about so many bytes, or has freed them. Those of a clean session do not last. */
+void growth_count(GrowthKind kind, bool lasts, int64_t bytes);
 
 /* The process uses so many bytes, without those that will be freed by themselves. */
 void growth_measure(uint64_t n_used);

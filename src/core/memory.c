@@ -538,12 +538,33 @@ memory_look(void)
 		set_short(true, bytes, limit);
 }
 
-/* With a limit that is taken from the machine no timer measures, so a refusal looks again. */
+/* Free memory must not refuse anything. A trim takes longer in a large heap, so it is rarer there. */
+#define GROWTH_TRIM_MS           2000
+#define GROWTH_TRIM_BYTES_PER_MS (128 * 1024)
+
+static void
+on_growth_trimmed(G_GNUC_UNUSED void *unused)
+{
+	memory_look();
+}
+
 bool
 memory_stops_growth(GrowthKind kind)
 {
-	if (growth_is_stopped(kind) && core_limits()->memory_limit == 0)
+	static _Atomic int64_t next_ms;
+
+	if (!growth_is_stopped(kind))
+		return false;
+	if (core_limits()->memory_limit == 0) /* then no timer measures */
 		memory_look();
+
+	int64_t due_ms = next_ms, now_ms = vmq_now_ms();
+	int64_t pause_ms =
+		GROWTH_TRIM_MS + (int64_t) (growth_get_limit() / GROWTH_TRIM_BYTES_PER_MS);
+
+	if (now_ms >= due_ms &&
+	    atomic_compare_exchange_strong(&next_ms, &due_ms, now_ms + pause_ms))
+		vmq_offload(on_trim, on_growth_trimmed, NULL);
 	return growth_is_stopped(kind);
 }
 

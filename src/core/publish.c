@@ -124,9 +124,12 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 	}
 	/*
 	 * Another node has already acknowledged its message to the publisher. So it is delivered,
-	 * although it cannot be retained.
+	 * although it cannot be retained. So is a will, as nobody can send it again; no other node
+	 * retains it then.
 	 */
-	return draft->origin != NULL && !is_repeated;
+	if (newest != NULL && draft->origin == NULL)
+		msg->retain = false;
+	return (draft->origin != NULL || newest != NULL) && !is_repeated;
 }
 
 /* ---- routing ---- */
@@ -418,11 +421,10 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 		vmq_msg_unref(msg);
 		msg = msg_freeze(&draft, worker_now_ms(worker_here()));
 	}
-	if (draft.retain) {
+	if (draft.retain && !retain(&draft, msg, is_new, newest, keeping == KEEP_FOUND, &reason))
+		return reason;
+	if (msg->retain)
 		flags |= ROUTE_RETAINED;
-		if (!retain(&draft, msg, is_new, newest, keeping == KEEP_FOUND, &reason))
-			return reason;
-	}
 	if (G_UNLIKELY(traffic_here != NULL) && !(flags & ROUTE_LOCAL_ONLY))
 		traffic_record(msg, worker_now_ms(worker_here()));
 	if (trace_is_on() && draft.origin == NULL)

@@ -219,7 +219,7 @@ store_msg(Retained *store, TreeNode *node, VmqMsg *msg)
 	node->value = vmq_msg_ref(msg);
 	set_number(msg, ++store->newest);
 	reserve_count_retained(1, msg->payload_size);
-	growth_count(GROWTH_RETAINED, weigh(msg));
+	growth_count(GROWTH_RETAINED, true, weigh(msg));
 	retained_sums_count(&store->sums, msg, origin_of(store, msg), 1);
 	if (is_tombstone(msg)) {
 		add_tombstone(store, msg);
@@ -238,7 +238,7 @@ remove_msg(Retained *store, TreeNode *node)
 		return NULL;
 	set_number(msg, 0);
 	reserve_count_retained(-1, msg->payload_size);
-	growth_count(GROWTH_RETAINED, -weigh(msg));
+	growth_count(GROWTH_RETAINED, true, -weigh(msg));
 	retained_sums_count(&store->sums, msg, origin_of(store, msg), -1);
 	if (is_tombstone(msg)) {
 		remove_tombstone(store, msg);

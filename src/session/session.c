@@ -112,13 +112,6 @@ stop_scans(Session *session)
 	g_clear_pointer(&session->scans, retained_scans_free);
 }
 
-/* Without its subscriptions and messages. */
-static size_t
-weigh_empty(const Session *session)
-{
-	return sizeof(*session) + strlen(session->id);
-}
-
 static void
 session_free(Session *session)
 {
@@ -127,9 +120,9 @@ session_free(Session *session)
 	session_forget_late_will(session);
 	dead_letters_forget(session);
 	vmq_counter_add(core.counters.sessions, -!session_rules(session)->is_only_a_queue);
-	growth_count(GROWTH_SESSIONS, -(int64_t) weigh_empty(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
+	session_weigh(session, -1);
 	member_end(session);
 	burst_end(session);
 	queue_free(&session->queue);
@@ -380,8 +373,8 @@ session_new(const SessionOwner *owner)
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, !session_rules(session)->is_only_a_queue);
-	growth_count(GROWTH_SESSIONS, (int64_t) weigh_empty(session));
-	memory_allocated(weigh_empty(session));
+	session_weigh(session, 1);
+	memory_allocated(sizeof(*session));
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
 	rights_begin(session);
@@ -687,7 +680,9 @@ session_set_expiry(Session *session, uint32_t expiry_s)
 {
 	bool is_exempt = session_rules(session)->has_no_expiry_cap;
 
+	session_weigh(session, -1);
 	session->expiry_s = is_exempt ? expiry_s : MIN(expiry_s, core_limits()->session_expiry_max_s);
+	session_weigh(session, 1);
 }
 
 uint32_t

@@ -165,6 +165,7 @@ struct Session {
 	bool lacks_last_id       : 1; /* since a round, the journal does not know Window.last_id */
 	bool is_member           : 1; /* it has had a shared subscription */
 	bool has_deferred        : 1; /* messages with QoS 0: see burst.h */
+	bool is_weighed_lasting  : 1; /* see session_weigh() */
 	bool has_lost_will       : 1; /* of its last connection, by a ban or a loss of rights */
 
 	uint8_t  hold;         /* SessionHold */
@@ -704,3 +705,9 @@ bool session_find_retained(Session *session);
 /* ---- last_value.c ---- */
 
 void late_values_free(struct LateValues *late);
+
+/*
+ * Adds the session with its filters to what core/growth.h counts (1), or removes it (-1). Call both
+ * around a change of `filter_bytes`, and after `expiry_s` was set.
+ */
+void session_weigh(Session *session, int step);

@@ -5,12 +5,13 @@
 Each test runs with a memory limit in the configuration, and on a small machine, which "ulimit -d" stands for.
 """
 import contextlib
+import itertools
 import os
 import resource
 import subprocess
 
 from lib import daemon, packet as p
-from lib.control import start_vibemqctl, vibemqctl, with_control
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.mqtt import Closed
 from lib.tap import run, skip, test, within
 from lib.wait import wait_until
@@ -191,6 +192,49 @@ def the_limit_of_a_machine_ends_no_session():
         for i in range(n):
             broker.open().connected("device%d" % i, clean=False, properties=FOREVER, session_present=1).disconnect()
         broker.client("newcomer").subscribed("a")
+
+
+@test
+@within(180)
+def clean_sessions_do_not_count_for_the_next_start():
+    with running(None) as broker:
+        for i in itertools.takewhile(lambda _: broker.resident_kib() < 0.7 * 64 * 1024, itertools.count()):
+            broker.client("viewer%d" % i).subscribed(*["site/%d/room/%d" % (i, k) for k in range(500)])
+        broker.open().connected("device", clean=False, properties=FOREVER)
+
+
+@test
+@within(180)
+def a_will_is_delivered_although_its_new_topic_is_refused():
+    with running(None) as broker:
+        reader, device = broker.client("reader"), broker.client("device", will=p.Will("status", b"offline", 1, True))
+        reader.subscribed("status", qos=1)
+        wait_until(lambda: retain_until_refused(broker) or "retained messages take" in read_health(broker), 60)
+        device.drop()
+        reader.taken("status", b"offline")
+
+
+@with_each_limit
+def growth_goes_on_when_a_backlog_has_left(machine):
+    """It was in small blocks between the retained messages, so freeing them returns no memory to the system."""
+    with running(machine, persists=False) as broker:
+        limit = ask(broker, "status")[0]["memory_limit_bytes"]
+        broker.reload(limits={**broker.settings["limits"], "max_queued_bytes": "1GiB", "max_queued_messages": 100000})
+        backend = broker.open().connected("backend", clean=False, properties=FOREVER)
+        backend.subscribed("orders", qos=1)
+        backend.disconnect()
+        writer = broker.client("writer")
+
+        def retain(topic, size):
+            return writer.expect(p.PUBACK, 60, id=writer.publish(topic, bytes(size), 1, retain=True)).reason
+
+        for i in range(limit // 20_000):
+            if retain("state/%d" % i, 10_000) == QUOTA_EXCEEDED:
+                break
+            writer.published("orders", bytes(30_000), 1)
+        assert broker.logged("a retained message was refused"), broker.brief_log()
+        vibemqctl(broker, "queue", "purge", "backend")
+        wait_until(lambda: retain("new", 1) != QUOTA_EXCEEDED, 10)
 
 
 def for_test(_):

@@ -58,6 +58,24 @@ def a_node_that_reads_nothing_throttles_no_client_for_long(nodes):
         nodes[2].thaw()
 
 
+@test
+@within(120)
+@config(n=2, settings={"limits": {"memory_limit": "256MiB"}})
+def qos_0_for_a_node_that_reads_nothing_takes_a_small_part_of_the_memory(nodes):
+    nodes[2].client("reader").subscribed("flood/#")
+    publisher = nodes[1].client("publisher")
+    routed(nodes, publisher, "flood/probe")
+    nodes[2].freeze()
+    try:
+        flood(publisher)
+        publisher.pinged()
+        unsent = nodes[1].answer("peers")[0].get("unsent_bytes", 0)     # The link may be down by now.
+        assert unsent < 32 << 20, "%d KiB wait" % (unsent >> 10)
+        assert nodes[1].logged("too far behind"), nodes[1].log()
+    finally:
+        nodes[2].thaw()
+
+
 def flood_slow_line(stuck_s):
     """The line carries 20 kB in each stuck_timeout, and a socket takes more only after 64 KiB."""
     with Pair(behind_proxy=(2,), settings=ROOM, stuck_timeout="%ds" % stuck_s) as nodes:

@@ -629,11 +629,34 @@ passes(Outbox *outbox, const VmqMsg *msg)
 	return spool_can_pass(outbox->spool, msg) && !spool_has_room(outbox->spool, msg);
 }
 
+/* QoS 0 for a peer that reads too slowly takes this part of limits.memory_limit, or max_unsent_bytes. */
+#define QOS0_DIVISOR 16
+
+static bool
+has_too_much_qos0(const Outbox *outbox, const VmqMsg *msg)
+{
+	size_t bytes = spool_get_expendable_bytes(outbox->spool);
+
+	if (bytes == 0 || vmq_msg_get_qos(msg) > 0 || vmq_memory_get_limit() == 0 ||
+	    move_message_must_arrive(msg))
+		return false;
+
+	size_t most = MAX(outbox->cluster->max_unsent_bytes,
+	                  (size_t) MIN(vmq_memory_get_limit() / QOS0_DIVISOR, SIZE_MAX));
+
+	return bytes + link_get_unsent(outbox->link) >= most &&
+	       !vmq_throttle_may_exceed(outbox->throttle, vmq_msg_get_publisher(msg), most);
+}
+
 void
 outbox_send(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
+	if (outbox_can_send(outbox) && has_too_much_qos0(outbox, msg)) {
+		count_drops(outbox, 1, "it is too far behind (max_unsent_bytes)");
+		return;
+	}
 	if (outbox_can_send(outbox) && passes(outbox, msg)) {
 		send_now(outbox, msg, grant);
 		return;

@@ -726,6 +726,12 @@ spool_get_length(const Spool *spool)
 	return (unsigned) MIN(spool->n + vmq_sink_queue_get_length(spool->queue), UINT_MAX);
 }
 
+size_t
+spool_get_expendable_bytes(const Spool *spool)
+{
+	return spool->expendable_bytes;
+}
+
 unsigned
 spool_get_awaited(const Spool *spool)
 {

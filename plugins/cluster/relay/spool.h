@@ -155,6 +155,7 @@ void      spool_forgive(Spool *spool);
 bool     spool_has_marks(const Spool *spool);
 uint64_t spool_get_passed(const Spool *spool); /* bytes for sessions that have moved to the peer */
 
+size_t   spool_get_expendable_bytes(const Spool *spool); /* of the messages with QoS 0 */
 size_t   spool_get_in_flight(const Spool *spool);    /* bytes that were sent */
 unsigned spool_get_length(const Spool *spool);       /* messages, also on disk */
 unsigned spool_get_awaited(const Spool *spool);      /* those of them with QoS 1 and 2 */

@@ -45,7 +45,9 @@ load_session(const Record *settings, const ImageRecord *will, Origin origin)
 
 	session->listener = has_left ? NULL : g_intern_string(listener);
 	session->is_durable = !is_foreign || journal_is_open();
+	session_weigh(session, -1);
 	session->expiry_s = (uint32_t) settings->interval_s;
+	session_weigh(session, 1);
 	session->used = settings->stamp;
 	session->cleaned = settings->message;
 	/* A client that was connected at a crash has left now. */
