@@ -71,7 +71,7 @@ unsigned subscriptions_count(const Subscriptions *subscriptions);
 char   **subscriptions_list(const Subscriptions *subscriptions); /* the filters, for g_strfreev() */
 
 /* The QoS with which this filter was asked for; -1: it is none of them. */
-int subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter);
+int subscriptions_find_qos(const Subscriptions *subscriptions, const char *text);
 
 /* The highest QoS of the filters that match this topic. */
 uint8_t subscriptions_match_qos(const Subscriptions *subscriptions, const char *topic);
