@@ -188,7 +188,7 @@ def the_limit_of_a_machine_ends_no_session():
         broker.reload(limits={"memory_limit": "auto"})
         if is_in_limited_group(broker):
             skip("a control group limits the memory")
-        wait_until(lambda: "new persistent sessions are refused" in read_health(broker), 30, lambda: read_health(broker))
+        wait_until(lambda: "new persistent sessions are refused" in read_health(broker), 30)
         for i in range(n):
             broker.open().connected("device%d" % i, clean=False, properties=FOREVER, session_present=1).disconnect()
         broker.client("newcomer").subscribed("a")

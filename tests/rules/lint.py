@@ -19,6 +19,9 @@ BUILD = os.environ["VMQ_TOP_BUILDDIR"]
 UNLINTED = "tests/rules/unlinted.txt"
 FOLDERS = (".ci", "contrib", "docs", "etc", "include", "man", "plugins", "src", "tests")
 PACKAGES = "contrib/docker/mosquitto:contrib/mosquitto2vibemq"      # where scripts find theirs
+# Headers that need the include path of a certain source.
+INCLUDED_BY = {"include/internal/libpq.h": "plugins/auth/postgresql/pg_pool.c",
+               "tests/unit/bridge_sim.h": "tests/unit/test-bridge-gate.c"}
 ANALYZER_STEPS = 20000      # for each function; clang's default takes ten times as long
 CLANG_FORMAT = ("clang-format", "--dry-run", "--Werror", "--ferror-limit=1")
 # A Node.js that is not Debian's finds Debian's modules only through NODE_PATH.
@@ -81,8 +84,7 @@ def compiler_flags():
 def flags_for(path):
     """A header, or a file that only a test compiles, gets the flags of the most similar path."""
     flags = compiler_flags()
-    if path == "include/internal/libpq.h":      # the headers of libpq are in a folder of their own
-        path = "plugins/auth/postgresql/pg_pool.c"
+    path = INCLUDED_BY.get(path, path)
     return flags[max(flags, key=lambda other: len(os.path.commonprefix([path, other])))]
 
 
