@@ -122,7 +122,8 @@ session_free(Session *session)
 	vmq_counter_add(core.counters.sessions, -!session_rules(session)->is_only_a_queue);
 	stop_timers(session);
 	session_unsubscribe_all(session);
-	session_weigh(session, -1);
+	if (session->is_weighed_lasting)
+		session_weigh(session, -1);
 	member_end(session);
 	burst_end(session);
 	queue_free(&session->queue);
@@ -373,7 +374,6 @@ session_new(const SessionOwner *owner)
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, !session_rules(session)->is_only_a_queue);
-	session_weigh(session, 1);
 	memory_allocated(sizeof(*session));
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
@@ -680,8 +680,10 @@ session_set_expiry(Session *session, uint32_t expiry_s)
 {
 	bool is_exempt = session_rules(session)->has_no_expiry_cap;
 
-	session_weigh(session, -1);
 	session->expiry_s = is_exempt ? expiry_s : MIN(expiry_s, core_limits()->session_expiry_max_s);
+	if (session->is_weighed_lasting == (session->expiry_s > 0))
+		return;
+	session_weigh(session, -1);
 	session_weigh(session, 1);
 }
 
