@@ -338,9 +338,9 @@ def strangers_do_not_end_the_sessions_of_others():
 def subscriptions_that_fill_the_memory_do_not_exclude_other_clients(broker):
     """Each level of a filter takes memory in the router."""
     def try_session(name):
-        """A SUBSCRIBE of the first round that was still unread can fill the memory once more."""
+        """An unread SUBSCRIBE can fill the memory once more. The second round gets no persistent sessions."""
         with contextlib.suppress(AssertionError, Closed, ConnectionError):
-            return broker.open().connected(name, clean=False, properties=FOREVER)
+            return broker.open().connected(name, clean=stays, properties={} if stays else FOREVER)
 
     for stays in (False, True):
         clients = [wait_until(lambda: try_session("%s%d" % (stays, i)), 30, "a new session")[0] for i in range(8)]
