@@ -110,7 +110,7 @@ read_hex(VmqBytes label, size_t at, size_t n_digits)
 }
 
 int64_t
-letters_unwrap(const Letters *letters, const Notes *notes, Message *message)
+letters_unwrap(const Letters *letters, Message *message)
 {
 	VmqBytes     rest = message->properties;
 	MqttProperty first, unused;
@@ -124,7 +124,7 @@ letters_unwrap(const Letters *letters, const Notes *notes, Message *message)
 
 	VmqBytes         label = first.name;
 	g_autofree char *key = g_strndup((const char *) first.value.data, first.value.size);
-	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
+	g_autoptr(VmqMsg) here = notes_look_up(key);
 
 	message->topic = first.value;
 	message->properties = rest;

@@ -30,4 +30,4 @@ bool letters_keep(void *letters, const Message *message, const char *why);
  * still retains the same payload, and its expiry is 0 if it has expired. Returns the age of the letter in
  * milliseconds, or -1 for any other message.
  */
-int64_t letters_unwrap(const Letters *letters, const Notes *notes, Message *message);
+int64_t letters_unwrap(const Letters *letters, Message *message);

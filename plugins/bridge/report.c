@@ -32,7 +32,7 @@ report_local_state(const Traffic *traffic, bool is_connected)
 	if (topic == NULL)
 		return;
 
-	g_autoptr(VmqMsg) old = notes_look_up(traffic->notes, topic);
+	g_autoptr(VmqMsg) old = notes_look_up(topic);
 	VmqBytes payload = old != NULL ? vmq_msg_get_payload(old) : vmq_bytes("");
 
 	if (payload.size != 1 || payload.data[0] != (uint8_t) *state)

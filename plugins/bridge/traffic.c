@@ -45,7 +45,7 @@ static bool
 is_current(void *data, const Message *message)
 {
 	const Notes *notes = ((const Traffic *) data)->notes;
-	g_autoptr(VmqMsg) here = notes_look_up(notes, message->key);
+	g_autoptr(VmqMsg) here = notes_look_up(message->key);
 
 	if (here == NULL)
 		return message->payload.size == 0 || (message->expiry_s != VMQ_NO_EXPIRY &&
@@ -246,7 +246,7 @@ traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 		return;
 	}
 
-	int64_t letter_age_ms = letters_unwrap(traffic->letters, traffic->notes, &message);
+	int64_t letter_age_ms = letters_unwrap(traffic->letters, &message);
 
 	if (letter_age_ms >= 0 && message.expiry_s == 0) {
 		relay_drop(traffic->relay, from, &message, "it has expired as a dead letter");

@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include <internal/inside.h>
 #include <vibemq/log.h>
 
 typedef struct {
@@ -484,6 +485,16 @@ retained_find(Retained *store, VmqBytes topic)
 	VmqMsg         *msg = node != NULL && node->value != NULL ? vmq_msg_ref(node->value) : NULL;
 
 	scanlock_done(&store->lock);
+	return msg;
+}
+
+VmqMsg *
+vmq_retained_find(VmqBytes topic)
+{
+	VmqMsg *msg = retained_find(core.retained, topic);
+
+	if (msg != NULL && (is_tombstone(msg) || msg_is_expired(msg, clock_monotonic_ms())))
+		g_clear_pointer(&msg, vmq_msg_unref);
 	return msg;
 }
 

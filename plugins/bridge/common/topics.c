@@ -143,14 +143,16 @@ static void
 swap_prefix(const Topic *topic, SideName side, VmqBytes name, GByteArray *result)
 {
 	const char *prefix = topic->prefixes[1 - side];
-	size_t      skipped = strlen(topic->prefixes[side]);
+	size_t      size = strlen(prefix), skipped = strlen(topic->prefixes[side]);
+	size_t      rest = name.size - MIN(skipped, name.size);
 
-	g_byte_array_set_size(result, 0);
-	g_byte_array_append(result, (const guint8 *) prefix, (guint) strlen(prefix));
-	if (name.size >= skipped)
-		g_byte_array_append(result, name.data + skipped, (guint) (name.size - skipped));
-	else if (result->len > 0)
-		g_byte_array_set_size(result, result->len - 1);
+	if (name.size < skipped && size > 0)
+		size--;
+	g_byte_array_set_size(result, (guint) (size + rest));
+	if (size > 0)
+		memcpy(result->data, prefix, size);
+	if (rest > 0)
+		memcpy(result->data + size, name.data + skipped, rest);
 }
 
 /* "a/#" also matches "a". An entry that has the topic behind its prefix is preferred. */

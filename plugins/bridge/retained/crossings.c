@@ -117,8 +117,7 @@ crossings_are_due(const Crossings *crossings, int64_t quiet_ms)
 }
 
 void
-crossings_review(Crossings *crossings, const Mirror *mirror, const Notes *notes, int64_t quiet_ms,
-                 GPtrArray *asked)
+crossings_review(Crossings *crossings, const Mirror *mirror, int64_t quiet_ms, GPtrArray *asked)
 {
 	GHashTableIter all;
 	void          *key, *value;
@@ -130,7 +129,7 @@ crossings_review(Crossings *crossings, const Mirror *mirror, const Notes *notes,
 		if (!is_due(key, watch, &quiet_ms))
 			continue;
 
-		g_autoptr(VmqMsg) here = notes_look_up(notes, key);
+		g_autoptr(VmqMsg) here = notes_look_up(key);
 		Crossing crossing = mirror_check_crossing(mirror, key, here);
 
 		if (crossing == CROSSING_NONE) {

@@ -39,8 +39,8 @@ void crossings_received(Crossings *crossings, const Message *message, int64_t no
 bool crossings_are_due(const Crossings *crossings, int64_t quiet_ms);
 
 /* The queue there was empty after that time. Ends the watch of these topics, or adds their keys to `asked`. */
-void crossings_review(Crossings *crossings, const Mirror *mirror, const Notes *notes,
-                      int64_t quiet_ms, GPtrArray *asked);
+void crossings_review(Crossings *crossings, const Mirror *mirror, int64_t quiet_ms,
+                      GPtrArray *asked);
 
 /* Whether a question for this key may be open, and whether it is still worth asking. */
 bool crossings_is_asked(const Crossings *crossings, const char *key);

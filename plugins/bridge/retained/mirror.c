@@ -93,9 +93,9 @@ mirror_free(Mirror *mirror)
 }
 
 static bool
-is_stored(const Mirror *mirror, const char *key)
+is_stored(const char *key)
 {
-	g_autoptr(VmqMsg) msg = notes_look_up(mirror->notes, key);
+	g_autoptr(VmqMsg) msg = notes_look_up(key);
 
 	return msg != NULL;
 }
@@ -140,7 +140,7 @@ end_arrival(void *key, void *value, void *data)
 	if (entry->awaited == NOTHING)
 		return;
 
-	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
+	g_autoptr(VmqMsg) here = notes_look_up(key);
 
 	if (is_behind(mirror, entry, key, here)) {
 		entry->agreed = notes_digest(here);
@@ -205,7 +205,7 @@ is_gone(void *key, void *value, void *mirror)
 	const Entry *entry = value;
 
 	return !entry->was_stored && entry->n_arriving == 0 && entry->awaited == NOTHING &&
-	       !is_stored(mirror, key) && !notes_has_trace(((const Mirror *) mirror)->notes, key);
+	       !is_stored(key) && !notes_has_trace(((const Mirror *) mirror)->notes, key);
 }
 
 static Entry *
@@ -227,9 +227,9 @@ entry_of(Mirror *mirror, const char *key)
 }
 
 static void
-check_store(const Mirror *mirror, Entry *entry, const char *key)
+check_store(Entry *entry, const char *key)
 {
-	entry->was_stored = !entry->expires && (entry->was_stored || is_stored(mirror, key));
+	entry->was_stored = !entry->expires && (entry->was_stored || is_stored(key));
 }
 
 static void
@@ -283,7 +283,7 @@ mirror_sent(Mirror *mirror, const Message *message)
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
 	entry->was_stored |= entry->sent == 0;
-	check_store(mirror, entry, message->key);
+	check_store(entry, message->key);
 	notes_drop_listed(mirror->notes, message->key);
 }
 
@@ -346,7 +346,7 @@ static void
 keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
 {
 	if (entry->agreed != 0)
-		check_store(mirror, entry, key);
+		check_store(entry, key);
 	if (entry->sent_on == 0 && entry->received_on >= mirror->session_from)
 		notes_add_listed(mirror->notes, key, entry->agreed);
 }
@@ -355,7 +355,7 @@ keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
 static bool
 is_refused(const Mirror *mirror, const Entry *entry, const char *key)
 {
-	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
+	g_autoptr(VmqMsg) here = notes_look_up(key);
 
 	return (here != NULL || entry->was_stored) && is_behind(mirror, entry, key, here);
 }
@@ -523,7 +523,7 @@ mirror_is_left_over(Mirror *mirror, const Message *message, unsigned n_filters)
 		return true;
 	}
 
-	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, message->key);
+	g_autoptr(VmqMsg) here = notes_look_up(message->key);
 
 	return (!entry->has_agreed || there == entry->agreed) &&
 	       entry->received_on != mirror->connection &&
@@ -572,7 +572,7 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 {
 	Entry *entry = entry_of(mirror, message->key);
 	Digest there = message_digest(message->payload);
-	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, message->key);
+	g_autoptr(VmqMsg) here = notes_look_up(message->key);
 
 	/* What was forwarded on this connection may not be in the store yet. */
 	bool is_received = entry->received_on == mirror->connection;
@@ -613,7 +613,7 @@ mirror_knows(const Mirror *mirror, const char *key)
 
 	if (entry != NULL)
 		return entry->made_in != mirror->n_lists;
-	return is_stored(mirror, key) || notes_is_pending(mirror->notes, key, NULL);
+	return is_stored(key) || notes_is_pending(mirror->notes, key, NULL);
 }
 
 void

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include <internal/inside.h>
 #include <vibemq/hooks.h>
 #include <vibemq/journal.h>
 
@@ -90,23 +91,10 @@ notes_free(Notes *notes)
 
 /* ---- the store ---- */
 
-static void
-keep_found(VmqMsg *msg, void *found)
-{
-	if (*(VmqMsg **) found == NULL)
-		*(VmqMsg **) found = vmq_msg_ref(msg);
-}
-
 VmqMsg *
-notes_look_up(const Notes *notes, const char *topic)
+notes_look_up(const char *topic)
 {
-	VmqRetainedScan *scan = vmq_retained_scan_new(notes->host, topic);
-	VmqMsg          *found = NULL;
-
-	while (found == NULL && vmq_retained_scan_part(scan, keep_found, &found))
-		continue;
-	vmq_retained_scan_free(scan);
-	return found;
+	return vmq_retained_find(vmq_bytes(topic));
 }
 
 static bool
@@ -116,22 +104,21 @@ begins_with(VmqBytes bytes, const char *text)
 }
 
 static VmqMsg *
-find_below(const Notes *notes, const char *root, const char *kind, const char *key)
+find_below(const char *root, const char *kind, const char *key)
 {
 	g_autofree char *topic = g_strconcat(root, kind, key, NULL);
 
-	return strlen(topic) <= UINT16_MAX ? notes_look_up(notes, topic) : NULL;
+	return strlen(topic) <= UINT16_MAX ? notes_look_up(topic) : NULL;
 }
 
 static VmqMsg *
 find_note(const Notes *notes, const char *kind, const char *key)
 {
 	const char *root = get_root(notes);
-	VmqMsg     *note = find_below(notes, root, kind, key);
+	VmqMsg     *note = find_below(root, kind, key);
 
 	/* Another node may have renamed it already. */
-	return note == NULL && root != notes->root ? find_below(notes, notes->root, kind, key)
-	                                           : note;
+	return note == NULL && root != notes->root ? find_below(notes->root, kind, key) : note;
 }
 
 static VmqRetainedScan *
@@ -413,9 +400,9 @@ notes_has_trace_of_clearing(const Notes *notes, const char *key)
 
 /* The note may be about a later message, which is still on its way from another node. */
 static bool
-is_taken(const Notes *notes, const VmqMsg *note, const char *key, Digest payload)
+is_taken(const VmqMsg *note, const char *key, Digest payload)
 {
-	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
+	g_autoptr(VmqMsg) here = notes_look_up(key);
 
 	return notes_digest(here) == payload &&
 	       (is_about(note, here) ||
@@ -427,7 +414,7 @@ notes_settle(const Notes *notes, const char *key, Digest payload, bool leaves_tr
 {
 	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
 
-	if (note != NULL && (is_trace(note) ? !leaves_trace : is_taken(notes, note, key, payload)))
+	if (note != NULL && (is_trace(note) ? !leaves_trace : is_taken(note, key, payload)))
 		replace_note(notes->host, note, leaves_trace ? TRACE : "");
 }
 
@@ -479,14 +466,14 @@ notes_get_own(const Notes *notes, const char *name)
 VmqMsg *
 notes_get_filters(const Notes *notes)
 {
-	return unless_of_client(notes_look_up(notes, notes->filters));
+	return unless_of_client(notes_look_up(notes->filters));
 }
 
 /* With QoS 1 the journal is written at once, but a full one takes only QoS 0. */
 static void
 write_own(Notes *notes, const char *topic, VmqBytes payload)
 {
-	g_autoptr(VmqMsg) old = notes_look_up(notes, topic);
+	g_autoptr(VmqMsg) old = notes_look_up(topic);
 
 	if (old == NULL && payload.size == 0)
 		return;
@@ -529,7 +516,7 @@ review_listed(VmqMsg *note, void *data)
 {
 	const Notes     *notes = data;
 	g_autofree char *key = read_key(notes, LISTED, note);
-	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(notes, key) : NULL;
+	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(key) : NULL;
 
 	if (here == NULL || !is_about(note, here))
 		remove_note(notes->host, note);
@@ -606,7 +593,7 @@ notes_is_of_session(const Notes *notes, const VmqMsg *here)
 void
 notes_add_listed(Notes *notes, const char *key, Digest payload)
 {
-	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(notes, key) : NULL;
+	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(key) : NULL;
 
 	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)))
 		return;

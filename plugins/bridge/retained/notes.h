@@ -40,7 +40,7 @@ Notes *notes_new(VmqHost *host, const RemoteSettings *settings);
 void   notes_free(Notes *notes);
 
 /* The retained message of this broker, as a reference; NULL: there is none. Any worker. */
-VmqMsg *notes_look_up(const Notes *notes, const char *topic);
+VmqMsg *notes_look_up(const char *topic);
 
 char *notes_key_of(const VmqMsg *msg); /* a copy of its topic */
 

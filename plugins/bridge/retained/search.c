@@ -8,8 +8,7 @@ ask(const Search *search)
 	g_autoptr(GPtrArray) keys = g_ptr_array_new();
 
 	questions_reset(search->questions);
-	crossings_review(search->crossings, search->mirror, search->notes,
-	                 search->began_ms - CROSSING_MS, keys);
+	crossings_review(search->crossings, search->mirror, search->began_ms - CROSSING_MS, keys);
 	for (guint i = 0; i < keys->len; i++)
 		questions_add(search->questions, keys->pdata[i]);
 }

@@ -15,7 +15,6 @@ typedef struct {
 	Relay        *relay;
 	const Gate   *gate;
 	Probe        *probe;
-	const Notes  *notes;
 	const Mirror *mirror;
 	Crossings    *crossings;
 	Questions    *questions;

@@ -82,13 +82,8 @@ make_helpers(Sync *sync)
 	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
 	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
 	                                sync->notes, sync->mirror, sync->crossings);
-	sync->search = (Search){sync->relay,
-	                        sync->gates[SIDE_REMOTE],
-	                        &sync->probes[SIDE_REMOTE],
-	                        sync->notes,
-	                        sync->mirror,
-	                        sync->crossings,
-	                        sync->questions};
+	sync->search = (Search){sync->relay,  sync->gates[SIDE_REMOTE], &sync->probes[SIDE_REMOTE],
+	                        sync->mirror, sync->crossings,          sync->questions};
 }
 
 Sync *
@@ -313,7 +308,7 @@ defer(Sync *sync, const Message *message)
 static void
 forward_one(Sync *sync, const Message *deferred, int64_t now_ms)
 {
-	g_autoptr(VmqMsg) here = notes_look_up(sync->notes, deferred->key);
+	g_autoptr(VmqMsg) here = notes_look_up(deferred->key);
 
 	if (notes_is_pending(sync->notes, deferred->key, here))
 		return;
@@ -390,7 +385,7 @@ note_sent(Sync *sync, Message *message, int64_t now_ms)
 	if (!notes_comes_in(sync->notes, vmq_bytes(message->key)))
 		return;
 
-	g_autoptr(VmqMsg) here = notes_look_up(sync->notes, message->key);
+	g_autoptr(VmqMsg) here = notes_look_up(message->key);
 
 	crossings_sent(sync->crossings, message, now_ms);
 	if (message->payload.size > 0)
@@ -604,7 +599,7 @@ on_note(VmqMsg *note, void *data)
 {
 	Sync            *sync = data;
 	g_autofree char *key = notes_read_key(sync->notes, note);
-	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(sync->notes, key) : NULL;
+	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(key) : NULL;
 
 	if (*key != '\0' && here == NULL)
 		g_ptr_array_add(sync->doubts, g_steal_pointer(&key));
@@ -680,7 +675,7 @@ may_send(const Sync *sync, const char *key, const VmqMsg *here)
 static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 {
-	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
+	g_autoptr(VmqMsg) msg = notes_look_up(key);
 	Presence wanted = sync->phase == SYNC_RESEND ? THERE_EARLIER : THERE_MISSING;
 
 	if (sync->phase == SYNC_EARLY_SEND && !notes_only_goes_out(sync->notes, key))
@@ -737,9 +732,8 @@ ask_some(Sync *sync)
 		g_autofree char *key =
 			sync->next < n_found ? notes_key_of(sync->found->pdata[sync->next])
 					     : g_strdup(sync->doubts->pdata[sync->next - n_found]);
-		g_autoptr(VmqMsg) msg = mirror_is_unlisted(sync->mirror, key)
-		                                ? notes_look_up(sync->notes, key)
-		                                : NULL;
+		g_autoptr(VmqMsg) msg =
+			mirror_is_unlisted(sync->mirror, key) ? notes_look_up(key) : NULL;
 
 		if (msg != NULL && mirror_is_cleared_there(sync->mirror, key, msg))
 			questions_add(sync->questions, key);
@@ -801,7 +795,7 @@ repair_crossed(Sync *sync, int64_t now_ms)
 
 	for (guint i = 0; keys != NULL && i < keys->len; i++) {
 		const char *key = keys->pdata[i];
-		g_autoptr(VmqMsg) here = notes_look_up(sync->notes, key);
+		g_autoptr(VmqMsg) here = notes_look_up(key);
 
 		if (mirror_check_crossing(sync->mirror, key, here) == CROSSING_POSSIBLE &&
 		    (here == NULL || may_send(sync, key, here)))
