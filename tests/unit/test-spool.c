@@ -315,8 +315,8 @@ START_TEST(qos_0_pushes_no_acknowledged_message_out)
 	spool_add(spool, cheap, NULL);
 	expect_sent(spool, "one", 1);
 	expect_sent(spool, "cheap", 2);
-	ck_assert_uint_eq(add(spool, "three"), 1);
-	add(spool, "four");
+	ck_assert_uint_eq(add(spool, "three"), 0); /* for the one that was sent */
+	ck_assert_uint_eq(add(spool, "four"), 1);
 	ck_assert_uint_eq(spool_add(spool, cheap, NULL), 1);
 	expect_sent(spool, "two", 3);
 	ck_assert_uint_eq(spool_resume(spool, 0), 0);
@@ -324,6 +324,26 @@ START_TEST(qos_0_pushes_no_acknowledged_message_out)
 	expect_sent(spool, "two", 3);
 	expect_sent(spool, "three", 5);
 	expect_sent(spool, "four", 6);
+	expect_nothing(spool);
+	spool_free(spool);
+}
+END_TEST
+
+START_TEST(a_full_spool_keeps_the_newest_qos_0_behind_an_acknowledged_message)
+{
+	g_autoptr(VmqMsg) cheap = message_of("a", "cheap", 0);
+	Spool   *spool = spool_new(1000, 1000000);
+	unsigned n_dropped = 0;
+
+	add(spool, "one");
+	for (unsigned i = 1; i < 5000; i++) {
+		n_dropped += spool_add(spool, cheap, NULL);
+		ck_assert_uint_ge(spool_get_length(spool), MIN(i + 1, 960));
+	}
+	ck_assert_uint_eq(spool_get_length(spool) + n_dropped, 5000);
+	expect_sent(spool, "one", 1);
+	for (unsigned number = n_dropped + 2; number <= 5000; number++)
+		expect_sent(spool, "cheap", number);
 	expect_nothing(spool);
 	spool_free(spool);
 }
@@ -394,10 +414,13 @@ model_add(Model *model, Spool *spool)
 
 	spool_add(spool, msg, NULL);
 	model->numbers[model->n++] = number;
-	if (model->n > MODEL_LIMIT && model->numbers[0] % 3 == 0)
-		for (unsigned i = model->n; i-- > 0;)
+	if (model->n > MODEL_LIMIT && model->numbers[0] % 3 == 0) {
+		for (unsigned i = 0; i < model->n && model->n > MODEL_LIMIT - MODEL_LIMIT / 32;)
 			if (model->numbers[i] % 3 != 0)
 				model_remove(model, i);
+			else
+				i++;
+	}
 	if (model->n > MODEL_LIMIT)
 		model_remove(model, 0);
 }
@@ -474,6 +497,7 @@ START_TEST(a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe
 END_TEST
 
 UNIT_MAIN("spool", a_restored_number_is_sent_only_when_the_journal_of_this_start_is_safe,
+          a_full_spool_keeps_the_newest_qos_0_behind_an_acknowledged_message,
           there_is_no_room_if_qos_0_would_be_dropped,
           only_jobs_with_qos_0_are_dropped_for_other_members,
           qos_0_leaves_once_and_in_its_place_among_messages_that_stay,

@@ -192,34 +192,41 @@ drop(Spool *spool, unsigned i)
 	return is_unsent;
 }
 
-/* Drops all at once, so that no entry is passed twice. Returns how many had still to be sent. */
+typedef bool (*DropFunc)(const Spool *spool, const Entry *entry);
+
+/* Drops those with QoS 0 that `is_dropped` chooses, oldest first. Returns how many had still to be sent. */
 static unsigned
-drop_expendable(Spool *spool, bool only_jobs)
+drop_expendable(Spool *spool, DropFunc is_dropped)
 {
-	unsigned n_unsent = 0, end = spool->n, i = end;
+	unsigned n_unsent = 0, end = spool->n, place = end;
 
 	close_gap(spool);
-	for (unsigned n_left = spool->n_expendable; n_left > 0;) {
-		Entry *entry = entry_at(spool, --i);
+	for (unsigned n_left = spool->n_expendable; n_left > 0;)
+		n_left -= is_expendable(entry_at(spool, --place));
+	for (unsigned i = place; i < end; i++) {
+		Entry *entry = entry_at(spool, place);
 
-		if (!is_expendable(entry))
-			continue;
-		n_left--;
-		if (!only_jobs || vmq_msg_get_group(entry->msg) != NULL) {
-			n_unsent += release(spool, i);
-			entry->msg = NULL;
+		*entry = *entry_at(spool, i);
+		if (is_expendable(entry) && is_dropped(spool, entry)) {
+			n_unsent += release(spool, place);
+			spool->n--;
+		} else {
+			place++;
 		}
 	}
-	for (spool->n = i; i < end; i++)
-		if (entry_at(spool, i)->msg != NULL)
-			*entry_at(spool, spool->n++) = *entry_at(spool, i);
 	return n_unsent;
+}
+
+static bool
+is_job(G_GNUC_UNUSED const Spool *spool, const Entry *entry)
+{
+	return vmq_msg_get_group(entry->msg) != NULL;
 }
 
 void
 spool_drop_qos0_jobs(Spool *spool)
 {
-	drop_expendable(spool, true);
+	drop_expendable(spool, is_job);
 }
 
 static void
@@ -229,6 +236,18 @@ drop_first(Spool *spool)
 }
 
 /* ---- adding messages ---- */
+
+/* Dropping from the middle moves the later entries, so it makes room for this part of the limits at once. */
+#define ROOM_DIVISOR 32
+
+static bool
+is_nearly_full(const Spool *spool, G_GNUC_UNUSED const Entry *entry)
+{
+	SpoolSize size = get_limited_size(spool);
+
+	return size.n > spool->max_messages - spool->max_messages / ROOM_DIVISOR ||
+	       size.bytes > spool->max_bytes - spool->max_bytes / ROOM_DIVISOR;
+}
 
 /* Returns how many unsent messages were dropped. */
 static unsigned
@@ -244,7 +263,7 @@ limit(Spool *spool)
 		uint64_t number = entry_at(spool, oldest)->number;
 
 		if (spool->n_expendable > 0 && !is_expendable(entry_at(spool, oldest))) {
-			n_dropped += drop_expendable(spool, false);
+			n_dropped += drop_expendable(spool, is_nearly_full);
 		} else if (drop(spool, oldest)) {
 			n_dropped++;
 		} else {

@@ -5,8 +5,8 @@
  * A queue of numbered messages. Some at its end may still have to be sent. Those that have been
  * sent stay until the peer acknowledges them; if the link breaks before that, they are sent again.
  * A message with QoS 0 only waits for its turn: it is in no journal, and its owner removes it once it is sent.
- * The number of messages and their size are limited, and the oldest are dropped first; but all with
- * QoS 0 go before one that was acknowledged. What moves
+ * The number of messages and their size are limited, and the oldest are dropped first; but one that
+ * was acknowledged only when none with QoS 0 is left. What moves
  * sessions does not count, and is never dropped: move.c limits it.
  *
  * If the broker has a journal, the spool survives a restart. A QoS 2 message must then have the
