@@ -27,9 +27,6 @@
 #define SHARED_BYTES   (UINT64_C(16) << 20)
 #define SHARED_DIVISOR 32
 
-/* So long a worker waits for memory before it refuses a batch with references. */
-#define MEMORY_WAIT_MS 5000
-
 /*
  * Every node is given every retained message, with the same stamp and this origin. So their stores
  * are equal, and none passes the messages on.
@@ -177,8 +174,11 @@ static struct {
 static void
 free_shared(void *data)
 {
-	vmq_msg_unref(((Shared *) data)->msg);
-	g_free(data);
+	g_autofree Shared *shared = data;
+
+	if (shared->msg != NULL)
+		shared->msg->marks &= (uint8_t) ~MSG_RESTORING;
+	vmq_msg_unref(shared->msg);
 }
 
 static void
@@ -239,6 +239,8 @@ add_shared(const BackupEntry *entry)
 		shared->msg = snapshot_load_shared(entry, shared->name);
 		cache.new_bytes += entry->content.size;
 	}
+	if (shared->msg != NULL)
+		shared->msg->marks |= MSG_RESTORING;
 }
 
 /* False: the message of a reference is missing. */
@@ -438,38 +440,19 @@ awaits_segment(const Batch *batch)
 	return backlog.unsent >= backlog.threshold;
 }
 
-/*
- * A queue is charged only half of a message that the cache has, too, so it goes to disk late. A small
- * limit can then be reached for a moment.
- */
-static bool
-awaits_memory(const Batch *batch)
-{
-	if (batch->shared == NULL || !memory_is_short())
-		return false;
-	if (vmq_worker_here() == 0 && cache.known != NULL)
-		g_hash_table_foreach(cache.known, drop_if_unused, NULL);
-	return true;
-}
-
 /* The next batch waits while the disk is behind, as publishers do. */
 static VmqAnswerState
 run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
 	uint64_t most = memory_get_max_unsafe_bytes();
-	int64_t *until_ms = vmq_request_get_state(request, sizeof(int64_t), NULL);
 
 	(void) unused;
-	if (*until_ms == 0 && vmq_worker_here() == 0)
+	if (*position == 0 && vmq_worker_here() == 0)
 		((VmqRequest *) request)->carried = take_batch(request, answer);
 
 	const Batch *batch =
 		request->carried != NULL ? g_bytes_get_data(request->carried, NULL) : NULL;
 
-	if (*until_ms == 0)
-		*until_ms = vmq_now_ms() + MEMORY_WAIT_MS;
-	if (*position == 0 && batch != NULL && awaits_memory(batch) && vmq_now_ms() < *until_ms)
-		return VMQ_ANSWER_LATER;
 	if (*position == 0 && batch != NULL)
 		load_batch(request, batch, answer);
 	*position = 1;

@@ -22,6 +22,7 @@ typedef enum {
 	MSG_RETURNED = 1,       /* returns.h may know it. */
 	MSG_DIRECT = 2,         /* A plugin has sent it to one sink, which needs no subscription. */
 	MSG_NEEDS_NO_RIGHT = 4, /* It comes from vmq_client_send(). */
+	MSG_RESTORING = 8, /* A restore has up to two references: in its cache, and in a batch. */
 } MsgMark;
 
 struct VmqMsg {

@@ -121,6 +121,15 @@ enlist(Sealing *sealing, GQueue *list)
 	g_queue_push_tail_link(list, &sealing->link);
 }
 
+/* How many share the memory of the message. */
+static unsigned
+count_holders(const VmqMsg *msg)
+{
+	int refs = g_atomic_int_get(&msg->refs);
+
+	return (unsigned) (msg->marks & MSG_RESTORING ? MAX(refs - 2, 1) : refs);
+}
+
 /* A large message that others wait for, too, makes no queue long: each would read it back. */
 static void
 weigh(Sealing *sealing)
@@ -136,7 +145,7 @@ weigh(Sealing *sealing)
 	for (uint32_t i = 0; i < n; i++) {
 		const Delivery *delivery = resident_at(resident, i);
 		uint32_t        bytes = (uint32_t) delivery_bytes(delivery);
-		unsigned        refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
+		unsigned        refs = count_holders(delivery->msg);
 
 		if (!seal_accepts(delivery, owner.group != 0))
 			continue;

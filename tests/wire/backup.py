@@ -287,6 +287,27 @@ def a_restore_keeps_only_some_of_the_shared_messages_that_no_queue_has(broker):
 
 
 @test
+@within(180)
+@config(workers=1, limits={"max_queued_bytes": "1GiB"})
+def shared_messages_that_exceed_the_memory_limit_are_restored_to_disk(broker):
+    if is_sanitized():
+        skip("built with sanitizers, which use much of the resident memory themselves")
+    for name in "c1", "c2":
+        queue(broker, name)
+    payloads, office = [b"%d" % i + os.urandom(300_000) for i in range(200)], broker.client("")
+    for payload in payloads:
+        office.published("a", payload, 1)
+    wait_until(lambda: backups.session(broker, "c2")["queued"] == len(payloads))
+    with with_shelf(new_broker(limits={"memory_limit": "32MiB", "max_queued_bytes": "1GiB"})) as other:
+        assert summary(other, "restore", saved(broker))["queued"] == 2 * len(payloads)
+        assert other.peak_kib() < 29 * 1024, other.peak_kib()
+        for name in "c1", "c2":
+            device = persistent(other, name, 1)
+            for payload in payloads:
+                device.taken("a", payload)
+
+
+@test
 def a_broker_that_cannot_take_the_backup_is_left_alone(broker):
     retain(broker, a=b"1", b=b"2")
     path = saved(broker)
