@@ -10,7 +10,7 @@
 
 #define LARGE_DIVISOR 8
 #define LARGE_PERCENT 80
-#define ALL_PERCENT   90
+#define ALL_PERCENT   95
 #define START_PERCENT 105 /* 84 % of a control group or machine that gives the limit */
 
 static _Atomic int64_t weights[N_GROWTH_KINDS][2]; /* by whether they last */

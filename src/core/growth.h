@@ -3,9 +3,9 @@
  * growth.h - stops what the broker cannot shed, before it has to shed what belongs to other clients
  *
  * A kind that takes an eighth of the limit stops growing when 80 % of the limit are in use. That is below the level at
- * which queues and bursts begin to pay, and leaves room for the other kinds. All kinds stop at 90 %. With a limit that
- * is taken from the machine nothing is shed, so there they go on up to the limit. A large kind also stops when the next
- * start would need more than the limit.
+ * which queues and bursts begin to pay. The other kinds go on up to 95 %, so they have room even if the large one has
+ * overshot with the packets that were already read. With a limit that is taken from the machine nothing is shed, so there
+ * they go on up to the limit. A large kind also stops when the next start would need more than the limit.
  *
  * Threads: any worker.
  */
@@ -15,7 +15,7 @@
 
 typedef enum {
 	GROWTH_RETAINED, /* new retained topics */
-	GROWTH_SESSIONS, /* new persistent sessions; their subscriptions count, too */
+	GROWTH_SESSIONS, /* new persistent sessions; their subscriptions and wills count, too */
 	GROWTH_FILTERS,  /* further subscriptions of a session that has very many */
 	N_GROWTH_KINDS,
 } GrowthKind;

@@ -101,7 +101,7 @@ void
 session_expel(Session *session, const char *why)
 {
 	if (session->will != NULL) {
-		g_clear_pointer(&session->will, will_free);
+		will_free(session_swap_will(session, NULL));
 		session->has_lost_will = true;
 		session_write_will(session);
 	}

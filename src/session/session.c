@@ -80,13 +80,28 @@ disconnected_bytes(const Session *session)
 
 /* ---- ending a session ---- */
 
+Will *
+session_swap_will(Session *session, Will *will)
+{
+	Will *old = session->will;
+
+	if (session->is_weighed_lasting && old != will) {
+		session_weigh(session, -1);
+		session->will = will;
+		session_weigh(session, 1);
+		memory_allocated(will_bytes(will));
+	}
+	session->will = will;
+	return old;
+}
+
 static void
 publish_will(Session *session)
 {
 	if (session->will == NULL || session_is_revoked(session))
 		return;
 
-	Will *will = g_steal_pointer(&session->will);
+	Will *will = session_swap_will(session, NULL);
 	bool  is_kept = (session->is_durable || session->has_kept_will) &&
 	               session->rare->late_will == NULL && !will_is_denied(will);
 
@@ -178,7 +193,7 @@ session_hollow(Session *session, const char *move)
 	queue_leave(&session->queue);
 	stop_timers(session);
 	stop_scans(session);
-	g_clear_pointer(&session->will, will_free);
+	will_free(session_swap_will(session, NULL));
 	window_clear(&session->window);
 	received_clear(&session->received);
 }
@@ -527,8 +542,8 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	bool        is_longer = is_prolonged(session, terms->expiry_s);
 	const char *was_at = session->listener;
 
-	will_free(session->will); /* the client has returned before its delay [MQTT-3.1.3-9] */
-	session->will = terms->will;
+	/* The client has returned before the delay of the old one [MQTT-3.1.3-9]. */
+	will_free(session_swap_will(session, terms->will));
 	session->has_lost_will = false;
 	session->unheard = presence_new_stamp(terms->stamp);
 	if (session->will != NULL) {
@@ -624,7 +639,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 		will_set_newest(session->will, newest);
 
 	if (fate == WILL_DROPPED && session->will != NULL) {
-		g_clear_pointer(&session->will, will_free);
+		will_free(session_swap_will(session, NULL));
 		session_write_will(session);
 	}
 	if (session->expiry_s == 0) {
@@ -654,7 +669,7 @@ session_prepare_takeover(Session *session, unsigned flags)
 	if (flags & VMQ_TAKEOVER_OTHER_USER)
 		return;
 	if (session->expiry_s > 0 && session->will != NULL && will_delay_s(session->will) > 0) {
-		g_clear_pointer(&session->will, will_free);
+		will_free(session_swap_will(session, NULL));
 		session_write_will(session);
 	}
 }

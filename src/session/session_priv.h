@@ -711,3 +711,6 @@ void late_values_free(struct LateValues *late);
  * around a change of `filter_bytes`, and after `expiry_s` was set. A new session weighs nothing.
  */
 void session_weigh(Session *session, int step);
+
+/* Gives the session this will or NULL, and returns the one that it had. Nothing else changes `will`. */
+Will *session_swap_will(Session *session, Will *will);

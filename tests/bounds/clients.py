@@ -288,6 +288,7 @@ def sessions_and_their_wills_stay_below_the_memory_limit(broker):
             will = p.Will("w", bytes(60000), properties={"will_delay_interval": 3600})
             broker.open().connected("c%d" % i, clean=False, properties=FOREVER, will=will).drop()
     assert broker.logged("takes no new persistent sessions") and can_connect(broker)
+    assert broker.resident_kib() < MEMORY_KIB * 0.9, broker.resident_kib()
     assert broker.peak_kib() < MEMORY_KIB, broker.peak_kib()
 
 
@@ -338,9 +339,9 @@ def strangers_do_not_end_the_sessions_of_others():
 def subscriptions_that_fill_the_memory_do_not_exclude_other_clients(broker):
     """Each level of a filter takes memory in the router."""
     def try_session(name):
-        """An unread SUBSCRIBE can fill the memory once more. The second round gets no persistent sessions."""
+        """A SUBSCRIBE of the first round that was still unread can fill the memory once more."""
         with contextlib.suppress(AssertionError, Closed, ConnectionError):
-            return broker.open().connected(name, clean=stays, properties={} if stays else FOREVER)
+            return broker.open().connected(name, clean=False, properties=FOREVER)
 
     for stays in (False, True):
         clients = [wait_until(lambda: try_session("%s%d" % (stays, i)), 30, "a new session")[0] for i in range(8)]

@@ -224,7 +224,7 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 	                                 session->window.bytes + session->filter_bytes))
 		return VMQ_LEAVE_FULL;
 	if (!given->is_left_over) /* the client is back [MQTT-3.1.3-9] */
-		g_clear_pointer(&session->will, will_free);
+		will_free(session_swap_will(session, NULL));
 	will_settle(session->will, OUTCOME_MOVED);
 	describe(session, each, data);
 	loan_end_lending();

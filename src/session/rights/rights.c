@@ -166,7 +166,7 @@ rights_drop_will(Session *session)
 	if (session->will == NULL)
 		return;
 	vmq_counter_add(core.counters.publishes_refused, 1);
-	g_clear_pointer(&session->will, will_free);
+	will_free(session_swap_will(session, NULL));
 	session->has_lost_will = true;
 	session_write_will(session);
 }

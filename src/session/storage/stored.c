@@ -110,7 +110,7 @@ stored_set_will(Session *session, const ImageRecord *stored, VmqStamp stamp)
 	                          .stamp = record.flags & RECORD_RETAIN ? stamp : 0,
 	                          .client = &client};
 
-	session->will = will_new(&draft, (uint32_t) record.delay_s);
+	will_free(session_swap_will(session, will_new(&draft, (uint32_t) record.delay_s)));
 	will_set_client(session->will, &client);
 	will_set_connection(session->will, connection_name_read(record.key));
 }
