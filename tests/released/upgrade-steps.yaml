@@ -20,6 +20,7 @@ Remove restrictions that have no value:
 Move plugins that decide before auth:
 "Remove sync: 1s from a cluster with a secret":
   options.yaml: {"sync: <always|1s>": "sync: <always|1s|1s>"}
+Shorten a token_file of over 4 MiB, and a psk_file of over 256 MiB:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
 Check WebSocket listeners behind a local proxy:
@@ -37,5 +38,6 @@ Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
 Check a broker that uses most of its memory:
+Read first_expires_s to watch all TLS files:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:
