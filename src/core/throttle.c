@@ -143,7 +143,6 @@ throttle_find_name(VmqAddr publisher)
 {
 	GQueue *names = find_names(publisher);
 
-	/* A plugin's VmqHeld stops publishers without a throttle. */
 	return names != NULL ? g_queue_peek_head(names) : DEFAULT_NAME;
 }
 

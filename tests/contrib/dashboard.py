@@ -106,7 +106,7 @@ def nor_when_prometheus_has_no_nodes_among_its_targets():
 def each_counter_of_dropped_messages_is_shown():
     page = (TOP / "man/vibemq-counters.7").read_text(encoding="utf-8")
     drops = {name for name, text in re.findall(r"(?ms)^\.It Li (\w+_total)\n(.*?)(?=^\.)", page)
-             if re.search(LOSS, name + " " + text) and not text.startswith("Deprecated")}
+             if re.search(LOSS, name + " " + text)}
     assert NO_MESSAGES < drops and "vibemq_dropped_queue_full_total" in drops, drops
     (panel,) = (panel for panel in PANELS if panel["title"] == "Messages dropped per second")
     missing = drops - NO_MESSAGES - set(re.findall(r"vibemq_\w+", json.dumps(panel)))

@@ -200,21 +200,6 @@ throttle_publishers(unsigned n)
 	cost_stop();
 }
 
-static void
-hold_publishers(unsigned n)
-{
-	VmqHeld *held = vmq_held_new();
-
-	cost_start();
-	for (unsigned i = 0; i < n; i++)
-		if (!vmq_held_add(held, (VmqAddr){.generation = 1, .slot = i}))
-			g_assert_not_reached();
-	vmq_held_let_go(held);
-	cost_turn();
-	cost_stop();
-	vmq_held_free(held);
-}
-
 /* ---- the journal of a running broker ---- */
 
 static struct {
@@ -417,7 +402,6 @@ const Cost cost_nodes[] = {
 	{"failover-sessions", 1000, move_sessions, "n sessions leave, arrive, and are forgotten"},
 	{"link-users", 1000, copy_users, "n users are sent to a new node"},
 	{"throttle-publishers", 1000, throttle_publishers, "n publishers fill the queue of a sink"},
-	{"hold-publishers", 1000, hold_publishers, "a plugin holds n publishers"},
 	{"journal-round", 1000, clean_journal,
          "a round with n sessions and their queues, n retained messages, n users and n peers"},
 	{"journal-start", 1000, start_again, "a start with the same"},

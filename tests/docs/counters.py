@@ -21,7 +21,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 PAGE = TOP / "man/vibemq-counters.7"
 PLUGINS = sorted(path.parent.name for path in TOP.glob("plugins/*/local.mk"))
 STRING = r'"((?:[^"\\\n]|\\.)*)"'
-CALL = r"\b(?:vmq_counter_register\(|metrics_register_alias\(|COUNTER\(\w+,(?=\s*\"))\s*"
+CALL = r"\b(?:vmq_counter_register\(|COUNTER\(\w+,(?=\s*\"))\s*"
 # These arguments belong to the functions' definitions, and to the macro that expands the table of the core.
 NO_COUNTER = r"const char \*name,|name_,"
 
@@ -47,18 +47,16 @@ def counters():
     return {counter for code in sources("src", "plugins") for counter in counters_of(code)}
 
 
-def heading_of(name, text):
-    if text.startswith("Deprecated"):
-        return "Deprecated names"
+def heading_of(name):
     owner = name.split("_")[1]
     return "The plugin " + owner if owner in PLUGINS else "The broker"
 
 
 def with_lists(page):
-    lists = dict.fromkeys(["The broker", *("The plugin " + name for name in PLUGINS), "Deprecated names"], "")
+    lists = dict.fromkeys(["The broker", *("The plugin " + name for name in PLUGINS)], "")
     for name, text in sorted(counters()):
         sentences = text.replace("\\", "\\e").replace(". ", ".\n").removesuffix(".")
-        lists[heading_of(name, text)] += ".It Li %s\n%s.\n" % (name, sentences)
+        lists[heading_of(name)] += ".It Li %s\n%s.\n" % (name, sentences)
     body = "".join(".Ss %s\n.Bl -tag -width Ds\n%s.El\n" % pair for pair in lists.items() if pair[1])
     head, tail = re.fullmatch(r"(?s)(.*\.Sh COUNTERS\n).*?(\.Sh .*)", page).groups()
     return head + body + tail
@@ -92,7 +90,7 @@ def a_node_with_all_plugins_has_no_other_counter_or_text():
     known = counters()
     print("# figure: the node has %d of %d counters" % (len(shown), len(known)))
     assert shown <= known, shown - known
-    assert {heading_of(*one) for one in shown} == {heading_of(*one) for one in known}
+    assert {heading_of(name) for name, _ in shown} == {heading_of(name) for name, _ in known}
 
 
 @test

@@ -41,7 +41,7 @@ def a_counter_with_the_name_of_a_built_in_series_is_left_out():
         families = [line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")]
         assert len(families) == len(set(families)) and "of the plugin" not in text, text
         assert "\nvibemq_clients 0\n" in text and "\nvibemq_delivery_seconds_count 0\n" in text, text
-        assert {"vibemq_journal_commit_seconds", "vibemq_held_back_total", "odd_total"} <= set(families)
+        assert {"vibemq_journal_commit_seconds", "vibemq_publishers_throttled_total", "odd_total"} <= set(families)
         assert ask(broker, "counters", counter="vibemq_health")[0]["value"] == 777
         assert broker.logged("are left out of /metrics.*vibemq_clients, vibemq_health, "), broker.log()
 

@@ -12,6 +12,7 @@ from lib import packet as p
 from lib.daemon import BUILD, Daemon
 from lib.tap import run, test, within
 from lib.web import add_http, fetch
+from released import steps
 from released.releases import HERE, SOURCE, for_releases, unpack
 
 TODAY = os.path.join(SOURCE, "include")
@@ -98,13 +99,28 @@ def write(folder, text):
     return source
 
 
+def prototypes_of(text):
+    found = re.findall(r"^VMQ_EXPORT [^(;]*\([^;]*;", text, re.M)
+    return {re.search(r"(\w+)\s*\(", prototype)[1]: prototype for prototype in found}
+
+
+def names_of(headers):
+    text = read_headers(headers)[1]
+    return {*prototypes_of(text), *map(".".join, members_of(text))}
+
+
+@for_releases("source.tar.xz")
+def only_functions_and_members_with_an_upgrade_step_are_gone(folder, release):
+    steps.assert_listed("headers", names_of(headers_of(release, folder)) - names_of(TODAY))
+
+
 @for_releases("source.tar.xz")
 def every_function_is_there_with_the_same_type(folder, release):
     includes, text = read_headers(headers_of(release, folder))
-    prototypes = re.findall(r"^VMQ_EXPORT [^(;]*\([^;]*;", text, re.M)
-    names = {re.search(r"(\w+)\s*\(", prototype)[1] for prototype in prototypes}
+    prototypes = prototypes_of(text)
+    names = prototypes.keys() - steps.listed("headers")
     uses = "void use(void) {\n%s}\n" % "".join("(void) %s;\n" % name for name in sorted(names))
-    cc(TODAY, "-fsyntax-only", write(folder, includes + uses + "\n".join(prototypes)))
+    cc(TODAY, "-fsyntax-only", write(folder, includes + uses + "\n".join(map(prototypes.get, sorted(names)))))
     there = set(call("nm", "-D", "--defined-only", "-P", Daemon.binary).split())
     assert len(names) > 60 and names <= there, (len(names), sorted(names - there))
 
@@ -113,7 +129,7 @@ def every_function_is_there_with_the_same_type(folder, release):
 def no_member_has_moved_and_no_constant_has_changed(folder, release):
     headers = headers_of(release, folder)
     includes, text = read_headers(headers)
-    members = list(members_of(text))
+    members = [member for member in members_of(text) if ".".join(member) not in steps.listed("headers")]
     values = ["sizeof(((%s *) 0)->%s)" % member for member in members]
     values += ["offsetof(%s, %s)" % member for member in members]
     values += re.findall(r"\bVMQ_\w+", "".join(re.findall(r"^typedef enum \{.*?\}", text, re.M | re.S)))
@@ -129,21 +145,18 @@ def no_member_has_moved_and_no_constant_has_changed(folder, release):
     assert len(printed[0]) > 150 and printed[0] == printed[1], sorted(printed[0] ^ printed[1])
 
 
-# ---- `path` as the name of a plugin's file ----
+@for_releases("source.tar.xz")
+def a_plugin_that_calls_a_removed_function_is_refused_by_the_check(folder, release):
+    source = write(folder, STUB % ("old", "Old") + "VMQ_EXPORT void *use(void) { return vmq_held_new(); }")
+    expect_refusal(Daemon({"plugins": [{"name": "old", "file": compiled(folder, source, headers_of(release, folder))}]}),
+                   "vmq_held_new")
+
 
 @test
-def a_reload_may_replace_path_by_file(_):
+def path_in_place_of_file_is_refused_with_the_right_name(_):
     built = os.path.join(Daemon.plugin_dir, "sparkplug.so")
-    with Daemon({"plugins": [{"name": "other", "path": built}]}) as broker:
-        broker.reload(plugins=[{"name": "other", "file": built}])
-        assert not broker.logged(r"other\.(file|path)"), broker.log()
-
-
-@test
-def the_path_of_persist_is_its_folder_whatever_its_name(folder):
-    journal = os.path.join(folder, "journal.so")
-    with Daemon({"plugins": [{"name": "persist", "path": journal, "file_size": "64KiB"}]}):
-        assert glob.glob(os.path.join(journal, "*.wal"))
+    expect_refusal(Daemon({"plugins": [{"name": "other", "path": built}]}), 'name its shared object with "file"')
+    expect_refusal(Daemon({"plugins": [{"name": "sparkplug", "path": built}]}), "path")
 
 
 # ---- subscription hooks and labelled counters ----
@@ -183,13 +196,6 @@ def subscription_hooks_and_labels_work_as_they_were_compiled(folder, release):
 
 # ---- our own plugins ----
 
-# The names and summaries of our plugins up to 0.8.0, which do not tell their version.
-UNMARKED = {"auth": "Who may connect, publish and subscribe",
-            "bridge": "Forwards messages between this broker and others",
-            "cluster": "Gossip, relay and retained messages between nodes",
-            "export": "Writes messages to databases, web services and Kafka",
-            "http": "metrics, health checks, commands and a console over HTTP",
-            "persist": "Sessions and messages survive a restart", "sparkplug": "Keeps birth certificates of Sparkplug"}
 STUB = """#include <vibemq/plugin.h>
 static void *init(VmqHost *host, G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED GError **error) { return host; }
 VMQ_PLUGIN_DEFINE(%s, "%s", NULL, NULL, init, NULL);
@@ -204,26 +210,24 @@ def with_stub(folder, name, summary, more=""):
     return broker
 
 
-def expect_refusal(broker, text):
+def expect_refusal(broker, *texts):
     with contextlib.closing(broker):
         for arguments in ["--check-config"], []:
             assert broker.spawn(arguments).wait_exit() == os.EX_CONFIG, broker.log()
-            assert text in broker.log() and "install the same version" in broker.log(), broker.log()
+            assert all(text in broker.log() for text in texts), broker.log()
 
 
 @test
 @within(90)
 def our_own_plugins_of_another_version_are_refused(folder):
-    for name, summary in UNMARKED.items():
-        expect_refusal(with_stub(folder, name, summary), ".so is the %s plugin of vibemq 0.8.0 or earlier" % name)
     expect_refusal(with_stub(folder, "later", "New", 'VMQ_EXPORT const char vmq_own_plugin_version[] = "99.0.0";'),
-                   "later.so is the later plugin of vibemq 99.0.0")
+                   "later.so is a plugin of vibemq 99.0.0", "install the same version")
 
 
 @test
 def each_of_our_plugins_tells_its_version(_):
     files = glob.glob(os.path.join(Daemon.plugin_dir, "*.so"))
-    assert len(files) >= len(UNMARKED)
+    assert len(files) >= 7
     for file in files:
         assert "vmq_own_plugin_version" in call("nm", "-D", "--defined-only", file), file + " lacks VMQ_OWN_PLUGIN"
 

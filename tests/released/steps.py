@@ -10,7 +10,7 @@ from released.releases import HERE
 Edit = collections.namedtuple("Edit", "title file old new")
 
 # The records in which a step may list differences. Stored data and owners.json are never excused.
-RECORDS = ("names.txt", "openapi.json.xz", "emqx-answers.txt", "values.yaml",
+RECORDS = ("names.txt", "openapi.json.xz", "emqx-answers.txt", "values.yaml", "headers",
            "options-digests.json", "defaults-digests.json", "hosts-digests.json")
 STEPS = yaml.safe_load(pathlib.Path(HERE, "upgrade-steps.yaml").read_text(encoding="utf-8")) or {}
 CHANGES = [(title, file, change) for title, files in STEPS.items() for file, change in (files or {}).items()]

@@ -18,6 +18,10 @@ Say who may connect to a network listener:
 Give the cluster a secret:
 Remove restrictions that have no value:
 Move plugins that decide before auth:
+Write file for the shared object of a plugin:
+Rebuild plugins that use deprecated names or ABI 3:
+  headers: [vmq_held_new, vmq_held_free, vmq_held_add, vmq_held_has, vmq_held_is_empty, vmq_held_let_go, vmq_log_gate,
+            VmqLogGate.next_us, VmqLogGate.held, vmq_retained_foreach, VmqConnect.kept, VmqConnect.forget]
 "Remove sync: 1s from a cluster with a secret":
   options.yaml: {"sync: <always|1s>": "sync: <always|1s|1s>"}
 Shorten a token_file of over 4 MiB, and a psk_file of over 256 MiB:
@@ -38,6 +42,9 @@ Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
 Check a broker that uses most of its memory:
+Replace four deprecated metrics:
+  names.txt: [metric vibemq_held_back_total, metric vibemq_held_up_total, metric vibemq_workers_impatient_total,
+              metric vibemq_workers_turning]
 Read first_expires_s to watch all TLS files:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:
