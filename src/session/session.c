@@ -80,21 +80,6 @@ disconnected_bytes(const Session *session)
 
 /* ---- ending a session ---- */
 
-Will *
-session_swap_will(Session *session, Will *will)
-{
-	Will *old = session->will;
-
-	if (session->is_weighed_lasting && old != will) {
-		session_weigh(session, -1);
-		session->will = will;
-		session_weigh(session, 1);
-		memory_allocated(will_bytes(will));
-	}
-	session->will = will;
-	return old;
-}
-
 static void
 publish_will(Session *session)
 {

@@ -706,8 +706,10 @@ bool session_find_retained(Session *session);
 
 void late_values_free(struct LateValues *late);
 
+/* ---- weight.c ---- */
+
 /*
- * Adds the session with its filters to what core/growth.h counts (1), or removes it (-1). Call both
+ * Adds the session with its filters and will to what core/growth.h counts (1), or removes it (-1). Call both
  * around a change of `filter_bytes`, and after `expiry_s` was set. A new session weighs nothing.
  */
 void session_weigh(Session *session, int step);
