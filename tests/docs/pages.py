@@ -32,7 +32,8 @@ def each_log_line_that_the_manual_explains_is_in_the_source():
                for string in strings_of(read(path))]
     rows = re.findall(r"^\| (`.*?`) \|", read("docs/troubleshooting.md").partition("## Log lines")[2], re.M)
     lines = re.findall(r"`([^`]+)`", " ".join(rows))
-    lines += [line.replace("...", "…") for line in re.findall(r"^\.It Qq (.*)", read("man/vibemq-cluster.7"), re.M)]
+    for page in "man/vibemq-cluster.7", "man/vibemq-persist.7":
+        lines += [line.replace("...", "…") for line in re.findall(r"^\.It Qq (.*)", read(page), re.M)]
     assert lines
     gone = [line for line in lines if not is_written(line, strings)]
     assert not gone, "the manual quotes what the broker does not log: %s" % gone
