@@ -285,11 +285,4 @@ def a_link_to_a_copy_of_the_folder_works(folder):
     assert Translation("home.conf", folder, program="link").yaml == Translation("home.conf", folder).yaml != ""
 
 
-@test
-def with_the_deprecated_flag_the_rights_are_in_that_file(folder):
-    result = translated(folder, OPEN + "acl_file factory.acl", "--acl", "roles.yaml")
-    assert "    acl: %s/roles.yaml\n" % folder in result.yaml, result.yaml
-    result.check(folder)
-
-
 run(example_files)

@@ -1,23 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """main.py - the command line"""
 import argparse
-import os
-import shutil
 import sys
 
 from .conversion import Conversion, guess_version
 from .output import printable
 from .reading import NotText, read
-
-
-def copy_acl(conversion: Conversion, copy: str) -> None:
-    """Of several files, only the first one is copied."""
-    users = [listener.files for listener in conversion.listeners if "acl" in listener.files]
-    if users:
-        original = users[0]["acl"]
-        shutil.copyfile(original, copy)
-        for files in users:
-            files["acl"] = os.path.abspath(copy) if files["acl"] == original else files["acl"]
 
 
 def main() -> int:
@@ -26,15 +14,12 @@ def main() -> int:
         epilog="Exit status: 0 if the meaning is the same, 1 if it has changed, 2 if nothing was written.")
     parser.add_argument("--mosquitto", choices=("2.0", "2.1"),
                         help="the version whose defaults apply; by default 2.0, unless the file needs 2.1")
-    parser.add_argument("--acl", metavar="FILE", help="deprecated: copy the acl_file to FILE, and use the copy")
     parser.add_argument("conf", metavar="MOSQUITTO.CONF")
     arguments = parser.parse_args()
     try:
         lines = read(arguments.conf)
         conversion = Conversion(arguments.conf, arguments.mosquitto or guess_version(lines))
         conversion.translate(lines)
-        if arguments.acl:
-            copy_acl(conversion, arguments.acl)
     except (OSError, NotText) as error:
         text = "%s: %s" % (error.filename, error.strerror) if isinstance(error, OSError) and error.strerror else error
         print(printable(str(text)), file=sys.stderr)
