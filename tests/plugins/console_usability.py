@@ -9,7 +9,6 @@ from lib.cluster import await_map
 from lib.console import given, look, open_page, press
 from lib.control import ask
 from lib.tap import config, run, test, within
-from lib.tiny import path
 from lib.wait import wait_until
 
 # A real failover of an empty node is over too soon to be seen, so its second step is added to the answers.
@@ -142,23 +141,6 @@ def a_failover_is_shown_on_the_card_of_the_dead_node(cluster):
     assert browser.sees(".node", "12 sessions left").startswith("node3")
     assert browser.texts(".node h3") == ["node1", "node2", "node3"] and not browser.texts("main", "~")
     look(browser, "cluster-failover")
-
-
-@test
-@within(120)
-def the_console_does_not_run_a_command_to_which_auth_status_has_yielded(broker):
-    for name in "auth-status", "auth":
-        broker.stop()
-        others = [one for one in broker.settings["plugins"] if one["name"] not in ("auth", "mine")]
-        broker.settings["plugins"] = [*others, {"name": "auth", "allow_anonymous": True},
-                                      {"name": "mine", "file": path("own_config"), "command": name}]
-        broker.start()
-        browser = open_page(broker, "Overview")
-        browser.sees(".services", "Last backup")
-        browser.click("nav a", "Users")
-        browser.sees("main", "No user has been added")
-        browser.leave()
-        assert not broker.logged("its command runs")
 
 
 run(given)

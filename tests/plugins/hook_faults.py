@@ -92,21 +92,17 @@ def listed(broker, name):
 
 
 @test
-def auth_status_yields_to_a_command_with_its_name_or_first_word():
-    for is_first in False, True:
-        for name, listing in ("auth-status", ["mine"]), ("auth", []):
-            with with_command(name, is_first) as broker:
-                assert '"own"' in vibemqctl(broker, "--json", "auth", "status")
-                assert listed(broker, "auth-status") == listing and not broker.logged("collides")
+def a_command_that_only_shares_its_first_word_does_not_collide():
     with with_command("auth-flush") as broker:
         assert listed(broker, "auth-status") == [None] and not broker.logged("collides")
 
 
 @test
-def other_collisions_of_commands_keep_their_winner_and_cause_a_warning():
+def collisions_of_commands_keep_their_winner_and_cause_a_warning():
     ours, theirs = 'the command "%s" of vibemq', 'the command "%s" of the plugin mine'
     for name, is_first, words, winner, loser in (
             ("status", True, ["status"], ours % "status", theirs % "status"),
+            ("auth-status", True, ["auth", "status"], theirs % "auth-status", ours % "auth-status"),
             ("role-list", False, ["role", "list"], ours % "role-list", theirs % "role-list"),
             ("role-list", True, ["role", "list"], theirs % "role-list", ours % "role-list"),
             ("role", True, ["role", "list"], ours % "role-.*", theirs % "role"),

@@ -19,10 +19,7 @@ typedef struct {
 /* Names the third-party plugin that adds the next commands; NULL: none. The name is not copied. */
 void commands_set_plugin(const char *name);
 
-/*
- * Call it once, when all commands are added. It removes those that yield (VMQ_COMMAND_YIELDS), and warns
- * of the other collisions, in which the earlier command wins.
- */
+/* Call it once, when all commands are added. It warns of each collision, in which the earlier command wins. */
 void commands_resolve_collisions(void);
 
 /* NULL: there is none with this name. */
