@@ -8,7 +8,6 @@ import json
 import os
 import re
 import socket
-import urllib.parse
 
 from lib import packet as p
 from lib.accounts import add, add_operator, change
@@ -172,15 +171,6 @@ def the_console_works_behind_a_proxy_that_asks_for_a_password(broker):
         browser.click("#account button", "Sign out")
         browser.sees(".login")
         assert broker.logged("user:anna at .*: logout: done")
-
-
-@test
-@within(240)
-def a_node_that_reads_only_the_field_authorization_is_asked_in_that(broker):
-    browser, address = get_browser(), "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
-    with behind_nginx(broker.address()[1], address, 'proxy_set_header Vibemq-Authorization "";'):
-        browser.open("http://%s/#token=%s" % (address, urllib.parse.quote(broker.token)))
-        browser.sees("#account", "may change")
 
 
 @test

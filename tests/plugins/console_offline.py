@@ -11,19 +11,6 @@ from lib.wait import wait_until
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
 LASTING = {"session_expiry_interval": 600}
 
-# node2 answers as a version without the argument.
-OLDER_NODE = """{
-const real = fetch;
-window.fetch = async (path, options) => {
-    const response = await real(path, options);
-    if (!/^api.find.*recent=/.test(path))
-        return response;
-    const lines = (await response.text()).split('\\n').filter((line) => !line.includes('"node2"'));
-    const error = JSON.stringify({type: 'error', node: 'node2', error: 'find has no argument recent'});
-    return new Response([error, ...lines].join('\\n'), response);
-};
-}"""
-
 
 def find(broker, **how):
     return sorted((line for line in ask(broker, "find", **how) if "client" in line), key=lambda line: line["key"])
@@ -88,7 +75,6 @@ def a_device_that_has_left_another_node_is_found_and_explained(cluster):
     cluster[3].client("pump2").disconnect()
     cluster[2].client("pump2")
     browser = open_page(cluster[1], "Clients")
-    browser.evaluate(OLDER_NODE)
     browser.fill("[type=search]", "pump")
     browser.sees("tr:has(.dot.idle)", "offline for")
     browser.until(lambda: sorted(browser.texts("td a")) == ["pump2", "pump" + HTML], "each client once")

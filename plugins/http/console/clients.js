@@ -39,17 +39,6 @@ function refusals(answer) {
 	], lines, 'No matching client was refused recently.')));
 }
 
-/** @type {(asked: object) => Promise<any>} During an upgrade, the nodes that do not know an argument are asked again without it. */
-async function find_clients(asked) {
-	const answer = await ask('find', asked);
-	const unknown = ['recent', 'no_exports'].find((name) => asked[name] && answer.errors.some(({error}) => error.endsWith('no argument ' + name)));
-	if (!unknown)
-		return answer;
-	const older = new Set(answer.errors.map(({node}) => node)), again = await find_clients({...asked, [unknown]: false});
-	const join = (ours, theirs) => older.has(undefined) ? theirs : [...ours.filter(({node}) => !older.has(node)), ...theirs.filter(({node}) => older.has(node))];
-	return {of: (type) => join(answer.of(type), again.of(type)), errors: join([], again.errors)};
-}
-
 /** @type {(rows: any[]) => any[]} Several nodes and workers may remember a client. Its session counts, or else the latest line. */
 const without_repeats = (rows) => rows.filter((row, i) => !row.recent || !rows.some((other, k) => other.client === row.client &&
 	other.mount_point === row.mount_point && (!other.recent || (other.away_s - row.away_s || k - i) < 0)));
@@ -85,7 +74,7 @@ export function show({text, state, by, reverse}, signal) {
 		list.hidden = trouble.hidden = order.hidden = exports.hidden = only_refused;
 		if (only_refused)
 			return patch(total, count(found.of('refused').length, 'refusal'));
-		const [answer, shown, down] = await Promise.all([find_clients({...asked, no_exports: has('exports'), recent: Boolean(asked.text)}),
+		const [answer, shown, down] = await Promise.all([ask('find', {...asked, no_exports: has('exports'), recent: Boolean(asked.text)}),
 			ask('export-show'), Boolean(asked.text) && note_down_nodes()]);
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
 		const rows = without_repeats(page.rows), n = sum(answer.of('page'), 'total') - page.rows.length + rows.length;

@@ -36,7 +36,7 @@ function failover(name, {nodes, peers}, journals) {
 	return step && h('div.failover', h('small', `Failover, step ${step} of 3: ${text}.`), h('progress', {max: 3, value: step, 'aria-label': 'Failover'}));
 }
 
-/** @type {(counters: Record<string, any>[]) => any} A node without a journal, or of an earlier version, does not have them. */
+/** @type {(counters: Record<string, any>[]) => any} A node without a journal does not have them. */
 function disk(counters) {
 	const [free, size] = ['free', 'size'].map((name) => counters.find((line) => line.counter === `vibemq_persist_disk_${name}_bytes`)?.value);
 	return size > 0 && h('div.disk', h('small.soft', `Disk ${bytes(free)} free of ${bytes(size)}`),

@@ -19,7 +19,7 @@ const REASONS = new Map(Object.entries({
 	'the broker is stopping': 'the broker was shutting down',
 }));
 
-/* An older node does not tell what has become of a will. */
+/* What has become of a will, by the member "will" of a connection. */
 const WILLS = {
 	none: 'No last will was published.',
 	published: 'Its last will was published.',

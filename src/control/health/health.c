@@ -574,18 +574,17 @@ health_put_down(const VmqRequest *request, VmqAnswer *answer)
 
 /* Whatever another node suffers from, this one still serves. */
 static void
-take_other_verdict(VmqHealth *health, JsonObject *status)
+take_other_verdict(VmqHealth *health, JsonObject *line)
 {
-	const char *node = survey_get_text(status, "node"),
-		   *reason = survey_get_text(status, "reason");
+	const char *node = survey_get_text(line, "node"), *reason = survey_get_text(line, "reason");
 
 	if (*reason == '\0' || g_str_equal(node, core.node_id))
 		return;
 	for (unsigned i = 0; i < health->problems->len; i++)
 		if (g_str_equal(g_array_index(health->problems, Problem, i).reason, reason))
 			return;
-	vmq_health_report(health, VMQ_DEGRADED, survey_get_text(status, "cause"),
-	                  survey_get_text(status, "remedy"), "%s reports: %s", node, reason);
+	vmq_health_report(health, VMQ_DEGRADED, survey_get_text(line, "cause"),
+	                  survey_get_text(line, "remedy"), "%s reports: %s", node, reason);
 }
 
 static gboolean
@@ -667,9 +666,8 @@ run_for_metrics(void *unused, const VmqRequest *request, VmqAnswer *answer, uint
 	return VMQ_ANSWER_DONE;
 }
 
-/* Every release tells its worst problem with its status. The further ones need 0.3.0. */
 typedef struct {
-	Survey *status, *further, *aside;
+	Survey *health, *aside;
 } Others;
 
 static void
@@ -677,8 +675,7 @@ clear_others(void *data)
 {
 	Others *others = data;
 
-	survey_free(others->status);
-	survey_free(others->further);
+	survey_free(others->health);
 	survey_free(others->aside);
 }
 
@@ -692,10 +689,8 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	if (others->aside == NULL)
 		others->aside = survey_new(is_local ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL,
 		                           "aside-here", NULL);
-	if (others->status == NULL && !is_local) {
-		others->status = survey_new(0, "status", NULL);
-		others->further = survey_new(VMQ_ASK_INTERNAL, "health-here", NULL);
-	}
+	if (others->health == NULL && !is_local)
+		others->health = survey_new(VMQ_ASK_INTERNAL, "health-here", NULL);
 
 	const GPtrArray *aside = survey_get_lines(others->aside);
 
@@ -708,21 +703,22 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 		return VMQ_ANSWER_DONE;
 	}
 
-	const GPtrArray *status = survey_get_lines(others->status);
-	const GPtrArray *further = survey_get_lines(others->further);
+	const GPtrArray *lines = survey_get_lines(others->health);
 
-	if (status == NULL || further == NULL)
+	if (lines == NULL)
 		return VMQ_ANSWER_LATER;
 
 	g_auto(VmqHealth) health = examine();
 
-	for (unsigned i = 0; i < status->len; i++)
-		take_other_verdict(&health, status->pdata[i]);
-	for (unsigned i = 0; i < further->len; i++)
-		take_other_line(&health, further->pdata[i]);
+	/* The worst problem of each node comes before the further ones. */
+	for (unsigned i = 0; i < lines->len; i++)
+		if (g_str_equal(survey_get_text(lines->pdata[i], "type"), "health"))
+			take_other_verdict(&health, lines->pdata[i]);
+	for (unsigned i = 0; i < lines->len; i++)
+		take_other_line(&health, lines->pdata[i]);
 	put_problems(answer, &health);
-	for (unsigned i = 0; i < status->len; i++)
-		warn_if_unasked(answer, status->pdata[i]);
+	for (unsigned i = 0; i < lines->len; i++)
+		warn_if_unasked(answer, lines->pdata[i]);
 	aside_warn(answer, aside, health.problems->len == 0);
 	return VMQ_ANSWER_DONE;
 }

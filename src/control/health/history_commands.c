@@ -23,8 +23,6 @@
 /* Nodes that record the same text about the cluster within this time mean the same event. */
 #define SAME_EVENT_MS 30000
 
-static const char too_old[] = "its version keeps no history";
-
 static const char *const figure_names[N_FIGURES] = {
 	"measured_ms", "client_ms", "received", "sent", "dropped", "waiting", "cluster_client_ms"};
 
@@ -138,11 +136,8 @@ on_line(JsonObject *line, void *data)
 		g_hash_table_insert(query->missing, keep_text(query, line, "peer"),
 		                    (char *) "it is down");
 	else if (g_str_equal(type, "error"))
-		g_hash_table_insert(
-			query->missing, keep_text(query, line, "node"),
-			g_str_has_prefix(survey_get_text(line, "error"), "there is no command")
-				? (char *) too_old
-				: keep_text(query, line, "error"));
+		g_hash_table_insert(query->missing, keep_text(query, line, "node"),
+		                    keep_text(query, line, "error"));
 }
 
 static unsigned
@@ -183,13 +178,10 @@ clear_query(void *data)
 static void
 put_missing_events(void *node, void *why, void *answer)
 {
-	const char *except = why != too_old
-	                             ? ", except the losses, dead letters and health changes that "
-	                               "it has sent to other nodes"
-	                             : "";
-
-	answer_warn(answer, "the history of %s is missing%s: %s", (char *) node, except,
-	            (char *) why);
+	answer_warn(answer,
+	            "the history of %s is missing, except the losses, dead letters and health "
+	            "changes that it has sent to other nodes: %s",
+	            (char *) node, (char *) why);
 }
 
 static void

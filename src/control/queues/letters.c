@@ -169,8 +169,7 @@ run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	if (progress->survey != NULL && resend_find_room(progress->survey) == NULL) {
 		vmq_answer_error(
 			answer, "the dead letters stay, because %s, and try again",
-			tap_owns(vmq_bytes(owner))
-				? "no node runs this export: configure it, or upgrade its node"
+			tap_owns(vmq_bytes(owner)) ? "no node runs this export: configure it"
 			: g_str_has_prefix(owner, BRIDGE_PREFIX)
 				? "no node runs this bridge with outgoing topics: configure it, or "
 				  "upgrade its node"

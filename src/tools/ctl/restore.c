@@ -258,7 +258,6 @@ static bool
 check_nodes(Restore *restore, GError **error)
 {
 	Nodes      *nodes = &restore->nodes;
-	int64_t     n_retained = 0;
 	JsonObject *request;
 
 	if (!nodes_find(nodes, error) ||
@@ -277,10 +276,9 @@ check_nodes(Restore *restore, GError **error)
 		restore->has_retained = false;
 		return true;
 	}
-	for (unsigned i = 0; i < nodes->found->len; i++)
-		n_retained = MAX(n_retained, nodes_get(nodes, i)->n_retained);
-	if (restore->has_retained) /* before 0.3, nodes tell only the number of all */
-		n_retained = MAX(restore->n_retained - restore->n_bridged, 0);
+
+	int64_t n_retained = MAX(restore->n_retained - restore->n_bridged, 0);
+
 	if (restore->merges || (n_retained == 0 && restore->n_sessions == 0))
 		return true;
 	return nodes_fail(error,
