@@ -3,15 +3,16 @@
 """accounts.py - users, roles and bans that are made at one node, and are in force on all"""
 import base64
 import os
-import subprocess
+import re
 import time
 
 from lib.accounts import ADMINISTRATIVE, BAD_PASSWORD, BANNED, LET_IN, NOT_AUTHORIZED
 from lib.accounts import add, change, refusal, try_login, users
-from lib.control import Operator, ask, start_vibemqctl, vibemqctl
+from lib.control import Operator, ask, vibemqctl
 from lib.pair import Secured
-from lib.tap import PATIENCE, reason_codes, run, test, within
+from lib.tap import reason_codes, run, test, within
 from lib.users import HASH, PASSWORD, login, roles, write, write_users
+from lib.verdicts import await_output
 from lib.wait import wait_until
 
 SERVER_UNAVAILABLE = 0x88
@@ -135,20 +136,16 @@ def nothing_is_sent_over_links_that_are_not_encrypted(cluster):
 
 
 @test
+@within(180)
 def the_status_says_when_password_or_acl_files_differ(cluster):
-    def get_warnings():
-        with start_vibemqctl(cluster[1], "status", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-            return process.communicate(timeout=200 * PATIENCE)[1]
-
-    assert "different" not in get_warnings()
     write_users(cluster[2], "ann", "bob")
     cluster[2].reload()
     assert len({line["password_files"] for line in ask(cluster[1], "status")}) == 2
-    warnings = get_warnings()
-    assert "different password files" in warnings and "node2" in warnings and "ACL" not in warnings
+    await_output(cluster[1], "status", r"warning: the nodes differ in their password files \(.* on node2[;)]")
+    assert not re.search("password files|acl files", vibemqctl(cluster[1], "status"))
     cluster[2].settings["plugins"][-2]["acl"] = write(cluster[2], "acl", roles(ann=["#"]))
     cluster[2].reload()
-    assert "different ACL files" in get_warnings()
+    await_output(cluster[1], "status", "warning: the nodes differ in their ACL files")
 
 
 @test

@@ -195,7 +195,6 @@ def status_health_and_an_alert_name_a_difference(nodes):
     for node, acl in (nodes[1], ACL), (nodes[2], SAME_ACL):
         node.settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
         restart_with(node, {"name": "auth", "acl": write(node, "acl", acl)})
-    assert any("auth" in line and "node3" in line for line in errors(nodes[1], "status").splitlines()), "at once"
     assert "only one node, node2" in errors(nodes[2], "reload") and "--all" in errors(nodes[2], "--json", "reload")
     assert "without one, reload on each node" in errors(nodes[2], "reload")
     named = (r"warning: .* in the logins of the plugin auth \(one variant on node1, node2; missing on node3\)"

@@ -10,7 +10,9 @@ import subprocess
 from lib.cluster import await_whole, gossip_address, start_together, stop_together
 from lib.control import Overheard, ask, start_vibemqctl, vibemqctl
 from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
+from lib.digests import digests
 from lib.tap import config, run, test, within
+from lib.verdicts import await_output
 from lib.wait import wait_until
 
 
@@ -24,19 +26,23 @@ def reloads(nodes):
 
 
 @test
+@within(180)
 def status_names_the_limits_that_differ(nodes):
     nodes[1].reload(limits={"max_packet_size": "1024KiB", "queue_qos0": "no",
                             "memory_limit": "2GiB", "queue_memory": "1GiB"})
     nodes[2].reload(limits={"memory_limit": "2048MiB", "max_traffic_bytes": "1MiB"})
     nodes[3].reload(limits={"max_qos": 2, "memory_limit": "2GiB"})
-    table, warnings, _ = call(nodes[1], "status")
-    assert warnings == ""
+    table = vibemqctl(nodes[1], "status")
+    tables = [digests(node) for node in nodes.nodes]
+    assert all(len({one[key] for one in tables if key in one}) == 1 for key in set().union(*tables)), tables
     nodes[1].reload(limits={"memory_limit": "2GiB", "clients": [{"user": "ann", "max_inflight": 1}]})
     nodes[2].reload(limits={"max_packet_size": "64KiB", "memory_limit": "2GiB",
                             "clients": [{"user": "ann", "max_inflight": 2}]})
+    for limit in "clients", "max_packet_size":
+        await_output(nodes[3], "status", "the nodes differ in limits." + limit)
     after, warnings, status = call(nodes[3], "status")
-    clients, size = warnings.splitlines()
-    assert size.endswith("the nodes differ in limits.max_packet_size: 1MiB on node1, node3; 64KiB on node2"), size
+    clients, size = sorted(warnings.splitlines())
+    assert "the nodes differ in limits.max_packet_size (1MiB on node1, node3; 64KiB on node2)" in size, size
     assert "limits.clients" in clients and clients.count("1 entry") == 2 and "none on node3" in clients, clients
     assert status == 0 and after.splitlines()[0].split() == table.splitlines()[0].split()
     assert {(line["type"], line["health"]) for line in ask(nodes[1], "status")} == {("status", "healthy")}

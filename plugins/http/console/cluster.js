@@ -97,25 +97,10 @@ const listeners = (lines) => section('Listeners', null, h('div.card.list', table
 	{title: 'Connections', kind: 'number', get: (line) => number(line.connections)},
 ], lines, 'There are no listeners.')));
 
-/* A node that tells no value for a limit, because it derives it or is older, does not count for it. */
-function differing_limits(lines) {
-	const limits = new Map();
-	for (const {node, limit, value} of lines.sort(by('node'))) {
-		const values = limits.get(limit) ?? new Map();
-		limits.set(limit, values.set(value, [...values.get(value) ?? [], node]));
-	}
-	const rows = [...limits].filter(([, values]) => values.size > 1);
-	return rows.length > 0 && section('Limits that differ', 'Clients get different limits depending on their node.', h('div.card.list.limits', table([
-		{title: 'Limit', kind: 'main', get: ([limit]) => limit},
-		{title: 'Values', kind: 'text', get: ([, values]) => [...values].map(([value, nodes]) => h('div', h('b', value), ' on ', nodes.join(', ')))},
-	], rows)));
-}
-
 export function show(_, signal) {
 	const root = h('div.loads');
 	poll(signal, 3000, async () => {
-		const [found, map, limits, counters] =
-			await Promise.all([examine(), ask('cluster'), ask('limits'), ask('counters', {counter: 'vibemq_persist_disk_*_bytes'})]);
+		const [found, map, counters] = await Promise.all([examine(), ask('cluster'), ask('counters', {counter: 'vibemq_persist_disk_*_bytes'})]);
 		const state = {...found, disks: counters.of('counter')};
 		const members = map.of('member').sort(by('member'));
 		const names = [...new Set([...state.nodes.map((node) => node.node || ''), ...state.peers.map((peer) => peer.peer),
@@ -123,7 +108,7 @@ export function show(_, signal) {
 		patch(root, verdict(state, map), errors(state.status),
 			section('Nodes', null,
 				h('div.nodes', names.map((name) => node_card(name, state, members.find((member) => member.member === name), map.of('journal'))))),
-			differing_limits(limits.of('limit').filter(({node}) => node === node_name(node))), map_sections(map, members), listeners(state.listeners.filter(({node}) => node === node_name(node))));
+			map_sections(map, members), listeners(state.listeners.filter(({node}) => node === node_name(node))));
 	});
 	return root;
 }

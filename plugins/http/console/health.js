@@ -32,15 +32,10 @@ function explain_problem({cause, reason, remedy}) {
 export const bad_verdict = (health, ...texts) => headline(level_of_health(health), sentence(health.health).slice(0, -1),
 	explain_problem(health), ...texts);
 
-function check_nodes(add, nodes, warnings) {
+function check_memory(add, nodes) {
 	for (const node of nodes)
 		if (node.memory_bytes > .9 * node.memory_limit_bytes)
 			add('warn', node.node, `uses ${bytes(node.memory_bytes)} of ${bytes(node.memory_limit_bytes)} of memory`, 'cluster');
-	/* Nodes of one build compare these files themselves, and ignore their comments. */
-	const is_mixed = new Set(nodes.map((node) => `${node.version} ${node.commit}`)).size > 1;
-	for (const [key, files] of [['password_files', 'password files'], ['acl_files', 'ACL files']])
-		if (is_mixed && !warnings.some((line) => line.setting === key) && new Set(nodes.map((node) => node[key]).filter(Boolean)).size > 1)
-			add('warn', '', `The nodes have different ${files}, so a client’s rights depend on its node.`, 'cluster');
 }
 
 const REPORTER = /^(\S+) reports: /;
@@ -74,7 +69,7 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 			add('warn', '', explain(line.setting || OWN_SENTENCES.includes(line.code) ? sentence(line.warning) : line.warning));
 	for (const error of status.errors)
 		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
-	check_nodes(add, nodes, health.of('warning'));
+	check_memory(add, nodes);
 	for (const {node, listener, first_expires_s: s, crl_expires_s, client_ca_expires_s} of listeners) {
 		const what = s === crl_expires_s ? 'the crl' : s === client_ca_expires_s ? 'client_ca' : 'a certificate';
 		if (s >= 0 && s < CERTIFICATE_WARNING_S)

@@ -7,11 +7,11 @@
 #include "tools/ctl/warnings.h"
 
 /*
- * Warns if the nodes of these lines "status" are more than one release apart, and of each limit that differs
- * between them. It asks them one by one, so that it does not wait again for a silent node. An older node tells no limits.
- * It also adds the warnings that these nodes have for "health".
+ * Warns if the nodes of these lines "status" are more than one release apart, and adds the warnings that
+ * they have for "health", such as settings that differ. It asks them one by one, so that it does not wait
+ * again for a silent node. Sorts the lines.
  */
-void status_compare_nodes(Connection *connection, const GPtrArray *lines, Warnings *warnings);
+void status_add_warnings(Connection *connection, GPtrArray *lines, Warnings *warnings);
 
 /* A row for each node, also for those that are down; then each reason once. Changes the lines. */
 void status_add_tables(Table *table, const GPtrArray *lines);
