@@ -202,7 +202,8 @@ def status_health_and_an_alert_name_a_difference(nodes):
     await_output(nodes[3], "health", named)
     await_output(nodes[1], "status", named)
     assert len(errors(nodes[1], "status").splitlines()) == 1
-    assert errors(nodes[2], "reload", "--node", "node3") == errors(nodes[2], "reload", "--all") == ""
+    assert "vibemqctl:" not in errors(nodes[2], "reload", "--node", "node3")
+    assert errors(nodes[2], "reload", "--all") == ""
     check_alerts(nodes[1], await_metrics(nodes[1], 'vibemq_setting_differs_seconds{setting="auth"}', "vibemq_health 0"),
                  "VibemqSettingsDiffer", minutes=11)
 

@@ -73,24 +73,15 @@ def commands_of_other_plugins_come_last(nodes):
 
 
 @test
-def only_a_terminal_gets_the_whole_help_for_the_flag(nodes):
-    for name in "top", "history", "publish", "reload", "cluster", "user add", "user import", "restore":
+def a_terminal_and_a_pipe_get_the_whole_help_for_the_flag(nodes):
+    for name in "top", "auth status", "history", "publish", "reload", "cluster", "user add", "user import", "restore":
         whole = vibemqctl(nodes[1], "help", *name.split())
         assert whole.startswith(name + " - ") and "\nUsage: vibemqctl " + name in whole, whole
         assert on_terminal(nodes[1], *name.split(), "--help") == whole
-        assert re.fullmatch(r"(  \S.*\n)*", vibemqctl(nodes[1], *name.split(), "--help"))
+        assert vibemqctl(nodes[1], *name.split(), "--help") == whole
     assert on_terminal(nodes[1], "publish", "a", "--help") == vibemqctl(nodes[1], "help", "publish")
     on_terminal(nodes[1], "publish", "a", "--retain", "--payload", "--help")
     assert "--help" in vibemqctl(nodes[1], "retained", "a", "--values")
-
-
-@test
-def the_help_of_a_command_without_arguments_is_on_the_standard_error_in_a_pipe(nodes):
-    for name, has_arguments in ("status", False), ("auth status", False), ("why", True):
-        with start_vibemqctl(nodes[1], *name.split(), "--help", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as ctl:
-            output, error = ctl.communicate()
-        assert ctl.returncode == 0 and bool(output) == has_arguments, (name, output)
-        assert error == ("" if has_arguments else vibemqctl(nodes[1], "help", *name.split())), (name, error)
 
 
 @test

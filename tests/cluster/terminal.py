@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""terminal.py - vibemqctl on a terminal that has a width: tables that fit, lists that were cut, and changes"""
+"""terminal.py - the one output of vibemqctl: tables that fit a terminal, lists that were cut, and changes"""
 import contextlib
 import os
 import pty
 import re
 import shlex
 import subprocess
+import tempfile
 import termios
 import unicodedata
 
@@ -31,11 +32,13 @@ def for_test(one):
     return nodes
 
 
-def shown(node, *words, status=0, width=200):
+def shown(node, *words, status=0, width=200, stderr=None):
+    """What a terminal gets. That includes the standard error, unless it goes to `stderr`."""
     ours, theirs = pty.openpty()
     termios.tcsetwinsize(theirs, (50, width))
     output = b""
-    with start_vibemqctl(node, *words, stdout=theirs, stderr=theirs) as process, open(ours, "rb", 0) as terminal:
+    process = start_vibemqctl(node, *words, stdout=theirs, stderr=stderr or theirs)
+    with process, open(ours, "rb", 0) as terminal:
         os.close(theirs)
         with contextlib.suppress(OSError):      # a terminal ends with EIO
             while part := terminal.read(4096):
@@ -44,6 +47,31 @@ def shown(node, *words, status=0, width=200):
     assert process.returncode == status, (words, process.returncode, text)
     assert not re.search("[\0-\t\v-\x1f\x7f-\x9f]", text), text
     return text
+
+
+def piped(node, *words):
+    """The standard output and the standard error."""
+    with start_vibemqctl(node, *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        texts = process.communicate()
+    assert process.returncode == 0, (words, texts)
+    return texts
+
+
+def on_both(node, *words):
+    """Returns the output and the notes that a pipe gets, once a terminal gets the same.
+
+    A terminal needs --wide for that. Ages and rates can change between the two calls, so these are repeated.
+    """
+    seen = []
+
+    def are_equal():
+        with tempfile.TemporaryFile("w+", encoding="utf-8") as notes:
+            output = shown(node, "--wide", *words, stderr=notes)
+            notes.seek(0)
+            seen[:] = (output, notes.read()), piped(node, *words)
+        return seen[0] == seen[1]
+    wait_until(are_equal, 30, lambda: (words, seen))
+    return seen[1]
 
 
 def column(text, heading):
@@ -177,7 +205,7 @@ def the_suggested_command_undoes_a_change(nodes):
     for name in "it's $(x) *", "-n", "é" * 300:
         client = connect(nodes[2], name)
         text = shown(node, "ban", "--client=" + name)
-        assert re.search(r"Disconnected 1 client:\n.*\nnode2  " + re.escape(name), text), text
+        assert re.search(r"\nnode2  %s .*\n\nDisconnected 1 client\.\n" % re.escape(name), text), text
         client.expect_closed(0x98, 0x87, 0x8a)
         paste(node, text)
         assert not ask(node, "bans")
@@ -218,16 +246,46 @@ def the_suggested_command_undoes_a_change(nodes):
 
 
 @test
+@config(n=2, plugins=[EXPORT, AUTH])
+def a_terminal_and_a_pipe_get_the_same_rows_and_values(nodes):
+    node, names = nodes[1], ["a", "b", "c" * 200, "温度"]
+    on_both(node, "traffic")
+    clients = [connect(nodes[1 + i % 2], name) for i, name in enumerate(names)]
+    clients[0].subscribed("$share/g/jobs")
+    for i, client in enumerate(clients):
+        client.published("out/a", b'{"deg":1}', 1)
+        client.published("r/%d" % i, b"x", 1, retain=True)
+    wait_until(lambda: len(on_both(node, "topics", "r")[0].splitlines()) == 5)
+    wait_until(lambda: any("last_error" in line for line in ask(node, "exports")))
+
+    output, notes = on_both(node, "find", "--no-exports", "--count", "3")
+    assert column(output, "client") == names[:3] and len(output.splitlines()) == 4 and "3 of 4" in notes, output
+    output, notes = on_both(node, "topics", "r", "--count", "2")
+    assert column(output, "topic") == ["r/0", "r/1"] and len(output.splitlines()) == 3 and "2 of 4" in notes, output
+    output = on_both(node, "traffic", "--topic", "out/a")[0]
+    assert column(output, "messages") == ["4"] and column(output, "time"), output
+    assert len(on_both(node, "exports")[0].splitlines()) == 2
+    assert re.search(r"(?m)^export +out$", on_both(node, "exports", "out")[0])
+    assert re.search(r"SELECT topic,\n +data", on_both(node, "export", "queries")[0])
+    assert on_both(node, "export", "show")[0].count("filter") == 1
+    assert "the target fails" in on_both(node, "export", "try", "out", "--topic", "out/a", "--payload", "{}")[0]
+    assert "cannot connect" in on_both(node, "may", "publish", "a", "--client", "x", "--user", "nobody")[0]
+    assert on_both(node, "find", "nobody") == (
+        "", "Nothing found.\n--recent also finds clients that have disconnected or were refused.\n")
+    for words in "clients", "status", "peers", "queues", "groups", "--json topics r", "find --help", "backup --help":
+        assert on_both(node, *words.split())[0], words
+
+
+@test
 @config(plugins=[AUTH])
-def output_for_programs_stays(nodes):
+def what_a_command_has_changed_is_on_the_standard_error(nodes):
     node = nodes[1]
-    for words in ["find"], ["topics"], ["ban", "x"], ["publish", "a"], ["--json", "find"]:
-        piped = vibemqctl(node, *words)
-        assert shown(node, *words, width=0).startswith(piped) and "undo" not in piped, words
-        assert vibemqctl(node, *words, "--wide") == piped
-    assert "total" in vibemqctl(node, "find") and shown(node, "--json", "find") == vibemqctl(node, "--json", "find")
-    for verb in "add", "passwd":
-        assert "undo" not in shown(node, "user", verb, "ann", "--generate")
+    for words in ["ban", "x"], ["publish", "a"], ["role", "set", "r", "--publish", "a"]:
+        output, notes = on_both(node, *words)
+        assert output and "undo" not in output and "undo" in notes, (output, notes)
+        assert piped(node, "--json", *words)[1] == ""
+    for words in ["add", "ann", "--roles", "r"], ["passwd", "ann"]:
+        assert piped(node, "user", *words, "--generate")[1] == ""
 
 
 @test
@@ -260,8 +318,9 @@ def errors_and_help_name_what_is_missing(nodes):
 def a_trial_says_sent_only_if_nothing_prevents_it(_):
     def outcome(topic, *words):
         words = "export", "try", "out", "--topic", topic, *words
-        assert re.search("(?m)^result +sent$", vibemqctl(broker, *words))
-        return re.search("(?m)^result +(.*)", shown(broker, *words))[1]
+        assert '"result":"sent"' in vibemqctl(broker, "--json", *words)
+        (result,) = {re.search("(?m)^result +(.*)", call(broker, *words))[1] for call in (shown, vibemqctl)}
+        return result
 
     with Hook() as hook:
         broker = Exporter(webhook=hook.url, topics=["in/#", "$SYS/own"], exclude=["in/test"])

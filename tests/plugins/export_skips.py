@@ -24,7 +24,7 @@ def suspicious_skips_are_counted_and_a_rule_without_results_is_marked():
         broker.send(b'{"deg":45', b'{"deg":"\xb0"}', topic="in/b")
         broker.await_line(suspicious=2, suspicious_topic="in/b")
         assert broker.n_unfit("values") == 2 and broker.logged("cannot read all of a payload.*topic=in/b")
-        assert re.match("export .* last dead letter +suspicious +skips all", vibemqctl(broker, "rules", "out"))
+        assert re.search("(?m)^state +skips all$", vibemqctl(broker, "rules", "out"))
         assert "nothing found" in vibemqctl(broker, "exports", "other", status=1)
         broker.send(b'{"deg":45}', topic="in/a")
         broker.await_line(exported=1)

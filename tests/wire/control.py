@@ -379,6 +379,13 @@ def the_shell_completes_what_the_broker_knows(broker):
     assert complete(broker, "vibemqctl kick $") == [r"\$\(touch\ bad\)"]
     assert not os.path.exists(os.path.join(broker.dir, "bad"))
     assert complete(broker, "vibemqctl clients --queued ") == [""]
+    assert complete(broker, "vibemqctl dead") == ["dead-letters"] * 4
+    assert complete(broker, "vibemqctl dead-letters ") == ["discard", "resend", "show"]
+    assert complete(broker, "vibemqctl queue show a --c") == ["--count"]
+    for typed, offered in (("ba", "backup"), ("reload --", "--all"), ("config --", "--written"),
+                           ("backup --", "--without"), ("backup control", "control.sock"),
+                           ("restore f --merge --", "--check"), ("restore f --only ", "users")):
+        assert offered in complete(broker, "vibemqctl " + typed), typed
     broker.stop()
     assert complete(broker, "vibemqctl k") == [""]
 

@@ -5,12 +5,11 @@ import contextlib
 import json
 import os
 import re
-import subprocess
 import time
 
 from lib.accounts import add
 from lib.clock import set_clock, with_clock
-from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.control import ask, vibemqctl, with_control
 from lib.disks import fill, mounted
 from lib.history import await_events, await_saved, events, file_of, history_line, write_history
 from lib.tap import run, test
@@ -66,18 +65,19 @@ def events_survive_a_stop_and_a_kill_and_have_no_secrets(broker):
 
 
 @test
-def history_has_the_samples_and_with_arguments_is_the_timeline(broker):
-    for words in ["timeline"], ["history", "--since", "1h"], ["history", "--count=5", "--sort", "time"]:
-        assert re.search(r"\d-\d\d \d\d:\d\d:\d\d +info +the broker has started", vibemqctl(broker, *words)), words
+def history_has_the_samples_and_timeline_has_the_events(broker):
+    for words in [], ["--since", "1h"], ["--count=5", "--sort", "time"]:
+        table = vibemqctl(broker, "timeline", *words)
+        assert re.search(r"\d-\d\d \d\d:\d\d:\d\d +info +the broker has started", table), words
     wait_until(lambda: ask(broker, "history"), 30)
-    for words in [], ["--samples"], ["--sort", "clients"]:
-        with start_vibemqctl(broker, "history", *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-            table, hint = process.communicate()
+    for words in [], ["--sort", "clients"]:
+        table = vibemqctl(broker, "history", *words)
         assert table.splitlines()[0].split() == ["ago", "clients", "received/s", "sent/s", "dropped"], table
-        assert process.returncode == 0 and ("vibemqctl timeline" in hint) == (not words), hint
+    for words in ["--samples"], ["--since", "1h"]:
+        assert "no such argument" in vibemqctl(broker, "history", *words, status=2), words
     lines = [json.loads(line) for line in vibemqctl(broker, "--json", "history").splitlines()]
     assert {line["type"] for line in lines + call(broker, "history")[1]["items"]} == {"history"}
-    assert json.loads(vibemqctl(broker, "--json", "history", "--kind", "run"))["subject"] == "start"
+    assert json.loads(vibemqctl(broker, "--json", "timeline", "--kind", "run"))["subject"] == "start"
     assert call(broker, "timeline?kind=run")[1]["items"][0]["subject"] == "start"
     for wrong in "timeline?kind=x", "timeline?since=x", "timeline?count=501", "charts?since=8d", "charts?since=0s":
         status, answer = call(broker, wrong)

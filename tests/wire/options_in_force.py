@@ -146,7 +146,7 @@ def help_lists_the_commands_and_explains_each(broker):
     for line in listed.splitlines():
         assert line in vibemqctl(broker, "help") and line[23:] in vibemqctl(broker, "help", *line[:23].split()), line
     for words in ["reload"], ["user", "add"], ["user", "import"], ["restore"]:
-        assert vibemqctl(broker, *words, "--help") in vibemqctl(broker, "help", *words)
+        assert vibemqctl(broker, *words, "--help") == vibemqctl(broker, "help", *words)
     assert "--all" in vibemqctl(broker, "help", "reload")
     assert "user add" in vibemqctl(broker, "help", "user") and not broker.logged("reloaded")
     assert "no such command" in vibemqctl(broker, "help", "nonsense", status=2)

@@ -65,7 +65,7 @@ def a_reload_names_the_options_that_need_a_restart(broker):
         with start_vibemqctl(broker, "reload", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             output, warnings = process.communicate(timeout=20 * PATIENCE)
         assert process.returncode == 0 and "reloaded" in output, (output, warnings)
-        return warnings
+        return "".join(line for line in warnings.splitlines(True) if line.startswith("vibemqctl:"))
 
     with_control(broker).start()
     for _ in range(2):

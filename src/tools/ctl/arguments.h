@@ -6,7 +6,7 @@
 
 enum { EXIT_USAGE = 2 };
 
-/* As `words`, this asks for the whole help, which "--help" gives only on a terminal. */
+/* As `words`, this asks for the help. */
 extern char *arguments_for_help[];
 
 /*

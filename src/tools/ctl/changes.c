@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* changes.c - on a terminal, says what a command has changed, and how to undo it */
+/* changes.c - says what a command has changed, and how to undo it */
 #include "tools/ctl/changes.h"
 
 #include "tools/ctl/nodes.h"
@@ -232,8 +232,9 @@ append_command(GString *out, const Change *change, const char *socket)
 		append_argument(out, "reason", line_text(change->old_ban, "reason"), true);
 }
 
+/* Prints the clients as a table, and appends their number to `notes`. */
 static void
-print_disconnected(const Change *change)
+list_disconnected(const Change *change, GString *notes)
 {
 	static const char *const shown[] = {"type", "node",    "client", "mount_point",
 	                                    "user", "address", NULL};
@@ -241,7 +242,8 @@ print_disconnected(const Change *change)
 	Table   *table = table_new(NULL, UINT_MAX);
 	unsigned n = change->before->len;
 
-	printf("Disconnected %u client%s%s\n", n, n == 1 ? "" : "s", n > 0 ? ":" : ".");
+	if (n > 0)
+		putchar('\n');
 	for (unsigned i = 0; i < n; i++) {
 		JsonObject *row = change->before->pdata[i];
 		g_autoptr(GList) keys = json_object_get_members(row);
@@ -252,11 +254,13 @@ print_disconnected(const Change *change)
 		table_add(table, row, false);
 	}
 	table_end(table, NULL);
-	puts(change->is_partial ? "A node has not answered, so there may be more.\n" : "");
+	g_string_append_printf(notes, "Disconnected %u client%s.\n", n, n == 1 ? "" : "s");
+	if (change->is_partial)
+		g_string_append(notes, "A node has not answered, so there may be more.\n");
 }
 
 void
-change_print(const Change *change, const char *socket)
+change_describe(const Change *change, const char *socket, GString *notes)
 {
 	if (change->wording == NULL)
 		return;
@@ -270,8 +274,7 @@ change_print(const Change *change, const char *socket)
 		g_string_append(text, " set the earlier values, which could not be read.");
 	else if (change->wording->next != NULL)
 		append_command(text, change, socket);
-	putchar('\n');
 	if (g_str_equal(change->wording->command, "ban"))
-		print_disconnected(change);
-	puts(text->str);
+		list_disconnected(change, notes);
+	g_string_append_printf(notes, "%s\n", text->str);
 }

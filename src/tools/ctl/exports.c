@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exports.c - shows the answers of "exports" and "export try" on a terminal */
+/* exports.c - shows the answers of "exports" and "export try" */
 #include "tools/ctl/exports.h"
 
 #include "tools/ctl/line.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exports.h - shows the answers of "exports" and "export try" on a terminal */
+/* exports.h - shows the answers of "exports" and "export try" */
 #pragma once
 
 #include "tools/ctl/connection.h"
@@ -12,7 +12,7 @@
 void exports_add_tables(Table *table, GPtrArray *lines, bool is_record, GString *notes);
 
 /*
- * For programs, the result of "export try" is that of the query alone. This replaces it with what
+ * In JSON, the result of "export try" is that of the query alone. This replaces it with what
  * would become of the message, for which it asks the broker whether the export's target works.
  */
 void exports_add_trial(Table *table, Connection *connection, JsonObject *request, GPtrArray *lines);

@@ -212,8 +212,9 @@ format_argument(JsonObject *argument)
 	return g_strdup_printf("--%s %s", name, value);
 }
 
-void
-help_print_arguments(JsonArray *arguments)
+/* The completion for bash reads these rows for the commands that the broker does not know. */
+static void
+print_arguments(JsonArray *arguments)
 {
 	for (unsigned i = 0; i < json_array_get_length(arguments); i++) {
 		JsonObject      *argument = json_array_get_object_element(arguments, i);
@@ -246,20 +247,14 @@ help_print_usage(FILE *out, const char *name, JsonArray *arguments)
 }
 
 void
-help_print_purpose(FILE *out, const char *name, const char *description, JsonArray *arguments)
+help_print_command(const char *name, const char *description, JsonArray *arguments)
 {
 	g_autofree char *words = help_get_words(name);
 
-	fprintf(out, "%s - %s\n\n", words, description);
-	help_print_usage(out, name, arguments);
-}
-
-void
-help_print_command(const char *name, const char *description, JsonArray *arguments)
-{
-	help_print_purpose(stdout, name, description, arguments);
+	printf("%s - %s\n\n", words, description);
+	help_print_usage(stdout, name, arguments);
 	if (json_array_get_length(arguments) > 0)
 		puts("\nArguments:");
-	help_print_arguments(arguments);
+	print_arguments(arguments);
 	print_examples(name, "\nExample:\n", 2);
 }

@@ -18,14 +18,9 @@ char *help_get_words(const char *name);
 JsonObject *help_add_argument(JsonArray *arguments, const char *argument, const char *value,
                               const char *description);
 
-/* The completion for bash and other programs read the output of these two functions. */
 void help_print_row(const char *name, const char *description);
-void help_print_arguments(JsonArray *arguments);
-
 void help_print_groups(JsonObject *known);
 void help_print_usage(FILE *out, const char *name, JsonArray *arguments);
-/* Prints the description and the usage, with which help_print_command() begins. */
-void help_print_purpose(FILE *out, const char *name, const char *description, JsonArray *arguments);
 void help_print_command(const char *name, const char *description, JsonArray *arguments);
 
 /* Without a broker: lists our commands that begin with this name, or all for NULL, and their examples. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lists.c - on a terminal, merges the pages of all workers into one table, and says if a list was cut */
+/* lists.c - merges the pages of all workers into one table, and says if a list was cut */
 #include "tools/ctl/lists.h"
 
 #include "tools/ctl/nodes.h"

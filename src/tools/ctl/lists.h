@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lists.h - on a terminal, merges the pages of all workers into one table, and says if a list was cut */
+/* lists.h - merges the pages of all workers into one table, and says if a list was cut */
 #pragma once
 
 #include "tools/ctl/connection.h"

@@ -23,9 +23,7 @@ measure_character(const char *at)
 {
 	gunichar c = g_utf8_get_char(at);
 
-	return terminal_get_width() == 0  ? 1
-	       : g_unichar_iszerowidth(c) ? 0
-	                                  : 1 + g_unichar_iswide(c);
+	return g_unichar_iszerowidth(c) ? 0 : 1 + g_unichar_iswide(c);
 }
 
 int
@@ -72,6 +70,13 @@ terminal_print_wrapped(const char *text, int indent, int width)
 		text = space != NULL ? space + 1 : end;
 	}
 	puts(text);
+}
+
+void
+terminal_print_note(const char *text, bool is_after_rows)
+{
+	fflush(stdout);
+	fprintf(stderr, "%s%s", is_after_rows ? "\n" : "", text);
 }
 
 void
