@@ -83,7 +83,7 @@ describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 static char *
 describe_passwords(const Policy *policy)
 {
-	return policy->passwd_digest != 0
+	return policy->has_password_file
 	               ? g_strdup_printf("%" G_GINT64_MODIFIER "x", policy->users_digest)
 	               : NULL;
 }
@@ -146,8 +146,8 @@ describe_acl(const Acl *acl)
  * The addresses of listeners are the node's own, so their policies count as a set, each with
  * whether other machines can reach its listener.
  */
-static void
-add_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
+static char *
+join_policies(GPtrArray *texts, const VmqConf *conf)
 {
 	g_autoptr(GPtrArray) others = new_texts();
 	const char *common = texts->pdata[0];
@@ -163,34 +163,21 @@ add_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
 	}
 
 	g_autofree char *of_others = vmq_digest_set(others);
-	g_autofree char *text = g_strconcat(of_others, common, NULL);
 
-	vmq_digest_add(kind, NULL, common != NULL || others->len > 0 ? text : NULL);
+	return common != NULL || others->len > 0 ? g_strconcat(of_others, common, NULL) : NULL;
 }
 
-/*
- * The members of "status" are digests of the files' lines, as earlier releases compute them.
- * Listeners that have the same files as the others do not change them.
- */
+/* The digest of files is also a member of "status". vibemqctl 0.9.1 takes a node without it for one without auth. */
 static void
-set_status(const Settings *settings)
+add_files_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
 {
-	const Policy *common = settings->policy;
-	uint32_t      of_passwd = common->passwd_digest, of_acl = common->acl_digest;
-	char          text[sizeof("12345678")];
+	g_autofree char *text = join_policies(texts, conf);
+	g_autofree char *sum =
+		g_compute_checksum_for_string(G_CHECKSUM_SHA256, text != NULL ? text : "", -1);
 
-	for (unsigned i = 0; i < settings->all->len; i++) {
-		const Policy *policy = settings->all->pdata[i];
-
-		if (policy->passwd_digest != common->passwd_digest)
-			of_passwd = of_passwd * 31 + policy->passwd_digest;
-		if (policy->acl_digest != common->acl_digest)
-			of_acl = of_acl * 31 + policy->acl_digest;
-	}
-	g_snprintf(text, sizeof(text), "%08x", of_passwd);
-	vmq_status_set("password_files", of_passwd != 0 ? text : "none");
-	g_snprintf(text, sizeof(text), "%08x", of_acl);
-	vmq_status_set("acl_files", of_acl != 0 ? text : "none");
+	sum[8] = '\0';
+	vmq_digest_add(kind, NULL, text);
+	vmq_status_set(kind->key, text != NULL ? sum : "none");
 }
 
 void
@@ -216,10 +203,12 @@ digests_tell(const Settings *settings, const VmqConf *conf)
 			g_ptr_array_add(of_acls,
 			                policy->has_acl ? describe_acl(policy->acl) : NULL);
 	}
-	add_digest(&logins, of_logins, conf);
-	add_digest(&passwords, of_passwords, conf);
-	add_digest(&acls, of_acls, conf);
+
+	g_autofree char *all_logins = join_policies(of_logins, conf);
+
+	vmq_digest_add(&logins, NULL, all_logins);
+	add_files_digest(&passwords, of_passwords, conf);
+	add_files_digest(&acls, of_acls, conf);
 	vmq_digests_remove(&services);
 	vmq_digest_add_hosts(&services, NULL, hosts);
-	set_status(settings);
 }

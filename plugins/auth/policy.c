@@ -54,8 +54,7 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 		vmq_warn("auth", "%s", passwd_get_doubt(passwd));
 	if (policy->scram == NULL)
 		policy->scram = passwd;
-	policy->passwd_digest =
-		policy->passwd_digest * 31 + file_digest(vmq_conf_get_string(conf, "users"));
+	policy->has_password_file = true;
 	policy->users_digest = policy->users_digest * 31 + passwd_digest_users(passwd);
 	policy->n_users += passwd_count(passwd);
 	policy->has_users |= passwd_count(passwd) > 0;
@@ -225,7 +224,6 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	if (conf != common && vmq_conf_get_bool(conf, "allow_unknown_users"))
 		add_unknown_users(policy);
 	policy->has_acl = acl != NULL;
-	policy->acl_digest = acl != NULL ? file_digest(acl) : 0;
 	policy->acl = acl != NULL ? acl_load(acl, error) : acl_new();
 	return policy->acl != NULL ? g_steal_pointer(&policy) : NULL;
 }

@@ -29,8 +29,8 @@ typedef struct {
 	bool          allow_anonymous;
 	bool          asks_anonymous; /* the service decides on clients without a user name */
 	bool          allows_unknown; /* allow_unknown_users */
-	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
-	uint64_t      users_digest;              /* of the users and hashes in these files */
+	bool          has_password_file;
+	uint64_t      users_digest; /* of the users and hashes in its password files */
 
 	bool takes_name_tokens, takes_password_tokens; /* one of its sources does */
 
