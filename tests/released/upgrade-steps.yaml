@@ -41,6 +41,15 @@ Discard the queue of a removed bridge yourself:
 Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
+Use --json in scripts that read vibemqctl:
+Write timeline for the events:
+Wait 15 seconds before you check that the nodes agree:
+  options-digests.json: [status.password_files, status.acl_files]
+  defaults-digests.json: [status.password_files, status.acl_files]
+  hosts-digests.json: [status.password_files, status.acl_files]
+Rename a plugin's command auth or auth-status:
+Drop --acl from calls of mosquitto2vibemq:
+  names.txt: [flag mosquitto2vibemq --acl]
 Check a broker that uses most of its memory:
 Replace four deprecated metrics:
   names.txt: [metric vibemq_held_back_total, metric vibemq_held_up_total, metric vibemq_workers_impatient_total,

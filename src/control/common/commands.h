@@ -20,7 +20,7 @@ typedef struct {
 void commands_set_plugin(const char *name);
 
 /* Call it once, when all commands are added. It warns of each collision, in which the earlier command wins. */
-void commands_resolve_collisions(void);
+void commands_warn_of_collisions(void);
 
 /* NULL: there is none with this name. */
 const Command *commands_find(const char *name);
