@@ -6,9 +6,9 @@
 #include "operators.h"
 
 #include <internal/digest.h>
-#include <internal/folding.h>
 #include <internal/login_prediction.h>
 #include <internal/rights_service.h>
+#include <internal/section.h>
 #include <internal/service_name.h>
 #include <internal/threads.h>
 #include <vibemq/hash.h>
@@ -270,15 +270,7 @@ vmq_client_format_common_name(G_GNUC_UNUSED const VmqClient *client)
 }
 
 bool
-vmq_conf_comment_hides_line(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key,
-                            G_GNUC_UNUSED size_t offset)
-{
-	return false;
-}
-
-bool
-vmq_conf_comment_hides_sql(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key,
-                           G_GNUC_UNUSED size_t offset)
+vmq_conf_is_folded(G_GNUC_UNUSED const VmqConf *conf, G_GNUC_UNUSED const char *key)
 {
 	return false;
 }

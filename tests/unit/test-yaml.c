@@ -2,7 +2,7 @@
 #include "conf/yaml.h"
 #include "unit.h"
 
-#include <internal/folding.h>
+#include <internal/section.h>
 
 static VmqConf *
 read_text(const char *text, GError **error)
@@ -252,89 +252,33 @@ START_TEST(the_size_of_files_and_values_is_limited)
 END_TEST
 
 static bool
-hides_line(const char *scalar)
+is_folded(const char *scalar)
 {
-	g_autofree char *text = g_strconcat("größe: ü\nq: ", scalar, "\nnext: 1\n", NULL);
-	g_autoptr(VmqConf) root = read_well(text);
-	const char *query = text_at(root, "q");
-
-	return vmq_conf_comment_hides_line(root, "q", (size_t) (strstr(query, "--") - query));
-}
-
-START_TEST(a_comment_hides_the_lines_that_yaml_joins_with_it)
-{
-	ck_assert(hides_line(">- # why\n  a -- b\n  c"));
-	ck_assert(hides_line(">\r\n  -- b\r\n  -- c\r\n  d\r\n\r\n  e"));
-	ck_assert(hides_line("ä $$ ${UNSET_NAME:-x\n  y} -- b\n  c"));
-	ck_assert(hides_line("'x ''a'' -- b\n  c'"));
-	ck_assert(hides_line("\"\\u00e4\\x20\\n\\\"\\\\ -- b\\\n  c\""));
-	ck_assert(hides_line("a -- b\n  /* c */ d"));
-	ck_assert(!hides_line("|\n  a -- b\n  c"));
-	ck_assert(!hides_line(">\n  a -- b\n\n  c"));
-	ck_assert(!hides_line(">\n  a -- b\n    c"));
-	ck_assert(!hides_line(">-\n  a\n  b -- c\n  -- d\n  /* e\n  f */ ;"));
-	ck_assert(!hides_line("\"a\\t\\x41 -- b\\n\n  c\""));
-	ck_assert(!hides_line("'x ''a''\n  -- b\n  '"));
-	ck_assert(!hides_line("a -- b c"));
-}
-END_TEST
-
-/* With the key before it and a quote, it ends at column 78. */
-#define LONG_LINE "SELECT hash FROM logins WHERE name = $username -- locked devices are in an"
-
-START_TEST(a_comment_that_a_program_has_wrapped_hides_nothing)
-{
-	ck_assert(!hides_line(LONG_LINE " archive\n  table"));
-	ck_assert(!hides_line("'" LONG_LINE " archive\n  table\n\n  AND a'"));
-	ck_assert(!hides_line("\"" LONG_LINE " archive\\\n  \\ table\\nAND a\""));
-	ck_assert(!hides_line("\"" LONG_LINE " archive\\n  AND\n  a\""));
-	ck_assert(!hides_line("'" LONG_LINE " archive  old\n  table\n\n  AND a'"));
-	ck_assert(hides_line(LONG_LINE "\n  AND a"));
-	ck_assert(hides_line("a\r\n   " LONG_LINE " archive\r\n  and a"));
-	ck_assert(hides_line(LONG_LINE " archive table\n  AND a"));
-	ck_assert(hides_line(">\n  " LONG_LINE " archive\n  AND a"));
-}
-END_TEST
-
-static bool
-hides_sql(const char *line)
-{
-	g_autofree char *text = g_strconcat("q: >\n  a = 1 -- b\n  ", line, "\n\n  AND c\n", NULL);
+	g_autofree char *text = g_strconcat("größe: ü\nq: ", scalar, "\n\nnext: 1\n", NULL);
 	g_autoptr(VmqConf) root = read_well(text);
 
-	ck_assert(vmq_conf_comment_hides_line(root, "q", strlen("a = 1 ")));
-	return vmq_conf_comment_hides_sql(root, "q", strlen("a = 1 "));
+	ck_assert(!vmq_conf_is_folded(root, "next") && !vmq_conf_is_folded(root, "missing"));
+	return vmq_conf_is_folded(root, "q");
 }
 
-START_TEST(a_hidden_line_is_told_from_the_rest_of_a_wrapped_comment)
+START_TEST(a_value_of_several_lines_is_folded_unless_it_is_literal)
 {
-	g_auto(GStrv) sql = g_strsplit(
-		"AND enabled|and enabled|And not locked|or d.is_admin|where name = $username|"
-		"name <> 'x'|, salt|lower(name)|role in ('a')|limit 1|from devices d|"
-		"join sites s using (site)|and revoked_at is null|order by rank desc nulls last|"
-		"and kind in ('one of the three')|and coalesce (enabled, false)|/* x */ and "
-		"enabled|"
-		"and enabled -- those that are in use|in the shop\n  and enabled|)|/* opens|"
-		"the job AND enabled = true|and valid between starts and ends",
-		"|", -1);
-	g_auto(GStrv) prose = g_strsplit(
-		"billing job each night, see the wiki|table|and are disabled|in the archive|"
-		"(see the wiki)|billing job (nightly)|For details ask support staff.|"
-		"or whose owner hasn't paid|android devices|see wiki/devices; ask Ann|"
-		"in größeren Anlagen gesperrt|by the\n  billing job|marked as 'returned'",
-		"|", -1);
-
-	for (char **line = sql; *line != NULL; line++)
-		ck_assert_msg(hides_sql(*line), "%s", *line);
-	for (char **line = prose; *line != NULL; line++)
-		ck_assert_msg(!hides_sql(*line), "%s", *line);
+	ck_assert(is_folded(">- # why\n  a\n  b"));
+	ck_assert(is_folded(">\r\n  a"));
+	ck_assert(is_folded("a\n  b"));
+	ck_assert(is_folded("'a\n\n  b'"));
+	ck_assert(is_folded("\"a\\\n  b\""));
+	ck_assert(!is_folded("|\n  a\n  b"));
+	ck_assert(!is_folded("|-\n  a\n  b"));
+	ck_assert(!is_folded("\"a\\nb\""));
+	ck_assert(!is_folded("\n  a b"));
+	ck_assert(!is_folded("a b # why"));
 }
 END_TEST
 
-UNIT_MAIN("yaml", a_comment_hides_the_lines_that_yaml_joins_with_it,
-          a_hidden_line_is_told_from_the_rest_of_a_wrapped_comment,
-          a_comment_that_a_program_has_wrapped_hides_nothing, every_node_knows_its_line_and_column,
-          an_empty_file_is_an_empty_mapping, only_unquoted_empty_and_null_scalars_have_no_value,
+UNIT_MAIN("yaml", a_value_of_several_lines_is_folded_unless_it_is_literal,
+          every_node_knows_its_line_and_column, an_empty_file_is_an_empty_mapping,
+          only_unquoted_empty_and_null_scalars_have_no_value,
           variables_are_replaced_by_their_values, a_dollar_sign_without_a_brace_is_kept,
           values_of_variables_are_not_parsed_as_yaml, an_error_names_the_place_and_the_cause,
           the_depth_is_limited, only_open_collections_count_for_the_depth,

@@ -132,7 +132,7 @@ def only_a_true_value_makes_a_superuser(broker):
 
 
 @test
-def a_comment_that_hides_a_line_of_sql_is_refused_and_a_wrapped_one_causes_a_warning(broker):
+def a_line_comment_in_a_folded_query_is_refused_whoever_has_wrapped_it(broker):
     def reload(key, style, *lines):
         folder = pathlib.Path(broker.dir, "conf.d")
         folder.mkdir(exist_ok=True)
@@ -145,16 +145,14 @@ def a_comment_that_hides_a_line_of_sql_is_refused_and_a_wrapped_one_causes_a_war
     assert not reload("login_query", "|", "SELECT * FROM t -- note", "WHERE name = $username")
     assert not reload("login_query", ">-", "SELECT '--', $a$--$a$ /* -- */", "WHERE name = $username")
     assert not broker.logged("comment")
-    assert not reload("login_query", ">", "SELECT * FROM t", "WHERE name = $username -- note", "-- more")
+    assert not reload("login_query", "SELECT * FROM t WHERE name = $username -- note")
     assert broker.logged("login_query is one line with a -- comment")
     for key, style in ("login_query", ">-"), ("rights_query", ">"), ("rights_query", ""):
         assert "write | after" in reload(key, style, "SELECT * FROM t -- note", "WHERE name = $username")
-    wrapped = "-- Returned devices are disabled by the", "billing job", "", "SELECT * FROM t WHERE name = $username"
-    for key, style, first in ("login_query", ">", []), ("rights_query", ">-", [""]):
-        assert not broker.logged(key + ": YAML has joined a -- comment with a later line, .* if it is not")
-        assert not reload(key, style, *first, *wrapped)
-        assert broker.logged(key + ": YAML has joined a -- comment with a later line, .* if it is not")
-        assert "write | after" in reload(key, style, *first, *wrapped, "-- only those", "in use", "and enabled")
+    # As Helm and PyYAML wrap a long value: at the first space beyond column 80.
+    query = "SELECT hash FROM logins WHERE name = $username %s locked devices are in an archive"
+    assert "use /* */" in reload("login_query", query % "--", "table")
+    assert not reload("login_query", query % "/*", "table */")
 
 
 run(given=given)

@@ -59,7 +59,7 @@ typedef struct {
 	bool       has_time_in_key, allows_duplicates;
 	bool       has_format, has_partition_by; /* True if these options are written. */
 
-	bool has_folded_comment; /* YAML has joined a comment in `select` with the next line. */
+	bool has_folded_comment; /* `select` has a "--" comment, and YAML joins its lines. */
 	bool publishes_below;    /* See fence_reads_parent(). */
 	bool is_draft;           /* There is no export yet, only a query that is being tried. */
 

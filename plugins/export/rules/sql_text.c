@@ -27,11 +27,11 @@ mask_quoted(char *at)
 SqlText
 sql_text_read(const char *sql)
 {
-	SqlText text = {sql, g_strdup(sql), g_array_new(false, false, sizeof(size_t))};
+	SqlText text = {sql, g_strdup(sql), false};
 
 	for (char *at = text.mask; *at != '\0';) {
 		if (at[0] == '-' && at[1] == '-') {
-			g_array_append_vals(text.comments, &(size_t){(size_t) (at - text.mask)}, 1);
+			text.has_line_comment = true;
 			memset(at, ' ', strcspn(at, "\n"));
 		} else if (at[0] == '/' && at[1] == '*') {
 			const char *end = strstr(at + 2, "*/");
@@ -48,7 +48,6 @@ void
 sql_text_clear(SqlText *text)
 {
 	g_free(text->mask);
-	g_array_unref(text->comments);
 }
 
 GMatchInfo *

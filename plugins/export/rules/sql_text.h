@@ -13,7 +13,7 @@
 typedef struct {
 	const char *sql;
 	char       *mask;
-	GArray     *comments; /* The offset of each "--" comment, as a size_t. */
+	bool        has_line_comment; /* One that begins with "--". */
 } SqlText;
 
 /* `sql` must outlive the result. */
