@@ -2,8 +2,8 @@
 /*
  * text.h - reads text files as editors and shells save them
  *
- * A file gives the same text with or without byte order marks, in UTF-8 or UTF-16, and with LF,
- * CR LF or CR at the ends of its lines. UTF-32, broken UTF-16 and NUL bytes are refused. Other bytes
+ * A file is UTF-8, or UTF-16 if it begins with that encoding's byte order mark. It gives the same text
+ * with LF, CR LF or CR at the ends of its lines. Invalid UTF-16 and NUL bytes are refused. Other bytes
  * that are not UTF-8 stay as they are, because a password or a comment may be in Latin-1.
  *
  *	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 1 << 20, error);
@@ -28,8 +28,8 @@ typedef enum {
 	VMQ_TEXT_PLAIN = 0,
 	VMQ_TEXT_COMMENTS = 1 << 0, /* vmq_text_next() skips lines that begin with "#" */
 	/*
-	 * For keys, which may be random bytes. A file that is not text is accepted and not
-	 * converted: it may contain NUL bytes, and only LF ends a line.
+	 * For keys, which may be random bytes. A file that is not text and has no byte order mark
+	 * is accepted and not converted: it may contain NUL bytes, and only LF ends a line.
 	 */
 	VMQ_TEXT_OR_BYTES = 1 << 1,
 } VmqTextFlags;

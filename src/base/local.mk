@@ -1,4 +1,7 @@
 # src/base: floor 1, GLib and libc only
+READER_FILES = src/base/text.c src/base/text.h src/base/text_priv.h src/base/text_artifacts.c \
+	src/base/text_file.c src/base/text_pem.c src/base/denial.c src/base/nearest.c
+
 noinst_LTLIBRARIES += libbase.la
 libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/buf.c src/base/buf.h src/base/clock.c src/base/clock.h \
@@ -6,13 +9,13 @@ libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/hash.c src/base/hash.h src/base/json.c \
 	src/base/loopback.c include/internal/loopback.h \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
-	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h src/base/text.c src/base/text.h \
-	src/base/denial.c src/base/nearest.c src/base/numbers.h src/base/rate.h
+	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h \
+	src/base/numbers.h src/base/rate.h $(READER_FILES)
 libbase_la_LIBADD = $(GLIB_LIBS)
 
 # For programs and tests that link the code of a plugin, which otherwise finds the reader in the daemon.
 noinst_LTLIBRARIES += libtext.la
-libtext_la_SOURCES = src/base/loopback.c src/base/text.c src/base/denial.c src/base/nearest.c
+libtext_la_SOURCES = src/base/loopback.c $(READER_FILES)
 libtext_la_LIBADD = $(GLIB_LIBS)
 
 noinst_LTLIBRARIES += libjson.la

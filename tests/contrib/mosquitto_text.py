@@ -18,8 +18,7 @@ CLEAN = "listener 1 ::1\nmax_qos 1\nmount_point küche/\nallow_anonymous true\nm
 def every_encoding_and_line_end_gives_the_result_of_the_clean_file(folder):
     clean, windows = translated(folder, CLEAN), CLEAN.replace("\n", "\r\n")
     assert 'mount_point: "küche/"' in clean.yaml and clean.status == 0
-    for data in (windows.encode("utf-8-sig"), windows.encode("utf-16"), windows.encode("utf-16-le"),
-                 windows.encode("utf-16-be"), codecs.BOM_UTF16_BE + CLEAN.encode("utf-16-be"), CLEAN.encode("utf-32"),
+    for data in (windows.encode("utf-8-sig"), windows.encode("utf-16"), codecs.BOM_UTF16_BE + CLEAN.encode("utf-16-be"),
                  CLEAN.replace("\n", "\r"), CLEAN.replace("\n", "\r\r\n"), CLEAN.replace("\n", "\n\ufeff"),
                  CLEAN.replace(" ", "\t"), CLEAN.replace("\n", " \t\n  # indented\n \n\t"), CLEAN.rstrip("\n"),
                  CLEAN.replace("\n", " # a comment\n"), CLEAN.replace("\n", "\t#listener 2\n"),
@@ -32,6 +31,8 @@ def every_encoding_and_line_end_gives_the_result_of_the_clean_file(folder):
 def what_is_no_text_is_named_with_its_place(folder):
     for data, status, message in ((CLEAN.encode("latin-1"), 1, "m.conf:3: mount_point: the value is not UTF-8"),
                                   (CLEAN.encode() + CLEAN.encode("utf-16"), 2, "m.conf:6: a NUL byte"),
+                                  (CLEAN.encode("utf-16-le"), 2, "m.conf:1: a NUL byte"),
+                                  (CLEAN.encode("utf-32"), 2, "m.conf:1: a NUL byte"),
                                   (CLEAN.encode("utf-16")[:-1], 2, "m.conf: it begins like UTF-16"),
                                   ("listener\u00a01\n", 1, "m.conf:1: listener\\u00a01: unknown option")):
         result = translated(folder, data)

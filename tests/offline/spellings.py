@@ -24,7 +24,8 @@ def load(content):
 def every_encoding_gives_the_same_journal():
     clean = load(CLEAN.encode())
     assert '"payload":"hello?>"' in clean and "küche" in clean, clean
-    for content in (CLEAN.encode("utf-8-sig"), CLEAN.replace("\n", "\r\n").encode("utf-16"), CLEAN.encode("utf-16-be"),
+    for content in (CLEAN.encode("utf-8-sig"), CLEAN.replace("\n", "\r\n").encode("utf-16"),
+                    ("\ufeff" + CLEAN).encode("utf-16-be"),
                     CLEAN.replace("\n", " \r\r ").encode(), ("\n" + CLEAN + "\n\n").encode(), CLEAN[:-1].encode()):
         assert load(content) == clean, content
     for digits in ("aGVsbG8/Pg==", "aGVsbG8/Pg", "aGVsbG8_Pg", "aGVs\\nbG8/Pg==\\n"):
@@ -50,7 +51,8 @@ def what_would_be_read_as_something_else_is_refused():
         found = load(("\n" + line + "\n").encode())
         assert "line 2: " in found and why in found, (line, found)
     assert "line 1: the line is not UTF-8" in load(CLEAN.encode("latin-1"))
-    assert ":1: this is UTF-32" in load(CLEAN.encode("utf-32"))
+    for encoding in "utf-16-be", "utf-32":
+        assert "save it as UTF-8" in load(CLEAN.encode(encoding)), encoding
     assert "there are no lines" in load(b"\n \n")
 
 

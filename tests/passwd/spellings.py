@@ -38,8 +38,8 @@ def has_password(path, user, password):
 
 @test
 def the_first_user_is_found_in_every_encoding(path):
-    for encoding, text in (("utf-8-sig", "alice:pw\n"), ("utf-16", "alice:pw\r\n"), ("utf-16-be", "alice:pw\r\r"),
-                           ("utf-8", " alice :pw")):
+    for encoding, text in (("utf-8-sig", "alice:pw\n"), ("utf-16", "alice:pw\r\n"),
+                           ("utf-16-be", "\ufeffalice:pw\r\r"), ("utf-8", " alice :pw")):
         path.write_bytes(text.encode(encoding))
         call("-U", *QUICK, path)
         assert has_password(path, "alice", "pw"), encoding

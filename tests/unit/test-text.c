@@ -41,8 +41,9 @@ START_TEST(every_encoding_and_end_of_lines_gives_the_same_lines)
 
 	for (unsigned i = 0; i < 3 * 3 * 2 * 2; i++) {
 		const char      *end = ends[i % 3];
-		g_autofree char *text = g_strconcat(i / 9 % 2 ? MARK : "", "Jürgen:1 ", end, " \t",
-		                                    end, " # no", end, "\t上😀 x", end, NULL);
+		const char      *mark = i / 9 % 2 || i / 3 % 3 > 0 ? MARK : "";
+		g_autofree char *text = g_strconcat(mark, "Jürgen:1 ", end, " \t", end, " # no",
+		                                    end, "\t上😀 x", end, NULL);
 
 		ck_assert_str_eq(lines_in(text, encodings[i / 3 % 3],
 		                          VMQ_TEXT_COMMENTS | (i / 18 ? VMQ_TEXT_OR_BYTES : 0)),
@@ -57,22 +58,21 @@ END_TEST
 
 START_TEST(what_cannot_be_read_is_named_with_its_line)
 {
-	for (VmqTextFlags flags = 0; flags <= VMQ_TEXT_OR_BYTES; flags += VMQ_TEXT_OR_BYTES) {
-		const char *wide = "f:1: this is UTF-32: save the file as UTF-8";
-		const char *broken = "f:2: the file begins as UTF-16, but this line is not";
+	const char *broken = "f:1: the file begins with the byte order mark of UTF-16, but is not "
+			     "valid UTF-16: save it as UTF-8";
+	const char *nul =
+		"f:1: the line contains a NUL byte; if the file is UTF-16, save it as UTF-8";
 
-		ck_assert_str_eq(lines_in("ab\n", "UTF-32LE", flags), wide);
-		ck_assert_str_eq(lines_in("ab\n", "UTF-32BE", flags), wide);
-		ck_assert_str_eq(lines_in(MARK "ab\n", "UTF-32LE", flags), wide);
-		ck_assert(g_str_has_prefix(lines_of(BYTES("\xff\xfex\0y\0\n\0z"), flags), broken));
-		ck_assert(g_str_has_prefix(lines_of(BYTES("\xff\xfex\0y\0\n\0bob\n"), flags),
-		                           broken));
-		ck_assert(g_str_has_prefix(lines_of(BYTES("\xff\xfex\0\n\0\0\xd8y\0"), flags),
-		                           broken));
-		ck_assert(g_str_has_prefix(lines_of(BYTES("ab\r\nt\0o\0k\0e\0n\0\n\0"), flags),
-		                           "f:2: a part of the file is UTF-16"));
+	for (VmqTextFlags flags = 0; flags <= VMQ_TEXT_OR_BYTES; flags += VMQ_TEXT_OR_BYTES) {
+		ck_assert_str_eq(lines_in(MARK "ab\n", "UTF-32LE", flags), broken);
+		ck_assert_str_eq(lines_of(BYTES("\xff\xfex\0y\0\n\0z"), flags), broken);
+		ck_assert_str_eq(lines_of(BYTES("\xff\xfex\0\n\0\0\xd8y\0"), flags), broken);
+		ck_assert_str_eq(lines_of(BYTES(MARK "t\0o\0"), flags), nul);
 	}
-	ck_assert(g_str_has_prefix(lines_of(BYTES("one\ntw\0o\n"), 0),
+	ck_assert_str_eq(lines_in("ab\n", "UTF-16LE", 0), nul);
+	ck_assert_str_eq(lines_in("ab\n", "UTF-16BE", 0), nul);
+	ck_assert_str_eq(lines_in(MARK "ab\n", "UTF-32BE", 0), nul);
+	ck_assert(g_str_has_prefix(lines_of(BYTES("ab\r\nt\0o\0k\0e\0n\0\n\0"), 0),
 	                           "f:2: the line contains a NUL"));
 }
 END_TEST
@@ -86,10 +86,6 @@ START_TEST(random_keys_keep_their_bytes)
 
 		for (size_t i = 0; i < sizeof(key); i++)
 			key[i] = (uint8_t) g_rand_int(random);
-		if (round % 3 == 0) {
-			key[0] = 0xff;
-			key[1] = 0xfe;
-		}
 
 		g_autoptr(VmqText) text =
 			vmq_text_new((VmqBytes){key, sizeof(key)}, "f", VMQ_TEXT_OR_BYTES, NULL);
@@ -121,6 +117,20 @@ START_TEST(a_password_keeps_its_spaces_and_doubts_are_told)
 	expect_secret("PASSWORD=a\n", "PASSWORD=a", "f:1: the password has a name before it");
 	expect_secret("a=b'\n", "a=b'", NULL);
 	expect_secret("a\n\nb\n", "a", "f:3: this line is ignored");
+}
+END_TEST
+
+START_TEST(a_password_in_utf16_without_a_mark_is_not_cut_in_silence)
+{
+	const VmqBytes files[] = {BYTES("p\0w\0"), BYTES("\0p\0w")};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(files); i++) {
+		g_autoptr(VmqText) text = vmq_text_new(files[i], "f", VMQ_TEXT_OR_BYTES, NULL);
+		g_autofree char *doubt = NULL;
+
+		vmq_text_get_secret(text, &doubt);
+		ck_assert(g_str_has_prefix(doubt, "f:1: the password ends at a NUL byte"));
+	}
 }
 END_TEST
 
@@ -171,6 +181,21 @@ START_TEST(pem_is_repaired_and_der_is_named)
 }
 END_TEST
 
+START_TEST(pem_may_end_with_nul_but_has_no_part_in_utf16)
+{
+	g_autofree char *ended = save(BYTES("-----BEGIN A-----\n\0"));
+	g_autofree char *mixed = save(BYTES("-----BEGIN A-----\n-\0-\0-\0-\0-\0B\0"));
+	g_autoptr(GError) error = NULL;
+	g_autoptr(VmqText) text = vmq_text_load_pem(ended, NULL);
+
+	ck_assert_str_eq((const char *) vmq_text_get(text).data, "-----BEGIN A-----\n");
+	ck_assert_ptr_null(vmq_text_load_pem(mixed, &error));
+	ck_assert_ptr_nonnull(strstr(error->message, "UTF-16, save it as UTF-8"));
+	unlink(ended);
+	unlink(mixed);
+}
+END_TEST
+
 START_TEST(a_block_of_pem_that_was_turned_off_stays_off)
 {
 	static const char *const marks[] = {";", "// ", "REM ", "old", "-", "<!-- "};
@@ -212,4 +237,6 @@ UNIT_MAIN("text", every_encoding_and_end_of_lines_gives_the_same_lines,
           what_cannot_be_read_is_named_with_its_line, random_keys_keep_their_bytes,
           a_password_keeps_its_spaces_and_doubts_are_told, files_are_read_up_to_their_limit,
           pem_is_repaired_and_der_is_named, a_block_of_pem_that_was_turned_off_stays_off,
-          a_cr_does_not_take_a_line_out_of_a_comment)
+          a_cr_does_not_take_a_line_out_of_a_comment,
+          a_password_in_utf16_without_a_mark_is_not_cut_in_silence,
+          pem_may_end_with_nul_but_has_no_part_in_utf16)

@@ -115,11 +115,13 @@ def check_role(folder, line, status):
 @test
 def every_encoding_has_the_same_values_and_lines(folder):
     text = "# für alle\nlog: {level: WARN, format: Text}\nlimits:\n  max_qos: 3\n"
-    for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
+    for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
         for end in ("\r\n", "\r"):
-            found = check(folder, text.replace("\n", end).encode(encoding), EX_CONFIG)
+            found = check(folder, ("\ufeff" + text).replace("\n", end).encode(encoding), EX_CONFIG)
             assert found.startswith("v.yaml:4:12: max_qos: 3 is out of range"), (encoding, found)
-    assert "v.yaml:1: this is UTF-32" in check(folder, text.encode("utf-32"), EX_CONFIG)
+    for encoding in ("utf-16-le", "utf-16-be", "utf-32"):
+        found = check(folder, text.encode(encoding), EX_CONFIG)
+        assert "v.yaml:1: " in found and "save it as UTF-8" in found, (encoding, found)
     assert "v.yaml:1:4: this is not UTF-8" in check(folder, text.encode("latin-1"), EX_CONFIG)
 
 

@@ -102,7 +102,7 @@ def a_secret_is_its_text_or_the_bytes_of_its_file(broker):
         assert try_token(broker, signed(SECRET.encode())) == 0, content
         assert try_token(broker, signed(content.removesuffix(b"\n"))) == 0, content
         assert try_token(broker, signed(SECRET[:-1].encode())) == REFUSED, content
-    random = b"\xff\xfe\r\0" + bytes(range(100, 200))
+    random = b"\xff\xfd\r\0" + bytes(range(100, 200))
     use(broker, "secret", random)
     assert try_token(broker, signed(random)) == 0 and not broker.logged("part of the secret")
     use(broker, "secret", f"# the secret\n{SECRET}\n".encode())

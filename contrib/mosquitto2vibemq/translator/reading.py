@@ -8,10 +8,6 @@ from typing import Optional
 
 BLANKS = " \t"
 
-# The mark of UTF-32 begins with that of UTF-16.
-MARKS = ((codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"),
-         (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"))
-
 
 class NotText(Exception):
     """Carries the whole message."""
@@ -32,16 +28,13 @@ def decode(path: str) -> str:
     """Bytes that are not UTF-8 become surrogates, which matter only outside of comments."""
     with open(path, "rb") as file:
         data = file.read()
-    encoding = next((name for mark, name in MARKS if data.startswith(mark)), None)
-    if encoding is None and 0 in data[:2] and len(data) > 1:
-        encoding = "utf-16-be" if data[0] == 0 else "utf-16-le"
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
-        text = data.decode(encoding) if encoding else data.decode("utf-8", "surrogateescape")
+        text = data.decode("utf-16") if is_utf16 else data.decode("utf-8", "surrogateescape")
     except UnicodeDecodeError as error:
-        raise NotText("%s: it begins like %s, but byte %d is not; save it as UTF-8"
-                      % (path, error.encoding.upper(), error.start)) from None
+        raise NotText("%s: it begins like UTF-16, but byte %d is not; save it as UTF-8" % (path, error.start)) from None
     if "\0" in text:
-        raise NotText("%s:%d: a NUL byte: this is no text, or UTF-16 was appended to UTF-8; save it as UTF-8"
+        raise NotText("%s:%d: a NUL byte: if the file or a part of it is UTF-16, save it as UTF-8"
                       % (path, text.count("\n", 0, text.index("\0")) + 1))
     for number, line in enumerate(text.split("\n")[:-1], 1):
         parts = [part for part in (one.strip("\ufeff" + BLANKS) for one in line.split("\r")) if part]
