@@ -69,7 +69,6 @@ libauth_la_SOURCES = \
 	plugins/auth/token/keys.c plugins/auth/token/keys.h \
 	plugins/auth/token/signature.c plugins/auth/token/signature.h \
 	plugins/auth/token/tokens.c plugins/auth/token/tokens.h
-libauth_la_LIBADD = libjson.la
 libauth_la_CFLAGS = $(AUTH_CFLAGS) $(PQ_CFLAGS)
 if !HAVE_PQ
 libauth_la_CFLAGS += -DWITHOUT_PQ

@@ -41,14 +41,14 @@ tests_fuzz_fuzz_form_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugin
 check_PROGRAMS += tests/fuzz/fuzz-body
 tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz-body.c plugins/http/arguments.c plugins/http/schema.c \
 	plugins/http/strict.c
-tests_fuzz_fuzz_body_LDADD = $(FUZZ_MAIN) libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_body_LDADD = $(FUZZ_MAIN) libtext.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 
 check_PROGRAMS += tests/fuzz/fuzz-emqx
 tests_fuzz_fuzz_emqx_SOURCES = tests/fuzz/fuzz-emqx.c plugins/http/emqx/input.c plugins/http/emqx/rules.c \
 	plugins/http/strict.c plugins/auth/rights/filter.c
-tests_fuzz_fuzz_emqx_LDADD = $(FUZZ_MAIN) libmqtt.la libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_emqx_LDADD = $(FUZZ_MAIN) libmqtt.la libtext.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_emqx_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_emqx_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http -I$(top_srcdir)/plugins/auth
 

@@ -86,6 +86,24 @@ take_code_unit(JsonCursor *in, gunichar *unit)
 	return true;
 }
 
+/* As in C, digits are the octal code of a character. Any other character stands for itself. */
+static gunichar
+take_c_escape(JsonCursor *in)
+{
+	const char *first = ++in->at;
+	gunichar    c = 0;
+
+	while (in->at < first + 3 && peek(in) >= '0' && peek(in) <= '7')
+		c = c << 3 | (gunichar) (*in->at++ - '0');
+	if (in->at > first)
+		return c > 0 && c < 0x80 ? c : fail(in, JSON_BAD_ESCAPE);
+	c = g_utf8_get_char_validated(first, in->end - first);
+	if (c == 0 || !g_unichar_validate(c))
+		return fail(in, JSON_BAD_ESCAPE);
+	in->at = g_utf8_next_char(first);
+	return c;
+}
+
 /* At a backslash that is not the last byte. Returns the character, or 0 for a fault. */
 static gunichar
 take_escape(JsonCursor *in)
@@ -97,10 +115,13 @@ take_escape(JsonCursor *in)
 
 	if (take(in, "\\u0000"))
 		return fail(in, JSON_NUL);
-	if (found != NULL || in->leniency & JSON_ALLOW_ESCAPES) {
+	if (found != NULL) {
 		in->at += 2;
-		return found != NULL ? (uint8_t) meant[found - written] : '?';
+		return (uint8_t) meant[found - written];
 	}
+	if (in->leniency & JSON_ALLOW_C_SYNTAX &&
+	    (in->at[1] != 'u' || in->at + 2 == in->end || !g_ascii_isxdigit(in->at[2])))
+		return take_c_escape(in);
 	if (!take_code_unit(in, &high))
 		return fail(in, JSON_BAD_ESCAPE);
 	if (high < 0xd800 || high > 0xdfff)
@@ -133,7 +154,8 @@ take_string(JsonCursor *in)
 void
 json_unquote(GString *out, VmqBytes token)
 {
-	JsonCursor in = json_cursor((VmqBytes){token.data + 1, token.size - 2}, 0, 0);
+	JsonCursor in =
+		json_cursor((VmqBytes){token.data + 1, token.size - 2}, 0, JSON_ALLOW_C_SYNTAX);
 
 	while (in.at < in.end) {
 		if (*in.at == '\\')
@@ -163,7 +185,7 @@ take_value(JsonCursor *in)
 	if (take(in, "true") || take(in, "false") || take(in, "null"))
 		return true;
 	in->kind = JSON_NUMBER;
-	return in->leniency & JSON_ALLOW_NUMBERS ? take_lenient_number(in) : take_number(in);
+	return in->leniency & JSON_ALLOW_C_SYNTAX ? take_lenient_number(in) : take_number(in);
 }
 
 static bool

@@ -2,9 +2,8 @@
 /*
  * json.h - checks JSON (RFC 8259) token by token, without allocating, and quotes strings
  *
- * json-glib accepts comments and any depth, drops one of two objects, reads 010 as 8, and cuts a string
- * at \u0000. So text from outside passes a JsonCursor, which also refuses \u0000 and half a surrogate
- * pair. The caller checks that the text is UTF-8.
+ * A JsonCursor also refuses \u0000 and half a surrogate pair. The caller checks that the text is UTF-8.
+ * <internal/json_tree.h> builds a tree from the tokens.
  *
  * Plugins and tools link their own copy (libjson.la). Threads: any.
  */
@@ -14,11 +13,11 @@
 
 #define JSON_MAX_DEPTH 64
 
-/* Spellings that JSON does not have, but json-glib reads. */
+/* Spellings that JSON does not have, but that programs write which join strings to make it. */
 typedef enum {
 	JSON_ALLOW_CONTROLS = 1 << 0, /* in strings, without an escape */
-	JSON_ALLOW_ESCAPES = 1 << 1,  /* all but \u0000 */
-	JSON_ALLOW_NUMBERS = 1 << 2,  /* any letters, digits, signs and dots */
+	JSON_ALLOW_C_SYNTAX =
+		1 << 1, /* other escapes; any letters, digits, signs and dots as a number */
 } JsonLeniency;
 
 typedef enum {
@@ -69,7 +68,7 @@ bool json_cursor_finish(JsonCursor *in);
 
 const char *json_fault_describe(JsonFault fault);
 
-/* Appends the content of a name or string that was read without JSON_ALLOW_ESCAPES. */
+/* Appends the content of a name or string that a cursor has read. */
 void json_unquote(GString *out, VmqBytes token);
 
 /* Control characters that JSON allows in a string, but that a terminal may act on. */

@@ -19,8 +19,8 @@ from lib.wait import wait_until
 
 STACK_BYTES = (512 << 10) * shadow()    # the thread sanitizer keeps its own state in the stack of each thread
 DEEP = "[" * 12000      # so many fit into a token
-# json-glib takes the quote behind these escapes for a part of them, so to it the brackets are in no string.
-TEXTS = ["[" * 1000 + "]" * 1000, '{"a":' * 1000 + "1" + "}" * 1000,     # the most that is parsed
+# A lax parser can misread these escapes, quotes and comments, and then finds brackets outside of strings.
+TEXTS = ["[" * 64 + "]" * 64, '{"a":' * 64 + "1" + "}" * 64,     # the most that is parsed
          DEEP, '{"a":' * 8000, '{"a":["\\u1",",%s"]}' % DEEP, '{"a":["\\ud800",",%s"]}' % DEEP,
          "{'a':['\"'," + DEEP, '{"a":/*"*/' + DEEP, '{"a":' + "[']'," * 9000]
 
@@ -55,7 +55,7 @@ def a_request_at_the_control_socket_is_nested(_):
         for text in TEXTS:
             operator.socket.sendall(text.encode() + b"\n")
             assert operator.rest()[0]["type"] == "error", text[:20]
-        for text in ("{'command':'status'} /* lenient */", json.dumps({"command": "clients", "client": "\U0001F600["}),
+        for text in (json.dumps({"command": "clients", "client": "\U0001F600["}),
                      json.dumps({"command": "publish", "topic": "a", "payload": "'\\u1" + DEEP})):
             operator.socket.sendall(text.encode() + b"\n")
             assert all(line["type"] != "error" for line in operator.rest()), text[:20]

@@ -2,11 +2,13 @@
 /*
  * fuzz-body.c - reads any bytes as the body of a request to /api/v1
  *
- * Rights are checked on what strict.c has read, and the command gets what json-glib reads from the
+ * Rights are checked on what strict.c has read, and the command gets what the daemon reads from the
  * request. So both must see the same topic.
  */
 #include "arguments.h"
 #include "strict.h"
+
+#include <internal/json_tree.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -54,7 +56,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (request == NULL)
 		return 0;
 
-	g_autoptr(JsonNode) again = json_from_string(request, NULL);
+	g_autoptr(JsonNode) again = json_tree_read(vmq_bytes(request), NULL);
 
 	g_assert(again != NULL && g_str_equal(get_topic(body), get_topic(again)));
 	return 0;

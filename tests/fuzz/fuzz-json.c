@@ -3,17 +3,11 @@
  * fuzz-json.c - reads any bytes as JSON, with each leniency
  *
  * json-glib must accept what passes without a leniency, and find the same content in each string.
- * It must go no deeper than json_tree_is_safe() has promised.
+ * vmq_json_read() must accept it, too, or place its mistake within the text.
  */
 #include "base/json.h"
 
 #include <internal/json_tree.h>
-
-#define SHALLOW 3
-
-/* NULL without a sanitizer. */
-void __lsan_disable(void) __attribute__((weak)); /* NOLINT: the names are the sanitizer's */
-void __lsan_enable(void) __attribute__((weak));  /* NOLINT */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -55,35 +49,18 @@ is_valid(VmqBytes text, JsonLeniency leniency)
 	return json_cursor_finish(&in);
 }
 
-static void
-on_open(int *depth)
+static bool
+is_read(VmqBytes text, JsonRules rules)
 {
-	g_assert(++*depth <= SHALLOW);
-}
+	JsonMistake mistake;
+	g_autoptr(JsonNode) root = vmq_json_read(text, &rules, &mistake);
 
-static void
-on_close(int *depth)
-{
-	--*depth;
-}
-
-static void
-watch_depth(VmqBytes text)
-{
-	g_autoptr(JsonParser) parser = json_parser_new();
-	int depth = 0;
-
-	g_signal_connect_swapped(parser, "array-start", G_CALLBACK(on_open), &depth);
-	g_signal_connect_swapped(parser, "object-start", G_CALLBACK(on_open), &depth);
-	g_signal_connect_swapped(parser, "array-end", G_CALLBACK(on_close), &depth);
-	g_signal_connect_swapped(parser, "object-end", G_CALLBACK(on_close), &depth);
-
-	/* json-glib 1.6 forgets to free a node for some malformed texts. */
-	if (__lsan_disable != NULL)
-		__lsan_disable();
-	json_tree_load(parser, text, NULL);
-	if (__lsan_enable != NULL)
-		__lsan_enable();
+	if (root != NULL)
+		return true;
+	g_assert(*mistake.cause != '\0' && mistake.line > 0 && mistake.column > 0);
+	g_assert(mistake.character.size == 0 ||
+	         mistake.character.data + mistake.character.size <= text.data + text.size);
+	return false;
 }
 
 int
@@ -92,11 +69,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	VmqBytes text = {data, size};
 	bool     is_strict = is_valid(text, 0);
 
-	for (unsigned leniency = 1; leniency < 2 * JSON_ALLOW_NUMBERS; leniency++)
+	for (unsigned leniency = 1; leniency < 2 * JSON_ALLOW_C_SYNTAX; leniency++)
 		g_assert(is_valid(text, leniency) || !is_strict);
-	if (is_strict && g_utf8_validate_len((const char *) data, size, NULL))
+	if (is_strict && g_utf8_validate_len((const char *) data, size, NULL)) {
 		compare(text);
-	if (json_tree_is_safe(text, SHALLOW))
-		watch_depth(text);
+		g_assert(is_read(text, (JsonRules){JSON_MAX_DEPTH, .allows_repeats = true}));
+	}
+	is_read(text, (JsonRules){.max_depth = 3, .max_members = 3, .max_values = 20});
+	is_read(text, (JsonRules){JSON_MAX_DEPTH, .allows_controls = true, .allows_c_syntax = true,
+	                          .allows_repeats = true});
 	return 0;
 }

@@ -209,10 +209,10 @@ no_macro_reads_the_monotonic_clock_twice()
 	sources src plugins | xargs grep -HnE '(MIN|MAX|CLAMP)[(][^;]*(clock_monotonic_.s|g_get_monotonic_time)[(]'
 }
 
-# These parsers call themselves for each level of a text. src/conf/yaml.c reads events, and counts the levels.
+# These parsers call themselves for each level of a text. src/conf/yaml.c and src/base/json_tree.c count the levels.
 no_parser_is_called_without_a_limit_of_depth()
 {
-	sources include src plugins contrib | grep -v '^include/internal/json_tree[.]h$' |
+	sources include src plugins contrib |
 		search_code 'json_parser_load_|json_from_string|json_[a-z_]*(from|deserialize)_data|yaml_parser_load|g_variant_parse'
 }
 
@@ -398,7 +398,6 @@ check no_macro_reads_the_monotonic_clock_twice src/run/twice.c
 
 echo 'node = json_from_string(text, NULL);' | example plugins/x/bare.c
 echo 'json_parser_load_from_data(parser, text, -1, NULL);' | example src/control/bare.c
-echo 'json_parser_load_from_data(parser, text, -1, NULL);' | example include/internal/json_tree.h
 echo 'node = json_tree_read(text, NULL);' | example src/control/right.c
 check no_parser_is_called_without_a_limit_of_depth plugins/x/bare.c src/control/bare.c
 

@@ -4,7 +4,6 @@
 #include "unit.h"
 
 #include <glib/gstdio.h>
-#include <internal/json_tree.h>
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/evp.h>
@@ -582,13 +581,20 @@ START_TEST(an_rsa_key_with_the_exponent_1_is_refused)
 }
 END_TEST
 
-/* json-glib 1.6 leaks the string, and anybody can send a token's header. */
-START_TEST(a_wrong_surrogate_pair_does_not_reach_the_parser)
+START_TEST(a_token_may_have_lax_json_but_no_nul_or_wrong_surrogate_pair)
 {
-	ck_assert(json_tree_is_safe(vmq_bytes("\"\\ud800\\udc00 \\uDBFF\\uDFFF\""), 1));
-	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\udc00\\udc00\""), 1));
-	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\ud800\\udbff\""), 1));
-	ck_assert(!json_tree_is_safe(vmq_bytes("\"\\ud800\\ue000\""), 1));
+	static const char *const lax[] = {"\"a\tb\"", "\"\\'\"", "010", "\"\\uDBFF\\uDFFF\""};
+	static const char *const wrong[] = {"\"\\0\"", "\"\\udc00\\udc00\"", "\"\\ud800\\udbff\"",
+	                                    "\"\\ud800\\ue000\""};
+	g_autoptr(Keys) keys = load_key(NULL);
+
+	for (size_t i = 0; i < 2 * G_N_ELEMENTS(lax); i++) {
+		g_autofree char *header = g_strdup_printf("{\"alg\":\"HS256\",\"x\":%s}",
+		                                          (i % 2 ? wrong : lax)[i / 2]);
+		g_autofree char *token = make_token(header, ALICE, NULL, SECRET);
+
+		ck_assert_msg((*try_token(keys, token) != '\0') == i % 2, "%s", header);
+	}
 }
 END_TEST
 
@@ -604,4 +610,4 @@ UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           spaces_do_not_make_a_short_secret_long_enough,
           a_key_that_is_meant_for_something_else_verifies_nothing,
           an_rsa_key_with_the_exponent_1_is_refused,
-          a_wrong_surrogate_pair_does_not_reach_the_parser)
+          a_token_may_have_lax_json_but_no_nul_or_wrong_surrogate_pair)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test-json.c - which characters json_quote() escapes, and that its result can be read again */
+/* test-json.c - which characters json_quote() escapes, and which texts vmq_json_read() accepts */
 #include "base/json.h"
 
 #include "unit.h"
+
+#include <internal/json_tree.h>
 
 #define ALL_ESCAPES (JSON_ESCAPE_DEL | JSON_ESCAPE_C1)
 
@@ -67,6 +69,79 @@ START_TEST(every_character_but_nul_is_read_back)
 }
 END_TEST
 
-UNIT_MAIN("json", quotes_backslashes_and_c0_controls_are_always_escaped,
+/* The tree as JSON, or the mistake. The result is valid until the next call. */
+static const char *
+read_by(const char *text, JsonRules rules)
+{
+	static char result[800];
+	JsonMistake mistake;
+	g_autoptr(JsonNode) root = vmq_json_read(vmq_bytes(text), &rules, &mistake);
+	g_autofree char *found =
+		root != NULL ? json_to_string(root, FALSE)
+			     : g_strdup_printf("%s:%u:%u: %s", mistake.member, mistake.line,
+	                                       mistake.column, mistake.cause);
+
+	g_strlcpy(result, found, sizeof(result));
+	return result;
+}
+
+START_TEST(each_limit_is_exact_and_its_mistake_has_a_place)
+{
+	const JsonRules rules = {.max_depth = 2, .max_members = 2, .max_values = 5};
+
+	ck_assert_str_eq(read_by("{\"a\":[1,2],\n\"b\":3}", rules), "{\"a\":[1,2],\"b\":3}");
+	ck_assert_str_eq(read_by("{\"ä\":[1,[", rules), "ä[1]:1:10: this is nested deeper than 2");
+	ck_assert_str_eq(read_by("{\"a\":1,\"b\":2,\n\"c\"", rules),
+	                 ":2:4: there are more than 2 members");
+	ck_assert_str_eq(read_by("[1,2,3,4,5]", rules), "[4]:1:11: there are more than 5 values");
+	ck_assert_str_eq(read_by("[\"\xe9", rules), ":1:3: this is not UTF-8");
+	ck_assert_str_eq(read_by("", rules), ":1:1: a value of JSON is expected");
+}
+END_TEST
+
+START_TEST(lax_spellings_need_their_rule)
+{
+	static const char *const cases[][2] = {
+		{"[\"a\nb\"]", "[\"a\\nb\"]"},
+		{"[\"\\'\\q\\ü\\101\"]", "[\"'qüA\"]"},
+		{"[\"C:\\users\"]", "[\"C:users\"]"},
+		{"[010,0x1f,- 5]", "[8,31,-5]"},
+		{"[.5,1.]", "[0.5,1.0]"},
+		{"{\"a\":1,\"a\":2}", "{\"a\":2}"},
+	};
+	static const char *const wrong[] = {
+		"[NaN]",  "[-Infinity]", "[--1]",         "[-]",         "[1e]",
+		"[True]", "[\"a\\0b\"]", "[\"\\u0000\"]", "[\"\\377\"]", "[\"\\u12\"]",
+		"['a']",  "[1] /* a */", "[1,]"};
+	const JsonRules strict = {.max_depth = 1};
+	const JsonRules lax = {.max_depth = 1,
+	                       .allows_controls = true,
+	                       .allows_c_syntax = true,
+	                       .allows_repeats = true};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+		ck_assert_str_eq(read_by(cases[i][0], lax), cases[i][1]);
+		ck_assert_ptr_null(vmq_json_read(vmq_bytes(cases[i][0]), &strict, NULL));
+	}
+	for (size_t i = 0; i < G_N_ELEMENTS(wrong); i++)
+		ck_assert_msg(vmq_json_read(vmq_bytes(wrong[i]), &lax, NULL) == NULL, "%s",
+		              wrong[i]);
+}
+END_TEST
+
+START_TEST(an_integer_beyond_64_bits_does_not_wrap_around)
+{
+	g_autoptr(JsonNode) most = json_tree_read(vmq_bytes("9223372036854775807"), NULL);
+	g_autoptr(JsonNode) more = json_tree_read(vmq_bytes("18446744073709551617"), NULL);
+
+	ck_assert(json_node_get_value_type(most) == G_TYPE_INT64 &&
+	          json_node_get_int(most) == INT64_MAX);
+	ck_assert(json_node_get_double(more) > 1e19);
+}
+END_TEST
+
+UNIT_MAIN("json", each_limit_is_exact_and_its_mistake_has_a_place, lax_spellings_need_their_rule,
+          an_integer_beyond_64_bits_does_not_wrap_around,
+          quotes_backslashes_and_c0_controls_are_always_escaped,
           each_flag_escapes_only_its_own_characters, nothing_behind_the_text_is_read,
           every_character_but_nul_is_read_back)

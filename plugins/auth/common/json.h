@@ -2,7 +2,7 @@
 /*
  * json.h - reads JSON that a client has sent
  *
- * json-glib alone would accept any depth, and would cut a string at a NUL.
+ * Issuers and services may write control characters in strings, and escapes and numbers as in C.
  */
 #pragma once
 

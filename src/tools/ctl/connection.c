@@ -17,7 +17,7 @@
 
 struct Connection {
 	FILE       *stream;
-	JsonParser *parser;
+	JsonNode   *tree; /* of `line` */
 	char       *line;
 	size_t      room; /* of `line` */
 };
@@ -62,7 +62,6 @@ connection_open(const char *path, GError **error)
 	Connection *connection = g_new0(Connection, 1);
 
 	connection->stream = fdopen(fd, "r+");
-	connection->parser = json_parser_new();
 	return connection;
 }
 
@@ -72,7 +71,7 @@ connection_close(Connection *connection)
 	if (connection == NULL)
 		return;
 	fclose(connection->stream);
-	g_object_unref(connection->parser);
+	g_clear_pointer(&connection->tree, json_node_unref);
 	free(connection->line);
 	g_free(connection);
 }
@@ -118,9 +117,8 @@ connection_read(Connection *connection, const char **text, GError **error)
 		set_lost(connection, error);
 		return NULL;
 	}
-	if (!json_tree_load(connection->parser, vmq_bytes(connection->line), error))
-		return NULL;
-	node = json_parser_get_root(connection->parser);
+	g_clear_pointer(&connection->tree, json_node_unref);
+	node = connection->tree = json_tree_read(vmq_bytes(connection->line), NULL);
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node) ||
 	    !json_object_has_member(json_node_get_object(node), "type")) {
 		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,

@@ -31,7 +31,7 @@ tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
 check_PROGRAMS += tests/fuzz/fuzz-users
 tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER) plugins/auth/common/json.c \
 	plugins/auth/password/salted.c
-tests_fuzz_fuzz_users_LDADD = $(FUZZ_MAIN) libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+tests_fuzz_fuzz_users_LDADD = $(FUZZ_MAIN) libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 tests_fuzz_fuzz_users_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_users_CFLAGS = $(vibemqctl_CFLAGS)
 EXTRA_DIST += tests/fuzz/corpus/users.tar.xz

@@ -6,6 +6,7 @@
 #include "tools/offline/strict.h"
 
 #include <internal/json_tree.h>
+#include <vibemq/text.h>
 
 #define MAX_EXACT_DOUBLE (INT64_C(1) << 53)
 #define BASE64           "_base64"
@@ -174,6 +175,8 @@ read_number(JsonNode *node, const char *name, uint64_t *value, GError **error)
 		*value = (uint64_t) json_node_get_int(node);
 		return true;
 	}
+	if (json_node_get_value_type(node) == G_TYPE_DOUBLE && json_node_get_double(node) >= 0x1p63)
+		return refuse(error, name, "is too large: write it in quotes");
 
 	const char *text = json_node_get_string(node);
 
@@ -245,28 +248,43 @@ read_member(const char *name, JsonNode *node, Record *record, GPtrArray *memory,
 	return refuse(error, name, "is not the name of a field");
 }
 
+/* The result follows the words "the line". */
+static char *
+describe_mistake(const JsonMistake *mistake)
+{
+	const char *name = vmq_text_find_invisible(mistake->character);
+
+	if (mistake->kind == MISTAKE_ENCODING)
+		return g_strdup("is not UTF-8");
+	if (mistake->kind == MISTAKE_REPEAT)
+		return g_strdup("has a field twice");
+	if (mistake->character.size == 0)
+		return g_strdup("ends within its object: each object has to be in one line");
+	if (mistake->kind == MISTAKE_TRAILING && name == NULL)
+		return g_strdup("goes on after its object: each object needs a line of its own");
+	return g_strdup_printf("is not JSON. Parse error in column %u%s%s: %s", mistake->column,
+	                       name != NULL ? ", at " : "", name != NULL ? name : "",
+	                       mistake->cause);
+}
+
 bool
 line_read(const char *line, Record *record, bool *is_sealed, GPtrArray *memory, GError **error)
 {
-	g_autoptr(JsonNode) node = NULL;
-	JsonObjectIter iter;
-	const char    *name;
-	JsonNode      *value;
-	unsigned         n_members;
-	g_autofree char *fault = strict_find_fault(line, &n_members);
+	const JsonRules rules = {.max_depth = 8, .allows_controls = true};
+	JsonMistake     mistake;
+	g_autoptr(JsonNode) node = vmq_json_read(vmq_bytes(line), &rules, &mistake);
+	g_autofree char *fault = node == NULL ? describe_mistake(&mistake) : NULL;
+	JsonObjectIter   iter;
+	const char      *name;
+	JsonNode        *value;
 
-	if (fault != NULL)
+	if (node == NULL)
 		return refuse(error, "the line", fault);
-	node = json_tree_read(vmq_bytes(line), error);
-	if (node == NULL && *error != NULL)
-		return false;
-	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
+	if (!JSON_NODE_HOLDS_OBJECT(node))
 		return refuse(error, "the line", "is not an object of JSON");
 
 	JsonObject *object = json_node_get_object(node);
 
-	if (json_object_get_size(object) != n_members)
-		return refuse(error, "the line", "has a field twice");
 	if (!json_object_has_member(object, "type"))
 		return refuse(error, "type", "is missing");
 	*record = (Record){0};

@@ -8,7 +8,7 @@ liboffline_la_SOURCES = \
 	src/tools/offline/unpack.c src/tools/offline/unpack.h \
 	src/tools/offline/strict.c src/tools/offline/strict.h
 liboffline_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/persist
-liboffline_la_LIBADD = libjson.la libsegment.la libjournal.la libwal.la libmqtt.la $(GLIB_LIBS) $(JSON_LIBS)
+liboffline_la_LIBADD = libsegment.la libjournal.la libwal.la libmqtt.la $(GLIB_LIBS) $(JSON_LIBS)
 vibemq_journal_SOURCES = src/tools/offline/main.c
 vibemq_journal_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/persist
 vibemq_journal_LDADD = liboffline.la libtext.la $(GLIB_LIBS)

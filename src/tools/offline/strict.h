@@ -9,11 +9,5 @@
 
 #include <vibemq/types.h>
 
-/*
- * What is wrong with a line of JSON, in words that follow "the line", to be freed. If it is NULL,
- * *n_members is the number of fields that the outermost object has in the text.
- */
-char *strict_find_fault(const char *line, unsigned *n_members);
-
 /* Also without padding, with newlines, and in the alphabet for URLs. NULL if it is not valid. */
 uint8_t *strict_decode_base64(const char *text, size_t *size);
