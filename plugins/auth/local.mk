@@ -14,7 +14,6 @@ libauth_la_SOURCES = \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
-	plugins/auth/common/base64.c plugins/auth/common/base64.h \
 	plugins/auth/common/checks.c plugins/auth/common/checks.h \
 	plugins/auth/common/denials.c plugins/auth/common/denials.h \
 	plugins/auth/common/fair_queue.c plugins/auth/common/fair_queue.h \

@@ -51,6 +51,8 @@ make_number(char *text)
 {
 	char *end, *digits = *text == '-' ? g_strchug(text + 1) : text;
 
+	if (!g_ascii_isdigit(*digits) && *digits != '.')
+		return NULL;
 	errno = 0;
 
 	gint64 whole = g_ascii_strtoll(text, &end, 0);
@@ -60,9 +62,7 @@ make_number(char *text)
 
 	double real = g_ascii_strtod(text, &end);
 
-	return *end == '\0' && !g_ascii_isalpha(*digits)
-	               ? json_node_init_double(json_node_alloc(), real)
-	               : NULL;
+	return *end == '\0' ? json_node_init_double(json_node_alloc(), real) : NULL;
 }
 
 static JsonNode *

@@ -1,7 +1,7 @@
 # src/base: floor 1, GLib, json-glib and libc only
 READER_FILES = src/base/text.c src/base/text.h src/base/text_priv.h src/base/text_artifacts.c \
 	src/base/text_file.c src/base/text_pem.c src/base/denial.c src/base/nearest.c \
-	src/base/json.c src/base/json_tree.c
+	src/base/json.c src/base/json_tree.c src/base/base64.c include/internal/base64.h
 
 noinst_LTLIBRARIES += libbase.la
 libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
@@ -23,6 +23,10 @@ libtext_la_LIBADD = $(GLIB_LIBS) $(JSON_LIBS)
 
 noinst_LTLIBRARIES += libjson.la
 libjson_la_SOURCES = src/base/json.c src/base/json.h
+
+check_PROGRAMS += tests/fuzz/fuzz-base64
+tests_fuzz_fuzz_base64_LDADD = $(FUZZ_MAIN) libtext.la $(GLIB_LIBS)
+tests_fuzz_fuzz_base64_LDFLAGS = $(FUZZ_LINKING)
 
 check_PROGRAMS += tests/fuzz/fuzz-json
 tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
@@ -56,6 +60,10 @@ tests_unit_test_metrics_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_metrics_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_text_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_text_CFLAGS = $(UNIT_CFLAGS)
+
+check_PROGRAMS += tests/unit/test-base64
+tests_unit_test_base64_LDADD = $(BASE_TEST_LIBS)
+tests_unit_test_base64_CFLAGS = $(UNIT_CFLAGS)
 
 check_PROGRAMS += tests/unit/test-rate
 tests_unit_test_rate_LDADD = $(UNIT_LIBS)

@@ -17,6 +17,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/acl.tar.xz \
 	tests/fuzz/corpus/catalog.tar.xz \
 	tests/fuzz/corpus/backup.tar.xz \
+	tests/fuzz/corpus/base64.tar.xz \
 	tests/fuzz/corpus/block.tar.xz \
 	tests/fuzz/corpus/envelope.tar.xz \
 	tests/fuzz/corpus/body.tar.xz \

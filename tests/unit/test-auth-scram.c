@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/base64.h"
 #include "password/scram.h"
 #include "unit.h"
 
+#include <internal/base64.h>
 #include <string.h>
 
 /* RFC 7677, 3: user "user", password "pencil". */
@@ -22,7 +22,7 @@ make_verifier(const char *password)
 	uint8_t       salt[SCRAM_MAX_SALT];
 	size_t        size;
 
-	ck_assert(base64_decode(SALT, strlen(SALT), salt, sizeof salt, &size));
+	ck_assert(vmq_base64_decode(vmq_bytes(SALT), BASE64_STRICT, salt, sizeof salt, &size));
 	ck_assert(scram_verifier_make(&verifier, password, (VmqBytes){salt, size}, 4096));
 	return verifier;
 }
@@ -92,7 +92,7 @@ START_TEST(a_proof_with_one_changed_bit_is_refused)
 	uint8_t proof[SCRAM_KEY_BYTES];
 	size_t  size;
 
-	ck_assert(base64_decode(PROOF, strlen(PROOF), proof, sizeof proof, &size));
+	ck_assert(vmq_base64_decode(vmq_bytes(PROOF), BASE64_STRICT, proof, sizeof proof, &size));
 	for (unsigned bit = 0; bit < 8 * SCRAM_KEY_BYTES; bit++) {
 		proof[bit / 8] ^= (uint8_t) (1u << bit % 8);
 

@@ -110,9 +110,9 @@ START_TEST(lax_spellings_need_their_rule)
 		{"{\"a\":1,\"a\":2}", "{\"a\":2}"},
 	};
 	static const char *const wrong[] = {
-		"[NaN]",  "[-Infinity]", "[--1]",         "[-]",         "[1e]",
-		"[True]", "[\"a\\0b\"]", "[\"\\u0000\"]", "[\"\\377\"]", "[\"\\u12\"]",
-		"['a']",  "[1] /* a */", "[1,]"};
+		"[NaN]",       "[+inf]", "[-Infinity]", "[--1]",         "[-]",
+		"[1e]",        "[True]", "[\"a\\0b\"]", "[\"\\u0000\"]", "[\"\\377\"]",
+		"[\"\\u12\"]", "['a']",  "[1] /* a */", "[1,]"};
 	const JsonRules strict = {.max_depth = 1};
 	const JsonRules lax = {.max_depth = 1,
 	                       .allows_controls = true,

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "password/argon2_hash.h"
 
-#include "common/base64.h"
-
 #include <argon2.h>
+#include <internal/base64.h>
 #include <openssl/crypto.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -65,7 +64,7 @@ read_bytes(const char *text, uint8_t *bytes, size_t *size)
 	g_autofree char *padded =
 		g_strdup_printf("%s%.*s", text, (int) ((4 - strlen(text) % 4) % 4), "===");
 
-	return base64_decode(padded, strlen(padded), bytes, MAX_BYTES, size);
+	return vmq_base64_decode(vmq_bytes(padded), BASE64_STRICT, bytes, MAX_BYTES, size);
 }
 
 static const char *

@@ -2,12 +2,12 @@
 #include "password/hash.h"
 
 #include "password/argon2_hash.h"
-#include "common/base64.h"
 #include "password/salted.h"
 #include "password/scram.h"
 
 #include <crypt.h>
 #include <errno.h>
+#include <internal/base64.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <string.h>
@@ -57,10 +57,10 @@ parse_mosquitto(const char *text, MosquittoHash *hash)
 	size_t      digest_size;
 
 	return dollar != NULL &&
-	       base64_decode(salt, (size_t) (dollar - salt), hash->salt, MAX_SALT,
-	                     &hash->salt_size) &&
-	       base64_decode(dollar + 1, strlen(dollar + 1), hash->digest, DIGEST_SIZE,
-	                     &digest_size) &&
+	       vmq_base64_decode((VmqBytes){(const uint8_t *) salt, (size_t) (dollar - salt)},
+	                         BASE64_STRICT, hash->salt, MAX_SALT, &hash->salt_size) &&
+	       vmq_base64_decode(vmq_bytes(dollar + 1), BASE64_STRICT, hash->digest, DIGEST_SIZE,
+	                         &digest_size) &&
 	       digest_size == DIGEST_SIZE;
 }
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "password/scram.h"
 
-#include "common/base64.h"
 #include "password/saslprep.h"
 #include "common/wipe.h"
 
+#include <internal/base64.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -81,12 +81,12 @@ scram_verifier_parse(const char *text, ScramVerifier *verifier)
 	guint64 iterations = g_ascii_strtoull(fields[0], NULL, 10);
 
 	if (iterations < SCRAM_MIN_ITERATIONS || iterations > SCRAM_MAX_ITERATIONS ||
-	    !base64_decode(fields[1], strlen(fields[1]), verifier->salt, SCRAM_MAX_SALT,
-	                   &verifier->salt_size) ||
-	    !base64_decode(fields[2], strlen(fields[2]), verifier->stored_key, SCRAM_KEY_BYTES,
-	                   &stored_size) ||
-	    !base64_decode(fields[3], strlen(fields[3]), verifier->server_key, SCRAM_KEY_BYTES,
-	                   &server_size) ||
+	    !vmq_base64_decode(vmq_bytes(fields[1]), BASE64_STRICT, verifier->salt, SCRAM_MAX_SALT,
+	                       &verifier->salt_size) ||
+	    !vmq_base64_decode(vmq_bytes(fields[2]), BASE64_STRICT, verifier->stored_key,
+	                       SCRAM_KEY_BYTES, &stored_size) ||
+	    !vmq_base64_decode(vmq_bytes(fields[3]), BASE64_STRICT, verifier->server_key,
+	                       SCRAM_KEY_BYTES, &server_size) ||
 	    stored_size != SCRAM_KEY_BYTES || server_size != SCRAM_KEY_BYTES)
 		return false;
 	verifier->iterations = (unsigned) iterations;
@@ -350,7 +350,7 @@ read_final(const Scram *scram, const char *message, char **without_proof,
 	g_autofree char *encoded = take_comma(&in) ? take(&in, 'p') : NULL;
 
 	if (encoded == NULL || *in.at != '\0' ||
-	    !base64_decode(encoded, strlen(encoded), proof, SCRAM_KEY_BYTES, &size) ||
+	    !vmq_base64_decode(vmq_bytes(encoded), BASE64_STRICT, proof, SCRAM_KEY_BYTES, &size) ||
 	    size != SCRAM_KEY_BYTES)
 		return MALFORMED;
 	if (strcmp(binding, header) != 0)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "postgresql/pg_rows.h"
 
-#include "common/base64.h"
 #include "common/wipe.h"
 #include "password/hash.h"
 #include "password/salted.h"
+
+#include <internal/base64.h>
 
 const char *const pg_column_names[PG_N_COLUMNS] = {
 	"password_hash", "salt", "is_superuser", "username",    "permission",   "action",
@@ -53,10 +54,11 @@ join_pbkdf2(const char *digest, const char *iterations, const char *salt, bool i
 	char    hex[2 * SALTED_MAX_BYTES + 1];
 
 	if (!g_ascii_isdigit(*iterations) ||
-	    !base64_decode(key, strlen(key), key_bytes, sizeof(key_bytes), &size) ||
+	    !vmq_base64_decode(vmq_bytes(key), BASE64_STRICT, key_bytes, sizeof(key_bytes),
+	                       &size) ||
 	    (key_size != 0 && size != key_size) ||
-	    (!is_text_salt &&
-	     !base64_decode(salt, strlen(salt), salt_bytes, sizeof(salt_bytes), &salt_size)))
+	    (!is_text_salt && !vmq_base64_decode(vmq_bytes(salt), BASE64_STRICT, salt_bytes,
+	                                         sizeof(salt_bytes), &salt_size)))
 		return NULL;
 	for (size_t i = 0; i < size; i++)
 		g_snprintf(hex + 2 * i, 3, "%02x", key_bytes[i]);

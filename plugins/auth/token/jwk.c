@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "token/jwk.h"
 
-#include "common/base64.h"
-
+#include <internal/base64.h>
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
@@ -93,14 +92,10 @@ jwk_is_for_encryption(JsonObject *jwk)
 static bool
 read_bytes(JsonObject *jwk, const char *key, uint8_t *bytes, size_t max_size, size_t *size)
 {
-	g_autofree char *text = g_strdup(json_get_string(jwk, key));
-	size_t           length = text != NULL ? strlen(text) : 0;
+	const char *text = json_get_string(jwk, key);
 
-	while (length > 0 && text[length - 1] == '=')
-		length--;
 	return text != NULL &&
-	       base64url_decode(g_strdelimit(g_strdelimit(text, "+", '-'), "/", '_'), length, bytes,
-	                        max_size, size);
+	       vmq_base64_decode(vmq_bytes(text), BASE64_LAX, bytes, max_size, size);
 }
 
 /* Frees `numbers`. NULL if OpenSSL does not accept them. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "token/jwt.h"
 
-#include "common/base64.h"
 #include "token/signature.h"
 #include "common/wall_clock.h"
 
+#include <internal/base64.h>
 #include <math.h>
 #include <string.h>
 
@@ -18,7 +18,8 @@ read_part(const char *text, size_t length)
 	g_autofree uint8_t *bytes = g_malloc(length + 1);
 	size_t              size;
 
-	if (!base64url_decode(text, length, bytes, length, &size))
+	if (!vmq_base64_decode((VmqBytes){(const uint8_t *) text, length}, BASE64_URL, bytes,
+	                       length, &size))
 		return NULL;
 	return json_read_object((VmqBytes){bytes, size});
 }
@@ -132,8 +133,9 @@ jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result)
 		result->why = "the token is longer than 16 KiB";
 		return NULL;
 	}
-	if (dot == NULL || !base64url_decode(dot + 1, (size_t) (end - dot - 1), signature,
-	                                     sizeof(signature), &size))
+	if (dot == NULL ||
+	    !vmq_base64_decode((VmqBytes){(const uint8_t *) dot + 1, (size_t) (end - dot - 1)},
+	                       BASE64_URL, signature, sizeof(signature), &size))
 		return NULL;
 	result->why = check_header(header);
 	if (result->why != NULL)

@@ -4,6 +4,8 @@
 
 #include "rules/sql_table.h"
 
+#include <internal/base64.h>
+
 typedef enum { BINARY_SIGNED, BINARY_UNSIGNED, BINARY_FLOAT } BinaryKind;
 
 typedef struct {
@@ -18,58 +20,57 @@ note_fault(sqlite3_context *context, const char *fault)
 	((QueryNotes *) sqlite3_user_data(context))->decoding_fault = fault;
 }
 
-/* The alphabet for URLs is accepted, too. */
-static int
-read_base64_digit(char digit)
-{
-	if (g_ascii_isalpha(digit))
-		return g_ascii_isupper(digit) ? digit - 'A' : digit - 'a' + 26;
-	if (g_ascii_isdigit(digit))
-		return digit - '0' + 52;
-	return digit == '+' || digit == '-' ? 62 : digit == '/' || digit == '_' ? 63 : -1;
-}
-
-/* Each digit has `width` bits: 4 or 6. Returns false if the text is invalid. */
+/* Line breaks may stand anywhere, and `separators` between the pairs of digits. */
 static bool
-decode(sqlite3_context *context, sqlite3_value *value, unsigned width, const char *separators)
+decode_hex(VmqBytes text, const char *separators, uint8_t *bytes, size_t *size)
 {
-	const char *text = (const char *) sqlite3_value_text(value);
-	int         size = sqlite3_value_bytes(value), n = 0, digit = 0;
-	unsigned    bits = 0, n_bits = 0, n_padding = 0;
-	bool        is_separator[UINT8_MAX + 1] = {false};
+	bool   is_separator[UINT8_MAX + 1] = {false};
+	size_t n_digits = 0;
 
-	if (text == NULL)
-		return true;
 	for (; *separators != '\0'; separators++)
 		is_separator[(uint8_t) *separators] = !g_ascii_isxdigit(*separators);
-	while (size > 0 && (text[size - 1] == '\0' || g_ascii_isspace(text[size - 1])))
-		size--;
-	for (; width == 6 && size > 0 && text[size - 1] == '='; size--)
-		n_padding++;
+	for (const uint8_t *at = text.data; at < text.data + text.size; at++) {
+		int digit = g_ascii_xdigit_value((char) *at);
 
-	uint8_t *bytes = sqlite3_malloc(size + 1);
+		if (*at == '\r' || *at == '\n' || (n_digits % 2 == 0 && is_separator[*at]))
+			continue;
+		if (digit < 0)
+			return false;
+		if (n_digits++ % 2 == 0)
+			bytes[*size] = (uint8_t) (digit << 4);
+		else
+			bytes[(*size)++] |= (uint8_t) digit;
+	}
+	return n_digits % 2 == 0;
+}
+
+/* Decodes hexadecimal digits, or Base64 if `separators` is NULL. False: the text is invalid. */
+static bool
+decode(sqlite3_context *context, sqlite3_value *value, const char *separators)
+{
+	const Base64Form form = BASE64_LAX | BASE64_EMPTY | BASE64_SPARE_BITS;
+	const uint8_t   *data = sqlite3_value_text(value);
+	VmqBytes         text = {data, (size_t) sqlite3_value_bytes(value)};
+	size_t           size = 0;
+
+	if (data == NULL)
+		return true;
+	while (text.size > 0 &&
+	       (data[text.size - 1] == '\0' || g_ascii_isspace(data[text.size - 1])))
+		text.size--;
+
+	uint8_t *bytes = sqlite3_malloc64(text.size + 1);
 
 	if (bytes == NULL) {
 		sqlite3_result_error_nomem(context);
 		return true;
 	}
-	for (int i = 0; i < size && digit >= 0; i++) {
-		if (text[i] == '\r' || text[i] == '\n' ||
-		    (n_bits == 0 && is_separator[(uint8_t) text[i]]))
-			continue;
-		digit = width == 4 ? g_ascii_xdigit_value(text[i]) : read_base64_digit(text[i]);
-		bits = (bits & 0xff) << width | (unsigned) digit;
-		n_bits += width;
-		if (n_bits >= 8) {
-			n_bits -= 8;
-			bytes[n++] = (uint8_t) (bits >> n_bits);
-		}
-	}
-	if (digit < 0 || n_bits == width || (n_padding > 0 && 2 * n_padding != n_bits)) {
+	if (separators != NULL ? !decode_hex(text, separators, bytes, &size)
+	                       : !vmq_base64_decode(text, form, bytes, text.size, &size)) {
 		sqlite3_free(bytes);
 		return false;
 	}
-	sqlite3_result_blob(context, bytes, n, sqlite3_free);
+	sqlite3_result_blob64(context, bytes, size, sqlite3_free);
 	return true;
 }
 
@@ -78,14 +79,14 @@ sql_unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	const char *separators = argc > 1 ? (const char *) sqlite3_value_text(argv[1]) : " ";
 
-	if (separators != NULL && !decode(context, argv[0], 4, separators))
+	if (separators != NULL && !decode(context, argv[0], separators))
 		note_fault(context, "unhex() got text that is not pairs of hexadecimal digits");
 }
 
 void
 sql_unbase64(sqlite3_context *context, G_GNUC_UNUSED int argc, sqlite3_value **argv)
 {
-	if (!decode(context, argv[0], 6, ""))
+	if (!decode(context, argv[0], NULL))
 		note_fault(context, "unbase64() got text that is not Base64");
 }
 

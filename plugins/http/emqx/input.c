@@ -2,6 +2,8 @@
 /* input.c - parses the path, query, credentials and body of a request for EMQX's API */
 #include "input.h"
 
+#include <internal/base64.h>
+
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX     10000
 
@@ -60,15 +62,14 @@ GStrv
 input_read_basic(VmqBytes value)
 {
 	g_autofree char *field = g_strndup((const char *) value.data, value.size);
-	gsize            size = 0;
+	g_autofree char *pair = g_malloc0(value.size + 1);
+	const size_t     skip = strlen("Basic ");
+	size_t           size;
 
-	if (field == NULL ||
-	    !g_regex_match_simple("^(?i:basic) +[A-Za-z0-9+/]+={0,2}$", field, G_REGEX_RAW, 0))
+	if (field == NULL || g_ascii_strncasecmp(field, "Basic ", skip) != 0 ||
+	    !vmq_base64_decode(vmq_bytes(field + skip + strspn(field + skip, " ")), BASE64_STRICT,
+	                       (uint8_t *) pair, value.size, &size))
 		return NULL;
-
-	g_autofree guchar *bytes = g_base64_decode(strrchr(field, ' ') + 1, &size);
-	g_autofree char   *pair = g_strndup((const char *) bytes, size);
-
 	return strlen(pair) == size && strchr(pair, ':') != NULL ? g_strsplit(pair, ":", 2) : NULL;
 }
 

@@ -10,6 +10,8 @@
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
 
+#include <internal/base64.h>
+
 const VmqArgument compose_arguments[] = {
 	{.name = "topic",
          .value = "TOPIC",
@@ -44,16 +46,6 @@ get_bytes(const GByteArray *array)
 	                                       : vmq_bytes("");
 }
 
-/* GLib would skip what it does not understand. */
-static bool
-is_base64(const char *text)
-{
-	size_t size = strspn(text, G_CSET_A_2_Z G_CSET_a_2_z G_CSET_DIGITS "+/");
-	size_t padding = strspn(text + size, "=");
-
-	return text[size + padding] == '\0' && padding <= 2 && (size + padding) % 4 == 0;
-}
-
 /* Reads the argument NAME or NAME_base64. Without either, *bytes stays NULL. */
 static bool
 read_binary(const VmqRequest *request, const char *name, GByteArray **bytes, VmqAnswer *answer)
@@ -64,16 +56,18 @@ read_binary(const VmqRequest *request, const char *name, GByteArray **bytes, Vmq
 
 	if (text != NULL && encoded != NULL)
 		return refuse(answer, other, "give either this or the text, not both");
-	if (encoded != NULL && !is_base64(encoded))
-		return refuse(answer, other, "write base64 in one line, with + / and padding");
 	if (text != NULL)
 		*bytes = g_byte_array_new_take((uint8_t *) g_strdup(text), strlen(text));
-	if (encoded != NULL) {
-		gsize    size = 0;
-		uint8_t *data = g_base64_decode(encoded, &size);
+	if (encoded == NULL)
+		return true;
 
-		*bytes = g_byte_array_new_take(data, size);
-	}
+	size_t              size = strlen(encoded);
+	g_autofree uint8_t *data = g_malloc(size + 1);
+
+	if (!vmq_base64_decode(vmq_bytes(encoded), BASE64_EMPTY | BASE64_SPARE_BITS, data, size,
+	                       &size))
+		return refuse(answer, other, "write base64 in one line, with + / and padding");
+	*bytes = g_byte_array_new_take(g_steal_pointer(&data), size);
 	return true;
 }
 

@@ -5,6 +5,7 @@
 #include "password/hash.h"
 #include "password/salted.h"
 
+#include <internal/base64.h>
 #include <string.h>
 #include <vibemq/text.h>
 
@@ -189,12 +190,12 @@ take_hash(ImportedUser *user, const char *hash, const char *salt, const Hashing 
 static const char *
 take_packed_plain(ImportedUser *user, const char *text)
 {
-	gsize              size;
-	g_autofree guchar *bytes = g_base64_decode(text, &size);
-	g_autofree char   *again = g_base64_encode(bytes, size);
-	g_autofree char   *copy = NULL;
+	size_t              size = strlen(text);
+	g_autofree uint8_t *bytes = g_malloc(size);
+	g_autofree char    *copy = NULL;
 
-	if (size > PACKED_SALT_BYTES && g_str_equal(again, text) && !looks_like_digest(again))
+	if (vmq_base64_decode(vmq_bytes(text), BASE64_STRICT, bytes, size, &size) &&
+	    size > PACKED_SALT_BYTES && !looks_like_digest(text))
 		copy = g_strndup((char *) bytes + PACKED_SALT_BYTES, size - PACKED_SALT_BYTES);
 	if (copy == NULL || !g_utf8_validate_len(copy, size - PACKED_SALT_BYTES, NULL))
 		return "this export of EMQX 4 seems to have no plain password here: check "

@@ -3,8 +3,8 @@
 #include "tools/offline/line.h"
 
 #include "base/quote.h"
-#include "tools/offline/strict.h"
 
+#include <internal/base64.h>
 #include <internal/json_tree.h>
 #include <vibemq/text.h>
 
@@ -194,14 +194,15 @@ read_string(JsonNode *node, const char *name, bool is_base64, VmqBytes *value, G
 		return refuse(error, name, "is not a string");
 	if (value->data != NULL)
 		return refuse(error, name, "is there both as text and in base64");
-	if (is_base64)
-		value->data = strict_decode_base64(text, &value->size);
-	else
-		*value = vmq_bytes(g_strdup(text));
-	if (value->data == NULL)
-		return refuse(error, name, "is not valid base64");
-	g_ptr_array_add(memory, (gpointer) value->data);
-	return true;
+
+	uint8_t *bytes = (uint8_t *) g_strdup(text);
+
+	g_ptr_array_add(memory, bytes);
+	*value = (VmqBytes){bytes, strlen(text)};
+	return !is_base64 ||
+	       vmq_base64_decode(vmq_bytes(text), BASE64_LAX | BASE64_EMPTY, bytes, value->size,
+	                         &value->size) ||
+	       refuse(error, name, "is not valid base64");
 }
 
 /* Returns NULL if there is no field of this name. */

@@ -5,8 +5,7 @@ liboffline_la_SOURCES = \
 	src/tools/offline/line.c src/tools/offline/line.h \
 	src/tools/offline/load.c src/tools/offline/load.h \
 	src/tools/offline/repack.c src/tools/offline/repack.h \
-	src/tools/offline/unpack.c src/tools/offline/unpack.h \
-	src/tools/offline/strict.c src/tools/offline/strict.h
+	src/tools/offline/unpack.c src/tools/offline/unpack.h
 liboffline_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/persist
 liboffline_la_LIBADD = libsegment.la libjournal.la libwal.la libmqtt.la $(GLIB_LIBS) $(JSON_LIBS)
 vibemq_journal_SOURCES = src/tools/offline/main.c
