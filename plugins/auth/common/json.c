@@ -26,12 +26,15 @@ json_read_object(VmqBytes text)
 char *
 json_explain(const char *text, unsigned *line)
 {
-	JsonMistake mistake = {.cause = "it is not an object of JSON", .line = 1};
+	JsonMistake mistake = {.line = 1};
 	g_autoptr(JsonNode) root = read_lax(vmq_bytes(text), true, &mistake);
 	const char *name = vmq_text_find_invisible(mistake.character);
 
 	*line = mistake.line;
-	return name != NULL ? g_strconcat("there is ", name, NULL) : g_strdup(mistake.cause);
+	if (root != NULL)
+		return g_strdup("it is not an object of JSON");
+	return name != NULL ? g_strconcat("there is ", name, NULL)
+	                    : g_strconcat("the JSON is not valid: ", mistake.cause, NULL);
 }
 
 bool
