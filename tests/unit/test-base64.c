@@ -4,14 +4,16 @@
 
 #include <internal/base64.h>
 
+#define MAX_BYTES 3
+
 /* The bytes, or "refused". The result is valid until the next call. */
 static const char *
 decode(const char *text, Base64Form form)
 {
-	static char bytes[4];
+	static char bytes[16];
 	size_t      size;
 
-	if (!vmq_base64_decode(vmq_bytes(text), form, (uint8_t *) bytes, sizeof(bytes) - 1, &size))
+	if (!vmq_base64_decode(vmq_bytes(text), form, (uint8_t *) bytes, MAX_BYTES, &size))
 		return "refused";
 	bytes[size] = '\0';
 	return bytes;

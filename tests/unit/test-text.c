@@ -77,7 +77,7 @@ START_TEST(what_cannot_be_read_is_named_with_its_line)
 }
 END_TEST
 
-START_TEST(random_keys_keep_their_bytes)
+START_TEST(random_keys_without_a_byte_order_mark_keep_their_bytes)
 {
 	g_autoptr(GRand) random = g_rand_new_with_seed(1);
 
@@ -86,6 +86,8 @@ START_TEST(random_keys_keep_their_bytes)
 
 		for (size_t i = 0; i < sizeof(key); i++)
 			key[i] = (uint8_t) g_rand_int(random);
+		if (key[0] + key[1] == 0xff + 0xfe)
+			continue;
 
 		g_autoptr(VmqText) text =
 			vmq_text_new((VmqBytes){key, sizeof(key)}, "f", VMQ_TEXT_OR_BYTES, NULL);
@@ -234,7 +236,8 @@ START_TEST(a_cr_does_not_take_a_line_out_of_a_comment)
 END_TEST
 
 UNIT_MAIN("text", every_encoding_and_end_of_lines_gives_the_same_lines,
-          what_cannot_be_read_is_named_with_its_line, random_keys_keep_their_bytes,
+          what_cannot_be_read_is_named_with_its_line,
+          random_keys_without_a_byte_order_mark_keep_their_bytes,
           a_password_keeps_its_spaces_and_doubts_are_told, files_are_read_up_to_their_limit,
           pem_is_repaired_and_der_is_named, a_block_of_pem_that_was_turned_off_stays_off,
           a_cr_does_not_take_a_line_out_of_a_comment,
