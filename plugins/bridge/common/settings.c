@@ -206,7 +206,7 @@ read_password(RemoteSettings *settings, const VmqConf *conf, GError **error)
 	}
 
 	g_autoptr(VmqText) text =
-		vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_PASSWORD_FILE_BYTES, &cause);
+		vmq_text_load(path, VMQ_TEXT_PLAIN, MAX_PASSWORD_FILE_BYTES, &cause);
 
 	if (text == NULL) {
 		vmq_conf_set_error(conf, error, "password_file", "%s", cause->message);
