@@ -25,6 +25,8 @@ Rebuild plugins that use deprecated names or ABI 3:
 "Remove sync: 1s from a cluster with a secret":
   options.yaml: {"sync: <always|1s>": "sync: <always|1s|1s>"}
 Shorten a token_file of over 4 MiB, and a psk_file of over 256 MiB:
+Save files as UTF-8 if the check refuses their encoding:
+Write | before a query that has a -- comment:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
 Check WebSocket listeners behind a local proxy:
@@ -55,5 +57,6 @@ Replace four deprecated metrics:
   names.txt: [metric vibemq_held_back_total, metric vibemq_held_up_total, metric vibemq_workers_impatient_total,
               metric vibemq_workers_turning]
 Read first_expires_s to watch all TLS files:
+Send plain JSON to the control socket:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:
