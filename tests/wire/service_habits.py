@@ -11,7 +11,7 @@ from lib.habits import (DOWN, GO_AUTH, NO, PROXY, answer_topic, await_questions,
 from lib.layers import certified, tls
 from lib.secure import Authority
 from lib.shelves import counter
-from lib.tap import reason_codes, run, test
+from lib.tap import reason_codes, run, test, within
 from lib.users import login, resume, take, write_users
 from lib.wait import wait_until
 
@@ -295,6 +295,7 @@ def the_message_of_a_client_that_has_gone_outlasts_an_outage_unless_its_will_is_
 
 @test
 @reason_codes
+@within(90)
 def a_question_is_repeated_a_few_times_and_not_for_ever():
     with started("vibemq", rights_cache="0s") as broker:
         ann = login(broker, "ann")
