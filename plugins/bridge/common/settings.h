@@ -43,7 +43,7 @@ typedef struct {
 	char        *password_doubt; /* a warning about the password file; NULL: none */
 	char        *checksum;       /* of all options, and of the files that they name */
 	char        *route_checksum; /* of the first host and port, and the topics */
-	char        *old_route_checksum; /* the same before 0.8.0 */
+	char        *old_route_checksum; /* the same for the former ID of notes */
 	Service      service;        /* SERVICE_AUTO: the address does not tell */
 	RemoteLimits limits;
 	bool         has_max_rate; /* it is set, perhaps to 0 */

@@ -5,7 +5,6 @@
 #include "common/topics.h"
 #include "setup/handshake.h"
 
-#include <stdatomic.h>
 #include <string.h>
 
 #include <internal/inside.h>
@@ -29,22 +28,13 @@ struct Notes {
 	VmqHost   *host;
 	GPtrArray *topics;
 	char      *name, *client_id;
-	char      *filters;  /* the topic of that note */
-	char      *root;     /* "$bridge/ID" */
-	char      *old_root; /* the same with the old ID; NULL: the two are equal */
-	VmqStamp   lost;     /* of that note; 0: there is none */
-	uint64_t   mark;     /* of the journal, behind the last own note */
+	char      *filters;     /* the topic of that note */
+	char      *root;        /* "$bridge/ID" */
+	char      *former_root; /* the same with the former ID; NULL: the two are equal */
+	VmqStamp   lost;        /* of that note; 0: there is none */
+	uint64_t   mark;        /* of the journal, behind the last own note */
 	bool       may_clear, is_in_cluster;
 };
-
-/* Which ID this process uses. The state only moves down this list. */
-typedef enum {
-	NAMING_UNDECIDED, /* the present ID, as no old note or old node was seen so far */
-	NAMING_OLD,       /* the old ID, which other nodes may still need */
-	NAMING_FINAL,     /* the present ID; an old note is renamed when it arrives */
-} Naming;
-
-static _Atomic Naming naming;
 
 static char *
 make_root(const char *route_checksum, const char *name)
@@ -53,12 +43,6 @@ make_root(const char *route_checksum, const char *name)
 	g_autofree char *id = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
 
 	return g_strdup_printf(NOTES_ROOT "%.*s", ID_SIZE, id);
-}
-
-static const char *
-get_root(const Notes *notes)
-{
-	return notes->old_root != NULL && naming == NAMING_OLD ? notes->old_root : notes->root;
 }
 
 Notes *
@@ -73,7 +57,7 @@ notes_new(VmqHost *host, const RemoteSettings *settings)
 	notes->filters = g_strconcat(BY_NAME, settings->name, NULL);
 	notes->root = make_root(settings->route_checksum, settings->name);
 	if (!g_str_equal(settings->old_route_checksum, settings->route_checksum))
-		notes->old_root = make_root(settings->old_route_checksum, settings->name);
+		notes->former_root = make_root(settings->old_route_checksum, settings->name);
 	return notes;
 }
 
@@ -85,7 +69,7 @@ notes_free(Notes *notes)
 	g_free(notes->client_id);
 	g_free(notes->filters);
 	g_free(notes->root);
-	g_free(notes->old_root);
+	g_free(notes->former_root);
 	g_free(notes);
 }
 
@@ -104,27 +88,17 @@ begins_with(VmqBytes bytes, const char *text)
 }
 
 static VmqMsg *
-find_below(const char *root, const char *kind, const char *key)
-{
-	g_autofree char *topic = g_strconcat(root, kind, key, NULL);
-
-	return strlen(topic) <= UINT16_MAX ? notes_look_up(topic) : NULL;
-}
-
-static VmqMsg *
 find_note(const Notes *notes, const char *kind, const char *key)
 {
-	const char *root = get_root(notes);
-	VmqMsg     *note = find_below(root, kind, key);
+	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
 
-	/* Another node may have renamed it already. */
-	return note == NULL && root != notes->root ? find_below(notes->root, kind, key) : note;
+	return strlen(topic) <= UINT16_MAX ? notes_look_up(topic) : NULL;
 }
 
 static VmqRetainedScan *
 scan_notes(const Notes *notes, const char *kind)
 {
-	g_autofree char *filter = g_strconcat(get_root(notes), kind, "#", NULL);
+	g_autofree char *filter = g_strconcat(notes->root, kind, "#", NULL);
 
 	return vmq_retained_scan_new(notes->host, filter);
 }
@@ -174,7 +148,7 @@ is_trace(const VmqMsg *note)
 static void
 write_note(const Notes *notes, const char *kind, const char *key, const VmqMsg *msg)
 {
-	g_autofree char *topic = g_strconcat(get_root(notes), kind, key, NULL);
+	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
 	char             text[TEXT_SIZE];
 	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
 
@@ -231,46 +205,23 @@ notes_is_brought(const Notes *notes, const VmqMsg *msg)
 	return g_strcmp0(vmq_msg_get_client_id(msg), notes->client_id) == 0;
 }
 
-/* ---- the old ID ---- */
-
-void
-notes_use_old_id(void)
-{
-	Naming expected = NAMING_UNDECIDED;
-
-	atomic_compare_exchange_strong(&naming, &expected, NAMING_OLD);
-}
-
-bool
-notes_have_old_id(void)
-{
-	return naming == NAMING_OLD;
-}
-
-void
-notes_end_old_id(void)
-{
-	naming = NAMING_FINAL;
-}
+/* ---- the former ID ---- */
 
 static bool
-is_old_note(const Notes *notes, const VmqMsg *msg)
+is_former_note(const Notes *notes, const VmqMsg *msg)
 {
-	return notes->old_root != NULL && begins_with(vmq_msg_get_topic(msg), notes->old_root) &&
+	return notes->former_root != NULL &&
+	       begins_with(vmq_msg_get_topic(msg), notes->former_root) &&
 	       vmq_msg_get_payload(msg).size > 0 && vmq_msg_get_client_id(msg) == NULL;
 }
 
 /*
  * A renamed note keeps its stamp, which is compared with those of messages. So it also replaces no
- * later note, and several nodes may rename it. The old one is removed first, as the store may be full.
+ * later note, and several nodes may rename it. The former one is removed first, as the store may be full.
  */
 static void
-adopt_old_note(const Notes *notes, const VmqMsg *note)
+rename_note(const Notes *notes, const VmqMsg *note)
 {
-	notes_use_old_id();
-	if (naming != NAMING_FINAL)
-		return;
-
 	g_autofree char *rest = read_key(notes, "", note);
 	g_autofree char *topic = g_strconcat(notes->root, rest, NULL);
 
@@ -285,22 +236,22 @@ adopt_old_note(const Notes *notes, const VmqMsg *note)
 }
 
 static void
-on_old_topic(VmqMsg *msg, void *notes)
+on_former_topic(VmqMsg *msg, void *notes)
 {
-	if (is_old_note(notes, msg))
-		adopt_old_note(notes, msg);
+	if (is_former_note(notes, msg))
+		rename_note(notes, msg);
 }
 
 void
-notes_adopt_old(Notes *notes)
+notes_rename_former(Notes *notes)
 {
-	if (notes->old_root == NULL)
+	if (notes->former_root == NULL)
 		return;
 
-	g_autofree char *filter = g_strconcat(notes->old_root, "/#", NULL);
+	g_autofree char *filter = g_strconcat(notes->former_root, "/#", NULL);
 	VmqRetainedScan *scan = vmq_retained_scan_new(notes->host, filter);
 
-	while (vmq_retained_scan_part(scan, on_old_topic, notes))
+	while (vmq_retained_scan_part(scan, on_former_topic, notes))
 		continue;
 	vmq_retained_scan_free(scan);
 }
@@ -350,8 +301,8 @@ notes_watch(const Notes *notes, const VmqMsg *msg)
 {
 	VmqBytes topic = vmq_msg_get_topic(msg);
 
-	if (is_old_note(notes, msg))
-		adopt_old_note(notes, msg);
+	if (is_former_note(notes, msg))
+		rename_note(notes, msg);
 	if (vmq_msg_get_origin(msg) != NULL || begins_with(topic, NOTES_ROOT))
 		return;
 
@@ -489,7 +440,7 @@ write_own(Notes *notes, const char *topic, VmqBytes payload)
 void
 notes_set_own(Notes *notes, const char *name, VmqBytes payload)
 {
-	g_autofree char *topic = g_strconcat(get_root(notes), OWN, name, NULL);
+	g_autofree char *topic = g_strconcat(notes->root, OWN, name, NULL);
 
 	write_own(notes, topic, payload);
 }
@@ -626,7 +577,7 @@ notes_add_ahead(const Notes *notes, GHashTable *keys, const char *key)
 	if (!g_hash_table_add(keys, g_strdup(key)))
 		return;
 
-	g_autofree char *topic = g_strconcat(get_root(notes), AHEAD, key, NULL);
+	g_autofree char *topic = g_strconcat(notes->root, AHEAD, key, NULL);
 
 	vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(topic),
 	                                     .payload = vmq_bytes("1"),
@@ -695,7 +646,7 @@ notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
 	for (guint i = 0; i < all->len; i++) {
 		const Notes *notes = all->pdata[i];
 
-		if (begins_with(topic, notes->root) || is_old_note(notes, msg) ||
+		if (begins_with(topic, notes->root) || is_former_note(notes, msg) ||
 		    (begins_with(topic, notes->filters) && topic.size == strlen(notes->filters)))
 			return;
 	}

@@ -48,18 +48,13 @@ char *notes_key_of(const VmqMsg *msg); /* a copy of its topic */
 Digest notes_digest(const VmqMsg *msg);
 bool   notes_is_brought(const Notes *notes, const VmqMsg *msg);
 
-/* ---- the old ID ---- */
+/* ---- the former ID ---- */
 
 /*
- * Releases before 0.8.0 derive another ID from the same settings. When this process meets such a note
- * or node, all its bridges use the old ID, until notes_end_old_id(). After that, old notes are renamed.
+ * Stored notes can have an ID that was derived differently from the same settings (docs/internals/stored-formats.md).
+ * This renames them. notes_watch() renames those that arrive.
  */
-void notes_use_old_id(void); /* Any worker. It has no effect after the end. */
-bool notes_have_old_id(void);
-void notes_end_old_id(void);
-
-/* Applies this rule to the stored notes. notes_watch() applies it to those that arrive. */
-void notes_adopt_old(Notes *notes);
+void notes_rename_former(Notes *notes);
 
 /* ---- out ---- */
 
