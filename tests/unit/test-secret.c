@@ -19,7 +19,7 @@ START_TEST(each_line_but_comments_is_a_key)
 	Secret secret, alone;
 
 	ck_assert(parse("# old\r\n\n  \t\n" FIRST " \r\n#" FIRST "\n" SECOND, &secret, NULL));
-	ck_assert_uint_eq(secret.n_lines, 2);
+	ck_assert_uint_eq(secret.n_keys, 2);
 	ck_assert(parse(SECOND "\n", &alone, NULL));
 	ck_assert_mem_eq(&secret.keys[1], &alone.keys[0], sizeof(SecretKey));
 	ck_assert(!secret_equal(&secret, &alone));
@@ -40,7 +40,7 @@ START_TEST(keys_for_different_purposes_differ)
 }
 END_TEST
 
-START_TEST(keys_are_those_of_0_8_0)
+START_TEST(keys_are_those_of_the_last_release)
 {
 	Secret secret;
 
@@ -120,7 +120,7 @@ START_TEST(only_a_regular_file_of_reasonable_size_is_read)
 	expect_unreadable(path, "secret:2: this key has 5 characters");
 	ck_assert(g_file_set_contents(path, FIRST, -1, NULL));
 	ck_assert(secret_load(path, &secret, NULL));
-	ck_assert_uint_eq(secret.n_lines, 1);
+	ck_assert_uint_eq(secret.n_keys, 1);
 	g_unlink(path);
 	g_rmdir(dir);
 }
@@ -128,31 +128,21 @@ END_TEST
 
 #define MARK "\xef\xbb\xbf"
 
-/* Whether the node sends with the key that these bytes are, or else accepts it. */
 static bool
-has_key_of(const Secret *secret, VmqBytes line, bool sends)
+is_key_of(const Secret *secret, VmqBytes line)
 {
 	uint8_t link[SECRET_KEY_BYTES];
 
 	secret_derive(line, vmq_bytes(""), "vibemq link", link, sizeof(link));
-	for (unsigned i = 0; i < (sends ? 1 : secret->n_keys); i++)
-		if (memcmp(secret->keys[i].link, link, sizeof(link)) == 0)
-			return true;
-	return false;
+	return secret->n_keys == 1 && memcmp(secret->keys[0].link, link, sizeof(link)) == 0;
 }
 
-START_TEST(files_with_and_without_a_mark_keep_their_keys_and_accept_each_other)
+START_TEST(a_byte_order_mark_is_no_part_of_the_key)
 {
-	Secret plain, marked;
+	Secret marked;
 
-	ck_assert(parse(FIRST "\n", &plain, NULL));
 	ck_assert(parse(MARK FIRST "\r\n", &marked, NULL));
-	ck_assert(has_key_of(&plain, vmq_bytes(FIRST), true));
-	ck_assert(has_key_of(&marked, vmq_bytes(MARK FIRST), true));
-	ck_assert(has_key_of(&plain, vmq_bytes(MARK FIRST), false));
-	ck_assert(has_key_of(&marked, vmq_bytes(FIRST), false));
-	ck_assert(!has_key_of(&plain, vmq_bytes(SECOND), false));
-	ck_assert(!plain.is_unclean && !marked.is_unclean);
+	ck_assert(is_key_of(&marked, vmq_bytes(FIRST)));
 }
 END_TEST
 
@@ -164,22 +154,18 @@ START_TEST(a_comment_behind_a_mark_is_no_key)
 	ck_assert(parse(MARK "# short\n" FIRST, &marked, NULL));
 	ck_assert(secret_equal(&plain, &marked));
 	ck_assert(parse(MARK "# " SECOND "\n" FIRST, &marked, NULL));
-	ck_assert(has_key_of(&marked, vmq_bytes(FIRST), true));
+	ck_assert(secret_equal(&plain, &marked));
 }
 END_TEST
 
-START_TEST(utf16_is_text_unless_its_bytes_have_been_a_key)
+START_TEST(utf16_gives_the_key_of_its_text)
 {
 	gsize            size;
 	g_autofree char *wide = g_convert(MARK FIRST "\r\n", -1, "UTF-16LE", "UTF-8", NULL, &size, NULL);
-	VmqBytes         whole = {(const uint8_t *) wide, size}, one_line = {whole.data, size - 4};
-	Secret           plain, secret;
+	Secret           secret;
 
-	ck_assert(parse(FIRST, &plain, NULL));
-	ck_assert(secret_parse(whole, "secret", &secret, NULL));
-	ck_assert(secret_equal(&plain, &secret) && !secret.is_unclean);
-	ck_assert(secret_parse(one_line, "secret", &secret, NULL));
-	ck_assert(has_key_of(&secret, one_line, true) && secret.is_unclean);
+	ck_assert(secret_parse((VmqBytes){(const uint8_t *) wide, size}, "secret", &secret, NULL));
+	ck_assert(is_key_of(&secret, vmq_bytes(FIRST)));
 }
 END_TEST
 
@@ -198,7 +184,7 @@ START_TEST(random_bytes_keep_their_key)
 		bytes[0] |= 0x80;
 		bytes[sizeof(bytes) - 1] |= 0x80;
 		ck_assert(secret_parse((VmqBytes){bytes, sizeof(bytes)}, "secret", &secret, NULL));
-		ck_assert(has_key_of(&secret, (VmqBytes){bytes, sizeof(bytes)}, true));
+		ck_assert(is_key_of(&secret, (VmqBytes){bytes, sizeof(bytes)}));
 	}
 }
 END_TEST
@@ -223,10 +209,10 @@ START_TEST(a_comment_that_is_long_enough_for_a_key_is_none)
 }
 END_TEST
 
-UNIT_MAIN("secret", files_with_and_without_a_mark_keep_their_keys_and_accept_each_other,
-          a_comment_behind_a_mark_is_no_key, utf16_is_text_unless_its_bytes_have_been_a_key,
-          random_bytes_keep_their_key, each_line_but_comments_is_a_key,
-          keys_for_different_purposes_differ, keys_are_derived_by_hkdf, keys_are_those_of_0_8_0,
+UNIT_MAIN("secret", a_byte_order_mark_is_no_part_of_the_key, a_comment_behind_a_mark_is_no_key,
+          utf16_gives_the_key_of_its_text, random_bytes_keep_their_key,
+          each_line_but_comments_is_a_key, keys_for_different_purposes_differ,
+          keys_are_derived_by_hkdf, keys_are_those_of_the_last_release,
           a_wrong_file_is_refused_with_its_line_and_a_remedy,
           only_a_regular_file_of_reasonable_size_is_read, each_key_depends_on_the_whole_line,
           a_comment_that_is_long_enough_for_a_key_is_none)
