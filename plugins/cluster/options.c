@@ -104,8 +104,6 @@ const VmqOption cluster_options[] = {
 	{.key = "stop_overtime", .type = VMQ_OPTION_DURATION, .fallback = "15s",
 	 .min = 0, .max = 600000,
 	 .help = "what is added to drain_timeout if the nodes that stay still depend on this one"},
-	{.key = "takeover_port", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0, .max = 65000,
-	 .help = "has no effect: stand-ins use the ports of their node"},
 	COORDINATOR_OPTIONS,
 	VMQ_OPTIONS_END,
 };
