@@ -18,7 +18,6 @@
 
 /* ---- records ---- */
 
-/* Version 0.3.0 does not know `own_id`. RECORD_MERGED makes it take the identifiers from the subscriptions. */
 static void
 write_segment(const QueueState *state, const Segment *segment)
 {
@@ -27,24 +26,24 @@ write_segment(const QueueState *state, const Segment *segment)
 
 	if (!owner.is_durable)
 		return;
-	journal_write(
-		&(Record){.type = RECORD_SEGMENT,
-	                  .session = record_addr(owner.addr),
-	                  .key = {segment->name.bytes, sizeof(segment->name)},
-	                  .offset = segment->offset,
-	                  .id = segment->n_skipped,
-	                  .count = segment->n,
-	                  .pinned = segment->n_recorded,
-	                  .size = segment->bytes,
-	                  .stamp = (uint64_t) segment->oldest_ms,
-	                  .message = (uint64_t) segment->expires_ms,
-	                  .time_ms = steady_ms != 0 ? (uint64_t) steady_ms : 1,
-	                  .qos = !segment->has_qos0,
-	                  .own_id = segment->is_merged ? 0 : segment->own_id,
-	                  .flags = segment->is_merged || segment->own_id != 0 ? RECORD_MERGED : 0});
+	journal_write(&(Record){.type = RECORD_SEGMENT,
+	                        .session = record_addr(owner.addr),
+	                        .key = {segment->name.bytes, sizeof(segment->name)},
+	                        .offset = segment->offset,
+	                        .id = segment->n_skipped,
+	                        .count = segment->n,
+	                        .pinned = segment->n_recorded,
+	                        .size = segment->bytes,
+	                        .stamp = (uint64_t) segment->oldest_ms,
+	                        .message = (uint64_t) segment->expires_ms,
+	                        .time_ms = steady_ms != 0 ? (uint64_t) steady_ms : 1,
+	                        .qos = !segment->has_qos0,
+	                        .own_id = segment->is_merged ? 0 : segment->own_id,
+	                        .flags = segment->is_merged ? RECORD_MERGED : 0});
 	*owner.unit = journal_unit();
 }
 
+/* Stored records can have RECORD_MERGED beside an `own_id`. The flag then means nothing. */
 Segment
 sealed_read_record(const ImageRecord *stored)
 {

@@ -5,7 +5,6 @@
 #include "base/container.h"
 #include "core/durable.h"
 #include "core/sink.h"
-#include "journal/follow.h"
 #include "queue/cache.h"
 #include "queue/queue.h"
 #include "queue/totals.h"
@@ -23,9 +22,6 @@
  */
 #define WORD_BYTES   3
 #define NUMBER_BYTES 9
-
-/* When no queue has ended for so long, a round begins. Earlier versions can read the journal again after that. */
-#define ROUND_MS 10000
 
 struct VmqSinkQueue {
 	Queue     queue;
@@ -209,25 +205,14 @@ vmq_sink_queue_new(const char *name, VmqTimer *timer)
 	return self;
 }
 
-static void
-on_round_timer(G_GNUC_UNUSED Timer *timer)
-{
-	if (journal_is_open())
-		follow_need_round();
-}
-
 void
 vmq_sink_queue_free(VmqSinkQueue *self)
 {
-	static Timer round_timer = {.func = on_round_timer};
-
 	if (self == NULL)
 		return;
 	self->timer = NULL;
-	if (journal_is_open()) {
+	if (journal_is_open())
 		queue_end(&self->queue);
-		worker_set_timer(worker_here(), &round_timer, vmq_now_ms() + ROUND_MS);
-	}
 	queue_free(&self->queue);
 	exclude_from_totals(self);
 	vmq_sink_close(self->sink);
