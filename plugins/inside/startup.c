@@ -27,7 +27,6 @@ struct Startup {
 	int64_t          began_ms, asked_ms, claimed_ms;
 };
 
-/* An older node has no member "queueing", but a backlog if it has the session. */
 static void
 on_line(JsonObject *line, void *data)
 {
@@ -35,8 +34,7 @@ on_line(JsonObject *line, void *data)
 	const char *name =
 		json_object_get_string_member_with_default(line, startup->kind->noun, NULL);
 
-	if (name != NULL && json_object_get_boolean_member_with_default(
-				    line, "queueing", json_object_has_member(line, "backlog")))
+	if (name != NULL && json_object_get_boolean_member_with_default(line, "queueing", false))
 		g_hash_table_add(startup->queueing, g_strdup(name));
 	else if (json_object_has_member(line, "queueing"))
 		startup->claimed_ms = vmq_now_ms();
