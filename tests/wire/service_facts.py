@@ -137,7 +137,8 @@ def the_common_name_comes_only_from_a_verified_certificate(broker):
         use_topics(login_with(broker, certificate, at=at))
         assert take_members(broker.service.heard, "cert_common_name") == [name]
         assert take_members(broker.service.questions, "cert_common_name") == [name] * 2
-    broker.source["http"]["members"] = [{"name": "cert_subject", "rename": "cert_common_name"}]
+    broker.source["http"]["members"] = [{"name": "cert_common_name", "rename": ""},
+                                        {"name": "cert_subject", "rename": "cert_common_name"}]
     broker.reload()
     login_with(broker, ["device"])
     assert take_members(broker.service.heard, "cert_common_name") == ["O=Example,CN=7\\, left"]

@@ -9,7 +9,6 @@
 
 #define MAX_SECRET_FILE 16384u
 
-/* A member that is renamed to this replaces it, as configurations from before 0.9.0 expect. */
 #define COMMON_NAME "cert_common_name"
 
 /* The members of each AskKind, as "name=fact" with a fact of list_facts(). "name" is "name=name". */
@@ -341,9 +340,7 @@ change_member(Form *form, const VmqConf *item, GError **error)
 			continue;
 		is_known = true;
 		json_object_remove_member(members, name);
-		if (json_object_has_member(members, rename) &&
-		    !(g_str_equal(rename, COMMON_NAME) &&
-		      g_str_equal(json_get_string(members, rename), COMMON_NAME)))
+		if (json_object_has_member(members, rename))
 			return fail(item, error, "rename", "another member has this name");
 		if (*rename != '\0')
 			json_object_set_string_member(members, rename, fact);
