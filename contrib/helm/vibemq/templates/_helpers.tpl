@@ -85,10 +85,8 @@ before the pod starts.
 
 {{- define "vibemq.podSecurityContext" -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
-{{- /* After `helm upgrade --reuse-values` from an older chart, the value is missing. */ -}}
-{{- $given := hasKey .Values "podSecurityContext" | ternary .Values.podSecurityContext (dict "runAsUser" 1883 "runAsGroup" 1883 "fsGroup" 1883) -}}
 {{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
-{{- range $key, $value := $given -}}
+{{- range $key, $value := .Values.podSecurityContext -}}
   {{- if or (kindIs "invalid" $value) (and $isOpenShift (eq (toString $value) "1883")) -}}
     {{- $_ := unset $context $key -}}
   {{- else -}}
