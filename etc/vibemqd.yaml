@@ -430,8 +430,6 @@
 #    takeover_after: 5s
     # What is added to drain_timeout if the nodes that stay still depend on this one.
 #    stop_overtime: 15s
-    # This has no effect.
-#    takeover_port: 0
     # Where the cluster map is kept: by the nodes (builtin), in etcd, or in a ConfigMap (kubernetes).
 #    coordinator: builtin
     #etcd: { endpoints: ["https://etcd1:2379"], user: vibemq, password_file: /etc/vibemq/etcd.password }

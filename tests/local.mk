@@ -152,7 +152,6 @@ dist_check_SCRIPTS += tests/cluster/keyed_moves.py
 dist_check_SCRIPTS += tests/cluster/keyed_order.py
 dist_check_SCRIPTS += tests/cluster/keyed_pools.py
 dist_check_SCRIPTS += tests/cluster/keyed_progress.py
-dist_check_SCRIPTS += tests/cluster/last_old_node.py
 dist_check_SCRIPTS += tests/cluster/last_value.py
 dist_check_SCRIPTS += tests/cluster/links.py
 dist_check_SCRIPTS += tests/cluster/login_rights.py

@@ -10,9 +10,6 @@
 #include <vibemq/loop.h>
 #include <vibemq/sink.h>
 
-/* The format of a journal that has such a queue. Earlier versions refuse it, as they would forget the queue. */
-#define VMQ_SINK_QUEUE_FORMAT 4
-
 typedef struct VmqSinkQueue VmqSinkQueue;
 
 /*

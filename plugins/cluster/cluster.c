@@ -804,8 +804,6 @@ on_started(void *data)
 	restart_remember(cluster);
 	if (cluster->move_sessions)
 		cluster_add_capability(cluster, CLUSTER_CAP_MOVES);
-	if (cluster->has_map)
-		cluster_add_capability(cluster, LENDER_CAP);
 	directory_apply(cluster);
 	groups_start(cluster->groups);
 	early_start(cluster->early);

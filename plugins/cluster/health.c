@@ -35,11 +35,8 @@ health_find_down(const Cluster *cluster)
 		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP &&
 		    !g_str_equal(map->members[i].name, cluster->node_id))
 			g_ptr_array_add(names, map->members[i].name);
-
-	/* An earlier version joins without striking its name off. */
 	for (unsigned i = 0; map != NULL && i < map->n_lost; i++)
-		if (map_find_name(map, map->lost[i].name) == NULL &&
-		    !g_str_equal(map->lost[i].name, cluster->node_id))
+		if (!g_str_equal(map->lost[i].name, cluster->node_id))
 			g_ptr_array_add(names, map->lost[i].name);
 	FOR_EACH_PEER (peer, cluster)
 		if (!peer_is_listed(peer) && !peer_has_links(peer) && peer->life != PEER_ALIVE &&
@@ -369,11 +366,10 @@ check(void *state, VmqHealth *health)
 	check_stalls(cluster, health);
 	if (agent == NULL || agent_get_map(agent) == NULL)
 		return;
-	if (member_get_old_node(cluster->member) != NULL)
-		vmq_health_report(health, VMQ_DEGRADED, "old_node",
-		                  "upgrade it, and give it the options of the others",
+	if (member_get_mapless_node(cluster->member) != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "old_node", "give it " CLUSTER_MAP_OPTIONS,
 		                  "%s has no cluster map, so nothing fails over",
-		                  member_get_old_node(cluster->member));
+		                  member_get_mapless_node(cluster->member));
 	check_disks(agent, agent_get_map(agent), health);
 	check_spools(cluster, health);
 	check_journals(cluster, agent, agent_get_map(agent), health);

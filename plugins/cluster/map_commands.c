@@ -166,9 +166,9 @@ find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 	}
 	if (weakness != NULL)
 		return weakness;
-	if (member_get_old_node(cluster->member) != NULL)
-		return g_strdup_printf("%s has no cluster map: upgrade it",
-		                       member_get_old_node(cluster->member));
+	if (member_get_mapless_node(cluster->member) != NULL)
+		return g_strdup_printf("%s has no cluster map: give it " CLUSTER_MAP_OPTIONS,
+		                       member_get_mapless_node(cluster->member));
 	if (agent_get_hold(agent) != HOLD_NONE)
 		return agent_get_hold_text(agent);
 	for (unsigned i = 0; i < map->n_journals; i++) {

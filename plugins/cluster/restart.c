@@ -13,7 +13,7 @@
 #define SELF_NAME "cluster/self"
 
 /*
- * What the journal notes about this node. Little endian; older versions have fewer members.
+ * What the journal notes about this node. Little endian; a stored note may have fewer members.
  * The result of tombstones_get_bytes() follows.
  */
 typedef struct {

@@ -37,8 +37,8 @@
  *    before RECORD_VERSION: nodes tell each other the former, and a node sends no records to one
  *    that reads less than it writes.
  * 4. Units of all versions from 1 on stay readable. Version 2 added NOTE, PROGRESS and RECORD_SINK.
- *    Version 3 added SEGMENT. Only units with such a record have it, and a cluster makes segments only
- *    when all members read them. Version 4 added RECORD_QUEUE, and only units with that have it.
+ *    Version 3 added SEGMENT. Only units with such a record have it. Version 4 added RECORD_QUEUE,
+ *    and only units with that have it.
  *
  * Threads: any.    Memory: a decoded record points into the bytes that it was read from.
  */

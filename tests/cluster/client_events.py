@@ -72,11 +72,11 @@ def only_events_cross_and_only_from_nodes_that_guard_them():
     with cluster.Cluster(1, settings=ON) as nodes:
         watcher, topic = watch(nodes[1], "d"), "$SYS/brokers/n/clients/d/connected"
         watcher.subscribed("end", "$SYS/x", qos=1)
-        for name, caps in ("vibemq", None), ("old", CAPS), ("new", CAPS + " events"):
+        for name, caps in ("vibemq", None), ("vibemqd", CAPS):
             peer = FakePeer(nodes[1], name, caps)
             for one in "$SYS/x", "$SYS/brokers/n/clients/d/other", topic, "end":
                 peer.send(relayed(one.encode(), b"{}", origin=name))
-            if name == "new":
+            if caps:
                 watcher.taken(topic, b"{}")
             watcher.taken("end", b"{}")
 

@@ -5,7 +5,7 @@ import os
 from interop import wire
 from lib import cluster
 from lib.control import ask
-from lib.fake_peer import CAPS, PUSHED, FakePeer
+from lib.fake_peer import CAPS, FIRST_ADDED, PUSHED, FakePeer
 from lib.pair import Pair
 from lib.stalls import routed
 from lib.tap import config, figure, run, test, within
@@ -60,31 +60,21 @@ def so_do_changes_of_shared_subscriptions(nodes):
 @config(n=1, behind_proxy=())
 def filters_are_sent_in_small_parts(nodes):
     """Otherwise clients with very many filters would keep both nodes busy, with nothing else done meanwhile."""
-    parts = take_parts(nodes, 2000, CAPS + " parts")
-    assert max(map(len, parts)) <= 256
-
-
-@test
-@config(n=1, behind_proxy=())
-def an_older_node_gets_all_filters_at_once(nodes):
-    """It uses the first part while it waits for the others, and would keep messages back."""
-    assert [len(part) for part in take_parts(nodes, 2000, CAPS)] == [2000]
-
-
-def take_parts(nodes, n, caps):
-    filters = ["%d" % i for i in range(n)]
+    filters = ["%d" % i for i in range(2000)]
     subscriber = nodes[1].client("s")
     for i in range(0, len(filters), 500):
         subscriber.subscribed(*filters[i:i + 500])
     nodes[1].await_idle()
-    peer, parts = FakePeer(nodes[1], "other", caps), []
+    peer, parts = FakePeer(nodes[1], "other", CAPS), []
     while (kind := wire.P(body := peer.receive_body()).varint()) != PUSHED:
+        if kind >= FIRST_ADDED:
+            continue
         frame = wire.dec_peer(body)
         assert kind == (wire.SUB_UPDATE if parts else wire.SUB_SYNC), frame
         parts.append(frame["added" if parts else "filters"])
     assert sorted(sum(parts, [])) == sorted(filters)
+    assert max(map(len, parts)) <= 256
     peer.socket.close()
-    return parts
 
 
 @test

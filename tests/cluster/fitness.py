@@ -152,19 +152,19 @@ def a_node_does_not_wait_for_the_loopback_address_of_its_own_name(stack):
 
 @test
 @within(240)
-def failover_works_again_after_an_old_stand_in_with_the_name_of_a_running_node_has_ended(stack):
+def failover_works_again_after_a_mapless_node_with_the_name_of_a_running_node_has_ended(stack):
     nodes = stack.enter_context(Nodes(gossip_interval="200ms"))
     await_whole(nodes.nodes)
-    old = Node(4, node_id="node3", copy=False, secret_file=nodes[1].options["secret_file"], gossip_interval="200ms")
-    stack.enter_context(contextlib.closing(old)).start()
+    mapless = Node(4, node_id="node3", copy=False, secret_file=nodes[1].options["secret_file"], gossip_interval="200ms")
+    stack.enter_context(contextlib.closing(mapless)).start()
     wait_until(lambda: all(nodes[i].logged("node node3 has no cluster map") for i in (1, 2)), 60, nodes[1].log)
-    old.kill()
+    mapless.kill()
     await_whole(nodes.nodes)
     leave_session(nodes[2], "meter", qos=2)
     publish(nodes[2], b"kept")
 
     def is_frozen_with_a_replica():
-        """For a minute, the old node counts again whenever the real node3 is late with its gossip."""
+        """For a minute, the mapless node counts again whenever the real node3 is late with its gossip."""
         await_whole(nodes.nodes)
         nodes[2].freeze()
         if nodes[1].map().replicas("node2") and nodes[3].map().replicas("node2"):

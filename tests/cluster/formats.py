@@ -7,7 +7,7 @@ from pathlib import Path
 
 from lib.cluster import await_mesh
 from lib.control import start_vibemqctl
-from lib.fake_peer import CAPS, FakePeer
+from lib.fake_peer import CAPS, WORDS, FakePeer
 from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.verdicts import await_output
@@ -17,8 +17,8 @@ def for_test(one):
     return Secured(**one.config)
 
 
-def greet(node, name, words):
-    fake = FakePeer(node, name, CAPS + words)
+def greet(node, name, words, caps=WORDS):
+    fake = FakePeer(node, name, caps + words)
     fake.await_end()
     fake.socket.close()
     return fake.greeting["trailing"]
@@ -26,7 +26,7 @@ def greet(node, name, words):
 
 @test
 def a_node_names_its_formats_and_accepts_those_that_agree(nodes):
-    for i, words in enumerate(["", " reads=2 writes=2", " reads=3 writes=2", " reads=4 writes=3"]):
+    for i, words in enumerate([" reads=4 writes=2", " reads=2 writes=2", " reads=3 writes=2", " reads=4 writes=3"]):
         assert b" reads=4 writes=2" in greet(nodes[1], "other%d" % i, words)
     assert not nodes[1].logged("another format"), nodes[1].log()
 
@@ -39,7 +39,7 @@ def a_node_that_writes_a_later_format_is_reported(nodes):
 
 @test
 def a_format_that_is_no_number_is_not_trusted(nodes):
-    greet(nodes[1], "odd", " reads=two")
+    greet(nodes[1], "odd", " reads=two writes=2")
     assert nodes[1].logged("node odd has another format of the journal"), nodes[1].log()
 
 
@@ -52,16 +52,10 @@ def release(node, step):
 def a_node_that_is_two_releases_ahead_is_reported(nodes):
     own = nodes[1].status()["version"]
     for i, version in enumerate([release(nodes[1], -1), own, release(nodes[1], 1), "odd"]):
-        assert b" release=" + own.encode() in greet(nodes[1], "near%d" % i, " release=" + version)
+        assert b" release=" + own.encode() in greet(nodes[1], "near%d" % i, " release=" + version, CAPS)
     assert not nodes[1].logged("release apart"), nodes[1].log()
-    greet(nodes[1], "far", " release=" + release(nodes[1], 2))
+    greet(nodes[1], "far", " release=" + release(nodes[1], 2), CAPS)
     assert nodes[1].logged("node far has version %s, .* release apart" % release(nodes[1], 2)), nodes[1].log()
-
-
-@test
-def an_old_node_is_recognised_by_its_capabilities(nodes):
-    greet(nodes[1], "old", " map")
-    assert nodes[1].logged("node old has version 0.5.0 or older"), nodes[1].log()
 
 
 @test

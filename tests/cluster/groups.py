@@ -157,7 +157,7 @@ def a_node_without_a_member_returns_a_message_and_another_member_gets_it(nodes):
     def send(refusals):
         """What node2 would send if it took node1 for a node with a member."""
         try:
-            link = FakePeer(nodes[1], "node2", CAPS + " groups", process_of(nodes[2]))
+            link = FakePeer(nodes[1], "node2", CAPS, process_of(nodes[2]))
         except ConnectionRefusedError:      # it has not noticed yet that the links before have ended
             return
         link.send(relayed(b"a", b"%d" % refusals, origin="node2") + b"MX\x01" + b"\x09" + wire.bstr(FILTER) +

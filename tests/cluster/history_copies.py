@@ -25,7 +25,7 @@ def letters_in_timeline(asked, origin):
 
 
 def forget_ids(node):
-    """Leaves the first losses in the file, as 0.3.0 would save them."""
+    """Leaves the first losses in the file, without IDs, as stored files can have them."""
     lines = [line.split("\t")[1:8] for line in file_of(node).read_text().splitlines()]
     write_history(node, [fields for fields in lines if fields[0] == "event" and fields[2] == "loss"][:5])
 

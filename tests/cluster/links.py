@@ -129,11 +129,11 @@ def a_message_from_a_peer_is_acknowledged_when_it_is_safe_in_the_journal(nodes):
     subscriber.subscribed("t", qos=1)
     with open(journal + ".slow", "w", encoding="ascii"):
         pass
-    link = FakePeer(nodes[1], "stranger", CAPS + " ack", b"\x07")
+    link = FakePeer(nodes[1], "stranger", CAPS, b"\x07")
     assert next_ack(link) == 0
     link.send(relayed(b"t", b"x") + b"MX\x01\x08" + wire.bbytes(wire.varint(1)))
     subscriber.taken("t", b"x")
-    link = FakePeer(nodes[1], "stranger", CAPS + " ack", b"\x07")
+    link = FakePeer(nodes[1], "stranger", CAPS, b"\x07")
     assert next_ack(link) is None, "a crash would lose a message that the peer has forgotten"
     os.unlink(journal + ".slow")
     wait_until(lambda: next_ack(link) == 1, 10, "the acknowledgement")
@@ -743,7 +743,7 @@ SUMS, SLICES = 212, 226     # types of frames
 @test
 def a_node_tells_the_slices_of_the_parts_that_it_is_asked_for(nodes):
     retain(nodes[1], ["kept/%d" % i for i in range(1000)], b"x")
-    stranger = FakePeer(nodes[1], "stranger", CAPS + " sums slices")
+    stranger = FakePeer(nodes[1], "stranger", CAPS)
 
     def next_of(kind):
         return next(body[1:] for body in iter(stranger.receive_body, None) if body[0] == kind)

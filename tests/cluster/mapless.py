@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""mapless.py - three nodes have a cluster map, and node4 has none, as during an upgrade"""
+"""mapless.py - three nodes have a cluster map, and node4 has none"""
 import signal
 
 from lib import cluster, packet as p

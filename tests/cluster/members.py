@@ -206,17 +206,17 @@ def nodes_get_a_map_one_after_the_other_and_then_fail_over(nodes):
 @within(180)
 @config(on_disk=True)
 def a_node_without_a_map_that_comes_later_exchanges_messages_and_sessions(nodes):
-    old = nodes.add(copy=False, claim_timeout="30s").start()
+    mapless = nodes.add(copy=False, claim_timeout="30s").start()
     cluster.await_mesh(nodes.nodes)
-    cluster.await_settled(old)      # else its messages can come twice during a move
+    cluster.await_settled(mapless)      # else its messages can come twice during a move
     await_map(nodes[1], lambda map: "node4 has no cluster map" in map.summary["verdict"])
-    assert "has no cluster map" in vibemqctl(old, "cluster", status=1)
+    assert "has no cluster map" in vibemqctl(mapless, "cluster", status=1)
     leave_session(nodes[1], "c", qos=2)
-    move_around(nodes[1], old, nodes[2], old)
-    publish(old, b"2")
-    nodes.crash(old)
-    del old.options["copy"]
-    old.start()
+    move_around(nodes[1], mapless, nodes[2], mapless)
+    publish(mapless, b"2")
+    nodes.crash(mapless)
+    del mapless.options["copy"]
+    mapless.start()
     await_whole(nodes.nodes)
     take(find_session(nodes[3], "c"), b"2")
 
@@ -225,24 +225,24 @@ def a_node_without_a_map_that_comes_later_exchanges_messages_and_sessions(nodes)
 @within(180)
 @config(on_disk=True, behind_proxy=(1,))
 def a_node_that_gets_a_map_delivers_what_it_has_kept_without_one(nodes):
-    old = nodes.add(copy=False, claim_timeout="30s").start()
+    mapless = nodes.add(copy=False, claim_timeout="30s").start()
     cluster.await_mesh(nodes.nodes)
     leave_session(nodes[1], "c", qos=2)
-    await_known(nodes[1], old)
-    publisher = old.client("")
+    await_known(nodes[1], mapless)
+    publisher = mapless.client("")
     publisher.published("a", b"1", 2)
     links = list(nodes.proxies[1].connections)
     for link in links:
         link.stop()
     publisher.published("a", b"2", 2)
-    nodes.crash(old)
+    nodes.crash(mapless)
     for link in links:
         link.cut()
-    del old.options["copy"]
-    old.start()
+    del mapless.options["copy"]
+    mapless.start()
     await_whole(nodes.nodes)
-    nodes.crash(old)        # a stand-in must find the peers under the same keys
-    await_whole(nodes.without(old))
+    nodes.crash(mapless)        # a stand-in must find the peers under the same keys
+    await_whole(nodes.without(mapless))
     take(find_session(nodes[1], "c"), b"1", b"2")
 
 

@@ -55,7 +55,7 @@ def encrypted(node):
 
 def send(node, name, frame, connection=None):
     """Returns the link when the node has handled the frame."""
-    link = FakePeer(node, name, CAPS + " claims moves reads=1000", connection=connection)
+    link = FakePeer(node, name, CAPS + " moves", connection=connection)
     link.send(frame)
     link.send(wire.varint(wire.PING))
     while (body := link.receive_body()) != wire.varint(wire.PONG):

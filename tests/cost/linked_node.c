@@ -37,7 +37,7 @@ member_get_agent(G_GNUC_UNUSED const Member *member)
 }
 
 const char *
-member_get_old_node(G_GNUC_UNUSED const Member *member)
+member_get_mapless_node(G_GNUC_UNUSED const Member *member)
 {
 	return NULL;
 }

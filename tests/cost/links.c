@@ -146,12 +146,6 @@ link_get_node_id(const Link *link)
 }
 
 bool
-link_reads_records(G_GNUC_UNUSED const Link *link, G_GNUC_UNUSED unsigned format)
-{
-	return true;
-}
-
-bool
 link_can(const Link *link, const char *cap)
 {
 	return g_hash_table_contains(link->caps, cap);
@@ -288,12 +282,6 @@ protection_allows(G_GNUC_UNUSED const Protection *protection, G_GNUC_UNUSED cons
                   G_GNUC_UNUSED bool is_dialled)
 {
 	g_assert_not_reached();
-}
-
-bool
-link_echoes(const Link *link)
-{
-	return link_can(link, "echo");
 }
 
 void

@@ -7,8 +7,7 @@
 #include "cost/members.h"
 #include "relay/groups.h"
 
-/* Without "ack" and "sums" a node sends without waiting for the other one. */
-#define CAPS "1 bigframe props subs2 retsync pushed groups commands parts map"
+#define CAPS CLUSTER_CAPS " " CLUSTER_CAP_MAP
 
 static void
 start_linked_node(unsigned n)
@@ -182,6 +181,23 @@ count_frames(const Link *link, FrameType type)
 	return n;
 }
 
+/* The peer has received no message so far, takes a backlog at once, and has no retained messages. */
+static void
+answer_link(Link *dialled)
+{
+	static const uint64_t sums[VMQ_RETAINED_PARTS];
+	g_autoptr(GByteArray) frames = g_byte_array_new();
+
+	frame_put_ack(frames, 0, 0);
+	frame_put_portion(frames, (FramePortion){0});
+	frame_put_retained_sums(frames, sums);
+
+	VmqBytes rest = wire_view_array(frames);
+
+	for (Frame frame; links_take_frame(&rest, &frame);)
+		dialled->events->on_frame(dialled, &frame, dialled->data);
+}
+
 static Peer *
 measure_link(void)
 {
@@ -189,6 +205,7 @@ measure_link(void)
 
 	cost_start();
 	link_peer(1);
+	answer_link(peer_get_dialled(peer));
 
 	Link *accepted = peer_get_accepted(peer);
 

@@ -11,6 +11,7 @@ import sys
 from interop import wire
 from lib import cluster, packet as p
 from lib.cluster import Node
+from lib.fake_peer import CAPS, PUSHED
 from lib.partner import Partner
 from lib.tap import PATIENCE, config, run, test
 from lib.wait import wait_until
@@ -385,8 +386,8 @@ def accept_link(listener, name, filters):
     link, _ = listener.accept()
     link.recv(1 << 16)      # its Hello
     link.sendall(wire.frame(wire.varint(wire.HELLO_ACK) + wire.bstr(name) + wire.u8(1) +
-                            b"MX\x01\x01" + wire.bstr("1 bigframe props subs2")))
-    link.sendall(wire.peer(wire.SUB_SYNC, filters=filters))
+                            b"MX\x01\x01" + wire.bstr(CAPS)))
+    link.sendall(wire.peer(wire.SUB_SYNC, filters=filters) + wire.frame(wire.varint(PUSHED)))
     return link
 
 

@@ -8,7 +8,12 @@ from lib import cluster, faults
 from lib.tap import PATIENCE
 
 PUSHED = 210        # the type of a frame that a vibemqd node sends behind its filters
-CAPS = "1 bigframe props subs2 retsync pushed"      # the capabilities of a vibemqd node
+FIRST_ADDED = 210   # VibeMQ knows no type from here on
+
+# The capabilities of every vibemqd node, and the same with the formats of its journal.
+WORDS = ("1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions registry echo presence "
+         "room events spread slices asks bounds")
+CAPS = WORDS + " reads=4 writes=2"
 
 
 class FakePeer:
@@ -16,6 +21,7 @@ class FakePeer:
 
     def __init__(self, node, name, caps=None, process=None, connection=None):
         self.socket = connection or socket.create_connection((cluster.address(node.i), cluster.PEER_PORT), 20 * PATIENCE)
+        self.is_vibemqd = caps is not None
         trailer = b"MX\x01\x01" + wire.bstr(caps) if caps is not None else b""
         if process is not None:
             trailer += b"\x07" + wire.bbytes(process)
@@ -44,9 +50,9 @@ class FakePeer:
         return head and self.receive_exactly(int.from_bytes(head, "big"))
 
     def receive(self):
-        """The next frame but Pushed, which must be one that VibeMQ knows; None at the end of the link."""
+        """The next frame that VibeMQ knows; None at the end of the link. Only a vibemqd node may get others."""
         body = self.receive_body()
-        while body and wire.P(body).varint() == PUSHED:
+        while body and self.is_vibemqd and wire.P(body).varint() >= FIRST_ADDED:
             body = self.receive_body()
         return body and wire.dec_peer(body)
 

@@ -12,6 +12,7 @@
 Set the audience of a provider's tokens:
 Open the listeners of a plugin that only refuses:
 List the sites of your web pages:
+Save the cluster's secret as plain UTF-8:
 Say who may connect to a network listener:
   contrib/cluster/node1.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
   contrib/docker/vibemqd.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
@@ -27,6 +28,9 @@ Rebuild plugins that use deprecated names or ABI 3:
 Shorten a token_file of over 4 MiB, and a psk_file of over 256 MiB:
 Save files as UTF-8 if the check refuses their encoding:
 Write | before a query that has a -- comment:
+Remove takeover_port:
+  options.yaml: {"    takeover_port: 0\n": ""}
+Omit cert_common_name before you rename a member to it:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
 Check WebSocket listeners behind a local proxy:
@@ -58,5 +62,6 @@ Replace four deprecated metrics:
               metric vibemq_workers_turning]
 Read first_expires_s to watch all TLS files:
 Send plain JSON to the control socket:
+Set podSecurityContext to the IDs that you want:
 Keep an edited vibemqd.yaml:
 Stop all nodes if they are older than 0.9.1:

@@ -552,8 +552,6 @@ receive(Node *node, uint64_t process, GBytes *message)
 	SegmentMessage msg;
 
 	expect(segment_message_unpack(wire_view(message), &msg), "a message is malformed");
-	if (world.is_old && msg.kind == SEGMENT_KEEP)
-		msg.size = msg.offset = 0;
 	if (world.broken == BREAK_VERSIONS)
 		msg.version = node->map->version;
 	if (world.broken == BREAK_SECOND_ROUND && msg.kind == SEGMENT_WATCH) {

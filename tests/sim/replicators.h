@@ -58,7 +58,6 @@ typedef struct {
 	Break    broken;
 	bool     is_rough;   /* the network */
 	int64_t  delay_ms;   /* of each message */
-	bool     is_old;     /* messages lack the fields that version 0.2.0 does not know */
 	size_t   file_bytes; /* of each segment */
 	unsigned n_open;     /* puts and reads */
 	unsigned n_messages, n_stores, n_removals, n_reads, n_moves, n_late;

@@ -131,7 +131,7 @@ void sim_restore_store(Sim *sim, const Map *map); /* may be NULL */
 /* Starts nodes that are down, or new ones with new names in places that are free. */
 void sim_start(Sim *sim, unsigned nodes);
 void sim_start_twin(Sim *sim, unsigned place, unsigned of); /* with that name and an empty disk */
-void sim_start_upgraded(Sim *sim, unsigned place);          /* with a journal from before the map */
+void sim_start_with_journal(Sim *sim, unsigned place);      /* with a journal from before the map */
 
 /* Each node has one backup of what its disk has synced. False: it is down, or in no cluster. */
 bool sim_back_up(Sim *sim, unsigned node);

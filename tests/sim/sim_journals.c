@@ -544,7 +544,7 @@ void
 sim_add_old_journal(Node *node)
 {
 	Sim     *sim = node->sim;
-	Copy    *copy = get_copy(node, node->old_journal = sim_random(sim));
+	Copy    *copy = get_copy(node, node->found_journal = sim_random(sim));
 	unsigned unit = sim->n_units++;
 
 	g_assert(unit < MAX_UNITS);

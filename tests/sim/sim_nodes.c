@@ -221,17 +221,17 @@ check_own_journal(Sim *sim, Node *node)
 	g_ptr_array_steal_index(node->copies, i);
 	destroy_disk(sim, node);
 	g_ptr_array_add(node->copies, own);
-	node->old_journal = own->journal;
+	node->found_journal = own->journal;
 	node->own_journal = 0;
 }
 
 static FormerCluster
 find_former_cluster(Sim *sim, const Node *node)
 {
-	if (node->old_journal == 0 || sim->config.broken == BREAK_CARRY_ANY)
+	if (node->found_journal == 0 || sim->config.broken == BREAK_CARRY_ANY)
 		return (FormerCluster){0};
 
-	uint64_t cluster = sim_get_journal(sim, node->old_journal)->cluster;
+	uint64_t cluster = sim_get_journal(sim, node->found_journal)->cluster;
 
 	return (FormerCluster){.exists = cluster != 0, .id = cluster};
 }
@@ -268,7 +268,7 @@ start(Sim *sim, Node *node)
 	                    .copies = copies,
 	                    .n_copies = node->state != NULL ? node->copies->len : 0,
 	                    .disk = node->disk,
-	                    .old_journal = node->old_journal,
+	                    .found_journal = node->found_journal,
 	                    .former = find_former_cluster(sim, node)};
 
 	sim_trace(sim, "START %s in place %u", node->name, node->index);
@@ -302,7 +302,7 @@ destroy_disk(Sim *sim, Node *node)
 	g_ptr_array_set_size(node->older_states, 0);
 	g_ptr_array_set_size(node->copies, 0);
 	g_clear_pointer(&node->backup_state, g_bytes_unref);
-	node->disk = node->saved_version = node->old_journal = node->forgotten_version = 0;
+	node->disk = node->saved_version = node->found_journal = node->forgotten_version = 0;
 	for (unsigned i = 0; i < sim->journals->len; i++)
 		sim_check_journal(sim, sim->journals->pdata[i]);
 }
@@ -482,7 +482,7 @@ sim_start_clone(Sim *sim, unsigned place, unsigned of)
 }
 
 void
-sim_start_upgraded(Sim *sim, unsigned place)
+sim_start_with_journal(Sim *sim, unsigned place)
 {
 	g_assert(!sim->nodes[place].exists);
 	create(sim, &sim->nodes[place]);

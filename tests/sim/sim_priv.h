@@ -74,7 +74,7 @@ typedef struct {
 	uint64_t process, last_process; /* 0: it is down */
 	uint64_t disk, last_disk;       /* 0: it has none yet */
 	uint64_t life;                  /* changes with each start and end */
-	uint64_t old_journal;
+	uint64_t found_journal;
 	uint64_t own_journal; /* the active one that it has opened last */
 	bool     is_silent;   /* while it is down */
 

@@ -542,7 +542,7 @@ START_TEST(journals_from_before_the_map_become_journals_of_the_map)
 			.seed = unit_seed(), .n_replicas = 1, .is_external = is_external});
 
 		for (unsigned i = 0; i < 3; i++) {
-			sim_start_upgraded(sim, i);
+			sim_start_with_journal(sim, i);
 			RUN(sim, 50);
 			sim_end(sim, NODE(i), SIM_POWER, SECONDS);
 		}

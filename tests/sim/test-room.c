@@ -101,7 +101,7 @@ START_TEST(a_node_gives_up_only_when_each_peer_has_said_that_it_has_room)
 	g_autoptr(Sim) sim = start_hiding((SimConfig){.n_nodes = 3});
 
 	sim_fill_disk(sim, NODE(0), FOREVER);
-	sim_take_space(sim, NODE(2), SIM_FREE_BYTES); /* its hellos are like those of 0.5.0 */
+	sim_take_space(sim, NODE(2), SIM_FREE_BYTES); /* its hellos tell of no room */
 	expect_kept(sim, 0, 2 * GIVEN_UP_MS);
 	sim_take_space(sim, NODE(2), SIM_FREE_BYTES - SIM_DATA_BYTES);
 	expect_kept(sim, 0, 2 * GIVEN_UP_MS);

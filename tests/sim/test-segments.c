@@ -87,7 +87,6 @@ play(unsigned seed, Break broken)
 	world.is_rough = true;
 	if (seed % 16 == 0 && broken == BREAK_NOTHING)
 		world.file_bytes = 2 * VMQ_SEGMENT_READ_BYTES + 5000;
-	world.is_old = seed % 32 < 8;
 	for (unsigned i = 0; i < STEPS_IN_RUN && world.fault == NULL; i++)
 		step(seed % 2 ? 15 : 80);
 }
@@ -456,7 +455,7 @@ count_shelved(const Node *node)
 	return n;
 }
 
-/* The node does not say that it is slow, as one of an earlier version. */
+/* The node does not say that it is slow. */
 START_TEST(a_late_copy_goes_to_another_node_and_the_late_one_is_avoided_until_it_has_caught_up)
 {
 	for (unsigned slow = 1; slow <= 3; slow++) {

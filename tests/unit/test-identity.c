@@ -3,7 +3,6 @@
 #include "failover/identity.h"
 
 #include "core/presence.h"
-#include "relay/fate.h"
 #include "unit.h"
 
 #define OWN   7
@@ -60,17 +59,14 @@ START_TEST(a_disk_stays_the_same_unless_it_lacks_what_the_map_relies_on)
 END_TEST
 
 /* See docs/internals/derived-names.md. */
-START_TEST(journals_processes_and_connections_have_the_names_of_0_8_0)
+START_TEST(journals_and_connections_have_the_names_of_the_last_release)
 {
 	ConnectionName name = presence_name("tenant/", "device", "ann", 1);
-	char           word[FATE_WORD_BYTES];
 
-	fate_make_word(word, "node1", 255);
-	ck_assert_str_eq(word, "10041c3c.ff");
-	ck_assert_uint_eq(identity_of_old_journal("node1"), 0xca12f31b);
+	ck_assert_uint_eq(identity_of_mapless_journal("node1"), 0xca12f31b);
 	ck_assert_uint_eq(GUINT64_FROM_BE(name.client), UINT64_C(0x1f48e5bbaabcb9bb));
 }
 END_TEST
 
-UNIT_MAIN("identity", journals_processes_and_connections_have_the_names_of_0_8_0,
+UNIT_MAIN("identity", journals_and_connections_have_the_names_of_the_last_release,
           a_disk_stays_the_same_unless_it_lacks_what_the_map_relies_on)

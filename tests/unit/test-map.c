@@ -309,7 +309,7 @@ START_TEST(lost_nodes_are_read_and_passed_on)
 }
 END_TEST
 
-START_TEST(a_member_knows_segments_until_an_earlier_version_enters_its_process)
+START_TEST(what_a_member_says_about_segments_is_read_as_it_was_written)
 {
 	g_autoptr(Map) map = make_draft(2);
 
@@ -318,17 +318,13 @@ START_TEST(a_member_knows_segments_until_an_earlier_version_enters_its_process)
 	ck_assert(map_seal(map, NULL));
 
 	g_autoptr(Map) read = map_decode(wire_view(map->encoded), NULL);
-	g_autoptr(Map) next = map_edit(read);
 
 	ck_assert(map_has_segments(read) && read->members[1].unknown == NULL);
-	ck_assert_ptr_null(map_find_without_segments(read, 100));
-	ck_assert_ptr_eq(map_find_without_segments(read, 101), &read->members[0]);
-	next->members[1].process++;
-	ck_assert(!map_knows_segments(&next->members[1]));
+	ck_assert_uint_eq(read->members[1].segments_process, read->members[1].process);
 }
 END_TEST
 
-UNIT_MAIN("map", a_member_knows_segments_until_an_earlier_version_enters_its_process,
+UNIT_MAIN("map", what_a_member_says_about_segments_is_read_as_it_was_written,
           lost_nodes_are_read_and_passed_on, a_map_is_read_as_it_was_written,
           the_first_format_stays_readable, every_changed_byte_and_every_cut_is_damage,
           optional_fields_of_later_versions_are_passed_on,

@@ -33,7 +33,7 @@ load(Agent *agent, const AgentSetup *setup, GError **error)
 	VmqBytes vote = {0};
 
 	if (setup->state == NULL)
-		agent->carried = (MapJournal){.id = setup->old_journal, .epoch = 1};
+		agent->carried = (MapJournal){.id = setup->found_journal, .epoch = 1};
 	else if (!agent_restore(agent, setup->state, &vote, error))
 		return false;
 	agent_open_store(agent, setup->store);

@@ -225,12 +225,12 @@ typedef struct {
 	unsigned n_copies;
 
 	/*
-	 * Both are used only if `state` is NULL. `disk` is the ID for the new disk. `old_journal`
+	 * Both are used only if `state` is NULL. `disk` is the ID for the new disk. `found_journal`
 	 * is the ID of a journal that is in the data folder already, or 0.
 	 */
-	uint64_t disk, old_journal;
+	uint64_t disk, found_journal;
 
-	/* The former cluster of `old_journal`, which is set aside if it has retired there. */
+	/* The former cluster of `found_journal`, which is set aside if it has retired there. */
 	FormerCluster former;
 
 	uint64_t damaged_disk; /* The previous disk ID if damage has forced a new one, or 0. */
@@ -268,7 +268,7 @@ bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now
 typedef struct {
 	const char *address;       /* The seed's address and port, as shown to operators. */
 	uint64_t    process;       /* The process that answers at the address, or 0 if none does. */
-	bool        is_old;        /* The node at the address runs without an agent and a map. */
+	bool        is_mapless;    /* The node at the address runs without an agent and a map. */
 	bool        is_twin;       /* The seed is another node, but advertises our own address. */
 	bool        is_unresolved; /* `address` is a name that does not resolve. */
 } AgentSeed;
@@ -290,7 +290,7 @@ uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_
 
 /*
  * Tells the agent whether the cluster has segments. The agent records that in the map, so that
- * nodes of versions that cannot read segments do not join.
+ * a node knows it before it has heard from the others (map_has_segments()).
  */
 void agent_set_has_segments(Agent *agent, bool has_segments);
 

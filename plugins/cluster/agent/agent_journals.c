@@ -103,8 +103,8 @@ agent_init_journals(Agent *agent, const AgentSetup *setup)
 	agent->by_journal = g_hash_table_new(g_int64_hash, g_int64_equal);
 	agent->writer_config = (WriterConfig){setup->ack_timeout_ms, setup->max_backlog};
 	agent->replica_host = (ReplicaHost){&agent->ops->copies, agent->data, on_receipt, agent};
-	if (setup->state == NULL && setup->old_journal != 0)
-		add_holding(agent, setup->old_journal, true, 0);
+	if (setup->state == NULL && setup->found_journal != 0)
+		add_holding(agent, setup->found_journal, true, 0);
 
 	/* A copy's epoch is not stored, so assume the highest possible one: the saved map's. */
 	for (unsigned i = 0; i < setup->n_copies; i++) {

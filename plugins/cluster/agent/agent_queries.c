@@ -69,7 +69,7 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 	}
 }
 
-/* Returns the length of a node's copy, or zeros if its last hello omits it, as old releases do. */
+/* Returns the length of a node's copy, or zeros if its last hello omits it. */
 ReplicaExtent
 agent_find_extent(const Contact *contact, uint64_t journal)
 {

@@ -370,7 +370,7 @@ explain_silent_seeds(const Agent *agent, GString *text)
 	for (unsigned i = 0; i < agent->seeds->len; i++) {
 		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
 
-		if (seed->is_old || seed->is_unresolved ||
+		if (seed->is_mapless || seed->is_unresolved ||
 		    roster_is_heard(roster, roster_find(roster, seed->process)))
 			continue;
 		g_string_append_printf(text, " %s", seed->address);

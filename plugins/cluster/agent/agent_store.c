@@ -362,8 +362,8 @@ look_around(const Agent *agent)
 	for (unsigned i = 0; i < agent->seeds->len; i++) {
 		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
 
-		view.n_answers +=
-			seed->is_old || roster_is_heard(roster, roster_find(roster, seed->process));
+		view.n_answers += seed->is_mapless ||
+		                  roster_is_heard(roster, roster_find(roster, seed->process));
 	}
 	for (unsigned i = 0; i < roster->contacts->len; i++) {
 		const Contact *contact = roster->contacts->pdata[i];

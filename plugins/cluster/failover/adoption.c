@@ -100,7 +100,7 @@ write_replica(Adoption *adoption, Orphan *orphan)
 	const Map *map = agent_get_map(adoption->agent);
 	bool       is_free = orphan->journal == 0 && map_find_name(map, orphan->name) == NULL;
 
-	orphan->journal = identity_of_old_journal(orphan->name);
+	orphan->journal = identity_of_mapless_journal(orphan->name);
 	if (!is_free || map_find_journal(map, orphan->journal) != NULL)
 		orphan->journal = identity_draw();
 	set_state(orphan, ORPHAN_WRITING);

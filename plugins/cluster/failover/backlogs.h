@@ -27,10 +27,10 @@ Replicator *backlogs_get_replicator(const Backlogs *backlogs);
 
 /*
  * Updates and runs the replicator. Call it before each agent_tick(), and when the agent has saved a
- * map. `old_node` names a node that runs without a map, or is NULL. While such a node exists,
+ * map. `mapless_node` names a node that runs without a map, or is NULL. While such a node exists,
  * queues write no new segments.
  */
-void backlogs_tick(Backlogs *backlogs, Agent *agent, const char *old_node);
+void backlogs_tick(Backlogs *backlogs, Agent *agent, const char *mapless_node);
 
 /*
  * Call this instead of backlogs_new() on a node that runs without a map. Queues then read local

@@ -32,7 +32,7 @@ identity_draw(void)
 }
 
 uint64_t
-identity_of_old_journal(const char *name)
+identity_of_mapless_journal(const char *name)
 {
 	g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, name, -1);
 
@@ -60,7 +60,7 @@ look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
 	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
 		identity.found = expected;
 	else
-		identity.found = identity_of_old_journal(name);
+		identity.found = identity_of_mapless_journal(name);
 	return identity;
 }
 
@@ -178,6 +178,6 @@ identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const Agen
 	setup->copies = NULL;
 	setup->n_copies = 0;
 	setup->disk = identity_draw();
-	setup->old_journal = identity->found;
+	setup->found_journal = identity->found;
 	return agent_new(setup, ops, data, vmq_now_ms(), error);
 }

@@ -52,7 +52,7 @@ DiskDecision identity_decide(const DiskFacts *facts);
 uint64_t identity_draw(void);
 
 /* Returns the ID for a journal that node `name` wrote without a map: a hash of that name. */
-uint64_t identity_of_old_journal(const char *name);
+uint64_t identity_of_mapless_journal(const char *name);
 
 /*
  * Examines the disk, fills in `identity` and the disk's fields of `setup`, and creates the agent.

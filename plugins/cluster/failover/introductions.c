@@ -12,7 +12,7 @@
 #define LISTEN_MS 700
 
 /* A node that runs without a map prevents all failovers, until it has been silent this long. */
-#define OLD_SILENT_MS 60000
+#define MAPLESS_SILENT_MS 60000
 
 typedef enum {
 	SEED_OTHER,
@@ -124,7 +124,7 @@ get_process(const Node *node)
 }
 
 static bool
-is_old(const Node *node)
+is_mapless(const Node *node)
 {
 	VmqBytes caps = node_get(node, "x.caps");
 
@@ -183,7 +183,7 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 
 		AgentSeed told = {texts->pdata[texts->len - 1],
 		                  node != NULL ? get_process(node) : 0,
-		                  node != NULL && is_old(node) && node->received_ms != 0,
+		                  node != NULL && is_mapless(node) && node->received_ms != 0,
 		                  seed->kind == SEED_TWIN, false};
 
 		g_array_append_val(seeds, told);
@@ -244,8 +244,7 @@ introductions_list(const Introductions *introductions, GArray *processes)
 		uint64_t    process = get_process(node);
 
 		if (process != 0 && !gossip_has_later(cluster->gossip, node, false) &&
-		    !g_str_equal(node->id.name, cluster->node_id) &&
-		    !link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
+		    !g_str_equal(node->id.name, cluster->node_id) && !node_has_left(node))
 			g_array_append_val(processes, process);
 	}
 	for (guint i = 0; i < introductions->seeds->len; i++) {
@@ -253,14 +252,14 @@ introductions_list(const Introductions *introductions, GArray *processes)
 		const Node *node = find_latest_at(state, seed);
 
 		if (seed->kind != SEED_SELF &&
-		    (node == NULL || (get_process(node) == 0 && !is_old(node))))
+		    (node == NULL || (get_process(node) == 0 && !is_mapless(node))))
 			return false;
 	}
 	return introductions->unknown != NULL && introductions->unknown[0] == NULL;
 }
 
 const char *
-introductions_find_old(const Introductions *introductions)
+introductions_find_mapless(const Introductions *introductions)
 {
 	const Gossip *gossip = introductions->cluster->gossip;
 	const State  *state = gossip_state(gossip);
@@ -269,15 +268,14 @@ introductions_find_old(const Introductions *introductions)
 		const Node *node = state_at(state, i);
 		const char *name = node->id.name;
 
-		if (!is_old(node) || gossip_has_later(gossip, node, false) ||
-		    g_str_equal(name, introductions->cluster->node_id) ||
-		    peer_node_has_left(introductions->cluster, node))
+		if (!is_mapless(node) || gossip_has_later(gossip, node, false) ||
+		    g_str_equal(name, introductions->cluster->node_id) || node_has_left(node))
 			continue;
 		/* Several live processes can have one name. Only the newest of them counts. */
 		if (gossip_is_present(gossip, name)
 		            ? gossip_newest(gossip, name) == node
 		            : node->received_ms != 0 &&
-		                      vmq_now_ms() - node->received_ms < OLD_SILENT_MS)
+		                      vmq_now_ms() - node->received_ms < MAPLESS_SILENT_MS)
 			return name;
 	}
 	return NULL;

@@ -3,8 +3,8 @@
  * introductions.h - tells the failover agent (agent.h) which nodes gossip has discovered
  *
  * The *seeds* are the configured addresses through which a node finds its cluster. The agent must
- * know who answers there before it may found a new cluster. Nodes of old versions, or with other
- * options, run without the cluster map (store/map.h), and take no part in failover.
+ * know who answers there before it may found a new cluster. A *mapless* node has options with
+ * which it runs without the cluster map (store/map.h), and takes no part in failover.
  *
  * Owner: the Member (member.h). Threads: the control (main) thread.
  */
@@ -43,4 +43,4 @@ void introductions_meet_all(const Introductions *introductions, Contacts *contac
 bool introductions_list(const Introductions *introductions, GArray *processes);
 
 /* Returns the name of a recently seen node that runs without a map, or NULL. */
-const char *introductions_find_old(const Introductions *introductions);
+const char *introductions_find_mapless(const Introductions *introductions);

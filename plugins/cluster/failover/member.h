@@ -53,7 +53,7 @@ bool             member_has_replica(const Member *member, uint64_t journal);
 ReplicatorStatus member_get_segments(const Member *member);
 
 /* Returns the name of a node that runs without a map, or NULL. Such a node turns failover off. */
-const char *member_get_old_node(const Member *member);
+const char *member_get_mapless_node(const Member *member);
 
 /* Call this when gossip has news about `node`, and with NULL after each gossip round. */
 void member_note_gossip(Member *member, const Node *node);

@@ -39,17 +39,17 @@ typedef enum {
 	FRAME_RETAINED_SUMS, /* checksums of the sender's retained messages */
 	FRAME_CLAIMS,        /* clients that have connected to the sender (claims.h) */
 	FRAME_CLAIM_ANSWERS,
-	FRAME_GROUPS,     /* the members of shared groups on the sender's node */
-	FRAME_COPY,       /* a part of the sender's journal; only nodes without a map send it */
-	FRAME_COPY_STATE, /* the answer to that */
-	FRAME_COMMAND,    /* of an operator at one of the nodes, or its answer (commands.h) */
-	FRAME_PAUSED,     /* the sender has more messages, and waits for a PORTION (portions.h) */
-	FRAME_PORTION,    /* how many of them it may send */
-	FRAME_REGISTRY,   /* users, roles and bans (entries.h) */
-	FRAME_AGENT,      /* a message of agent/agent.h, in `payload` */
-	FRAME_VERSION,    /* what follows may need the version `number` of the cluster map */
-	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
-	FRAME_ROOM,       /* what the sender's members of a shared group can take (credit.h) */
+	FRAME_GROUPS, /* the members of shared groups on the sender's node */
+	FRAME_RESERVED_216,
+	FRAME_RESERVED_217,
+	FRAME_COMMAND,  /* of an operator at one of the nodes, or its answer (commands.h) */
+	FRAME_PAUSED,   /* the sender has more messages, and waits for a PORTION (portions.h) */
+	FRAME_PORTION,  /* how many of them it may send */
+	FRAME_REGISTRY, /* users, roles and bans (entries.h) */
+	FRAME_AGENT,    /* a message of agent/agent.h, in `payload` */
+	FRAME_VERSION,  /* what follows may need the version `number` of the cluster map */
+	FRAME_PRESENCE, /* connections that have published, in `payload` (peer_presence.h) */
+	FRAME_ROOM,     /* what the sender's members of a shared group can take (credit.h) */
 	FRAME_SLICES, /* in `payload`: parts of the retained messages, or their checksums (push.h) */
 	FRAME_BOUND,  /* `number` is the bound for the keyed group in `topic` (bounds.h) */
 	FRAME_N_TYPES,
@@ -197,7 +197,7 @@ typedef struct {
 
 bool frame_next_group(FrameStrings *groups, FrameGroup *group);
 
-/* The checksum of one of the VMQ_RETAINED_PARTS parts, see vmq_retained_sums(). */
+/* The checksum of one of the VMQ_RETAINED_PARTS parts, see vmq_retained_slice_totals(). */
 uint64_t frame_get_sum(const Frame *frame, unsigned part);
 
 /* ---- the trailer (PROTOCOL.md, 7.3) ---- */

@@ -32,9 +32,6 @@ typedef struct Link Link;
 #define LINK_SILENCE_MS   45000
 #define LINK_HEARTBEAT_MS 1000
 
-/* The capability of a node that sends heartbeats: see link_start_heartbeats(). */
-#define LINK_CAP_HEARTBEAT "heartbeat"
-
 /* The longest name of a node, in bytes. */
 #define LINK_MAX_NAME 255
 
@@ -106,9 +103,6 @@ uint64_t link_get_number(const Link *link, const char *name);
 /* Whether the capabilities that a node announces have this one. */
 bool link_caps_have(VmqBytes caps, const char *cap);
 
-/* Whether the other node reads journal records of this format. Valid from on_up on. */
-bool link_reads_records(const Link *link, unsigned format);
-
 /* Whether each of the two nodes reads the records that the other one writes. */
 bool link_shares_records(const Link *link);
 
@@ -170,7 +164,7 @@ void link_hold(Link *link);
 void link_release(Link *link); /* a frame that is held comes again now */
 
 /*
- * Sends a Pong each second, and expects the same of the other node, if that has LINK_CAP_HEARTBEAT.
+ * Sends a Pong each second, and expects the same of the other node.
  * This finds a connection that a firewall has forgotten. Any bytes count as a sign of life, so a
  * slow link with a backlog stays up; the answer to a Ping would wait behind that backlog.
  */
@@ -181,10 +175,9 @@ void link_probe(Link *link);
 bool link_has_answered(const Link *link);
 
 /*
- * Sends a Ping with a number, unless one as high was sent. The other node echoes it when it has
- * processed all earlier frames, if it has the capability "echo". link_get_echo() is 0 at first.
+ * Sends a Ping with a number, unless one as high was sent. A vibemqd node echoes it when it has
+ * processed all earlier frames; VibeMQ does not. link_get_echo() is 0 at first.
  */
-bool     link_echoes(const Link *link);
 void     link_ask_echo(Link *link, uint64_t number);
 uint64_t link_get_echo(const Link *link);
 

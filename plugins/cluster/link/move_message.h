@@ -34,13 +34,13 @@ typedef enum {
 } MoveType;
 
 typedef enum {
-	MOVE_LAST = 1,    /* STATE: this was the last part */
-	MOVE_DIRECT = 2,  /* MARK: the old node gets no messages from this source */
-	MOVE_AGAIN = 4,   /* MESSAGE: if the move has ended at the new node, that has it already */
-	MOVE_NONE = 8,    /* COMING: there are none, and there will be none */
-	MOVE_MERGED = 16, /* DONE: the old node has to wait for the marks itself */
-	MOVE_UNDO = 32,   /* CLEAN, to all: it had to be refused, so the new session ends */
-	MOVE_LEDGER = 64, /* RESTARTED, and in a note: the marks of its node remain valid */
+	MOVE_LAST = 1,   /* STATE: this was the last part */
+	MOVE_DIRECT = 2, /* MARK: the old node gets no messages from this source */
+	MOVE_AGAIN = 4,  /* MESSAGE: if the move has ended at the new node, that has it already */
+	MOVE_NONE = 8,   /* COMING: there are none, and there will be none */
+	/* 16 is reserved: stored messages can have it. */
+	MOVE_UNDO = 32,     /* CLEAN, to all: it had to be refused, so the new session ends */
+	MOVE_LEDGER = 64,   /* RESTARTED, and in a note: the marks of its node remain valid */
 	MOVE_RETURNS = 128, /* FORWARD: that node has a journal */
 } MoveFlags;
 

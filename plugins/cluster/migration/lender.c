@@ -311,8 +311,7 @@ bool
 lender_serves(const Peer *peer)
 {
 	FOR_EACH_PEER (other, peer->cluster)
-		if (peer_is_listed(other) && (peer_get_dialled(other) == NULL ||
-		                              !link_can(peer_get_dialled(other), LENDER_CAP)))
+		if (peer_is_listed(other) && peer_get_dialled(other) == NULL)
 			return false;
 	return peer_is_listed(peer);
 }

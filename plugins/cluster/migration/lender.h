@@ -17,8 +17,6 @@
 #include "migration/move.h"
 #include "relay/peer.h"
 
-#define LENDER_CAP "loans"
-
 /* Sends a message that may get lost. */
 typedef void (*LenderTell)(const Peer *peer, const MoveMessage *message);
 

@@ -120,9 +120,6 @@ struct Move {
 	/* The other node is a journal of the map, so what it still has will come. */
 	bool is_agreed;
 
-	/* On the old node: the other one, and whoever may stand in for it, can read segments. */
-	bool takes_segments;
-
 	/* Set by control: the other node is forgotten, so the session must not be sent there. */
 	_Atomic bool is_cancelled;
 
@@ -145,8 +142,7 @@ struct Move {
 	bool        is_under_way, is_waiting, is_securing;
 	bool    is_unannounced; /* on the new node: it is in that queue */
 	bool    has_sink;    /* `sink` is valid */
-	bool    has_arrived; /* on the old node: the new one has said so */
-	bool    is_merged;   /* on the old node: the new one has sent MOVE_MERGED */
+	bool        has_arrived; /* on the old node: the new one has said so */
 	bool        is_let_go;   /* on the new node: move_let_go() was called */
 	const char *waived;  /* the last `missing` for which the move has stopped waiting */
 	GQueue  early;       /* VmqMsg: marks that came when there was no sink */
@@ -227,7 +223,7 @@ void move_read_note(Move *move, VmqBytes note);
 void move_arrive_again(void *data);
 void move_merge_again(void *data); /* if the note is an entry of the ledger */
 
-/* A message of the old node, or the nodes that will set marks. After MOVE_MERGED the old node gets these. */
+/* A message of the old node, or the nodes that will set marks. */
 typedef struct {
 	Move    *move;
 	VmqMsg  *msg;       /* NULL: none */

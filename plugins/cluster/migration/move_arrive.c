@@ -53,7 +53,7 @@ give(const Move *move, GPtrArray *messages)
 /*
  * The note lacks the mark of a source. Returns whether its messages in the journal are before that mark.
  * Those of a peer are, as nothing more is read from it until its mark is in the note. Marks of this node that
- * the note lacks are in the ledger, unless the note is from a version without one.
+ * the note lacks are in the ledger, unless the journal was stored without one.
  */
 static bool
 is_surely_before(const Move *move, const char *node)
@@ -227,7 +227,7 @@ write_merge(const Move *move)
 
 	g_autoptr(VmqMsg) entry = move_message_new(
 		&(MoveMessage){.type = MOVE_STATE,
-	                       .flags = MOVE_MERGED | (move->has_all ? MOVE_LAST : 0),
+	                       .flags = move->has_all ? MOVE_LAST : 0,
 	                       .number = move->number,
 	                       .claim = move->last_taken,
 	                       .node = vmq_bytes(move->other),

@@ -2,6 +2,7 @@
 /* move_leave.c - one session that moves: the old node */
 #include "migration/move_priv.h"
 #include "relay/entry.h"
+#include "relay/shared.h"
 
 #include <stdatomic.h>
 
@@ -110,12 +111,6 @@ pass_mark(Move *move, const char *origin, const MoveMessage *mark)
 		passes_add(move->passes, move->peer, &passed);
 	else
 		move_send(move, &passed);
-
-	/* After MOVE_MERGED the new node does not count the marks, so they are counted here. */
-	GPtrArray *held = marks_pass(move->marks, origin, mark->worker);
-
-	g_clear_pointer(&held, g_ptr_array_unref);
-	marks_expect(move->marks, origin, mark->n_workers);
 }
 
 static void
@@ -204,8 +199,6 @@ on_old_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 	if (!move_message_read(vmq_msg_get_payload(msg), &mark))
 		return;
 	pass_mark(move, origin != NULL ? origin : move->self, &mark);
-	if (move->is_expecting && move_is_complete(move))
-		move_finish(move);
 }
 
 static const VmqSinkOps old_mark_ops = {.deliver = on_old_mark};
@@ -404,12 +397,12 @@ move_leave(void *data)
 		answer_when_safe(move);
 		return;
 	}
-	if (!move->takes_segments && vmq_session_has_segments(&owner)) {
+	if (!move->is_agreed && vmq_session_has_segments(&owner)) {
 		move->must_stay = true;
 		vmq_warn_limited(
 			10000, "cluster",
 			"the session of client=%s has a long queue on disk, and cannot move to "
-			"%s: that needs this version and a cluster map on all nodes",
+			"%s: for that, give both nodes " CLUSTER_MAP_OPTIONS,
 			move->client_id, move->other);
 	}
 	move->result =

@@ -169,8 +169,7 @@ moves_remind(Moves *moves, const void *peer)
 	while (g_hash_table_iter_next(&iter, NULL, &value)) {
 		const Move *move = value;
 
-		if (move->is_under_way && !move->is_merged &&
-		    g_str_equal(move->other, moves->ops->get_key(peer)))
+		if (move->is_under_way && g_str_equal(move->other, moves->ops->get_key(peer)))
 			move_send_end(move);
 	}
 }
@@ -205,8 +204,7 @@ will_marks_come(const Move *move)
 	GHashTableIter iter;
 	gpointer       peer;
 
-	if (!moves->cluster->has_map || move->is_merged ||
-	    vmq_now_ms() - move->made_ms >= LONGEST_MS)
+	if (!moves->cluster->has_map || vmq_now_ms() - move->made_ms >= LONGEST_MS)
 		return false;
 	g_hash_table_iter_init(&iter, moves->cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
@@ -216,18 +214,14 @@ will_marks_come(const Move *move)
 	return true;
 }
 
-/*
- * A move waits for a node without a map for as long as messages are kept for a dead one. After MOVE_MERGED nobody
- * asks for the marks any more.
- */
+/* A move waits for a node without a map for as long as messages are kept for a dead one. */
 static bool
 is_in_vain(const Move *move)
 {
 	const Moves *moves = move->moves;
 	const void  *peer = g_hash_table_lookup(moves->cluster->peers, move->other);
 
-	return move->is_merged || peer == NULL ||
-	       !vmq_addr_equal(move->peer, moves->ops->get_sink(peer)) ||
+	return peer == NULL || !vmq_addr_equal(move->peer, moves->ops->get_sink(peer)) ||
 	       vmq_now_ms() - move->made_ms >= moves->cluster->dead_grace_ms;
 }
 
@@ -253,8 +247,6 @@ give_up(Move *move, const char *missing, bool is_agreed)
 	move->waived = missing;
 	if (!is_agreed)
 		finish(move);
-	else if (move->is_merged)
-		moves_set_last_mark(move, missing);
 	else
 		moves_waive_marks(move, missing);
 }

@@ -349,7 +349,7 @@ peer_tell_of_loan(const Peer *peer, const MoveMessage *message)
 {
 	Link *link = peer_get_dialled(peer);
 
-	if (link != NULL && link_can(link, LENDER_CAP) &&
+	if (link != NULL && peer_is_listed(peer) &&
 	    link_get_other_unsent(link) < peer->cluster->max_unsent_bytes)
 		tell(peer, message);
 }

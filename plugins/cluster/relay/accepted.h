@@ -26,9 +26,6 @@ Link    *peer_get_accepted(const Peer *peer); /* the oldest; NULL: none */
 /* A process that stands in for the peer has a link to this node. */
 bool peer_is_stand_in(const Peer *peer);
 
-/* The checksums of this node's parts, in the form that is compared over this link. */
-void accepted_get_sums(const Cluster *cluster, const Link *link, uint64_t sums[VMQ_RETAINED_PARTS]);
-
 /* Sends checksums of the retained messages here, so that the peer sends those that differ. */
 void accepted_send_sums(Accepted *accepted);
 void accepted_send_sums_over(Accepted *accepted, Link *link);

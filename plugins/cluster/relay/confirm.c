@@ -105,7 +105,7 @@ poll_peer(const Confirm *confirm, const Peer *peer, Progress *ways)
 		if (link == NULL)
 			continue;
 		ways[way].confirmed = MAX(ways[way].confirmed, link_get_echo(link));
-		if (!link_echoes(link))
+		if (!link_is_vibemqd(link))
 			ways[way].overdue = UINT64_MAX;
 		else if (ways[way].confirmed < confirm->wanted[way] && link_get_told(link) == NULL)
 			link_ask_echo(link, confirm->last[way]);

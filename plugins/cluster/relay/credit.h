@@ -30,7 +30,7 @@ void credits_reset(Credits *credits, const char *group, uint32_t n_connected);
 void credits_note_sent(Credits *credits, const VmqMsg *msg); /* the spool's last one */
 void credits_take_room(Credits *credits, const FrameRoom *room);
 
-/* What has left the spool needs no report: it may have expired, and older nodes report nothing. */
+/* What has left the spool needs no report, as it may have expired. */
 void credits_settle(Credits *credits);
 
 /* Once per gossip interval. While the members here take nothing, any room there is as good as an idle member. */

@@ -89,8 +89,7 @@ find_successor(const Cluster *cluster)
 
 	FOR_EACH_PEER (peer, cluster)
 		if (peer_can_inherit(peer) && !peer_is_full(peer) &&
-		    peer_get_dialled(peer) != NULL &&
-		    link_can(peer_get_dialled(peer), CLUSTER_CAP_FORWARDS) && is_better(peer, best))
+		    peer_get_dialled(peer) != NULL && is_better(peer, best))
 			best = peer;
 	return best;
 }

@@ -4,7 +4,7 @@
  *
  * The peer tells the checksums of 256 parts. A message that is under way makes its part differ, too. So
  * this node asks for the checksums of the slices of these parts, and sends only the slices that differ in
- * each answer. A peer without CLUSTER_CAP_SLICES is sent whole parts.
+ * each answer.
  */
 #pragma once
 

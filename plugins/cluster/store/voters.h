@@ -24,7 +24,7 @@ bool voters_choose(const Map *map, const bool *is_alive, bool *votes);
 
 unsigned voters_count(const Map *map);
 
-/* 0: there is none. Earlier versions pass Map.tiebreaker on, whatever becomes of the voters. */
+/* Map.tiebreaker if it counts, which needs exactly two other voters; else 0. */
 uint64_t voters_get_tiebreaker(const Map *map);
 
 /* Completes the draft that follows `map`, when its voters are final. */
