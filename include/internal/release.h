@@ -10,7 +10,7 @@
 	"one release at a time"
 
 /*
- * Returns whether `newer` is more than one release after `older`. Both are versions such as "0.7.0", whose third
+ * Returns whether `newer` is more than one release after `older`. Both are versions such as "1.2.0", whose third
  * number does not count. 1.0 may follow any 0.x. Returns false if a text is no version.
  */
 static inline bool

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stranded.h - finds data that was stored while the %u of a mount point was plain text, as in 0.1.0
+ * stranded.h - finds data that was stored while the %u of a mount point was plain text
+ *
+ * docs/internals/stored-formats.md says which data that is.
  *
  * Threads: control.
  */

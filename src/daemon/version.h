@@ -9,5 +9,5 @@
 /* The short id of the commit; empty if the source was no git repository. */
 extern const char version_commit[];
 
-/* "0.2.0 (1a2b3c4)", or "0.2.0" without a commit. */
+/* "1.2.0 (1a2b3c4)", or "1.2.0" without a commit. */
 extern const char version_text[];

@@ -26,7 +26,7 @@
 
 /*
  * A new kind needs a row and a test in kind.c. Operators get its name from consumer_of() and from `kinds` in
- * control/queues/queue.c. Older nodes take an unknown name at INSIDE_MOUNT for SESSION_PLUGIN.
+ * control/queues/queue.c. Nodes of the last release take an unknown name at INSIDE_MOUNT for SESSION_PLUGIN.
  */
 typedef enum {
 	SESSION_CLIENT,

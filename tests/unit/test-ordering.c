@@ -68,7 +68,7 @@ publish_at(unsigned at)
 	draft.origin = at < N_NODES ? "other" : NULL;
 	draft.stamp = 100 + run.n_jobs + (is_rough && at >= N_NODES ? job.topic : 0);
 	if (is_rough && roll(300) == 0)
-		draft.stamp = 0; /* as from version 0.6.0 */
+		draft.stamp = 0; /* as in stored jobs without one */
 	run.jobs[run.n_jobs++] = job;
 
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, 0);

@@ -9,7 +9,7 @@
 typedef struct {
 	Roster   roster;
 	Speed    speed;
-	int64_t  disk_ms; /* for a probe; 0: the node has an earlier version */
+	int64_t  disk_ms; /* for a probe; 0: the node cannot probe */
 	bool     is_idle;
 	unsigned n_probes, n_changes;
 	bool     was_named;

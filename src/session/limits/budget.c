@@ -206,7 +206,7 @@ is_spared(const Session *session, Budget budget)
 	if (queue_size(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES && memory_is_exhausted() &&
 	    !cache_has_backlog())
 		return false; /* the node is too small */
-	/* Plugins and nodes of earlier versions cannot be throttled. */
+	/* Plugins and VibeMQ nodes cannot be throttled. */
 	return goes_to_disk(session) && !(memory_is_overdrawn() && cache_overflows());
 }
 
