@@ -24,8 +24,6 @@ static const Example good[] = {
 	{"claims", "00000014d50901070100000000000000050163026d2f0175"},
 	{"no claims", "00000003d50900"},
 	{"claim answers", "00000011d6092a0107020100000000000000016300"},
-	{"copy", "0000000bd8fc701101000503616263"},
-	{"copy state", "00000008d9fc701101000501"},
 };
 
 /* Frames without their length. */

@@ -21,7 +21,7 @@ typedef struct {
 	VmqAddr sink;    /* none: there is no journal, or no sessions move */
 	GArray *entries; /* of LedgerEntry; each worker's in their order */
 	enum { SWEEP_NONE, SWEEP_FIRST, SWEEP_SECOND } sweep; /* the taking that it waits for */
-	bool was_restored; /* the journal had it: see docs/internals/stored-formats.md */
+	bool was_restored; /* else the stored journal had no ledger */
 	bool has_news;                                        /* another sweep has to follow */
 } Ledger;
 
