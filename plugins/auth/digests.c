@@ -54,7 +54,7 @@ describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 	GString                 *text = g_string_new(NULL);
 
 	g_string_printf(text, "%d %d", policy->allow_anonymous, policy->asks_anonymous);
-	if (policy->is_either) /* otherwise the digest is that of earlier releases */
+	if (policy->is_either) /* only then, as 0.9.1 computes the same digest */
 		g_string_append(text, " either");
 	for (unsigned i = 0; i < policy->sources->len; i++)
 		g_string_append_printf(text, " %d", ((Source *) policy->sources->pdata[i])->kind);
