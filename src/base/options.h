@@ -2,7 +2,7 @@
 /*
  * options.h - lists in which one line declares an option and the field that has its value
  *
- * A list is a macro, such as LIMITS in core/limits.h. Its parameters are the kinds of lines:
+ * A list is a macro, such as LIMITS in core/common/limits.h. Its parameters are the kinds of lines:
  *
  *	NUMBER(type of the field, key, INT or SIZE, default, minimum, maximum, help)
  *	TIME(type of the field, key, unit of the field: ms or s, default, minimum, maximum, help)

@@ -85,7 +85,7 @@ tests_unit_test_past_file_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_past_file_LDADD = libcontrol.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-denial_stats
-tests_unit_test_denial_stats_SOURCES = tests/unit/test-denial_stats.c src/core/denial_stats.c src/base/quote.c \
+tests_unit_test_denial_stats_SOURCES = tests/unit/test-denial_stats.c src/core/watch/denial_stats.c src/base/quote.c \
 	src/mqtt/utf8.c
 tests_unit_test_denial_stats_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_denial_stats_LDADD = $(GLIB_LIBS) $(UNIT_LIBS)

@@ -2,7 +2,7 @@
 /* bulk.c - the filters of a sink that has very many */
 #include "core/bulk.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "route/router.h"
 
 struct Bulk {

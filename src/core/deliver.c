@@ -2,12 +2,12 @@
 /* deliver.c - gives a message to every sink that matched */
 #include "core/deliver.h"
 
-#include "core/backlog.h"
-#include "core/batch.h"
-#include "core/core.h"
-#include "core/durable.h"
-#include "core/presence.h"
-#include "core/returns.h"
+#include "core/common/core.h"
+#include "core/common/presence.h"
+#include "core/flow/backlog.h"
+#include "core/message/batch.h"
+#include "core/message/returns.h"
+#include "core/storage/durable.h"
 #include "run/worker.h"
 
 #include <internal/membership.h>

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "core/message.h"
+#include "core/message/message.h"
 #include "route/dispatch.h"
 
 #include <vibemq/loop.h>

@@ -1,31 +1,31 @@
 # src/core: publishing, retaining and delivering messages; does not know sessions
 noinst_LTLIBRARIES += libcore.la
-libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/core/batch.h \
-	src/core/client.c src/core/client.h src/core/client_workers.h \
-	src/core/core.c src/core/core.h src/core/counters.c \
-	src/core/counters.h src/core/slow_consumers.c src/core/slow_consumers.h \
-	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
-	src/core/hold.c src/core/hold.h src/core/losses.c src/core/losses.h src/core/presence.c src/core/presence.h \
-	src/core/hooks.c src/core/hooks.h src/core/limits.h \
-	src/core/reserve.c src/core/reserve.h src/core/returns.c src/core/returns.h \
-	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \
-	src/core/publish.h src/core/registry.c src/core/registry.h \
-	src/core/retained_sums.c src/core/retained_sums.h \
-	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
-	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
-libcore_la_SOURCES += src/core/access.c src/core/access.h
-libcore_la_SOURCES += src/core/gate_queue.c src/core/gate_queue.h src/core/gate.c src/core/gate.h
-libcore_la_SOURCES += src/core/publish_hook.c src/core/publish_hook.h src/core/subscribe_hook.c src/core/subscribe_hook.h
+libcore_la_SOURCES = src/core/flow/backlog.c src/core/flow/backlog.h src/core/message/batch.c src/core/message/batch.h \
+	src/core/common/client.c src/core/common/client.h src/core/common/client_workers.h \
+	src/core/common/core.c src/core/common/core.h src/core/common/counters.c \
+	src/core/common/counters.h src/core/flow/slow_consumers.c src/core/flow/slow_consumers.h \
+	src/core/deliver.c src/core/deliver.h src/core/storage/durable.c src/core/storage/durable.h \
+	src/core/common/hold.c src/core/common/hold.h src/core/watch/losses.c src/core/watch/losses.h src/core/common/presence.c src/core/common/presence.h \
+	src/core/common/hooks.c src/core/common/hooks.h src/core/common/limits.h \
+	src/core/memory/reserve.c src/core/memory/reserve.h src/core/message/returns.c src/core/message/returns.h \
+	src/core/memory/memory.c src/core/memory/memory.h src/core/message/message.c src/core/message/message.h src/core/publish.c \
+	src/core/publish.h src/core/common/registry.c src/core/common/registry.h \
+	src/core/storage/retained_sums.c src/core/storage/retained_sums.h \
+	src/core/storage/retained.c src/core/storage/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
+	src/core/sys.c src/core/sys.h src/core/flow/throttle.c src/core/flow/throttle.h src/core/watch/trace.c src/core/watch/trace.h
+libcore_la_SOURCES += src/core/plugins/access.c src/core/plugins/access.h
+libcore_la_SOURCES += src/core/flow/gate_queue.c src/core/flow/gate_queue.h src/core/flow/gate.c src/core/flow/gate.h
+libcore_la_SOURCES += src/core/plugins/publish_hook.c src/core/plugins/publish_hook.h src/core/plugins/subscribe_hook.c src/core/plugins/subscribe_hook.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
-libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h src/core/capture.c src/core/capture.h
-libcore_la_SOURCES += src/core/denial_stats.c src/core/denial_stats.h
-libcore_la_SOURCES += src/core/growth.c src/core/growth.h
-libcore_la_SOURCES += src/core/intern.c src/core/intern.h
-libcore_la_SOURCES += src/core/replica_filter.c
-libcore_la_SOURCES += src/core/limits.c
+libcore_la_SOURCES += src/core/watch/traffic.c src/core/watch/traffic.h src/core/watch/capture.c src/core/watch/capture.h
+libcore_la_SOURCES += src/core/watch/denial_stats.c src/core/watch/denial_stats.h
+libcore_la_SOURCES += src/core/memory/growth.c src/core/memory/growth.h
+libcore_la_SOURCES += src/core/message/intern.c src/core/message/intern.h
+libcore_la_SOURCES += src/core/storage/replica_filter.c
+libcore_la_SOURCES += src/core/common/limits.c
 libcore_la_SOURCES += src/core/journal_identity.c src/core/journal_identity.h
-libcore_la_SOURCES += src/core/tap.c src/core/tap.h
-libcore_la_SOURCES += src/core/timeline.c src/core/timeline.h
+libcore_la_SOURCES += src/core/plugins/tap.c src/core/plugins/tap.h
+libcore_la_SOURCES += src/core/watch/timeline.c src/core/watch/timeline.h
 libcore_la_LIBADD = libroute.la libsegment.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

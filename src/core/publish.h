@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "core/message.h"
+#include "core/message/message.h"
 
 /* Whether the plugins allow `client` to publish this message. Call it before publish_submit(). */
 bool publish_is_allowed(const VmqDraft *draft, const VmqClient *client);

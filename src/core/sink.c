@@ -3,10 +3,10 @@
 #include "core/sink.h"
 
 #include "core/bulk.h"
-#include "core/core.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/durable.h"
-#include "core/hooks.h"
+#include "core/storage/durable.h"
 #include "route/router.h"
 #include "run/worker.h"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/message.h"
+#include "core/message/message.h"
 #include "journal/journal.h"
 #include "run/slots.h"
 

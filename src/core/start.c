@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* start.c - creates and frees the state that all workers share: core.h */
 #include "base/metrics.h"
-#include "core/backlog.h"
-#include "core/core.h"
-#include "core/denial_stats.h"
-#include "core/durable.h"
-#include "core/presence.h"
-#include "core/registry.h"
-#include "core/retained.h"
-#include "core/tap.h"
-#include "core/timeline.h"
-#include "core/traffic.h"
+#include "core/common/core.h"
+#include "core/common/presence.h"
+#include "core/common/registry.h"
+#include "core/flow/backlog.h"
+#include "core/plugins/tap.h"
+#include "core/storage/durable.h"
+#include "core/storage/retained.h"
+#include "core/watch/denial_stats.h"
+#include "core/watch/timeline.h"
+#include "core/watch/traffic.h"
 #include "route/router.h"
 
 void

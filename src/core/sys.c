@@ -2,10 +2,10 @@
 /* sys.c - statistics of the broker, published below $SYS/broker/ */
 #include "core/sys.h"
 
-#include "core/core.h"
-#include "core/memory.h"
+#include "core/common/core.h"
+#include "core/memory/memory.h"
 #include "core/publish.h"
-#include "core/retained.h"
+#include "core/storage/retained.h"
 
 #include <math.h>
 

@@ -3,7 +3,7 @@
 #include "daemon/auto_limits.h"
 
 #include "base/control_group.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 
 #include <vibemq/log.h>
 

@@ -2,8 +2,8 @@
 /* drain.c - sends the clients away a few at a time */
 #include "daemon/drain.h"
 
-#include "core/client_workers.h"
-#include "core/core.h"
+#include "core/common/client_workers.h"
+#include "core/common/core.h"
 #include "net/conn.h"
 #include "net/listener/listener.h"
 

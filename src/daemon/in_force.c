@@ -12,7 +12,7 @@
 #include "control/common/answer.h"
 #include "control/common/commands.h"
 #include "control/health/drift.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "daemon/in_use.h"
 #include "plugin/plugin.h"
 

@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "conf/conf.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "daemon/broker.h"
 #include "daemon/check_config.h"
 #include "daemon/cmdline.h"

@@ -2,9 +2,9 @@
 /* relief.c - frees memory when it is short */
 #include "daemon/relief.h"
 
-#include "core/core.h"
-#include "core/hooks.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
+#include "core/storage/retained.h"
 #include "net/conn.h"
 #include "queue/cache.h"
 #include "session/limits/budget.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relief.h - frees memory when it is short: the MemoryRelief of core/memory.h */
+/* relief.h - frees memory when it is short: the MemoryRelief of core/memory/memory.h */
 #pragma once
 
 #include <stdint.h>

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "control/common/answer.h"
 #include "control/health/health.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "daemon/in_use.h"
 #include "daemon/reload_guard.h"
 

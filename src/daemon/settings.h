@@ -3,7 +3,7 @@
  * settings.h - the broker's own options
  *
  * Options that are numbers, times or switches are declared in one place: SETTINGS here,
- * LISTENER_OPTIONS in net/listener/listener.h, LIMITS in core/limits.h. The others need code of their own,
+ * LISTENER_OPTIONS in net/listener/listener.h, LIMITS in core/common/limits.h. The others need code of their own,
  * in settings.c. A test compares man/vibemqd.yaml.5 and etc/vibemqd.yaml with all of them.
  *
  * Threads: control.
@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "core/limits.h"
+#include "core/common/limits.h"
 #include "net/listener/listener.h"
 
 #include <vibemq/conf.h>

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "core/limits.h"
+#include "core/common/limits.h"
 
 #include <vibemq/conf.h>
 

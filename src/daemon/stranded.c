@@ -2,8 +2,8 @@
 /* stranded.c - finds data that was stored while the %u of a mount point was plain text */
 #include "daemon/stranded.h"
 
-#include "core/core.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/storage/retained.h"
 #include "net/listener/mount.h"
 
 static bool

@@ -2,8 +2,8 @@
 /* former_members.c - the members that a durable group remembers */
 #include "group/former_members.h"
 
-#include "core/access.h"
-#include "core/core.h"
+#include "core/common/core.h"
+#include "core/plugins/access.h"
 
 #define MOST_FORMER 32
 

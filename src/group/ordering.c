@@ -3,7 +3,7 @@
 #include "group/ordering.h"
 
 #include "base/container.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "core/deliver.h"
 #include "queue/cache.h"
 #include "queue/sorted.h"

@@ -4,7 +4,7 @@
 
 #include "base/container.h"
 #include "base/hash.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "route/dispatch.h"
 #include "run/worker.h"
 

@@ -2,7 +2,7 @@
 /*
  * retry.h - which jobs in a group's queue are *postponed*, because members may have died of them
  *
- * A failing job (core/returns.h) waits, longer after each return. Then it is retried in a small *batch* of failing jobs,
+ * A failing job (core/message/returns.h) waits, longer after each return. Then it is retried in a small *batch* of failing jobs,
  * one batch at a time. The batches shrink until the bad job is retried alone, and the other jobs get done.
  * In a keyed group the later jobs of a postponed job's key are postponed, too.
  *
@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "core/returns.h"
+#include "core/message/returns.h"
 #include "queue/queue.h"
 
 typedef struct Retries Retries;

@@ -4,8 +4,8 @@
 
 #include "base/container.h"
 #include "core/deliver.h"
-#include "core/durable.h"
-#include "core/returns.h"
+#include "core/message/returns.h"
+#include "core/storage/durable.h"
 #include "group/ordering.h"
 #include "queue/cache.h"
 #include "queue/sorted.h"

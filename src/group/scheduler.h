@@ -32,7 +32,7 @@
  */
 #pragma once
 
-#include "core/limits.h"
+#include "core/common/limits.h"
 #include "queue/queue.h"
 #include "route/matches.h"
 

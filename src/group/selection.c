@@ -2,9 +2,9 @@
 /* selection.c - which members may get each waiting job, and how far each has got in the queue */
 #include "group/selection.h"
 
-#include "core/access.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "core/deliver.h"
+#include "core/plugins/access.h"
 #include "group/merge.h"
 #include "group/retry.h"
 #include "run/worker.h"

@@ -16,8 +16,8 @@
  */
 #pragma once
 
-#include "core/limits.h"
-#include "core/message.h"
+#include "core/common/limits.h"
+#include "core/message/message.h"
 #include "group/key_index.h"
 #include "queue/queue.h"
 #include "route/dispatch.h"

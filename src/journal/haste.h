@@ -10,7 +10,7 @@
 
 #include "run/commit.h"
 
-/* For the records that this worker writes from now on. core/durable.h says which have less than HASTE_NORMAL. */
+/* For the records that this worker writes from now on. core/storage/durable.h says which have less than HASTE_NORMAL. */
 void journal_set_haste(Haste haste);
 
 /* For the unit of this turn, if a client relies on it without an answer, as after DISCONNECT. */

@@ -179,11 +179,11 @@
 	ADDED(12, SESSION, payload) \
 	ADDED(15, SESSION, key)    /* of a durable group: see group/former_members.h */ \
 	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
-	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
+	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/common/presence.h) */ \
 	ADDED(7, MESSAGE, key)     /* the same, if it is a will */ \
 	ADDED(13, MESSAGE, packet_id) /* only in a move: the loan that has its payload */ \
 	ADDED(14, RECEIVER, stamp) /* it is sorted as if its message had this later name */ \
-	ADDED(16, RECEIVER, id)    /* only in a copy: how often the job has come back (core/returns.h) */ \
+	ADDED(16, RECEIVER, id)    /* only in a copy: how often the job has come back (core/message/returns.h) */ \
 	ADDED(17, CLOCK, stamp)    /* steady_get_set_ms(): lower names of messages tell no age */ \
 	ADDED(18, SEGMENT, own_id) /* replaces those in the file; see write_segment() in queue/sealed.c */ \
 	ADDED(19, SEGMENT, pinned) /* so many without RECORD_AHEAD come between it and the next one */ \

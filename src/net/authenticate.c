@@ -12,8 +12,8 @@
 
 #include "base/container.h"
 #include "base/quote.h"
-#include "core/core.h"
-#include "core/hooks.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "core/sink.h"
 #include "mqtt/encode.h"
 #include "net/listener/mount.h"

@@ -9,7 +9,7 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "mqtt/decode.h"
 #include "mqtt/reader.h"
 

@@ -2,12 +2,12 @@
 /* conn_filters.c - the topic filters of SUBSCRIBE and UNSUBSCRIBE */
 #include "net/conn_filters.h"
 
-#include "core/core.h"
-#include "core/denial_stats.h"
-#include "core/hooks.h"
-#include "core/memory.h"
-#include "core/subscribe_hook.h"
-#include "core/tap.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
+#include "core/memory/memory.h"
+#include "core/plugins/subscribe_hook.h"
+#include "core/plugins/tap.h"
+#include "core/watch/denial_stats.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
 #include "net/listener/mount.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* conn_gate.c - lets a client's large messages wait at the gate (core/gate.h) */
+/* conn_gate.c - lets a client's large messages wait at the gate (core/flow/gate.h) */
 #include "net/conn_priv.h"
 
 /* In the first byte of PUBLISH: QoS and RETAIN. Without these, no journal or spool keeps the message. */

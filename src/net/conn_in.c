@@ -4,17 +4,17 @@
 
 #include "base/container.h"
 #include "base/metrics.h"
-#include "core/access.h"
-#include "core/core.h"
-#include "core/memory.h"
+#include "core/common/core.h"
+#include "core/memory/memory.h"
+#include "core/plugins/access.h"
+#include "core/plugins/tap.h"
 #include "core/publish.h"
-#include "core/tap.h"
 #include "mqtt/decode.h"
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
 #include "net/listener/admission.h"
-#include "net/transport/health_check.h"
 #include "net/listener/recent.h"
+#include "net/transport/health_check.h"
 
 #include <vibemq/log.h>
 

@@ -7,7 +7,7 @@
  */
 #include "net/conn_priv.h"
 
-#include "core/memory.h"
+#include "core/memory/memory.h"
 
 /* In the first byte of PUBLISH. */
 #define QOS_FLAGS 0x06

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* conn_log.c - the log lines about a connection */
 #include "base/log.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "net/conn_priv.h"
 
 /*

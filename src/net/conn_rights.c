@@ -7,7 +7,7 @@
  */
 #include "net/conn_priv.h"
 
-#include "core/message.h"
+#include "core/message/message.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
 #include "net/listener/mount.h"

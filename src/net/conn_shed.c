@@ -2,7 +2,7 @@
 /* conn_shed.c - load shedding: which connections are closed while memory is short */
 #include "net/conn_priv.h"
 
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "net/listener/admission.h"
 
 /* What a connection needs before the handshakes below MQTT are over, mostly for TLS. */

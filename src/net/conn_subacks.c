@@ -9,7 +9,7 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "core/hooks.h"
+#include "core/common/hooks.h"
 #include "core/sink.h"
 
 /* Further SUBSCRIBE packets are read when these have been answered. */

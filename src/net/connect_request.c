@@ -3,9 +3,9 @@
 #include "net/connect_request.h"
 
 #include "base/buf.h"
-#include "core/client.h"
-#include "core/core.h"
-#include "core/message.h"
+#include "core/common/client.h"
+#include "core/common/core.h"
+#include "core/message/message.h"
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
 #include "net/listener/mount.h"

@@ -3,7 +3,7 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "core/hooks.h"
+#include "core/common/hooks.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
 #include "net/listener/mount.h"

@@ -3,7 +3,7 @@
 #include "net/inquiry.h"
 
 #include "base/container.h"
-#include "core/hooks.h"
+#include "core/common/hooks.h"
 #include "net/recheck.h"
 #include "run/worker.h"
 #include "session/rights/rights.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* inside.c - plugins that connect to this broker as MQTT clients */
-#include "core/client.h"
+#include "core/common/client.h"
 #include "net/conn.h"
 #include "net/listener/listener.h"
 #include "net/stream/stream.h"

@@ -2,7 +2,7 @@
 /* outage.c - the faults of the broker that will pass, and whether a client is told of them */
 #include "net/outage.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 
 /* Exports and bridges inside the broker need the reason code, and so does a Server Reference. */
 bool

@@ -3,7 +3,7 @@
 #include "net/pause.h"
 
 #include "base/container.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "net/pings.h"
 #include "run/worker.h"
 

@@ -21,7 +21,7 @@
 
 /* Of several reasons, operators are shown the first in this order. */
 typedef enum {
-	PAUSE_THROTTLED, /* a receiver of the client's messages is slow (core/throttle.h) */
+	PAUSE_THROTTLED, /* a receiver of the client's messages is slow (core/flow/throttle.h) */
 	PAUSE_RATE,      /* the client publishes faster than its limits allow (conn_rate.c) */
 	PAUSE_GATE,      /* its large message waits for room (conn_gate.c) */
 	PAUSE_RIGHTS,    /* its next packet waits for the rights service (conn_rights.c) */

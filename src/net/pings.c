@@ -2,8 +2,8 @@
 /* pings.c - when a slowed client gets PINGRESP */
 #include "net/pings.h"
 
-#include "core/core.h"
-#include "core/memory.h"
+#include "core/common/core.h"
+#include "core/memory/memory.h"
 #include "mqtt/reader.h"
 
 #include <vibemq/loop.h>

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "core/client.h"
+#include "core/common/client.h"
 
 /* For "$queue/FILTER" returns "$share/$queue/FILTER", to be freed, which may be invalid. Else NULL. */
 char *prefixes_share_queue(const VmqClient *client, VmqBytes filter);

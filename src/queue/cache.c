@@ -2,8 +2,8 @@
 /* cache.c - the memory of queues that can go to disk: its budget, and which queue goes next */
 #include "queue/cache.h"
 
-#include "core/core.h"
-#include "core/memory.h"
+#include "core/common/core.h"
+#include "core/memory/memory.h"
 #include "segment/store.h"
 
 #include <stdatomic.h>

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "core/memory.h"
-#include "core/message.h"
+#include "core/memory/memory.h"
+#include "core/message/message.h"
 
 #include <vibemq/sink.h>
 

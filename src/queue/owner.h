@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "queue/delivery.h"
 
 #include <vibemq/metrics.h>

@@ -3,7 +3,7 @@
 #include "queue/records.h"
 
 #include "base/clock.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "queue/state.h"
 
 static void

@@ -2,7 +2,7 @@
 /* seal.c - one segment in the making */
 #include "queue/seal.h"
 
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "journal/steady.h"
 #include "queue/records.h"
 #include "segment/block.h"

@@ -3,7 +3,7 @@
 #include "queue/sealed.h"
 
 #include "base/container.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "journal/pool.h"
 #include "journal/steady.h"
 #include "queue/records.h"

@@ -11,7 +11,7 @@
 #include "queue/sharing.h"
 
 #include "base/hash.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "queue/cache.h"
 #include "queue/owner.h"
 #include "run/lock.h"

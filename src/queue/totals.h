@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/limits.h"
+#include "core/common/limits.h"
 
 /*
  * Whether one more delivery of `bytes` would exceed the limits for all queues of the broker

@@ -3,8 +3,8 @@
 #include "queue/unsealing.h"
 
 #include "base/container.h"
-#include "core/losses.h"
-#include "core/reserve.h"
+#include "core/memory/reserve.h"
+#include "core/watch/losses.h"
 #include "journal/journal.h"
 #include "queue/cache.h"
 #include "queue/records.h"

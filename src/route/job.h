@@ -41,7 +41,7 @@ typedef struct {
 	uint8_t     qos;
 	bool        is_refused; /* by a member that may not read it, or by a node without members */
 	bool        is_forwarded; /* another node has sent it here */
-	bool        is_failing;   /* only the queue may give it out: see core/returns.h */
+	bool        is_failing;   /* only the queue may give it out: see core/message/returns.h */
 	uint16_t    sender;       /* vmq_msg_get_sender() */
 	uint32_t    bytes;
 	VmqBytes    topic;

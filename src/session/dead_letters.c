@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/container.h"
-#include "core/tap.h"
+#include "core/plugins/tap.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "mqtt/property.h"

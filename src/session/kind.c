@@ -2,8 +2,8 @@
 /* kind.c - the kinds of sessions, and how they differ */
 #include "session/kind.h"
 
-#include "core/client.h"
-#include "core/tap.h"
+#include "core/common/client.h"
+#include "core/plugins/tap.h"
 
 const SessionRules session_kind_rules[N_SESSION_KINDS] = {
 	[SESSION_CLIENT] = {.has_user = true, .warns_at_half = true},

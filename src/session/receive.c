@@ -3,10 +3,10 @@
 #include "session/session_priv.h"
 
 #include "base/hash.h"
-#include "core/core.h"
-#include "core/hooks.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "core/publish.h"
-#include "core/trace.h"
+#include "core/watch/trace.h"
 #include "journal/journal.h"
 #include "mqtt/packet.h"
 

@@ -3,9 +3,9 @@
 #include "session/session_priv.h"
 
 #include "base/container.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "core/deliver.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"

@@ -6,9 +6,9 @@
  */
 #pragma once
 
-#include "core/access.h"
-#include "core/denial_stats.h"
-#include "core/reserve.h"
+#include "core/memory/reserve.h"
+#include "core/plugins/access.h"
+#include "core/watch/denial_stats.h"
 #include "group/scheduler.h"
 #include "journal/image.h"
 #include "journal/waits.h"
@@ -19,10 +19,10 @@
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
-#include "session/rights/consent.h"
 #include "session/kind.h"
 #include "session/received.h"
 #include "session/retained/retained_scan.h"
+#include "session/rights/consent.h"
 #include "session/session.h"
 #include "session/window.h"
 
@@ -709,7 +709,7 @@ void late_values_free(struct LateValues *late);
 /* ---- weight.c ---- */
 
 /*
- * Adds the session with its filters and will to what core/growth.h counts (1), or removes it (-1). Call both
+ * Adds the session with its filters and will to what core/memory/growth.h counts (1), or removes it (-1). Call both
  * around a change of `filter_bytes`, and after `expiry_s` was set. A new session weighs nothing.
  */
 void session_weigh(Session *session, int step);

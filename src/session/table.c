@@ -3,7 +3,7 @@
 #include "session/session_priv.h"
 
 #include "base/container.h"
-#include "core/client_workers.h"
+#include "core/common/client_workers.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
 #include "session/known.h"

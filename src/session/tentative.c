@@ -2,7 +2,7 @@
 /* tentative.c - what plugins do for a client in on_subscribe, until its filter is granted or refused */
 #include "session/tentative.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "journal/journal.h"
 #include "route/router.h"
 #include "session/for_plugins.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* weight.c - counts the memory of sessions, with their subscriptions and wills, for core/growth.h */
+/* weight.c - counts the memory of sessions, with their subscriptions and wills, for core/memory/growth.h */
 #include "session/session_priv.h"
 
-#include "core/memory.h"
+#include "core/memory/memory.h"
 
 #include <string.h>
 

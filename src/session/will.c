@@ -3,8 +3,8 @@
 #include "session/will.h"
 
 #include "base/clock.h"
-#include "core/client.h"
-#include "core/core.h"
+#include "core/common/client.h"
+#include "core/common/core.h"
 #include "core/publish.h"
 #include "session/will_outcome.h"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/presence.h"
+#include "core/common/presence.h"
 
 #include <vibemq/client.h>
 #include <vibemq/message.h>
@@ -39,6 +39,6 @@ bool will_is_denied(const Will *will);
 /*
  * Asks the plugins first whether the client may still publish this, as their rules may have changed
  * since CONNECT. `username` and `publisher` are those of the session, and `is_kept` as in
- * publish_will(). An outdated will (core/presence.h) is not published. False: it is denied.
+ * publish_will(). An outdated will (core/common/presence.h) is not published. False: it is denied.
  */
 bool will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_kept);

@@ -3,7 +3,7 @@
 #include "session/window.h"
 
 #include "base/blocks.h"
-#include "core/core.h"
+#include "core/common/core.h"
 
 #include <vibemq/move.h>
 

@@ -11,9 +11,9 @@
 #include "cost/cost.h"
 
 #include "base/log.h"
-#include "core/core.h"
-#include "core/registry.h"
-#include "core/throttle.h"
+#include "core/common/core.h"
+#include "core/common/registry.h"
+#include "core/flow/throttle.h"
 #include "net/listener/admission.h"
 #include "net/stream/stream.h"
 #include "route/cache.h"

@@ -2,7 +2,7 @@
 /* filters.c - the cost of SUBSCRIBE and UNSUBSCRIBE */
 #include "cost/cost.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "journal/image.h"
 
 #include <vibemq/sink.h>

@@ -6,7 +6,7 @@
 #include "control/common/commands.h"
 #include "control/control.h"
 #include "control/health/health.h"
-#include "core/traffic.h"
+#include "core/watch/traffic.h"
 #include "cost/members.h"
 #include "failover/member.h"
 #include "failover/roll.h"

@@ -2,8 +2,8 @@
 /* messages.c - the cost of PUBLISH, acknowledgements and retained messages */
 #include "cost/cost.h"
 
-#include "core/core.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/storage/retained.h"
 #include "core/sys.h"
 #include "mqtt/packet.h"
 #include "session/session.h"

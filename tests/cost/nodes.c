@@ -2,10 +2,10 @@
 /* nodes.c - what a node does with all that it has: for a new link, a failover, a round and a start */
 #include "cost/cost.h"
 
-#include "core/core.h"
-#include "core/durable.h"
-#include "core/registry.h"
+#include "core/common/core.h"
+#include "core/common/registry.h"
 #include "core/sink.h"
+#include "core/storage/durable.h"
 #include "fake/commits.h"
 #include "journal/copy.h"
 #include "journal/journal.h"

@@ -2,8 +2,8 @@
 /* sessions.c - the cost of connecting, reconnecting and disconnecting */
 #include "cost/cost.h"
 
-#include "core/core.h"
-#include "core/registry.h"
+#include "core/common/core.h"
+#include "core/common/registry.h"
 #include "journal/stall.h"
 #include "net/listener/bans.h"
 #include "route/router.h"

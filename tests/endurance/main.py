@@ -35,7 +35,7 @@ SLACK = {"memory_kib": 512, "open_files": 2, "threads": 1, "disk_kib": 1024}
 TURNS = ((2, "killed"), (3, "stopped"), (2, "stopped"), (3, "killed"))
 LONGEST_TURN_S, SHORTEST_TURN_S, SAMPLE_S = 180, 10, 3
 LOG_BYTES = 2 << 20
-MAX_NOTES, NOTE_BYTES = 256 * 1024, 56      # as in src/core/presence.c
+MAX_NOTES, NOTE_BYTES = 256 * 1024, 56      # as in src/core/common/presence.c
 
 
 def unpack(packages, folder):

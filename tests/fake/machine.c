@@ -2,12 +2,12 @@
 /* machine.c - the broker without its main program, on a machine whose power can fail */
 #include "fake/machine.h"
 
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "core_fixture.h"
 #include "fake/commits.h"
 #include "fake/listener.h"
-#include "net/listener/admission.h"
 #include "net/conn.h"
+#include "net/listener/admission.h"
 #include "net/stream/stream.h"
 #include "session/storage/restore.h"
 #include "session/storage/round.h"

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "core/limits.h"
+#include "core/common/limits.h"
 
 #include <vibemq/journal.h>
 

@@ -2,7 +2,7 @@
 /* micro_core.c - messages, subscriptions and sessions in a broker with one worker */
 #include "micro.h"
 
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "core_fixture.h"
 #include "micro_client.h"
 #include "mqtt/topic.h"

@@ -38,7 +38,7 @@ PROMISES = {
     "wire/closed_access.py": "src/{daemon/listener_guard,net/authenticate,net/transport/websocket,plugin/plugin}.c "
                              "src/conf/doubt.c plugins/{cluster/link/protection,auth/token/tokens}.c",
     "wire/removed_keys.py": "src/net/tls/tls_revocation.c",
-    "plugins/publish_guards.py": "src/{core/publish_hook,session/receive}.c",
+    "plugins/publish_guards.py": "src/{core/plugins/publish_hook,session/receive}.c",
 }
 
 AUTH, BRIDGE, WILL = "tests/wire/auth.sh", "tests/plugins/bridge.sh", "tests/wire/will.sh"

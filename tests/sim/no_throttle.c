@@ -3,7 +3,7 @@
  * no_throttle.c - with this in LD_PRELOAD, the broker goes on reading from publishers that it throttles
  *
  * The broker has no switch for that, and a library cannot replace a function of the program. So this one overwrites
- * the pointer throttle_client (core/throttle.h). NO_THROTTLE_OFFSET is its distance from an exported function.
+ * the pointer throttle_client (core/flow/throttle.h). NO_THROTTLE_OFFSET is its distance from an exported function.
  */
 #include "lockstep.h"
 

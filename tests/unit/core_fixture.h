@@ -6,11 +6,11 @@
  */
 #pragma once
 
-#include "core/core.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/hooks.h"
+#include "core/flow/throttle.h"
 #include "core/publish.h"
-#include "core/throttle.h"
 #include "messages.h"
 #include "route/cache.h"
 #include "session/session.h"

@@ -7,11 +7,11 @@
  */
 #pragma once
 
-#include "core/access.h"
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/durable.h"
-#include "core/hooks.h"
-#include "core/returns.h"
+#include "core/message/returns.h"
+#include "core/plugins/access.h"
+#include "core/storage/durable.h"
 #include "group/scheduler.h"
 #include "messages.h"
 #include "queue_fixture.h"

@@ -2,7 +2,7 @@
 /* messages.h - makes messages for tests */
 #pragma once
 
-#include "core/message.h"
+#include "core/message/message.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "core/deliver.h"
-#include "core/backlog.h"
-#include "fake/outlet.h"
+#include "core/flow/backlog.h"
 #include "core_fixture.h"
+#include "fake/outlet.h"
 #include "unit.h"
 
 #include <vibemq/sink.h>

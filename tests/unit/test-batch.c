@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/batch.h"
+#include "core/message/batch.h"
 #include "core_fixture.h"
 #include "routes.h"
 #include "unit.h"

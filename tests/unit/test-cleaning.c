@@ -12,7 +12,7 @@
 #include "fake/outlet.h"
 
 #include "base/log.h"
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "core_fixture.h"
 #include "session/session_priv.h"
 #include "unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-conn_large.c - the payload of a large PUBLISH stays where it was read */
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "machine_client.h"
 
 static uintptr_t   read_at;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/core.h"
+#include "core/common/core.h"
 #include "core_fixture.h"
 #include "net/connect_request.h"
 #include "net/listener/mount.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/core.h"
-#include "core/durable.h"
+#include "core/common/core.h"
+#include "core/storage/durable.h"
 #include "core_fixture.h"
 #include "unit.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/counters.h"
+#include "core/common/counters.h"
 #include "unit.h"
 
 #include <string.h>

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-denial_stats.c - the window, the table and the events of denials, on a simulated clock */
-#include "core/denial_stats.h"
+#include "core/watch/denial_stats.h"
 
-#include "core/core.h"
-#include "core/message.h"
+#include "core/common/core.h"
+#include "core/message/message.h"
 #include "unit.h"
 
 #include <internal/timeline.h>

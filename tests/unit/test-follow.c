@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The start of a broker that has a follower, with the real thread of the commits. */
-#include "core/durable.h"
 #include "core/sink.h"
+#include "core/storage/durable.h"
 #include "core_fixture.h"
 #include "journal/copy.h"
 #include "journal/follow.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/gate.h"
-#include "core/gate_queue.h"
+#include "core/flow/gate.h"
+#include "core/flow/gate_queue.h"
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/hooks.h"
-#include "core/client.h"
+#include "core/common/client.h"
+#include "core/common/hooks.h"
 #include "core_fixture.h"
 #include "unit.h"
 

@@ -2,7 +2,7 @@
 /* test-identity.c - when a node starts as the same disk, and when as a new one */
 #include "failover/identity.h"
 
-#include "core/presence.h"
+#include "core/common/presence.h"
 #include "unit.h"
 
 #define OWN   7

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/memory.h"
-#include "fake/clock.h"
+#include "core/memory/memory.h"
 #include "core_fixture.h"
+#include "fake/clock.h"
 #include "run/offload.h"
 #include "unit.h"
 

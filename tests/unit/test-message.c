@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/client.h"
-#include "core/message.h"
+#include "core/common/client.h"
+#include "core/message/message.h"
 #include "fake/clock.h"
 #include "messages.h"
 #include "unit.h"

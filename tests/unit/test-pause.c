@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "net/pause.h"

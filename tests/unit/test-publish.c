@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "core/publish.h"
-#include "core/retained.h"
-#include "fake/clock.h"
+#include "core/storage/retained.h"
 #include "core_fixture.h"
+#include "fake/clock.h"
 #include "unit.h"
 
 #include <vibemq/sink.h>

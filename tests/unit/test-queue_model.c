@@ -5,8 +5,8 @@
  * There are no sessions. The journal and the segments are in memory, and the dice decide when a
  * write or a read of a segment ends, and how.
  */
-#include "core/durable.h"
-#include "core/reserve.h"
+#include "core/memory/reserve.h"
+#include "core/storage/durable.h"
 #include "messages.h"
 #include "queue/reader.h"
 #include "queue/records.h"

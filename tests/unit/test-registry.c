@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/registry.h"
+#include "core/common/registry.h"
 #include "core_fixture.h"
 #include "unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/durable.h"
-#include "core/retained.h"
+#include "core/storage/durable.h"
+#include "core/storage/retained.h"
 #include "core_fixture.h"
 #include "journal/image.h"
 #include "unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/retained.h"
-#include "core/core.h"
+#include "core/common/core.h"
+#include "core/storage/retained.h"
 #include "fake/clock.h"
 #include "messages.h"
 #include "mqtt/topic.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "core/deliver.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "core_fixture.h"
 #include "journal/image.h"
 #include "journal/journal.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "core/sys.h"
-#include "fake/clock.h"
 #include "core_fixture.h"
+#include "fake/clock.h"
 #include "unit.h"
 
 #include <math.h>

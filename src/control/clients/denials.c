@@ -3,7 +3,7 @@
 #include "control/clients/denials.h"
 
 #include "control/clients/publisher.h"
-#include "core/denial_stats.h"
+#include "core/watch/denial_stats.h"
 #include "session/inspect.h"
 
 #include <vibemq/loop.h>

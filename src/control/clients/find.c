@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "control/clients/clients.h"
 #include "control/common/paging.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "net/listener/recent.h"
 
 #include <internal/control.h>

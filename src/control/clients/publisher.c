@@ -2,8 +2,8 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/clients/publisher.h"
 
-#include "core/core.h"
-#include "core/hold.h"
+#include "core/common/core.h"
+#include "core/common/hold.h"
 #include "route/router.h"
 #include "session/inspect.h"
 

@@ -7,27 +7,27 @@
  * if that depends on something that the operator has not said, that the broker cannot check
  * (net/prediction.h), or on the turns of a shared group.
  * A client may have any number of subscriptions, so they are compared with the topic in parts.
- * An export gets its messages from a tap (core/tap.h), so its filters take the place of subscriptions.
+ * An export gets its messages from a tap (core/plugins/tap.h), so its filters take the place of subscriptions.
  */
 #include "control/clients/why.h"
 
-#include "control/common/commands.h"
-#include "control/messages/messages.h"
 #include "control/clients/publisher.h"
 #include "control/clients/similar.h"
-#include "core/access.h"
-#include "core/client.h"
-#include "core/core.h"
-#include "core/hold.h"
-#include "core/hooks.h"
-#include "core/tap.h"
+#include "control/common/commands.h"
+#include "control/messages/messages.h"
+#include "core/common/client.h"
+#include "core/common/core.h"
+#include "core/common/hold.h"
+#include "core/common/hooks.h"
+#include "core/plugins/access.h"
+#include "core/plugins/tap.h"
 #include "net/listener/bans.h"
 #include "net/listener/mount.h"
 #include "route/dispatch.h"
 #include "route/router.h"
 #include "session/inspect.h"
-#include "session/rights/rights.h"
 #include "session/limits/waiting.h"
+#include "session/rights/rights.h"
 
 #include <internal/compose.h>
 #include <internal/control.h>

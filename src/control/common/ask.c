@@ -11,8 +11,8 @@
 #include "control/common/commands.h"
 #include "control/common/confirm.h"
 #include "control/common/primary.h"
-#include "core/core.h"
-#include "core/registry.h"
+#include "core/common/core.h"
+#include "core/common/registry.h"
 #include "journal/journal.h"
 
 #include <internal/control.h>

@@ -3,8 +3,8 @@
 #include "control/common/confirm.h"
 
 #include "control/common/answer.h"
-#include "core/hold.h"
-#include "core/registry.h"
+#include "core/common/hold.h"
+#include "core/common/registry.h"
 #include "journal/journal.h"
 #include "net/conn.h"
 

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "control/common/confirm.h"
-#include "core/core.h"
+#include "core/common/core.h"
 
 #include <internal/json_tree.h>
 #include <internal/operators.h>

@@ -3,7 +3,7 @@
 #include "control/health/drift.h"
 
 #include "control/health/health.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "net/transport/address.h"
 
 #include <internal/loopback.h>

@@ -4,7 +4,7 @@
 
 #include "control/health/damage.h"
 #include "control/health/health_events.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "session/kind.h"
 
 #include <vibemq/loop.h>

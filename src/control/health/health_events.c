@@ -3,7 +3,7 @@
 #include "control/health/health_events.h"
 
 #include "control/health/history_copies.h"
-#include "core/timeline.h"
+#include "core/watch/timeline.h"
 
 #include <internal/bucket.h>
 #include <vibemq/loop.h>

@@ -2,13 +2,13 @@
 /*
  * health_events.h - records message losses and changes of the health status in the timeline
  *
- * The timeline (core/timeline.h) holds a limited number of events, so both are rate-limited.
+ * The timeline (core/watch/timeline.h) holds a limited number of events, so both are rate-limited.
  *
  * Threads: the control thread.
  */
 #pragma once
 
-#include "core/losses.h"
+#include "core/watch/losses.h"
 
 #include <vibemq/control.h>
 

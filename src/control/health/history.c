@@ -7,10 +7,10 @@
 #include "control/health/aside.h"
 #include "control/health/damage.h"
 #include "control/health/past_file.h"
-#include "core/core.h"
-#include "core/hold.h"
-#include "core/losses.h"
+#include "core/common/core.h"
+#include "core/common/hold.h"
 #include "core/sys.h"
+#include "core/watch/losses.h"
 #include "queue/totals.h"
 
 #include <internal/survey.h>

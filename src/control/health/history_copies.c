@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "control/health/history.h"
-#include "core/core.h"
+#include "core/common/core.h"
 
 #include <internal/survey.h>
 #include <vibemq/loop.h>

@@ -18,7 +18,7 @@
  */
 #pragma once
 
-#include "core/timeline.h"
+#include "core/watch/timeline.h"
 
 #define MINUTE_MS    INT64_C(60000)
 #define PAST_MINUTES (7 * 24 * 60)

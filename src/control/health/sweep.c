@@ -3,8 +3,8 @@
 #include "control/health/sweep.h"
 
 #include "control/health/findings.h"
-#include "core/core.h"
-#include "core/losses.h"
+#include "core/common/core.h"
+#include "core/watch/losses.h"
 #include "journal/steady.h"
 #include "queue/totals.h"
 #include "route/router.h"

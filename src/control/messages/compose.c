@@ -3,9 +3,9 @@
 #include "control/messages/compose.h"
 
 #include "control/messages/messages.h"
-#include "core/core.h"
-#include "core/message.h"
-#include "core/tap.h"
+#include "core/common/core.h"
+#include "core/message/message.h"
+#include "core/plugins/tap.h"
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"

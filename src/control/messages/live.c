@@ -2,7 +2,7 @@
 /*
  * live.c - the command traffic: last values and rates of topics, one page of one branch at a time
  *
- * The first request makes the workers record (core/traffic.h), and they stop when nobody has asked
+ * The first request makes the workers record (core/watch/traffic.h), and they stop when nobody has asked
  * for a while. Nothing is pushed to whoever watches, so a slow one costs nothing. The tree may be
  * gone between two parts: a walk remembers names and numbers, and no pointers.
  */
@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "control/messages/topics.h"
-#include "core/traffic.h"
+#include "core/watch/traffic.h"
 
 #include <internal/control.h>
 #include <vibemq/loop.h>

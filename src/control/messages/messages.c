@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "control/common/value.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "core/publish.h"
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "journal/journal.h"
 
 #include <internal/control.h>

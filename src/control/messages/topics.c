@@ -8,8 +8,8 @@
 #include "control/messages/topics.h"
 
 #include "control/messages/messages.h"
-#include "core/core.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/storage/retained.h"
 
 #include <internal/control.h>
 #include <vibemq/loop.h>

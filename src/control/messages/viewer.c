@@ -5,8 +5,8 @@
 #include "control/common/properties.h"
 #include "control/common/value.h"
 #include "control/health/history.h"
-#include "core/core.h"
-#include "core/trace.h"
+#include "core/common/core.h"
+#include "core/watch/trace.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>

@@ -3,7 +3,7 @@
 #include "control/messages/watch.h"
 
 #include "control/messages/viewer.h"
-#include "core/trace.h"
+#include "core/watch/trace.h"
 
 #include <internal/control.h>
 

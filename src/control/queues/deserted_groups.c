@@ -7,8 +7,8 @@
  */
 #include "control/queues/deserted_groups.h"
 
-#include "core/core.h"
-#include "core/losses.h"
+#include "core/common/core.h"
+#include "core/watch/losses.h"
 #include "route/desertion.h"
 
 #include <internal/bucket.h>

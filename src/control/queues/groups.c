@@ -3,7 +3,7 @@
 #include "control/queues/groups.h"
 
 #include "control/common/answer.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "route/router.h"
 #include "session/dead_letters.h"
 #include "session/groups/shares.h"

@@ -6,7 +6,7 @@
 #include "control/common/properties.h"
 #include "control/common/value.h"
 #include "control/queues/resend.h"
-#include "core/tap.h"
+#include "core/plugins/tap.h"
 #include "session/limits/waiting.h"
 
 #include <internal/control.h>

@@ -6,7 +6,7 @@
 #include "control/common/properties.h"
 #include "control/common/value.h"
 #include "control/queues/groups.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "mqtt/property.h"
 #include "net/listener/listener.h"
 #include "session/dead_letters.h"

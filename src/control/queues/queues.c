@@ -12,7 +12,7 @@
 #include "control/common/commands.h"
 #include "control/common/paging.h"
 #include "control/queues/queue.h"
-#include "core/client.h"
+#include "core/common/client.h"
 #include "session/inspect.h"
 #include "session/limits/waiting.h"
 

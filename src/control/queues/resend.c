@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "control/queues/groups.h"
 #include "core/deliver.h"
-#include "core/tap.h"
+#include "core/plugins/tap.h"
 #include "journal/journal.h"
 #include "mqtt/property.h"
 #include "queue/cache.h"

@@ -2,12 +2,12 @@
 /* admission.c - limits on connections, checked before a client has sent anything */
 #include "net/listener/admission.h"
 
-#include "core/client.h"
-#include "core/core.h"
-#include "core/hooks.h"
-#include "core/memory.h"
-#include "net/transport/address.h"
+#include "core/common/client.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
+#include "core/memory/memory.h"
 #include "net/listener/recent.h"
+#include "net/transport/address.h"
 #include "run/tally.h"
 #include "run/worker.h"
 

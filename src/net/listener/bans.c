@@ -3,7 +3,7 @@
 #include "net/listener/bans.h"
 
 #include "base/clock.h"
-#include "core/core.h"
+#include "core/common/core.h"
 #include "net/transport/subnet.h"
 #include "run/worker.h"
 #include "session/inspect.h"

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "core/client.h"
+#include "core/common/client.h"
 
 #include <vibemq/registry.h>
 

@@ -2,12 +2,12 @@
 /* layers.c - the transports that a listener puts above TCP, as its options say */
 #include "net/listener/layers.h"
 
-#include "core/core.h"
-#include "core/denial_stats.h"
-#include "net/transport/networks.h"
-#include "net/transport/proxy.h"
+#include "core/common/core.h"
+#include "core/watch/denial_stats.h"
 #include "net/listener/recent.h"
 #include "net/stream/stream.h"
+#include "net/transport/networks.h"
+#include "net/transport/proxy.h"
 #include "net/transport/websocket.h"
 
 #include <vibemq/log.h>

@@ -2,12 +2,12 @@
 /* listener.c - the addresses that clients connect to, with the options of each */
 #include "net/listener/listener.h"
 
-#include "core/client.h"
-#include "core/client_workers.h"
+#include "core/common/client.h"
+#include "core/common/client_workers.h"
 #include "mqtt/types.h"
 #include "net/stream/acceptor.h"
-#include "net/transport/address.h"
 #include "net/tls/certificates.h"
+#include "net/transport/address.h"
 #include "net/transport/unix_socket.h"
 #include "run/worker.h"
 

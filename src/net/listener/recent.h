@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "core/client.h"
+#include "core/common/client.h"
 #include "session/will_outcome.h"
 
 /* The most connections that are remembered of a client. */

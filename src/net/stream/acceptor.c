@@ -3,7 +3,7 @@
 #include "net/stream/acceptor.h"
 
 #include "base/container.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "net/stream/stream_priv.h"
 #include "net/transport/tcp.h"
 #include "net/transport/unix_socket.h"

@@ -5,10 +5,10 @@
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/metrics.h"
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "net/stream/output.h"
-#include "net/transport/tcp.h"
 #include "net/tls/tls.h"
+#include "net/transport/tcp.h"
 #include "run/worker.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* stream_in.c - where a stream reads to, and the bytes that its owner has not consumed */
 #include "net/stream/stream_priv.h"
 
-#include "core/memory.h"
+#include "core/memory/memory.h"
 #include "net/transport/tcp.h"
 
 /* A large packet is probably followed by another one. The next read is so small, as it has to be copied. */

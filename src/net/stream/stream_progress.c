@@ -2,7 +2,7 @@
 /* stream_progress.c - asks the kernel whether a stream's line is slow, idle or dead */
 #include "net/stream/stream_priv.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "net/stream/progress.h"
 #include "net/transport/tcp.h"
 

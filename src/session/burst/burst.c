@@ -3,7 +3,7 @@
 #include "session/burst/burst.h"
 
 #include "base/container.h"
-#include "core/reserve.h"
+#include "core/memory/reserve.h"
 #include "journal/journal.h"
 #include "route/dispatch.h"
 #include "run/worker.h"

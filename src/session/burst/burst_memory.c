@@ -2,8 +2,8 @@
 /* burst_memory.c - how much memory the bursts of all subscribers take together */
 #include "session/burst/burst_memory.h"
 
-#include "core/core.h"
-#include "core/reserve.h"
+#include "core/common/core.h"
+#include "core/memory/reserve.h"
 #include "run/lock.h"
 
 #include <stdatomic.h>

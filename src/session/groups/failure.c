@@ -10,7 +10,7 @@
 
 #include "base/container.h"
 #include "core/deliver.h"
-#include "core/returns.h"
+#include "core/message/returns.h"
 #include "run/worker.h"
 
 #include <internal/dead_letters.h>

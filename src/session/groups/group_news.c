@@ -2,8 +2,8 @@
 /* group_news.c - tells the queue of a shared group, on its own worker, what members and other nodes do */
 #include "session/session_priv.h"
 
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/hooks.h"
 #include "group/former_members.h"
 #include "run/worker.h"
 

@@ -6,8 +6,8 @@
 #include "session/session_priv.h"
 
 #include "base/container.h"
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/hooks.h"
 #include "journal/journal.h"
 #include "run/worker.h"
 

@@ -2,7 +2,7 @@
 /* budget.c - what all queues of a node share */
 #include "session/limits/budget.h"
 
-#include "core/reserve.h"
+#include "core/memory/reserve.h"
 #include "queue/cache.h"
 #include "queue/totals.h"
 #include "run/worker.h"

@@ -2,8 +2,8 @@
 /* consumer.c - a session as the verdict sees it: its name, how long its messages wait, and its losses */
 #include "session/limits/consumer.h"
 
-#include "core/losses.h"
-#include "core/tap.h"
+#include "core/plugins/tap.h"
+#include "core/watch/losses.h"
 #include "journal/steady.h"
 #include "session/dead_queue.h"
 #include "session/session_priv.h"

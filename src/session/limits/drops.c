@@ -2,8 +2,8 @@
 /* drops.c - messages that a client does not get: their number, the last ones, and the log */
 #include "session/limits/drops.h"
 
-#include "core/slow_consumers.h"
-#include "core/trace.h"
+#include "core/flow/slow_consumers.h"
+#include "core/watch/trace.h"
 #include "session/inspect.h"
 
 #include <vibemq/log.h>

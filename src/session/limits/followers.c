@@ -2,7 +2,7 @@
 /* followers.c - QoS 0 messages that wait in a client's queue for the earlier messages of their topic */
 #include "session/limits/followers.h"
 
-#include "core/retained.h"
+#include "core/storage/retained.h"
 #include "journal/journal.h"
 #include "session/burst/burst.h"
 #include "session/inspect.h"

@@ -2,8 +2,8 @@
 /* dedup.c - gives a session that arrives the messages that other sessions here wait for, too */
 #include "session/moves/dedup.h"
 
-#include "core/durable.h"
-#include "core/intern.h"
+#include "core/message/intern.h"
+#include "core/storage/durable.h"
 #include "session/moves/loan.h"
 
 /*

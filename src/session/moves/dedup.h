@@ -2,7 +2,7 @@
 /*
  * dedup.h - gives a session that arrives the messages that other sessions here wait for, too
  *
- * A Dedup serves one part of a session, from a move or a backup. It looks each message up in core/intern.h.
+ * A Dedup serves one part of a session, from a move or a backup. It looks each message up in core/message/intern.h.
  *
  * Threads: the worker of the session.
  */

@@ -2,8 +2,8 @@
 /* loan.c - messages that travel once for many sessions */
 #include "session/moves/loan.h"
 
-#include "core/durable.h"
-#include "core/intern.h"
+#include "core/message/intern.h"
+#include "core/storage/durable.h"
 #include "run/lock.h"
 #include "run/worker.h"
 #include "session/storage/stored.h"

@@ -3,12 +3,12 @@
 #include "session/session_priv.h"
 
 #include "base/clock.h"
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
+#include "session/moves/loan.h"
 #include "session/retained/last_value.h"
 #include "session/storage/load.h"
-#include "session/moves/loan.h"
 #include "session/storage/movers.h"
 #include "session/will_outcome.h"
 

@@ -3,9 +3,9 @@
 #include "session/retained/last_value.h"
 
 #include "base/hash.h"
-#include "core/core.h"
-#include "core/durable.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/storage/durable.h"
+#include "core/storage/retained.h"
 #include "route/router.h"
 #include "run/worker.h"
 #include "session/session_priv.h"

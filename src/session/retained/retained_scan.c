@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "core/core.h"
-#include "core/hooks.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
+#include "core/storage/retained.h"
 #include "journal/journal.h"
 #include "route/tree.h"
 #include "run/worker.h"

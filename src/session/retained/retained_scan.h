@@ -15,7 +15,7 @@
  */
 #pragma once
 
-#include "core/message.h"
+#include "core/message/message.h"
 
 #include <vibemq/sink.h>
 

@@ -8,8 +8,8 @@
  */
 #include "session/session_priv.h"
 
-#include "core/core.h"
-#include "core/retained.h"
+#include "core/common/core.h"
+#include "core/storage/retained.h"
 #include "route/router.h"
 #include "session/limits/room.h"
 

@@ -2,7 +2,7 @@
 /* review.c - the task that checks the sessions of a worker against new rules, in steps */
 #include "session/rights/rights_priv.h"
 
-#include "core/hooks.h"
+#include "core/common/hooks.h"
 #include "run/worker.h"
 #include "session/inspect.h"
 

@@ -5,8 +5,8 @@
 #include "session/inspect.h"
 #include "session/rights/rights_priv.h"
 
-#include "core/core.h"
-#include "core/hooks.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "run/worker.h"
 
 #include <internal/service_name.h>

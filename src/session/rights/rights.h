@@ -31,7 +31,7 @@
  */
 #pragma once
 
-#include "core/access.h"
+#include "core/plugins/access.h"
 #include "session/rights/consent.h"
 #include "session/session.h"
 

@@ -3,7 +3,7 @@
 #include "session/rights/rights.h"
 #include "session/session_priv.h"
 
-#include "core/hooks.h"
+#include "core/common/hooks.h"
 
 /* Whether nothing speaks against it if no plugin checks the name. */
 static bool

@@ -3,10 +3,10 @@
 #include "session/rights/rights.h"
 #include "session/session_priv.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
+#include "core/common/hooks.h"
 #include "core/deliver.h"
-#include "core/hooks.h"
-#include "core/trace.h"
+#include "core/watch/trace.h"
 #include "route/router.h"
 #include "run/worker.h"
 #include "session/limits/drops.h"

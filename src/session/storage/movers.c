@@ -2,7 +2,7 @@
 /* movers.c - which sessions have moved to or from this worker while a backup runs */
 #include "session/storage/movers.h"
 
-#include "core/core.h"
+#include "core/common/core.h"
 #include "session/session_priv.h"
 
 #include <vibemq/hash.h>

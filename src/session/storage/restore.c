@@ -4,7 +4,7 @@
 
 #include "session/storage/load.h"
 
-#include "core/durable.h"
+#include "core/storage/durable.h"
 #include "journal/steady.h"
 #include "run/worker.h"
 #include "session/storage/sink_queue.h"

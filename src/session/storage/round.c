@@ -4,11 +4,11 @@
 
 #include "session/session_priv.h"
 
-#include "core/durable.h"
-#include "core/memory.h"
-#include "core/registry.h"
-#include "core/retained.h"
+#include "core/common/registry.h"
+#include "core/memory/memory.h"
 #include "core/sink.h"
+#include "core/storage/durable.h"
+#include "core/storage/retained.h"
 #include "journal/follow.h"
 #include "run/commit.h"
 #include "run/worker.h"

@@ -3,8 +3,8 @@
 #include "session/storage/sink_queue.h"
 
 #include "base/container.h"
-#include "core/durable.h"
 #include "core/sink.h"
+#include "core/storage/durable.h"
 #include "queue/cache.h"
 #include "queue/queue.h"
 #include "queue/totals.h"

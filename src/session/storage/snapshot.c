@@ -5,10 +5,10 @@
 #include "session/storage/load.h"
 
 #include "base/clock.h"
-#include "core/client.h"
-#include "core/core.h"
-#include "core/durable.h"
-#include "core/intern.h"
+#include "core/common/client.h"
+#include "core/common/core.h"
+#include "core/message/intern.h"
+#include "core/storage/durable.h"
 #include "queue/reader.h"
 #include "route/router.h"
 #include "run/worker.h"
@@ -187,7 +187,7 @@ put_shared(const VmqMsg *msg, const BackupDigest *digest, Buf *records, Buf *out
 
 /*
  * Returns the digest to refer to, and writes its entry if that is new. NULL: the table is full. Each
- * repetition of a content within a session is a message of its own, as in core/intern.h.
+ * repetition of a content within a session is a message of its own, as in core/message/intern.h.
  */
 static const BackupDigest *
 share(SnapshotTable *table, VmqMsg *msg, ReadResult source, Buf *records, Buf *out)

@@ -2,8 +2,8 @@
 /* stored.c - reads the records of a session, as a journal, another node or a backup has them */
 #include "session/storage/stored.h"
 
-#include "core/durable.h"
-#include "core/returns.h"
+#include "core/message/returns.h"
+#include "core/storage/durable.h"
 #include "journal/steady.h"
 #include "run/worker.h"
 

@@ -3,8 +3,8 @@
 #include "group/former_members.h"
 #include "session/session_priv.h"
 
-#include "core/core.h"
-#include "core/durable.h"
+#include "core/common/core.h"
+#include "core/storage/durable.h"
 
 static void
 put(Session *session, Record record)

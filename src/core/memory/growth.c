@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* growth.c - stops what the broker cannot shed, before it has to shed what belongs to other clients */
+#include "core/memory/growth.h"
+
+#include "core/common/core.h"
+#include "core/memory/reserve.h"
+#include "journal/journal.h"
+
+#include <stdatomic.h>
+
+#define LARGE_DIVISOR 8
+#define LARGE_PERCENT 80
+#define ALL_PERCENT   95
+#define START_PERCENT 105 /* 84 % of a control group or machine that gives the limit */
+
+static _Atomic int64_t weights[N_GROWTH_KINDS][2]; /* by whether they last */
+static atomic_bool     is_stopped[N_GROWTH_KINDS];
+
+void
+growth_count(GrowthKind kind, bool lasts, int64_t bytes)
+{
+	atomic_fetch_add_explicit(&weights[kind][lasts], bytes, memory_order_relaxed);
+}
+
+/* Clean sessions are not refused, so they count only if they have very many subscriptions. */
+static int64_t
+weigh(GrowthKind kind)
+{
+	return weights[kind][true] + (kind == GROWTH_FILTERS ? weights[kind][false] : 0);
+}
+
+uint64_t
+growth_get_limit(void)
+{
+	return MAX(core_limits()->memory_limit, core_limits()->machine_memory_limit);
+}
+
+static bool
+is_large(GrowthKind kind)
+{
+	uint64_t limit = growth_get_limit();
+
+	return limit != 0 && weigh(kind) >= (int64_t) (limit / LARGE_DIVISOR);
+}
+
+/*
+ * What a start needs for each byte of a kind. It has the journal's records in memory beside what it
+ * makes of them, and then writes each session again as one unit.
+ */
+static const double start_factors[N_GROWTH_KINDS] = {
+	[GROWTH_RETAINED] = 1.35, [GROWTH_SESSIONS] = 1.75, [GROWTH_FILTERS] = 3};
+
+static uint64_t
+estimate_start(uint64_t n_used)
+{
+	double total = 1, needed = 0;
+
+	for (GrowthKind kind = 0; kind < N_GROWTH_KINDS && journal_outlives_broker(); kind++) {
+		total += (double) (weights[kind][true] + weights[kind][false]);
+		needed += (double) weights[kind][true] * start_factors[kind];
+	}
+	/* The weights can be too high. */
+	return (uint64_t) (MAX(needed, 0) * (double) n_used / MAX(total, (double) n_used + 1));
+}
+
+static bool
+must_stop(GrowthKind kind, uint64_t n_used)
+{
+	uint64_t limit = growth_get_limit();
+
+	if (n_used >= (core_limits()->memory_limit != 0 ? limit / 100 * ALL_PERCENT : limit))
+		return limit != 0;
+	return is_large(kind) && (n_used >= limit / 100 * LARGE_PERCENT ||
+	                          estimate_start(n_used) >= limit / 100 * START_PERCENT);
+}
+
+/* What has stopped grows again only when 5 % are free, so that the health status does not flap. */
+void
+growth_measure(uint64_t n_used)
+{
+	for (GrowthKind kind = 0; kind < N_GROWTH_KINDS; kind++)
+		is_stopped[kind] =
+			must_stop(kind, is_stopped[kind] ? n_used + n_used / 20 : n_used);
+}
+
+/* One client's subscriptions stop before the reserve for a failover refuses the sessions of others. */
+bool
+growth_is_stopped(GrowthKind kind)
+{
+	return atomic_load_explicit(&is_stopped[kind], memory_order_relaxed) ||
+	       (kind == GROWTH_FILTERS &&
+	        reserve_level >= (is_large(kind) ? RESERVE_FULL : RESERVE_OVER));
+}
+
+GrowthKind
+growth_find_largest(void)
+{
+	GrowthKind largest = 0;
+
+	for (GrowthKind kind = 1; kind < N_GROWTH_KINDS; kind++)
+		if (weigh(kind) > weigh(largest))
+			largest = kind;
+	return is_large(largest) ? largest : N_GROWTH_KINDS;
+}
