@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster.c - several brokers that act as one: connects gossip, peers and the broker */
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 #include "choice.h"
 #include "commands.h"
@@ -26,13 +26,13 @@
 #include "pending.h"
 #include "readiness.h"
 #include "relay/confirm.h"
-#include "relay/cover.h"
 #include "relay/directory.h"
 #include "relay/early.h"
-#include "relay/groups.h"
-#include "relay/interest.h"
+#include "relay/groups/groups.h"
+#include "relay/interest/cover.h"
+#include "relay/interest/interest.h"
 #include "relay/peer.h"
-#include "relay/tombstones.h"
+#include "relay/retained/tombstones.h"
 #include "restart.h"
 #include "store/coordinator.h"
 #include "subscribers.h"

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 #include "store/map.h"
 
 void departed_start(Cluster *cluster); /* in init() */

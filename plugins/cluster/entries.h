@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 Entries *entries_new(Cluster *cluster);
 void     entries_free(Entries *entries); /* accepts NULL; after the peers */

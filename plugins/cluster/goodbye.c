@@ -5,7 +5,7 @@
 #include "failover/member.h"
 #include "migration/handover.h"
 #include "migration/peer_moves.h"
-#include "relay/groups.h"
+#include "relay/groups/groups.h"
 
 #include <stdlib.h>
 #include <unistd.h>

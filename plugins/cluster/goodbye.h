@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 /* The hooks on_clients_closed and on_stopping. */
 void goodbye_hand_over(Cluster *cluster);

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 void health_add_check(Cluster *cluster);
 

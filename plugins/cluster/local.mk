@@ -18,7 +18,7 @@ libengines_la_SOURCES = \
 	plugins/cluster/gossip/state.c plugins/cluster/gossip/state.h \
 	plugins/cluster/link/frame.c plugins/cluster/link/frame.h \
 	plugins/cluster/link/frame_priv.h plugins/cluster/link/frame_put.c \
-	plugins/cluster/relay/cover.c plugins/cluster/relay/cover.h \
+	plugins/cluster/relay/interest/cover.c plugins/cluster/relay/interest/cover.h \
 	plugins/cluster/ownership/claims.c plugins/cluster/ownership/claims.h \
 	plugins/cluster/ownership/claims_late.c \
 	plugins/cluster/ownership/claims_peer.c \
@@ -38,39 +38,39 @@ libcluster_la_SOURCES = \
 	plugins/cluster/link/link.c plugins/cluster/link/link.h \
 	plugins/cluster/link/move_message.c plugins/cluster/link/move_message.h \
 	plugins/cluster/link/protection.c plugins/cluster/link/protection.h \
-	plugins/cluster/relay/counters.c \
+	plugins/cluster/relay/common/counters.c \
 	plugins/cluster/link/tunnel.c plugins/cluster/link/tunnel.h \
 	plugins/cluster/relay/directory.c plugins/cluster/relay/directory.h \
-	plugins/cluster/relay/entry.c \
+	plugins/cluster/relay/common/entry.c \
 	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
 	plugins/cluster/relay/confirm.c plugins/cluster/relay/confirm.h \
 	plugins/cluster/ownership/peer_presence.c plugins/cluster/ownership/peer_presence.h \
-	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
-	plugins/cluster/relay/entry.h \
-	plugins/cluster/relay/bounds.c plugins/cluster/relay/bounds.h \
-	plugins/cluster/relay/credit.c plugins/cluster/relay/credit.h \
-	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
-	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \
-	plugins/cluster/relay/observers.c plugins/cluster/relay/observers.h \
+	plugins/cluster/relay/groups/missed.c plugins/cluster/relay/groups/missed.h \
+	plugins/cluster/relay/common/entry.h \
+	plugins/cluster/relay/groups/bounds.c plugins/cluster/relay/groups/bounds.h \
+	plugins/cluster/relay/groups/credit.c plugins/cluster/relay/groups/credit.h \
+	plugins/cluster/relay/groups/groups.c plugins/cluster/relay/groups/groups.h \
+	plugins/cluster/relay/interest/interest.c plugins/cluster/relay/interest/interest.h \
+	plugins/cluster/relay/common/observers.c plugins/cluster/relay/common/observers.h \
 	plugins/cluster/relay/peer.c plugins/cluster/relay/peer.h \
 	plugins/cluster/relay/peer_drain.c \
-	plugins/cluster/relay/accepted.c plugins/cluster/relay/accepted.h \
-	plugins/cluster/relay/dialler.c plugins/cluster/relay/dialler.h \
-	plugins/cluster/relay/tombstones.c plugins/cluster/relay/tombstones.h \
+	plugins/cluster/relay/links/accepted.c plugins/cluster/relay/links/accepted.h \
+	plugins/cluster/relay/links/dialler.c plugins/cluster/relay/links/dialler.h \
+	plugins/cluster/relay/retained/tombstones.c plugins/cluster/relay/retained/tombstones.h \
 	plugins/cluster/relay/fate.c plugins/cluster/relay/fate.h \
 	plugins/cluster/relay/filters.c plugins/cluster/relay/filters.h \
-	plugins/cluster/relay/inbox.c plugins/cluster/relay/inbox.h \
-	plugins/cluster/relay/flow.c plugins/cluster/relay/flow.h \
-	plugins/cluster/relay/outbox.c plugins/cluster/relay/outbox.h \
-	plugins/cluster/relay/peer_groups.c plugins/cluster/relay/peer_groups.h \
-	plugins/cluster/relay/peer_names.c plugins/cluster/relay/peer_names.h \
-	plugins/cluster/relay/portions.c plugins/cluster/relay/portions.h \
-	plugins/cluster/relay/profile.c plugins/cluster/relay/profile.h \
-	plugins/cluster/relay/push.c plugins/cluster/relay/push.h \
-	plugins/cluster/relay/shared.h \
-	plugins/cluster/relay/overflow.c plugins/cluster/relay/overflow.h \
-	plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h \
-	plugins/cluster/relay/taking.c plugins/cluster/relay/taking.h \
+	plugins/cluster/relay/incoming/inbox.c plugins/cluster/relay/incoming/inbox.h \
+	plugins/cluster/relay/outgoing/flow.c plugins/cluster/relay/outgoing/flow.h \
+	plugins/cluster/relay/outgoing/outbox.c plugins/cluster/relay/outgoing/outbox.h \
+	plugins/cluster/relay/groups/peer_groups.c plugins/cluster/relay/groups/peer_groups.h \
+	plugins/cluster/relay/common/peer_names.c plugins/cluster/relay/common/peer_names.h \
+	plugins/cluster/relay/incoming/portions.c plugins/cluster/relay/incoming/portions.h \
+	plugins/cluster/relay/common/profile.c plugins/cluster/relay/common/profile.h \
+	plugins/cluster/relay/retained/push.c plugins/cluster/relay/retained/push.h \
+	plugins/cluster/relay/common/shared.h \
+	plugins/cluster/relay/outgoing/overflow.c plugins/cluster/relay/outgoing/overflow.h \
+	plugins/cluster/relay/outgoing/spool.c plugins/cluster/relay/outgoing/spool.h \
+	plugins/cluster/relay/incoming/taking.c plugins/cluster/relay/incoming/taking.h \
 	plugins/cluster/ownership/peer_claims.c plugins/cluster/ownership/peer_claims.h \
 	plugins/cluster/ownership/takeover.c plugins/cluster/ownership/takeover.h \
 	plugins/cluster/migration/handover.c plugins/cluster/migration/handover.h \

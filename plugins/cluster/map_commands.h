@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 void map_commands_add(Cluster *cluster); /* in init() */
 

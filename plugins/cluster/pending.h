@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 /* A connection to peer_addr. `data` is the Cluster. */
 void pending_accept(VmqStream *stream, void *data);

@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 Readiness *readiness_new(Cluster *cluster, unsigned join_timeout_ms);
 void       readiness_free(Readiness *readiness); /* accepts NULL */

@@ -3,8 +3,8 @@
 #include "restart.h"
 
 #include "relay/early.h"
-#include "relay/groups.h"
-#include "relay/tombstones.h"
+#include "relay/groups/groups.h"
+#include "relay/retained/tombstones.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 void restart_init(Cluster *cluster);
 void restart_restore(Cluster *cluster, const VmqKeptSink *kept); /* not for the sink of a peer */

@@ -4,10 +4,10 @@
 
 #include "migration/moves.h"
 #include "relay/confirm.h"
-#include "relay/credit.h"
-#include "relay/groups.h"
-#include "relay/interest.h"
-#include "relay/missed.h"
+#include "relay/groups/credit.h"
+#include "relay/groups/groups.h"
+#include "relay/groups/missed.h"
+#include "relay/interest/interest.h"
 
 void
 subscribers_on_filter_changed(void *state, const char *filter)

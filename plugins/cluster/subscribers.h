@@ -2,7 +2,7 @@
 /* subscribers.h - the hooks that tell the peers what the clients of this node subscribe to */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 void       subscribers_on_filter_changed(void *state, const char *filter);
 void       subscribers_on_group_changed(void *state, const char *group);

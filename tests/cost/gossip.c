@@ -2,8 +2,8 @@
 /* gossip.c - the cost of gossip datagrams, from nodes of the cluster and from others */
 #include "cost/cost.h"
 
-#include "relay/cover.h"
 #include "gossip_setup.h"
+#include "relay/interest/cover.h"
 
 #define SECOND 1000
 

@@ -13,8 +13,8 @@
 #include "gossip_setup.h"
 #include "map_commands.h"
 #include "relay/directory.h"
-#include "relay/groups.h"
-#include "relay/interest.h"
+#include "relay/groups/groups.h"
+#include "relay/interest/interest.h"
 #include "turn.h"
 
 #define HEX "%" G_GINT64_MODIFIER "x"

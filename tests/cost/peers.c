@@ -5,7 +5,7 @@
 #include "control/common/commands.h"
 #include "cost/linked_node.h"
 #include "cost/members.h"
-#include "relay/groups.h"
+#include "relay/groups/groups.h"
 
 #define CAPS CLUSTER_CAPS " " CLUSTER_CAP_MAP
 

@@ -5,8 +5,8 @@
  * An input is a series of datagrams, each after its length in two bytes. Whatever the node sends
  * must be a valid datagram.
  */
-#include "relay/cover.h"
 #include "gossip/gossip.h"
+#include "relay/interest/cover.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

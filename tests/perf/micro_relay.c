@@ -13,7 +13,7 @@
 #include "fake/commits.h"
 #include "journal/journal.h"
 #include "micro_client.h"
-#include "relay/groups.h"
+#include "relay/groups/groups.h"
 #include "session/session_priv.h"
 #include "session/storage/round.h"
 #include "store/wire.h"

@@ -78,6 +78,7 @@ subfolders()
 	plugins/auth) echo common rights password token service postgresql ;;
 	plugins/bridge) echo common forward setup retained ;;
 	plugins/export) echo common drivers rules ;;
+	plugins/cluster/relay) echo common interest links outgoing retained groups incoming ;;
 	src/core) echo common memory message watch flow storage plugins ;;
 	src/net) echo transport tls stream listener ;;
 	src/control) echo common queues health messages clients ;;
@@ -142,10 +143,10 @@ no_file_includes_a_higher_layer()
 
 no_subfolder_includes_a_later_one_or_its_parent()
 {
-	for parent in plugins/auth plugins/bridge plugins/export src/core src/net src/control; do
+	for parent in plugins/auth plugins/bridge plugins/export plugins/cluster/relay src/core src/net src/control; do
 		order=" $(subfolders $parent) "
 		includes $parent/*/ | grep ' " ' | while read -r file _ header; do
-			own=${file#"$parent"/} header=${header#"${parent#src/}"/}
+			own=${file#"$parent"/} header=${header#"${parent##*/}"/}
 			own=${own%%/*}
 			if [ "$order" = "${order#* "$own" }" ]; then
 				echo "$file: its folder has no place in subfolders() of layers.sh"

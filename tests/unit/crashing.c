@@ -2,7 +2,7 @@
 /* crashing.c - the nodes of crashing.h, their links, and what happens to them */
 #include "crashing.h"
 
-#include "relay/taking.h"
+#include "relay/incoming/taking.h"
 
 #define JOINER (N_NODES - 1)
 

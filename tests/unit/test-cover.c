@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-cover.c - filters as a JSON array of limited size */
-#include "relay/cover.h"
+#include "relay/interest/cover.h"
 #include "unit.h"
 
 #include <string.h>

@@ -7,8 +7,8 @@
  */
 #include "failover/drain.h"
 #include "migration/handover.h"
+#include "relay/incoming/taking.h"
 #include "relay/peer.h"
-#include "relay/taking.h"
 #include "unit.h"
 
 #define N_PEERS 2

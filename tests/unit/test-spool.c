@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "relay/spool.h"
+#include "relay/outgoing/spool.h"
 
 #include "journal/journal.h"
 #include "link/move_message.h"

@@ -4,7 +4,7 @@
 
 #include "migration/moves.h"
 #include "ownership/peer_claims.h"
-#include "relay/entry.h"
+#include "relay/common/entry.h"
 
 #include <unistd.h>
 

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "agent/agent.h"
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 #include "replication/keeper.h"
 
 typedef struct Absent Absent;

@@ -19,7 +19,7 @@
 #include "agent/agent.h"
 #include "failover/introductions.h"
 #include "failover/own_journal.h"
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 #include "replication/keeper.h"
 
 typedef struct Adoption Adoption;

@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 typedef struct Contacts Contacts;
 

@@ -3,8 +3,8 @@
 #include "failover/drain.h"
 
 #include "migration/handover.h"
+#include "relay/incoming/taking.h"
 #include "relay/peer.h"
-#include "relay/taking.h"
 
 #define CHECK_MS 10
 

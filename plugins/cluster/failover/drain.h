@@ -22,7 +22,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 /* Creates cluster->drain, which waits for the plugin to start. Calls on_empty once, when done. */
 void drain_begin(Cluster *cluster, VmqInvokeFunc on_empty, void *data);

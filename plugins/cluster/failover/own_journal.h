@@ -15,7 +15,7 @@
 #pragma once
 
 #include "failover/identity.h"
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 #include "replication/keeper.h"
 
 typedef struct OwnJournal OwnJournal;

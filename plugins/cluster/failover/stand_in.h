@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 /* In init(), if the environment has STAND_IN_FOR. `address` is where it accepts links. */
 StandIn *stand_in_new(Cluster *cluster, const char *address, GError **error);

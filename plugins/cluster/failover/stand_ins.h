@@ -14,7 +14,7 @@
 #pragma once
 
 #include "agent/agent.h"
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 #include "replication/keeper.h"
 #include "segments/replicator.h"
 

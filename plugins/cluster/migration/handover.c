@@ -4,8 +4,8 @@
 
 #include "migration/peer_moves.h"
 #include "ownership/takeover.h"
-#include "relay/groups.h"
-#include "relay/inbox.h"
+#include "relay/groups/groups.h"
+#include "relay/incoming/inbox.h"
 #include "relay/peer.h"
 
 #include <internal/long_queues.h>

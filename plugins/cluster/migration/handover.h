@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 /*
  * `on_done` is called once, when no session is left; without a map also when nobody takes them. The caller sets

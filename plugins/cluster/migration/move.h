@@ -14,7 +14,7 @@
 #include "link/move_message.h"
 #include "migration/marks.h"
 #include "migration/passes.h"
-#include "relay/spool.h"
+#include "relay/outgoing/spool.h"
 
 #include <vibemq/journal.h>
 #include <vibemq/loop.h>

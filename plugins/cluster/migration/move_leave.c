@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* move_leave.c - one session that moves: the old node */
 #include "migration/move_priv.h"
-#include "relay/entry.h"
-#include "relay/shared.h"
+#include "relay/common/entry.h"
+#include "relay/common/shared.h"
 
 #include <stdatomic.h>
 

@@ -17,8 +17,8 @@
 
 #include "link/move_message.h"
 #include "ownership/claims.h"
-#include "relay/shared.h"
-#include "relay/spool.h"
+#include "relay/common/shared.h"
+#include "relay/outgoing/spool.h"
 
 struct Move;
 

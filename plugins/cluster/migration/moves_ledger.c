@@ -10,7 +10,7 @@
  * Entries may stay longer than they are needed.
  */
 #include "migration/moves_priv.h"
-#include "relay/taking.h"
+#include "relay/incoming/taking.h"
 
 static void on_first_taken(void *data);
 

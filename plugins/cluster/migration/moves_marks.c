@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* moves_marks.c - the marks that this node sets for each session that moves (marks.h) */
 #include "migration/moves_priv.h"
-#include "relay/taking.h"
+#include "relay/incoming/taking.h"
 
 /* The old or the new node, if it is not this one. */
 typedef struct {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* moves_restart.c - sessions that were moving when this node ended */
 #include "migration/moves_priv.h"
-#include "relay/taking.h"
+#include "relay/incoming/taking.h"
 
 /* What the journal says about one. */
 typedef struct {

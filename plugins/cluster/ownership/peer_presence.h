@@ -8,6 +8,6 @@
  */
 #pragma once
 
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 void peer_presence_observe(Cluster *cluster);

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "ownership/claims.h"
-#include "relay/shared.h"
+#include "relay/common/shared.h"
 
 Takeover *takeover_new(Cluster *cluster);
 void      takeover_free(Takeover *takeover); /* accepts NULL */

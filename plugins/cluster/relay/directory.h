@@ -16,8 +16,8 @@
  */
 #pragma once
 
-#include "relay/entry.h"
-#include "relay/shared.h"
+#include "relay/common/entry.h"
+#include "relay/common/shared.h"
 
 /* This process writes the journal. Before the broker has restored it. */
 void directory_set_own(Cluster *cluster, uint64_t journal, uint64_t disk, const char *name);

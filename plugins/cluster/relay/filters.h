@@ -2,7 +2,7 @@
 /* filters.h - the filters of a peer's clients, to which its sink subscribes */
 #pragma once
 
-#include "relay/profile.h"
+#include "relay/common/profile.h"
 
 typedef struct Filters Filters;
 

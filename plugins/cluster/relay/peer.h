@@ -14,14 +14,14 @@
  */
 #pragma once
 
-#include "relay/credit.h"
-#include "relay/dialler.h"
+#include "relay/common/peer_names.h"
 #include "relay/fate.h"
 #include "relay/filters.h"
-#include "relay/inbox.h"
-#include "relay/peer_groups.h"
-#include "relay/peer_names.h"
-#include "relay/push.h"
+#include "relay/groups/credit.h"
+#include "relay/groups/peer_groups.h"
+#include "relay/incoming/inbox.h"
+#include "relay/links/dialler.h"
+#include "relay/retained/push.h"
 
 Peer *peer_find_or_add(Cluster *cluster, const char *key);
 void  peer_free(Peer *peer); /* accepts NULL */
