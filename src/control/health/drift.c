@@ -23,7 +23,7 @@
 
 #define REMEDY                                                                                  \
 	"give all nodes the same files, and run `vibemqctl reload --all`; restart a node that " \
-	"lacks a plugin"
+	"lacks a plugin; if their versions differ, finish the upgrade, as defaults can differ"
 
 typedef struct {
 	int64_t first_ms, last_ms; /* when a poll has found it */

@@ -12,7 +12,7 @@ cluster_register_counters(ClusterCounters *counters)
 		.frames_out = vmq_counter_register("vibemq_cluster_frames_sent_total",
 			"Messages that this node relayed to peers"),
 		.retained_out = vmq_counter_register("vibemq_cluster_retained_sent_total",
-			"Retained messages that a peer may not have had when its link came up"),
+			"Retained messages sent to a peer that may have lacked them"),
 		.bounds_out = vmq_counter_register("vibemq_cluster_bounds_sent_total",
 			"Times that this node told a peer about its oldest job of a keyed group"),
 		.datagrams_refused = vmq_counter_register("vibemq_cluster_datagrams_refused_total",
