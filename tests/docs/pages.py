@@ -69,7 +69,8 @@ def the_tables_of_the_auth_and_export_plugins_name_each_source_file_once():
 @test
 def the_architecture_has_a_row_for_each_subfolder_of_a_divided_folder():
     named = re.findall(r"^\| `((?:src|plugins)/[a-z/]+)` \|", read("ARCHITECTURE.md"), re.M)
-    parents = {"plugins/auth", "plugins/bridge", "plugins/export", "src/control", "src/net", "src/session"}
+    parents = {"plugins/auth", "plugins/bridge", "plugins/cluster/relay", "plugins/export",
+               "src/control", "src/core", "src/net", "src/session"}
     folders = {str(path.parent.relative_to(TOP)) for parent in parents for path in (TOP / parent).rglob("*.[ch]")}
     assert sorted(named) == sorted(folders), set(named) ^ folders or "a folder is named twice"
 
