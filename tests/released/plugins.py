@@ -148,8 +148,8 @@ def no_member_has_moved_and_no_constant_has_changed(folder, release):
 @for_releases("source.tar.xz")
 def a_plugin_that_calls_a_removed_function_is_refused_by_the_check(folder, release):
     source = write(folder, STUB % ("old", "Old") + "VMQ_EXPORT void *use(void) { return vmq_held_new(); }")
-    expect_refusal(Daemon({"plugins": [{"name": "old", "file": compiled(folder, source, headers_of(release, folder))}]}),
-                   "vmq_held_new")
+    built = compiled(folder, source, headers_of(release, folder))
+    expect_refusal(Daemon({"plugins": [{"name": "old", "file": built}]}), "vmq_held_new")
 
 
 @test
