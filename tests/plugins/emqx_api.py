@@ -356,12 +356,36 @@ def a_batch_reports_only_the_check_that_fails(broker):
 
 
 @test
+def publish_passes_properties_on(broker):
+    make_roles(broker)
+    add_user(broker, "ann")
+    reader = login(broker, "ann")
+    reader.subscribed("a")
+    texts = {"response_topic": "reply/7", "content_type": "text/plain"}
+    pairs = {"z": "a,b=c%20 ä", "": "", "a=,": 7, "on": True}
+    gives(200, broker, "POST", "publish", {"topic": "a", "payload": "!", "properties": {
+        **texts, "payload_format_indicator": 1, "message_expiry_interval": 1000, "correlation_data": "c42",
+        "user_properties": pairs}})
+    got = reader.expect(p.PUBLISH).properties
+    assert 900 < got.pop("message_expiry_interval") <= 1000
+    assert got == {**texts, "payload_format_indicator": 1, "correlation_data": b"c42",
+                   "user_property": [("z", pairs["z"]), ("", ""), ("a=,", "7"), ("on", "true")]}, got
+    for odd in ({"user_properties": 1}, {"user_properties": {"a": None}}, {"user_properties": {"a": []}},
+                {"content_type": 1}, {"response_topic": "a/#"}, {"payload_format_indicator": 2}, {"topic_alias": 1},
+                {"message_expiry_interval": -1}, {"message_expiry_interval": 1 << 32}):
+        answer = gives(400, broker, "POST", "publish", {"topic": "a", "payload": "!", "properties": odd})
+        assert next(iter(odd)) in answer["message"], answer
+    gives(200, broker, "POST", "publish", {"topic": "a", "payload": "last",
+                                           "properties": {"payload_format_indicator": 0}})
+    last = reader.expect(p.PUBLISH)
+    assert (last.payload, last.properties) == (b"last", {})
+
+
+@test
 def publish_says_what_it_cannot_do(broker):
     body = {"topic": "$delayed/5/a", "payload": "!"}
     gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}, "content_type": None}})
     assert broker.logged(r"uses \$delayed/")
-    for odd in {"user_properties": {"a": "b"}}, {"user_properties": 1}, {"user_properties": {}, "content_type": "a"}:
-        gives(400, broker, "POST", "publish", {**body, "properties": odd})
     answer = gives(400, broker, "POST", "publish", {**body, "payload_encoding": "base64"})
     assert answer["message"].startswith("payload: "), answer
 

@@ -15,6 +15,17 @@ static const Member members[] = {
 	{0},
 };
 
+/* The strings have the names of the command's arguments. */
+static const Member property_members[] = {
+	{"payload_format_indicator", IS_INTEGER, false},
+	{"message_expiry_interval", IS_INTEGER, false},
+	{"response_topic", IS_STRING, false},
+	{"correlation_data", IS_STRING, false},
+	{"content_type", IS_STRING, false},
+	{"user_properties", IS_OBJECT, false},
+	{0},
+};
+
 /* The identifier has the form of EMQX's, but names nothing in the broker. */
 static void
 on_published(Call *call)
@@ -30,26 +41,65 @@ on_published(Call *call)
 		            "{\"reason_code\":16,\"message\":\"no_matching_subscribers\"}");
 }
 
-/* Accepts NULL. Members that are null do not count, nor does an empty user_properties. */
+/* Appends the pairs as the command takes them. A number or a switch becomes its text. */
 static bool
-has_properties(JsonNode *node)
+join_pairs(JsonObject *pairs, GString *list, char **why)
 {
-	JsonObjectIter iter;
-	const char    *name;
-	JsonNode      *value;
+	g_autoptr(GList) names = json_object_get_members(pairs);
 
-	if (node == NULL)
-		return false;
-	json_object_iter_init(&iter, json_node_get_object(node));
-	while (json_object_iter_next(&iter, &name, &value)) {
-		bool has_no_pairs = g_str_equal(name, "user_properties") &&
-		                    JSON_NODE_HOLDS_OBJECT(value) &&
-		                    json_object_get_size(json_node_get_object(value)) == 0;
+	for (const GList *at = names; at != NULL; at = at->next) {
+		JsonNode *value = json_object_get_member(pairs, at->data);
 
-		if (!JSON_NODE_HOLDS_NULL(value) && !has_no_pairs)
-			return true;
+		if (!JSON_NODE_HOLDS_VALUE(value))
+			return input_fail(why, "user_properties: %.64s: a string is expected",
+			                  (const char *) at->data);
+
+		g_autofree char *text = json_node_get_value_type(value) == G_TYPE_STRING
+		                                ? json_node_dup_string(value)
+		                                : json_to_string(value, FALSE);
+
+		if (at != names)
+			g_string_append_c(list, ',');
+		g_string_append_uri_escaped(list, at->data, NULL, TRUE);
+		g_string_append_c(list, '=');
+		g_string_append_uri_escaped(list, text, NULL, TRUE);
 	}
-	return false;
+	return true;
+}
+
+/* Adds the arguments for the member `properties`, which may be NULL. */
+static bool
+add_properties(Call *call, JsonNode *node, char **why)
+{
+	if (node == NULL)
+		return true;
+	if (!input_check_object(node, property_members, why))
+		return false;
+
+	JsonObject      *given = json_node_get_object(node);
+	int64_t          format = survey_get_number(given, "payload_format_indicator");
+	int64_t          expiry_s = survey_get_number(given, "message_expiry_interval");
+	g_autofree char *expiry = g_strdup_printf("%" G_GINT64_FORMAT, expiry_s);
+	g_autoptr(GString) pairs = g_string_new(NULL);
+
+	if (format != 0 && format != 1)
+		return input_fail(why, "payload_format_indicator: this must be 0 or 1");
+	if (expiry_s < 0 || expiry_s > UINT32_MAX)
+		return input_fail(why,
+		                  "message_expiry_interval: this must be from 0 to 4294967295");
+	if (json_object_has_member(given, "user_properties") &&
+	    !join_pairs(json_object_get_object_member(given, "user_properties"), pairs, why))
+		return false;
+	for (const Member *one = property_members; one->name != NULL; one++)
+		if (one->type == IS_STRING)
+			call_add(
+				call, one->name,
+				json_object_get_string_member_with_default(given, one->name, NULL));
+	call_add(call, "user_properties", pairs->len > 0 ? pairs->str : NULL);
+	call_add(call, "utf8", format == 1 ? "true" : NULL);
+	if (json_object_has_member(given, "message_expiry_interval"))
+		call_add(call, "expiry_s", expiry);
+	return true;
 }
 
 /* Many encoders break Base64 into lines. */
@@ -78,11 +128,15 @@ publish_post(Call *call)
 	bool is_plain = g_str_equal(encoding, "plain");
 	bool retains = json_object_get_boolean_member_with_default(body, "retain", false);
 	g_autofree char *qos = g_strdup_printf("%" G_GINT64_FORMAT, survey_get_number(body, "qos"));
+	g_autofree char *why = NULL;
 
+	call_begin(call, "publish");
 	if (!is_plain && !g_str_equal(encoding, "base64")) {
 		call_fail(call, FAIL_BAD_REQUEST, "payload_encoding: this must be plain or base64");
-	} else if (has_properties(json_object_get_member(body, "properties"))) {
-		call_fail(call, FAIL_BAD_REQUEST, "properties: only /api/v1/publish supports them");
+	} else if (!add_properties(call, json_object_get_member(body, "properties"), &why)) {
+		g_autofree char *text = g_strconcat("properties: ", why, NULL);
+
+		call_fail(call, FAIL_BAD_REQUEST, text);
 	} else if (!access_may_publish(call->holder, topic)) {
 		call_fail(call, FAIL_FORBIDDEN, ACCESS_WRONG_TOPIC);
 	} else {
@@ -96,7 +150,6 @@ publish_post(Call *call)
 			                 "passed on to the topic behind it",
 			                 call->who);
 		call->topics = g_strdupv(call->holder->topics);
-		call_begin(call, "publish");
 		call_add(call, "topic", topic);
 		call_add(call, is_plain ? "payload" : "payload_base64",
 		         is_plain ? payload : encoded);
