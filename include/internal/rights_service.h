@@ -128,3 +128,6 @@ VMQ_EXPORT void vmq_rights_service_set(const VmqRightsService *service);
 
 /* In on_connect, with VMQ_ALLOW: the client_data only take rights away, so they do not cause has_lost_data. */
 VMQ_EXPORT void vmq_client_set_narrowed(VmqConnect *connect);
+
+/* Likewise: sets `username`, which then also replaces a user name from CONNECT. */
+VMQ_EXPORT void vmq_client_set_verified_name(VmqConnect *connect, const char *name);

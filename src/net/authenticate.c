@@ -203,7 +203,10 @@ take_name_token(Conn *conn, const MqttConnect *connect)
 	return name;
 }
 
-/* Another source than the expected one may have verified the token, and read another claim. */
+/*
+ * A token's name replaces that of CONNECT. If the token was the user name, another source than the expected
+ * one may have verified it, and read another claim.
+ */
 static VmqVerdict
 take_verified_name(Conn *conn, VmqConnect *connect)
 {
@@ -213,7 +216,8 @@ take_verified_name(Conn *conn, VmqConnect *connect)
 		return VMQ_ALLOW;
 	connect->reason = VMQ_REASON_BAD_USER_NAME_OR_PASSWORD;
 	if (listener_options(conn->listener)->username_as_client_id) {
-		connect->why = "username_as_client_id needs the same user_claim in all jwt sources";
+		connect->why = "with username_as_client_id, the user name must be that of the "
+		               "token, and all jwt sources need the same user_claim";
 		return VMQ_DENY;
 	}
 	if (most != 0 && strlen(connect->username) > most) {
@@ -322,7 +326,8 @@ ask_next_plugins(Conn *conn)
 	conn->asked = (int16_t) asked;
 	if (connect.username != NULL && conn->client.username == NULL)
 		conn->client.username = g_strdup(connect.username);
-	else if (verdict == VMQ_ALLOW && conn->rare->name_token != NULL &&
+	else if (verdict == VMQ_ALLOW &&
+	         (conn->client.has_verified_name || conn->rare->name_token != NULL) &&
 	         !conn->client.is_certified)
 		verdict = take_verified_name(conn, &connect);
 	take_answer(conn, &connect, verdict);

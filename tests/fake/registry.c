@@ -225,6 +225,12 @@ operators_stop(void)
 }
 
 void
+vmq_client_set_verified_name(VmqConnect *connect, const char *name)
+{
+	connect->username = name;
+}
+
+void
 vmq_client_set_narrowed(G_GNUC_UNUSED VmqConnect *connect)
 {
 }

@@ -10,6 +10,7 @@ import time
 
 from lib import packet as p
 from lib.accounts import try_login
+from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
 from lib.tap import reason_codes, run, test, versions, within
@@ -66,6 +67,53 @@ def a_token_cannot_have_the_name_of_a_user_of_an_earlier_source(broker, version)
         conversation = broker.open(version)
         conversation.connect("c", password=make_token(sub="admin"), **names)
         conversation.expect_refused(0x86, 4)
+
+
+def try_names(broker, username, sub):
+    conversation = broker.open(5)
+    conversation.connect("c", username=username, password=make_token(sub=sub))
+    return conversation.expect(p.CONNACK).reason
+
+
+@test
+@versions(4, 5)
+def with_an_option_the_claim_replaces_another_user_name(broker, version):
+    set_jwt(broker, allow_other_username=True)
+    acl = {"publish": ["own/%u"], "subscribe": ["own/#"]}
+    client = broker.client("c", version, username="bob", password=make_token(acl=acl))
+    client.subscribed("own/#")
+    client.publish("own/bob", b"forged")
+    client.publish("own/alice", b"own")
+    client.expect_publish("own/alice", b"own")
+    assert ask(broker, "client", client="c")[0]["user"] == "alice"
+
+
+@test
+def another_user_name_evades_no_guard(broker):
+    set_jwt(broker, allow_other_username=True)
+    ask(broker, "ban", user="eve")
+    assert try_names(broker, "any", "alice") == 0
+    assert try_names(broker, "any", "eve") == 0x8A
+    assert try_names(broker, "any", "admin") == try_names(broker, "admin", "alice") == 0x86
+    broker.reload(limits={"max_name_size": 100})
+    assert try_names(broker, "any", "x" * 101) == 0x86
+
+
+@test
+def another_user_name_chooses_no_mount_point_or_client_identifier(_):
+    for option in {"mount_point": "%u/"}, {"username_as_client_id": True}:
+        broker = with_control(Guarded())
+        broker.settings["listeners"][0].update(option)
+        with broker:
+            set_jwt(broker, allow_other_username=True)
+            assert try_names(broker, "alice", "alice") == 0
+            if "mount_point" in option:
+                client = broker.client("d", username="bob", password=make_token(acl={"publish": ["#"]}))
+                client.published("a", b"1", 1, retain=True)
+                assert [line["topic"] for line in ask(broker, "retained", filter="#") if "topic" in line] == ["alice/a"]
+                assert try_names(broker, "bob", "bob/x") != 0
+            else:
+                assert try_names(broker, "bob", "alice") == 0x86
 
 
 @test
@@ -401,4 +449,4 @@ def sources_of_one_issuer_may_differ_in_keys_or_audience(broker):
                           (0, x, 0), (1, y, 0), (0, y, 0x86), (1, x, 0x86))
 
 
-run(given=lambda _: Guarded())
+run(given=lambda _: with_control(Guarded()))

@@ -20,7 +20,7 @@ typedef struct {
 	Keys      *keys;  /* of files */
 	KeyUrl    *url;   /* NULL: there is none */
 	ClaimRules rules; /* owns its strings */
-	bool       has_secret;
+	bool       has_secret, allows_other_name;
 	bool shares_issuer; /* with a later source, which has other keys or another audience */
 } Tokens;
 
@@ -65,6 +65,10 @@ const VmqOption tokens_options[] = {
          .type = VMQ_OPTION_STRING,
          .fallback = "sub",
          .help = "the claim that has the user name"},
+	{.key = "allow_other_username",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "CONNECT may have another user name, which that of the token replaces"},
 	{.key = "acl_claim",
          .type = VMQ_OPTION_STRING,
          .restricts = true,
@@ -177,8 +181,9 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	g_autoptr(Claims) claims =
 		object != NULL ? claims_read(object, &tokens->rules, &why) : NULL;
 
-	if (claims != NULL && username != NULL && strcmp(username, claims->username) != 0)
-		why = "the user names in CONNECT and in the token differ";
+	if (claims != NULL && username != NULL && !tokens->allows_other_name &&
+	    strcmp(username, claims->username) != 0)
+		why = "the user names in CONNECT and in the token differ (allow_other_username)";
 	else if (claims != NULL)
 		why = claims_check_client_id(object, &tokens->rules,
 		                             vmq_client_get_id(connect->client));
@@ -186,7 +191,7 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
 	if (claims->rights != NULL && claims->rights->only_restricts)
 		vmq_client_set_narrowed(connect);
-	connect->username = claims->username;
+	vmq_client_set_verified_name(connect, claims->username);
 	connect->client_data = g_steal_pointer(&claims->rights);
 	connect->free_client_data = rights_free;
 	connect->plugin_data = g_steal_pointer(&claims);
@@ -265,6 +270,7 @@ tokens_new(const VmqConf *conf, GError **error)
 	tokens->keys = g_steal_pointer(&keys);
 	tokens->url = url;
 	tokens->has_secret = vmq_conf_has(conf, "secret");
+	tokens->allows_other_name = vmq_conf_get_bool(conf, "allow_other_username");
 	tokens->rules = (ClaimRules){
 		.user_claim = g_strdup(vmq_conf_get_string(conf, "user_claim")),
 		.acl_claim = g_strdup(vmq_conf_get_string(conf, "acl_claim")),

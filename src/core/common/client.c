@@ -59,6 +59,13 @@ vmq_client_set_narrowed(VmqConnect *connect)
 	((VmqClient *) connect->client)->is_narrowed = true;
 }
 
+void
+vmq_client_set_verified_name(VmqConnect *connect, const char *name)
+{
+	connect->username = name;
+	((VmqClient *) connect->client)->has_verified_name = true;
+}
+
 const char *
 vmq_client_get_mount(const VmqClient *client)
 {

@@ -29,6 +29,7 @@ struct VmqClient {
 	int            data_plugin;
 	bool           has_lost_data; /* the client has gone, and its data was freed */
 	bool           is_narrowed;   /* see vmq_client_set_narrowed() */
+	bool           has_verified_name; /* see vmq_client_set_verified_name() */
 };
 
 /* Whether a plugin may have granted it something by data that end with the connection. */
