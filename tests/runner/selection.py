@@ -21,7 +21,8 @@ PROMISES = {
                        "src/tools/{ctl/archive,passwd/userfile}.c",
     "unit/test-{wal,wal-crash,wal-full,wal-starts,vault}": "plugins/persist/{wal,vault}.c",
     "sim/acknowledgements.py": "src/{net/conn_held,net/conn_subacks,core/deliver,control/common/confirm,queue/seal}.c "
-                               "plugins/cluster/{relay/incoming/inbox,migration/move,replication/writer,failover/drain}.c "
+                               "plugins/cluster/{relay/incoming/inbox,migration/move,replication/writer}.c "
+                               "plugins/cluster/failover/drain.c "
                                "plugins/{bridge/retained/notes,persist/commit}.c",
     "wire/stalled.py": "src/{journal/stall,net/conn_held,net/disk_wait}.c",
     "unit/test-{builtin,replica,writer,agent_saves}":
