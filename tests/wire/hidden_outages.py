@@ -211,11 +211,12 @@ def a_service_that_says_yes_only_to_another_user_is_down(broker):
     assert len(broker.service.topics("static")) > 4
 
 
-def gets_the_code_for_a_bad_topic(ann):
-    bad, good = ann.publish("bad", b"", 1), ann.publish("good", b"", 1)
+def gets_the_code_for_a_bad_topic(ann, is_followed=True):
+    """A yes for a topic that follows can prove that the service works, before any request is repeated."""
+    bad, good = ann.publish("bad", b"", 1), is_followed and ann.publish("good", b"", 1)
     refusal = ann.expect(p.PUBACK, timeout=40, id=bad, reason=UNSPECIFIED)
     assert refusal.properties["reason_string"] == "the HTTP service works, but fails for this topic"
-    ann.expect_ack(p.PUBACK, good)
+    ann.expect_ack(p.PUBACK, good or ann.publish("good", b"", 1))
 
 
 @test
@@ -225,7 +226,7 @@ def a_topic_that_makes_a_working_service_fail_gets_the_code(broker):
     login(broker, "ann", "earlier").published("of/ann", b"", 1)
     for topic in "of/bob/1", "of/bob/2":
         login(broker, "bob").published(topic, b"", 1)
-    gets_the_code_for_a_bad_topic(login(broker, "ann"))
+    gets_the_code_for_a_bad_topic(login(broker, "ann"), is_followed=False)
     assert set(broker.service.topics("ann")) == {"bad", "good"} and len(broker.service.topics("earlier")) > 1
     assert not any(line.get("cause") for line in ask(broker, "health"))
 
