@@ -135,6 +135,23 @@ def reload_all_asks_a_node_again_that_is_out_of_reach_for_a_moment(nodes):
 
 
 @test
+def reload_all_omits_no_member_whose_link_is_being_renewed(nodes):
+    class Forgetful(Overheard):
+        def forward(self, source, target, commands):
+            """The first status lacks node3, as it does while the asked node has no address for it."""
+            with contextlib.suppress(OSError), source.makefile("rb") as lines:
+                for line in lines:
+                    said = json.loads(line)
+                    commands.append(said.get("command"))
+                    if (said.get("type"), said.get("node"), self.commands.count("status")) != ("status", "node3", 1):
+                        target.sendall(line)
+                target.shutdown(socket.SHUT_WR)
+    with Forgetful(nodes[2]) as asked:
+        table, warnings, status = call(asked, "reload", "--all")
+    assert (status, reloads(nodes), table.count("reloaded")) == (0, [1, 1, 1], 3), warnings
+
+
+@test
 @within(180)
 def reload_all_names_a_dead_node(nodes):
     nodes.crash(nodes[2])

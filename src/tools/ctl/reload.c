@@ -18,6 +18,7 @@ typedef struct {
 	Connection *connection;
 	Table      *table; /* NULL: the output is JSON */
 	Warnings   *warnings;
+	GHashTable *unheard; /* the names of members that were not in the first status */
 } Run;
 
 static void
@@ -90,6 +91,11 @@ reload_node(const Run *run, const char *node, GError **error)
 		poll(NULL, 0, PAUSE_MS);
 		lines = try_node(run, node, error);
 	}
+	if (lines != NULL && is_link_lost(lines) && g_hash_table_contains(run->unheard, node) &&
+	    !json_object_has_member(lines->pdata[0], "outcome")) {
+		skip(run, node, "down", "skipped, because it is down");
+		return true;
+	}
 	for (unsigned i = 0; lines != NULL && i < lines->len; i++) {
 		put_line(run, lines->pdata[i]);
 		if (line_is(lines->pdata[i], "error"))
@@ -99,9 +105,12 @@ reload_node(const Run *run, const char *node, GError **error)
 	return lines != NULL;
 }
 
-/* Returns the sorted names, which belong to the lines. A stand-in is reloaded by its node. */
+/*
+ * Returns the sorted names, which belong to the lines. A stand-in is reloaded by its node. A member
+ * whose link is just being renewed is missing from `status`, so all are tried that `map` does not call dead.
+ */
 static GPtrArray *
-list_nodes(const Run *run, const GPtrArray *status)
+list_nodes(const Run *run, const GPtrArray *status, const GPtrArray *map)
 {
 	GPtrArray *names = g_ptr_array_new();
 	g_autoptr(GHashTable) known = g_hash_table_new(g_str_hash, g_str_equal);
@@ -113,6 +122,16 @@ list_nodes(const Run *run, const GPtrArray *status)
 		if (strchr(node, '~') == NULL && !line_has_code(line, "stand_in") &&
 		    g_hash_table_add(known, node))
 			g_ptr_array_add(names, node);
+	}
+	for (unsigned i = 0; i < map->len; i++) {
+		char *member = (char *) line_text(map->pdata[i], "member");
+
+		if (line_is(map->pdata[i], "member") &&
+		    !g_str_equal(line_text(map->pdata[i], "state"), "dead") &&
+		    g_hash_table_add(known, member)) {
+			g_hash_table_add(run->unheard, member);
+			g_ptr_array_add(names, member);
+		}
 	}
 	for (unsigned i = 0; i < status->len; i++) {
 		char *peer = (char *) line_text(status->pdata[i], "peer");
@@ -128,13 +147,16 @@ bool
 reload_all(Connection *connection, bool is_json, GError **error)
 {
 	g_autoptr(GPtrArray) status = nodes_collect(connection, "status", NULL, error);
+	g_autoptr(GPtrArray) map = /* without a cluster map, it has only an error line */
+		status != NULL ? nodes_collect(connection, "cluster", NULL, error) : NULL;
 
-	if (status == NULL)
+	if (map == NULL)
 		return false;
 
 	g_autoptr(Warnings) warnings = warnings_new();
-	Run run = {connection, is_json ? NULL : table_new(NULL, G_MAXUINT), warnings};
-	g_autoptr(GPtrArray) names = list_nodes(&run, status);
+	g_autoptr(GHashTable) unheard = g_hash_table_new(g_str_hash, g_str_equal);
+	Run run = {connection, is_json ? NULL : table_new(NULL, G_MAXUINT), warnings, unheard};
+	g_autoptr(GPtrArray) names = list_nodes(&run, status, map);
 	bool is_good = true;
 
 	for (unsigned i = 0; i < names->len; i++)
