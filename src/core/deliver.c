@@ -7,6 +7,7 @@
 #include "core/flow/backlog.h"
 #include "core/message/batch.h"
 #include "core/message/returns.h"
+#include "core/plugins/outcome.h"
 #include "core/storage/durable.h"
 #include "run/worker.h"
 
@@ -44,6 +45,8 @@ write_drop(VmqMsg *msg, const Match *match, uint32_t group)
 static void
 on_gone(VmqMsg *msg, const Match *match, uint32_t group)
 {
+	if (outcomes_are_on() && (group == 0 || msg->qos == 0))
+		outcomes_add_late(match->addr, msg);
 	if (msg->qos == 0)
 		return;
 	write_drop(msg, match, group);
@@ -368,13 +371,26 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 }
 
 bool
-deliver_to_group(VmqMsg *msg, uint32_t group)
+deliver_return(VmqMsg *msg, uint32_t group)
 {
 	bool has_member = deliver_to_member(msg, group, 0, JOB_RETURNED);
 
 	if (!has_member)
 		vmq_counter_add(core.counters.dropped_with_member, 1);
 	return has_member;
+}
+
+bool
+deliver_to_group(VmqMsg *msg, uint32_t group)
+{
+	if (deliver_return(msg, group))
+		return true;
+
+	g_autofree char *filter = outcomes_want(msg) ? router_name_group(core.router, group) : NULL;
+
+	outcomes_add(&(VmqOutcome){VMQ_OUTCOME_SESSION_ENDED, msg, .group = filter,
+	                           .why = DELIVER_NO_MEMBER});
+	return false;
 }
 
 void

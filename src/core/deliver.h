@@ -32,9 +32,14 @@ bool deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind ki
 
 /*
  * The same for a message that a member of the group had. If there is no other, it counts as
- * dropped.
+ * dropped, and gets its outcome.
  */
 bool deliver_to_group(VmqMsg *msg, uint32_t group);
+
+/* The same, but the caller reports the outcome. */
+bool deliver_return(VmqMsg *msg, uint32_t group);
+
+#define DELIVER_NO_MEMBER "its group has no member left"
 
 /* See vmq_group_deliver_new_if(). `wants` may be NULL. */
 void deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data);

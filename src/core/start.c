@@ -5,6 +5,7 @@
 #include "core/common/presence.h"
 #include "core/common/registry.h"
 #include "core/flow/backlog.h"
+#include "core/plugins/outcome.h"
 #include "core/plugins/tap.h"
 #include "core/storage/durable.h"
 #include "core/storage/retained.h"
@@ -39,6 +40,7 @@ core_stop(void)
 	backlog_reset();
 	durable_reset();
 	taps_reset();
+	outcomes_reset();
 	denial_stats_clear();
 	timeline_clear();
 	core.node_id = NULL;

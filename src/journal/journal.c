@@ -253,6 +253,7 @@ append_now(void)
 static void
 write_alone(const Record *record, const Record *clock)
 {
+	worker_settle(worker_here()); /* the unit before it ends earlier than the turn */
 	if (buf_size(&mine.unit) > 0)
 		append(&mine.append);
 	journal_write(record);

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "core/plugins/outcome.h"
 #include "queue/owner.h"
 #include "queue/resident.h"
 
@@ -50,12 +51,27 @@ state_find(const QueueOps *ops, VmqAddr addr)
 	return queue != NULL ? queue->state : NULL;
 }
 
-/* Counts lost messages in their metric, and tells the owner. All losses are reported this way. */
+static inline bool
+queue_has_outcomes(const Queue *queue)
+{
+	return outcomes_are_on() && queue->ops->on_outcome != NULL;
+}
+
+/* Counts lost messages in their metric, and tells the owner, but not of their outcomes. */
+static inline void
+queue_count_loss(Queue *queue, const QueueLoss *loss)
+{
+	vmq_counter_add(loss->reason.counter, (int64_t) loss->n);
+	queue->ops->on_lost(queue, loss);
+}
+
+/* The same with the outcomes, for one message or a part of one segment. */
 static inline void
 queue_report_loss(Queue *queue, QueueLoss loss)
 {
 	if (loss.n == 0)
 		return;
-	vmq_counter_add(loss.reason.counter, (int64_t) loss.n);
-	queue->ops->on_lost(queue, &loss);
+	queue_count_loss(queue, &loss);
+	if (queue_has_outcomes(queue))
+		queue->ops->on_outcome(queue, &loss);
 }

@@ -124,8 +124,8 @@ give_up(QueueState *state, const char *fault, const char *why)
 	          "behind them. Check the disk; a backup may have the messages",
 	          first->n, state_get_owner(state).name, segment_name_print(&first->name).text,
 	          fault, why != NULL ? ": " : "", why != NULL ? why : "");
-	sealed_drop(state, true, UINT32_MAX,
-	            (DropReason){LOSS_OF_SEGMENT, core.counters.dropped_with_segment});
+	sealed_drop_unreadable(state,
+	                       (DropReason){LOSS_OF_SEGMENT, core.counters.dropped_with_segment});
 }
 
 static void

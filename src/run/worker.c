@@ -563,6 +563,13 @@ worker_at_turn_end(Worker *worker, TurnPhase phase, TurnTask *task)
 }
 
 void
+worker_settle(Worker *worker)
+{
+	while (worker->agenda.n[TURN_SETTLE] > 0)
+		agenda_run_next(&worker->agenda, TURN_SETTLE);
+}
+
+void
 worker_cancel(Worker *worker, TurnTask *task)
 {
 	agenda_remove(&worker->agenda, task);

@@ -88,6 +88,9 @@ void worker_stop_timer(Worker *worker, Timer *timer);
 void worker_at_turn_end(Worker *worker, TurnPhase phase, TurnTask *task);
 void worker_cancel(Worker *worker, TurnTask *task);
 
+/* Runs the tasks of TURN_SETTLE now. */
+void worker_settle(Worker *worker);
+
 /*
  * Work that a client can make very long, such as a search for retained messages, is counted in
  * steps, each of which visits about one object in memory. When no steps are left in a turn, the

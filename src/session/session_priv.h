@@ -107,6 +107,8 @@ typedef struct {
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 
+	struct Errand *errand; /* see errand.h */
+
 	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
 
 	struct Tentative *tentative; /* see tentative_list.h; NULL without HOLD_TENTATIVE */
@@ -168,7 +170,10 @@ struct Session {
 	bool is_weighed_lasting  : 1; /* see session_weigh() */
 	bool has_lost_will       : 1; /* of its last connection, by a ban or a loss of rights */
 
-	uint8_t  hold;         /* SessionHold */
+	/* is_plain_qos0() in send.c tests these two with one instruction. */
+	_Alignas(2) uint8_t hold; /* SessionHold */
+	uint8_t has_watcher;      /* a plugin has the hook on_outcome */
+
 	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */
 	uint8_t  merge;        /* SessionMerge */
 	uint8_t  kind;         /* SessionKind */
@@ -297,11 +302,11 @@ bool session_has_user(const Session *session, const char *username);
 void session_replace(Session *session, const char *username);
 
 /* Publishes its will, gives messages of shared groups to other members, and frees the session. */
-void session_end(Session *session);
+void session_end_because(Session *session, VmqSessionCause cause);
+void session_end(Session *session); /* one of the broker's own, which is not needed any more */
 
-/* Also notes a backlog as lost. To leave with only messages in flight is ordinary. `why` is static. */
-#define ENDED_BY_CLEAN_START "its client connected with Clean Start"
-void session_end_on_request(Session *session, const char *why);
+/* Also notes a backlog as lost. To leave with only messages in flight is ordinary. */
+void session_end_on_request(Session *session, VmqSessionCause cause);
 void session_end_by_operator(Session *session); /* the same, but that loss changes no verdict */
 
 /*
@@ -569,7 +574,7 @@ void merge_begin(Session *session, const ImageSession *stored);
 /* Whether the caller is to add this filter of the other session. */
 bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
 
-/* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
+/* Also for a message that comes after the end of its move. `session` is NULL for a job that only returns to its group. */
 void merge_add_message(Session *session, const ImageDelivery *stored);
 
 /* ---- group_queue.c ---- */

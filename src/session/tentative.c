@@ -7,6 +7,7 @@
 #include "route/router.h"
 #include "session/for_plugins.h"
 #include "session/limits/drops.h"
+#include "session/outcomes/report.h"
 #include "session/session_priv.h"
 #include "session/tentative_list.h"
 
@@ -108,8 +109,11 @@ outlasts_refusal(const Session *session, const HeldMessage *held, const char *re
 static void
 drop_message(Session *session, Delivery delivery)
 {
+	const char *why = "a plugin sent it for a refused subscription";
+
 	vmq_counter_add(core.counters.dropped_denied, 1);
-	drops_note(session, 1, delivery.msg, "a plugin sent it for a refused subscription", false);
+	drops_note(session, 1, delivery.msg, why, false);
+	outcome_report_drop(session, &delivery, why);
 	delivery_write_drop(&session->queue, &delivery);
 	delivery_clear(&delivery);
 }

@@ -199,8 +199,8 @@ qos_1_once(Client *publisher, Client *subscriber, uint16_t packet_id)
 {
 	(void) packet_id;
 	return publish(publisher, 1, 1) &&
-	       session_recv_puback(subscriber->session, subscriber->packet_id) ==
-	               VMQ_REASON_SUCCESS;
+	       session_recv_puback(subscriber->session, subscriber->packet_id,
+	                           VMQ_REASON_SUCCESS) == VMQ_REASON_SUCCESS;
 }
 
 static bool

@@ -114,8 +114,8 @@ relay_burst(Peer *peer, const Client *publisher, const Client *subscriber, bool 
 	inbox_on_safe(peer->inbox);
 	inbox_send_ack(peer->inbox);
 	while (packet_id != subscriber->packet_id)
-		results +=
-			session_recv_puback(subscriber->session, ++packet_id) == VMQ_REASON_SUCCESS;
+		results += session_recv_puback(subscriber->session, ++packet_id,
+		                               VMQ_REASON_SUCCESS) == VMQ_REASON_SUCCESS;
 	reflect(peer, peer_get_dialled(peer), peer_get_accepted(peer));
 	g_assert_cmpuint(spool_get_length(peer_get_spool(peer)), ==, 0);
 	return results;

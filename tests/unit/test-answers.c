@@ -160,7 +160,7 @@ START_TEST(changes_between_two_parts_hide_no_other_subscription)
 		session_unsubscribe(first, filter);
 		session_add_filter(first, &(SubscribeRequest){.filter = filter + 1});
 	}
-	session_end(gone);
+	session_end_because(gone, VMQ_SESSION_EXPIRED);
 	n += count_in_rest("\"first\",\"filter\":\"filter");
 	ck_assert_uint_eq(n, N_FILTERS);
 	end();
@@ -168,7 +168,7 @@ START_TEST(changes_between_two_parts_hide_no_other_subscription)
 	/* The session in the middle of whose subscriptions a part has ended is gone. */
 	begin("{\"command\":\"subscriptions\"}");
 	ck_assert(go_on());
-	session_end(first);
+	session_end_because(first, VMQ_SESSION_EXPIRED);
 	ck_assert_uint_eq(count_in_rest("\"last\",\"filter\""), N_FILTERS);
 	end();
 	fixture_stop();

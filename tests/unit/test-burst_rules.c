@@ -168,7 +168,7 @@ receive(Reader *reader, const Packet *packet)
 	if (packet->id != 0 && reader->never_acknowledges)
 		g_queue_push_tail(&world.unacknowledged, g_memdup2(packet, sizeof(*packet)));
 	else if (packet->id != 0)
-		session_recv_puback(reader->session, packet->id);
+		session_recv_puback(reader->session, packet->id, VMQ_REASON_SUCCESS);
 }
 
 static void
@@ -177,7 +177,7 @@ acknowledge(void)
 	viewer.never_acknowledges = false;
 	for (Packet *packet; (packet = g_queue_pop_head(&world.unacknowledged)) != NULL;
 	     g_free(packet))
-		session_recv_puback(viewer.session, packet->id);
+		session_recv_puback(viewer.session, packet->id, VMQ_REASON_SUCCESS);
 }
 
 /* ---- the steps ---- */

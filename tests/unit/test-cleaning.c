@@ -246,7 +246,7 @@ acknowledge_some(Session *session)
 		if (below(2) == 0)
 			ids[n++] = flight->packet_id;
 	while (n > 0)
-		session_recv_puback(session, ids[--n]);
+		session_recv_puback(session, ids[--n], VMQ_REASON_SUCCESS);
 }
 
 /* A client connects, does something, and leaves. */

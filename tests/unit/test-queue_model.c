@@ -537,7 +537,7 @@ begin_run(unsigned seed)
 static void
 end_run(void)
 {
-	queue_end(&run.queue);
+	queue_end(&run.queue, "the end");
 	let_time_pass();
 	answer(VMQ_SEGMENT_OK);
 	g_array_unref(run.taken);

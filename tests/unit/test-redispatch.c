@@ -69,7 +69,7 @@ START_TEST(another_member_gets_unacknowledged_and_queued_messages_in_order)
 		fixture_publish("a", number, 1);
 	fixture_publish("a", "7", 2);
 	fake_outlet_expect(&leaving, "a=1@1#1 a=2@1#2 a=3@1#3");
-	session_recv_puback(session, 2);
+	session_recv_puback(session, 2, VMQ_REASON_SUCCESS);
 	fixture_process_mail();
 	fake_outlet_expect(&leaving, "a=4@1#4");
 	connect_other(2);

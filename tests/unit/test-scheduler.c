@@ -204,7 +204,7 @@ take_moved_segments(void)
 		run.scheduler, g_hash_table_lookup(image->sessions,
 	                                           &(ImageSession){.client_id = (char *) "other"}));
 	image_free(image);
-	queue_end(other);
+	queue_end(other, "the end");
 	run.unreadable = NULL; /* there were passes without a check */
 	seen.moved_segments++;
 }

@@ -113,11 +113,13 @@ START_TEST(qos_1_ends_with_puback)
 	subscribe("a", 1);
 	publish_numbers(1, 1);
 	fake_outlet_expect(&outlet, "a=1@1#1");
-	ck_assert_int_eq(session_recv_puback(session, 2), VMQ_REASON_PACKET_ID_NOT_FOUND);
+	ck_assert_int_eq(session_recv_puback(session, 2, VMQ_REASON_SUCCESS),
+	                 VMQ_REASON_PACKET_ID_NOT_FOUND);
 	ck_assert_int_eq(session_recv_pubrec(session, 1, 0), VMQ_REASON_PROTOCOL_ERROR);
 	ck_assert_int_eq(session_recv_pubcomp(session, 1), VMQ_REASON_PROTOCOL_ERROR);
-	ck_assert_int_eq(session_recv_puback(session, 1), VMQ_REASON_SUCCESS);
-	ck_assert_int_eq(session_recv_puback(session, 1), VMQ_REASON_PACKET_ID_NOT_FOUND);
+	ck_assert_int_eq(session_recv_puback(session, 1, VMQ_REASON_SUCCESS), VMQ_REASON_SUCCESS);
+	ck_assert_int_eq(session_recv_puback(session, 1, VMQ_REASON_SUCCESS),
+	                 VMQ_REASON_PACKET_ID_NOT_FOUND);
 	teardown();
 }
 END_TEST
@@ -128,7 +130,8 @@ START_TEST(qos_2_ends_with_pubcomp)
 	subscribe("a", 2);
 	publish_numbers(2, 2);
 	fake_outlet_expect(&outlet, "a=1@2#1 a=2@2#2");
-	ck_assert_int_eq(session_recv_puback(session, 1), VMQ_REASON_PROTOCOL_ERROR);
+	ck_assert_int_eq(session_recv_puback(session, 1, VMQ_REASON_SUCCESS),
+	                 VMQ_REASON_PROTOCOL_ERROR);
 	ck_assert_int_eq(session_recv_pubcomp(session, 1), VMQ_REASON_PROTOCOL_ERROR);
 	ck_assert_int_eq(session_recv_pubrec(session, 3, 0), VMQ_REASON_PACKET_ID_NOT_FOUND);
 	ck_assert_int_eq(session_recv_pubrec(session, 1, 0), VMQ_REASON_SUCCESS);
@@ -155,9 +158,9 @@ START_TEST(receive_maximum_limits_all_but_qos_0)
 	fixture_publish("a", "last", 0);
 	fixture_publish("b", "zero", 0);
 	fake_outlet_expect(&outlet, "b=zero");
-	session_recv_puback(session, 2);
+	session_recv_puback(session, 2, VMQ_REASON_SUCCESS);
 	fake_outlet_expect(&outlet, "a=3@1#3");
-	session_recv_puback(session, 1);
+	session_recv_puback(session, 1, VMQ_REASON_SUCCESS);
 	fake_outlet_expect(&outlet, "a=4@1#4 a=last");
 	teardown();
 }
@@ -205,7 +208,8 @@ START_TEST(a_message_that_is_too_large_for_the_client_counts_as_delivered)
 	fixture_publish("a", "large", 1);
 	fixture_publish("a", "ok", 1);
 	fake_outlet_expect(&outlet, "a=ok@1#2");
-	ck_assert_int_eq(session_recv_puback(session, 1), VMQ_REASON_PACKET_ID_NOT_FOUND);
+	ck_assert_int_eq(session_recv_puback(session, 1, VMQ_REASON_SUCCESS),
+	                 VMQ_REASON_PACKET_ID_NOT_FOUND);
 
 	/* The same holds when it has to be sent again. */
 	disconnect_client();
@@ -249,9 +253,9 @@ START_TEST(receive_maximum_also_limits_what_is_sent_again)
 	fixture_publish("a", "4", 1);
 	connect_client(UINT32_MAX, 2, NULL);
 	fake_outlet_expect(&outlet, "a=1@1#1! a=2@1#2!");
-	session_recv_puback(session, 1);
+	session_recv_puback(session, 1, VMQ_REASON_SUCCESS);
 	fake_outlet_expect(&outlet, "a=3@1#3!");
-	session_recv_puback(session, 3);
+	session_recv_puback(session, 3, VMQ_REASON_SUCCESS);
 	fake_outlet_expect(&outlet, "a=4@1#4");
 	teardown();
 }
@@ -674,7 +678,7 @@ START_TEST(a_client_that_reconnects_gets_the_remaining_retained_messages_once)
 		has_arrived[newest[0] - 'a'] = true;
 	}
 	for (uint16_t id = 1; id <= N; id++)
-		session_recv_puback(session, id);
+		session_recv_puback(session, id, VMQ_REASON_SUCCESS);
 	fixture_publish("a", "live", 0);
 	fake_outlet_expect(&outlet, "a=live");
 	teardown();

@@ -219,7 +219,7 @@ START_TEST(a_client_is_known_until_a_turn_after_the_end_of_its_session)
 	turn_once();
 	turn_once();
 	ck_assert(vmq_known_clients_may_have("c"));
-	session_end(second);
+	session_end_because(second, VMQ_SESSION_EXPIRED);
 	ck_assert(vmq_known_clients_may_have("c"));
 	TURN_UNTIL(!vmq_known_clients_may_have("c"));
 	fixture_stop();

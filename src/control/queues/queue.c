@@ -39,6 +39,7 @@ static const Kind kinds[] = {
 	{"bridge", BRIDGE_PREFIX, INSIDE_MOUNT},
 	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
 	{"dead letters", DEAD_LETTERS_PREFIX, INSIDE_MOUNT},
+	{"due receipts", REMAINS_PREFIX, INSIDE_MOUNT},
 	{"session", "", NULL},
 };
 

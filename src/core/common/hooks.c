@@ -30,7 +30,7 @@ static unsigned      n_entries;
 /* Whether any plugin has each of these hooks. If none has, the hook costs a PUBLISH nothing. */
 static struct {
 	atomic_bool authorize, rewrite, filter_changed, group_changed, retained_changed, auth,
-		claim, review, subscribe;
+		claim, review, subscribe, outcome, session;
 } any;
 
 atomic_bool hooks_any_publish;
@@ -78,6 +78,8 @@ hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 	any.claim |= entry->hooks.on_claim != NULL;
 	any.review |= entry->hooks.on_review != NULL;
 	any.subscribe |= entry->hooks.on_subscribe != NULL || entry->hooks.on_unsubscribe != NULL;
+	any.outcome |= entry->hooks.on_outcome != NULL;
+	any.session |= entry->hooks.on_session_end != NULL || entry->hooks.on_session_load != NULL;
 	hooks_any_publish |= entry->hooks.on_publish != NULL;
 	n_subscribed += entry->hooks.on_subscribed != NULL;
 	if (connector == NULL && core.node_id != NULL)
@@ -90,6 +92,12 @@ void
 hooks_open(void)
 {
 	stage = HOOKS_OPEN;
+}
+
+bool
+hooks_are_open(void)
+{
+	return stage == HOOKS_OPEN;
 }
 
 void
@@ -185,7 +193,7 @@ hooks_plugin(int asked)
 const char *
 hooks_find_foreign(size_t hook)
 {
-	static const char *const own[] = {"auth", "cluster", "sparkplug", NULL};
+	static const char *const own[] = {"auth", "cluster", "receipts", "sparkplug", NULL};
 
 	for (unsigned i = 0; i < n_open(); i++) {
 		void (*function)(void);
@@ -549,8 +557,16 @@ hooks_reload(unsigned plugin, const VmqConf *conf)
 }
 
 void
+hooks_tell_of_sessions(void)
+{
+	if (any.session)
+		worker_settle(worker_here());
+}
+
+void
 hooks_client_online(const VmqClient *client)
 {
+	hooks_tell_of_sessions();
 	for (unsigned i = 0; i < n_open(); i++) {
 		if (entries[i].hooks.on_client_online == NULL)
 			continue;
@@ -564,6 +580,36 @@ void
 hooks_client_offline(const VmqClient *client, VmqReason reason)
 {
 	NOTIFY_ALL(on_client_offline, client, reason);
+}
+
+bool
+hooks_has_outcome(void)
+{
+	return any.outcome;
+}
+
+bool
+hooks_has_session(void)
+{
+	return any.session;
+}
+
+void
+hooks_outcome(const VmqOutcome *outcome)
+{
+	NOTIFY_ALL(on_outcome, outcome);
+}
+
+void
+hooks_session_end(const VmqSessionEnd *end)
+{
+	NOTIFY_ALL(on_session_end, end);
+}
+
+void
+hooks_session_load(const VmqSessionLoad *load)
+{
+	NOTIFY_ALL(on_session_load, load);
 }
 
 void

@@ -18,6 +18,7 @@
 #define HOOKS_MAX_PLUGINS 32
 
 void hooks_add(const char *plugin, const VmqHooks *hooks, void *state); /* NULL hooks: none */
+bool hooks_are_open(void);
 void hooks_open(void);
 void hooks_close(void);
 
@@ -126,3 +127,14 @@ void hooks_client_offline(const VmqClient *client, VmqReason reason);
 void hooks_filter_changed(const char *filter);
 void hooks_group_changed(const char *group);
 void hooks_retained_changed(VmqMsg *msg);
+
+/* Only core/plugins/outcome.c calls these three. */
+void hooks_outcome(const VmqOutcome *outcome);
+void hooks_session_end(const VmqSessionEnd *end);
+void hooks_session_load(const VmqSessionLoad *load);
+
+bool hooks_has_outcome(void);
+bool hooks_has_session(void); /* on_session_end or on_session_load */
+
+/* Runs those hooks now that wait for the end of the turn. It precedes a hook about the client's next session. */
+void hooks_tell_of_sessions(void);

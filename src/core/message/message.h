@@ -82,6 +82,14 @@ topic_is_sys(VmqBytes topic)
 	       (topic.size == 4 || topic.data[4] == '/');
 }
 
+/* Clients may not publish below $receipts either, whether the plugin runs on this node or not. */
+static inline bool
+topic_is_receipt(VmqBytes topic)
+{
+	return topic.size >= 9 && memcmp(topic.data, "$receipts", 9) == 0 &&
+	       (topic.size == 9 || topic.data[9] == '/');
+}
+
 /*
  * Returns the stamp by which the queues of a group are merged, or 0 if the message has none. The stamp of a
  * retained message orders only its topic, and a will has that of its CONNECT. So groups get a copy with a new one.

@@ -91,6 +91,7 @@ subscribe_hook_run(VmqSubscribe asked, char **why, const char **refuser)
 {
 	g_autofree char *group = take_group(&asked.filter);
 
+	hooks_tell_of_sessions();
 	asked.group = group;
 	for (int plugin = -1; hooks_next_subscribe(&plugin);) {
 		VmqReason reason = ask(plugin, &asked, why);
@@ -109,5 +110,6 @@ subscribe_hook_tell_removed(const VmqClient *client, const char *filter)
 {
 	g_autofree char *group = take_group(&filter);
 
+	hooks_tell_of_sessions();
 	hooks_unsubscribe(&(VmqSubscribe){.client = client, .filter = filter, .group = group});
 }

@@ -14,6 +14,7 @@
 #include "session/inspect.h"
 #include "session/limits/budget.h"
 #include "session/limits/drops.h"
+#include "session/outcomes/report.h"
 
 #include <vibemq/log.h>
 
@@ -551,14 +552,15 @@ defer(Burst *burst, const Delivery *delivery, int64_t position, bool is_owed)
 	}
 
 	bool        is_short = memory_is_short();
+	const char *why = is_short ? "limits.memory_limit was reached" : too_far_behind;
 	const char *limit =
 		burst->of_deferred.state != ACCOUNT_OPEN ? "max_burst_time" : "max_burst_bytes";
 
 	if (!core_limits()->is_unsent_default || core_limits()->max_burst_bytes == 0)
 		limit = "max_unsent_bytes";
 	vmq_counter_add(is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
-	drops_note(session, 1, delivery->msg,
-	           is_short ? "limits.memory_limit was reached" : too_far_behind, true);
+	drops_note(session, 1, delivery->msg, why, true);
+	outcome_report_drop(session, delivery, why);
 	vmq_warn_limited(LOG_MS, "session",
 	                 "QoS 0 messages dropped: client=%s at %s is too far behind (limits.%s)",
 	                 session->owner.client_id, session->client->address,
@@ -807,8 +809,11 @@ is_wanted(const Session *session, const Delivery *delivery)
 static void
 drop_unwanted(Session *session, Delivery delivery)
 {
+	const char *why = "QoS 0, and the client has unsubscribed";
+
 	vmq_counter_add(core.counters.dropped_unsent, 1);
-	drops_note(session, 1, delivery.msg, "QoS 0, and the client has unsubscribed", false);
+	drops_note(session, 1, delivery.msg, why, false);
+	outcome_report_drop(session, &delivery, why);
 	delivery_clear(&delivery);
 }
 

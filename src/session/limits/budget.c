@@ -138,6 +138,8 @@ get_load(const Session *session, Budget budget)
 {
 	const Queue *queue = &session->queue;
 
+	if (session_rules(session)->is_errand)
+		return (Load){0};
 	if (budget == BUDGET_MEMORY)
 		return (Load){queue_size_in_memory(queue).bytes};
 	if (budget == BUDGET_MESSAGES)

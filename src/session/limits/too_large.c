@@ -4,14 +4,19 @@
 
 #include "core/deliver.h"
 #include "session/limits/drops.h"
+#include "session/outcomes/report.h"
 
 /* A group has chosen this member for the job although it is too large, so no other one takes it (route/choice.c). */
 void
 too_large_note(Session *session, const Delivery *delivery)
 {
-	if (!delivery->is_shared || !failure_keep_too_large(session, delivery))
-		drops_note(session, 1, delivery->msg, "larger than the client accepts",
-		           !session_rules(session)->has_user || consumer_is_important(session));
+	const char *why = "larger than the client accepts";
+
+	if (delivery->is_shared && failure_keep_too_large(session, delivery))
+		return;
+	drops_note(session, 1, delivery->msg, why,
+	           !session_rules(session)->has_user || consumer_is_important(session));
+	outcome_report_drop(session, delivery, why);
 }
 
 void

@@ -9,6 +9,7 @@
 
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/outcomes/report.h"
 
 #include <vibemq/log.h>
 
@@ -161,6 +162,9 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	/* If a shared group had chosen this member, nobody else has the message. */
 	if (delivery.is_shared && !is_bound)
 		member_return_stored(stored, &delivery);
+	else if (delivery.is_shared && session != NULL)
+		outcome_report(session, &delivery,
+		               (VmqOutcome){VMQ_OUTCOME_SESSION_ENDED, .was_sent = true});
 	if (delivery.is_shared || session == NULL)
 		delivery_clear(&delivery);
 	else if (session_fit_delivery(session, &delivery))

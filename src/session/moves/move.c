@@ -7,6 +7,7 @@
 #include "journal/journal.h"
 #include "run/worker.h"
 #include "session/moves/loan.h"
+#include "session/outcomes/report.h"
 #include "session/retained/last_value.h"
 #include "session/storage/load.h"
 #include "session/storage/movers.h"
@@ -240,7 +241,7 @@ vmq_session_end(const VmqSessionOwner *given)
 	VmqLeaveResult result = find(given, &session);
 
 	if (result == VMQ_LEAVE_DONE)
-		session_end_on_request(session, ENDED_BY_CLEAN_START);
+		session_end_on_request(session, VMQ_SESSION_CLEAN_START);
 	return result;
 }
 
@@ -257,7 +258,7 @@ vmq_session_end_before(const VmqSessionOwner *given, VmqStamp stamp, VmqStamp *n
 		return VMQ_LEAVE_NO_SESSION;
 	}
 	if (session->outlet == NULL) {
-		session_end_on_request(session, ENDED_BY_CLEAN_START);
+		session_end_on_request(session, VMQ_SESSION_CLEAN_START);
 		return VMQ_LEAVE_DONE;
 	}
 	session_set_expiry(session, 0);
@@ -284,7 +285,7 @@ give_way(Session *session)
 	                 session->owner.client_id,
 	                 session->owner.username != NULL ? session->owner.username : "(none)");
 	if (session->outlet == NULL) {
-		session_end(session);
+		session_end_because(session, VMQ_SESSION_OTHER_USER);
 		return;
 	}
 	session_prepare_takeover(session, VMQ_TAKEOVER_ENDS_SESSION);
@@ -393,12 +394,12 @@ vmq_session_forget(const char *move)
 
 /* ---- the new node ---- */
 
-/* `session` is NULL if it has gone. */
 static void
-add_records(Session *session, const ImageSession *stored)
+add_records(Session *session, const ImageSession *stored, bool is_first)
 {
-	if (session != NULL)
-		load_subscriptions(session, stored, FROM_MOVE);
+	load_subscriptions(session, stored, FROM_MOVE);
+	if (is_first || stored->filters != NULL)
+		outcome_report_load(session, VMQ_SESSION_MOVED);
 	load_messages(session, stored, FROM_MOVE);
 }
 
@@ -421,7 +422,7 @@ make_way(const SessionOwner *owner, const Record *settings)
 
 	if (session != NULL && session_has_user(session, owner->username) &&
 	    session->outlet == NULL && is_outdated(session->used, settings->message)) {
-		session_end(session);
+		session_end_because(session, VMQ_SESSION_CLEAN_START);
 		return NULL;
 	}
 	if (session != NULL && !session_has_user(session, owner->username) &&
@@ -461,11 +462,12 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 		         "session of client=%s user=%s has come from another node and is dropped: "
 		         "the client identifier is in use here by another user name",
 		         owner.client_id, username != NULL ? username : "(none)");
+		load_discard(&owner, stored, session_cause_get_text(VMQ_SESSION_OTHER_USER));
 		stored_free(image);
 		return false;
 	}
 	if (!is_new && is_outdated(settings.stamp, session->cleaned)) {
-		add_records(NULL, stored);
+		load_discard(&owner, stored, session_cause_get_text(VMQ_SESSION_CLEAN_START));
 		stored_free(image);
 		return false;
 	}
@@ -481,7 +483,7 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 	if (is_new)
 		session->move->arrived = clock_stamp_new();
 	*addr = session->addr;
-	add_records(session, stored);
+	add_records(session, stored, true);
 	stored_free(image);
 	return moves;
 }
@@ -542,17 +544,37 @@ vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMove
 	return true;
 }
 
-void
-vmq_session_add(VmqAddr addr, VmqBytes records)
+static const char ended_meanwhile[] = "its session ended while it changed its node";
+
+/* `session` is NULL if that of `owner` has gone. */
+static void
+add_part(Session *session, const SessionOwner *owner, VmqBytes records)
 {
 	const ImageSession *stored;
 	Image              *image = stored_read(records, FROM_MOVE, &stored);
-	Session            *session = session_find_at(addr);
 
 	if (image == NULL)
 		return;
-	add_records(session != NULL && session->left == NULL ? session : NULL, stored);
+	if (session != NULL)
+		add_records(session, stored, false);
+	else
+		load_discard(owner, stored, ended_meanwhile);
 	stored_free(image);
+}
+
+/* These records do not name their client. */
+void
+vmq_session_add(VmqAddr addr, VmqBytes records)
+{
+	Session   *session = session_find_at(addr);
+	VmqOutcome gone = {0};
+
+	if (session == NULL)
+		outcomes_find_gone(addr, &gone);
+	add_part(session != NULL && session->left == NULL ? session : NULL,
+	         &(SessionOwner){gone.client_id != NULL ? gone.client_id : "", gone.mount,
+	                         gone.username},
+	         records);
 }
 
 bool
@@ -636,6 +658,7 @@ copy_filters(Session *session, const Session *left)
 		session_update_group(session, request.filter);
 	}
 	rights_doubt(session);
+	outcome_report_load(session, VMQ_SESSION_MOVED);
 }
 
 static void
@@ -658,8 +681,13 @@ vmq_session_return(const char *move, const VmqBytes *records, unsigned n)
 	if (session != NULL)
 		copy_filters(session, left);
 	for (unsigned i = 0; i < n; i++)
-		vmq_session_add(session != NULL ? session->addr : VMQ_ADDR_NONE, records[i]);
+		add_part(session, &left->owner, records[i]);
 	if (session != NULL)
 		queue_extract(&left->queue, NULL, bring_home, session);
+	for (uint32_t i = 0; queue_peek_in_memory(&left->queue, i) != NULL; i++)
+		if (!queue_peek_in_memory(&left->queue, i)->is_shared)
+			outcome_report(
+				left, queue_peek_in_memory(&left->queue, i),
+				(VmqOutcome){VMQ_OUTCOME_SESSION_ENDED, .why = ended_meanwhile});
 	session_forget(left);
 }

@@ -3,11 +3,13 @@
 #include "session/storage/load.h"
 
 #include "base/clock.h"
+#include "core/plugins/outcome.h"
 #include "journal/follow.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "session/limits/room.h"
 #include "session/moves/dedup.h"
+#include "session/outcomes/remains.h"
 
 static const struct {
 	bool is_foreign; /* this journal lacks it, and other rules have allowed its subscriptions */
@@ -212,9 +214,9 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 static void
 load_moved_message(Session *session, const ImageDelivery *stored)
 {
-	if (session != NULL && session->kind != SESSION_GROUP_QUEUE)
+	if (session->kind != SESSION_GROUP_QUEUE)
 		load_message(session, stored, FROM_MOVE);
-	else if (session != NULL && session->rare->scheduler != NULL && !stored->is_sent &&
+	else if (session->rare->scheduler != NULL && !stored->is_sent &&
 	         (scheduler_is_merged(session->rare->scheduler) ||
 	          queue_has_segments(&session->queue) || is_ahead(stored)))
 		group_queue_take_over(session, stored);
@@ -222,21 +224,31 @@ load_moved_message(Session *session, const ImageDelivery *stored)
 		merge_add_message(NULL, stored);
 }
 
+/* Gives `stored` the message that this node has for it, in `resolved`, with a reference. False: it is lost. */
+static bool
+resolve(ImageDelivery *stored, ImageMessage *resolved, Dedup *dedup)
+{
+	if (stored->message == NULL)
+		return true;
+
+	VmqMsg *msg = dedup_resolve(dedup, stored);
+
+	if (msg == NULL)
+		return false;
+	*resolved = *stored->message;
+	resolved->object = msg;
+	stored->message = resolved;
+	stored->is_placed = msg->is_interned || msg->name != 0;
+	return true;
+}
+
 static void
 load_foreign(Session *session, ImageDelivery stored, Origin origin, Dedup *dedup)
 {
 	ImageMessage resolved = {0};
 
-	if (stored.message != NULL) {
-		VmqMsg *msg = dedup_resolve(dedup, &stored);
-
-		if (msg == NULL)
-			return;
-		resolved = *stored.message;
-		resolved.object = msg;
-		stored.message = &resolved;
-		stored.is_placed = msg->is_interned || msg->name != 0;
-	}
+	if (!resolve(&stored, &resolved, dedup))
+		return;
 	if (origin == FROM_MOVE)
 		load_moved_message(session, &stored);
 	else
@@ -284,23 +296,62 @@ void
 load_messages(Session *session, const ImageSession *stored, Origin origin)
 {
 	const GList *tail = stored->waiting.head;
-	bool shares = rules[origin].is_foreign && session != NULL && !is_merged(session, origin) &&
+	bool         shares = rules[origin].is_foreign && !is_merged(session, origin) &&
 	              session->kind != SESSION_GROUP_QUEUE;
 	Dedup dedup = dedup_begin(shares ? session : NULL, stored);
 
-	g_assert(session != NULL || origin == FROM_MOVE);
 	while (tail != NULL && is_ahead(tail->data))
 		tail = tail->next;
 	room_set_unlimited(origin == FROM_MOVE);
 	load_list(session, stored->in_flight.head, NULL, origin, &dedup);
-	if (session != NULL && origin == FROM_JOURNAL && !follow_exists())
+	if (origin == FROM_JOURNAL && !follow_exists())
 		resume_sending(session, stored);
 	load_list(session, stored->waiting.head, tail, origin, &dedup);
-	if (session != NULL && stored->segments.length > 0)
+	if (stored->segments.length > 0)
 		load_segments(session, stored, origin);
 	load_list(session, tail, NULL, origin, &dedup);
 	dedup_end(&dedup);
 	room_set_unlimited(false);
-	if (session != NULL)
-		group_queue_update(session);
+	group_queue_update(session);
+}
+
+/* ---- a session that ends as it arrives ---- */
+
+static void
+discard_list(const GQueue *list, VmqOutcome outcome, Dedup *dedup)
+{
+	for (const GList *link = list->head; link != NULL; link = link->next) {
+		ImageDelivery stored = *(const ImageDelivery *) link->data;
+		ImageMessage  resolved = {0};
+
+		if (stored.message == NULL || !resolve(&stored, &resolved, dedup))
+			continue;
+
+		Delivery delivery = stored_make_delivery(&stored);
+
+		outcome.msg = delivery.msg;
+		outcome.was_sent = stored.is_sent;
+		if (delivery.is_shared &&
+		    !(stored.is_sent && delivery.qos == 2)) /* [MQTT-4.8.2-5] */
+			member_return_stored(&stored, &delivery);
+		else
+			outcomes_add(&outcome);
+		delivery_clear(&delivery);
+		vmq_msg_unref(resolved.object);
+	}
+}
+
+void
+load_discard(const SessionOwner *owner, const ImageSession *stored, const char *why)
+{
+	VmqOutcome outcome = {VMQ_OUTCOME_SESSION_ENDED, .why = why};
+	Dedup      dedup = dedup_begin(NULL, stored);
+
+	outcome_set_receiver(&outcome, owner);
+	room_set_unlimited(true);
+	discard_list(&stored->in_flight, outcome, &dedup);
+	discard_list(&stored->waiting, outcome, &dedup);
+	room_set_unlimited(false);
+	dedup_end(&dedup);
+	remains_inherit_stored(owner, stored, why);
 }

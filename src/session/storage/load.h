@@ -17,5 +17,7 @@ Session *load_session(const Record *settings, const ImageRecord *will, Origin or
 /* The subscriptions, and the identifiers of the QoS 2 messages that the client has not released. */
 void load_subscriptions(Session *session, const ImageSession *stored, Origin origin);
 
-/* In a move `session` may be NULL, as it has gone. Then only shared groups get their messages. */
 void load_messages(Session *session, const ImageSession *stored, Origin origin);
+
+/* For records of a move whose session ends here: shared groups get their messages back, and the others an outcome. */
+void load_discard(const SessionOwner *owner, const ImageSession *stored, const char *why);

@@ -7,6 +7,7 @@
 #include "core/storage/durable.h"
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/outcomes/report.h"
 #include "session/storage/sink_queue.h"
 
 /* ---- sessions ---- */
@@ -73,10 +74,11 @@ choose_members(const ImageSession *ownerless)
 static void
 restore_timers(Session *session)
 {
+	outcome_report_load(session, VMQ_SESSION_RESTART);
 	events_end_restored(session);
 	queue_seal_if_due(&session->queue);
 	if (session->expiry_s == 0)
-		session_end(session);
+		session_end_because(session, VMQ_SESSION_DISCONNECTED);
 	else
 		session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 }

@@ -212,7 +212,7 @@ vmq_sink_queue_free(VmqSinkQueue *self)
 		return;
 	self->timer = NULL;
 	if (journal_is_open())
-		queue_end(&self->queue);
+		queue_end(&self->queue, "its node has gone");
 	queue_free(&self->queue);
 	exclude_from_totals(self);
 	vmq_sink_close(self->sink);

@@ -12,6 +12,7 @@
 #include "queue/reader.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/outcomes/report.h"
 
 /* A part has about so many bytes, with its shared messages, and without the names of its client. */
 #define PART_BYTES (32 * 1024)
@@ -498,6 +499,8 @@ load_part(const ImageSession *stored, bool is_first, GHashTable *shared)
 	         session->kind != SESSION_GROUP_QUEUE) /* each node had a queue for the group */
 		merge_begin(session, stored);
 	load_subscriptions(session, stored, FROM_BACKUP);
+	if (is_first || stored->filters != NULL)
+		outcome_report_load(session, VMQ_SESSION_BACKUP);
 	resolve(session, &stored->in_flight, shared);
 	resolve(session, &stored->waiting, shared);
 	load_messages(session, stored, FROM_BACKUP);
