@@ -283,6 +283,24 @@ void consumer_note_end(const Session *session, const char *why);
 
 bool consumer_is_important(const Session *session); /* a client, by its entry of limits.clients */
 
+/* ---- errand.c; these two do nothing for other sessions ---- */
+
+void errand_adopt(Session *session); /* it was restored, or is arriving */
+void errand_forget(Session *session);
+
+void errands_stop_worker(void);
+
+/* ---- outcomes/report.c ---- */
+
+/* A static text for people. */
+const char *session_cause_get_text(VmqSessionCause cause);
+
+/* The session ends or has moved. Call it while that has its filters. */
+void outcome_report_end(const Session *session, VmqSessionCause cause);
+
+/* The session ends, and its shared subscriptions have got their messages back. Reports those in flight. */
+void outcome_report_window(const Session *session, VmqSessionCause cause);
+
 /* ---- queue_owner.c ---- */
 
 extern const QueueOps session_queue_ops;
@@ -564,6 +582,9 @@ void session_set_note(Session *session, GBytes *note); /* takes it; NULL: none *
 /* The plugin is not asked any more. Does nothing if the session does not move. */
 void session_stop_moving(Session *session);
 
+/* Whether the session gets the message now, according to the plugin that moves it. */
+bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);
+
 void movers_stop_worker(void);
 
 /* ---- merge.c ---- */
@@ -691,9 +712,6 @@ void session_receive(Session *session, Delivery delivery);
 
 /* The same, but no other message makes way for it, and the client stays connected. */
 void session_offer(Session *session, Delivery delivery);
-
-/* Whether the session gets the message now, according to the plugin that moves it. */
-bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);
 
 void session_pause(Session *session); /* its client has gone */
 

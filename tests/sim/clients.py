@@ -140,10 +140,13 @@ class Client:
             self.connection.write(p.ack(p.PUBREL, 5, id))
             return
         self.note("sends message %d to %s, id %d", message.number, message.topic, id)
-        properties = message.expiry and {"message_expiry_interval": message.expiry // 1000}
         self.connection.write(p.publish(5, message.topic, message.payload(), self.qos, id, dup=bool(message.ways),
-                                        retain=message.retain, properties=properties))
+                                        retain=message.retain, properties=self.describe(message)))
         message.ways.append((self.connection.far_host, self.connection))
+
+    def describe(self, message):
+        """The properties of its PUBLISH."""
+        return {"message_expiry_interval": message.expiry // 1000} if message.expiry else {}
 
     def spell(self, filter):
         return self.share + "/" + filter if self.share else filter

@@ -91,7 +91,7 @@ answer_at_once(VmqSegmentResult result)
 	return n;
 }
 
-static unsigned
+static inline unsigned
 answer(VmqSegmentResult result)
 {
 	unsigned n = answer_at_once(result);

@@ -3,7 +3,8 @@
  * test-queue_model.c - a queue and a plain list get the same random changes
  *
  * There are no sessions. The journal and the segments are in memory, and the dice decide when a
- * write or a read of a segment ends, and how.
+ * write or a read of a segment ends, and how. Whatever leaves the queue without being taken must
+ * get exactly one outcome.
  */
 #include "core/memory/reserve.h"
 #include "core/storage/durable.h"
@@ -11,7 +12,7 @@
 #include "queue/reader.h"
 #include "queue/records.h"
 #include "queue/totals.h"
-#include "queue_fixture.h"
+#include "queue_outcomes.h"
 
 #define N_SEEDS 30
 #define N_STEPS 400
@@ -62,12 +63,6 @@ item(uint64_t place)
 	return &g_array_index(run.list, Item, place);
 }
 
-static unsigned
-number_of(const VmqMsg *msg)
-{
-	return (unsigned) strtoul((const char *) msg_payload(msg).data, NULL, 10);
-}
-
 static void
 remove_items(uint64_t place, uint64_t n)
 {
@@ -75,6 +70,14 @@ remove_items(uint64_t place, uint64_t n)
 	if (place < run.n_first)
 		run.n_first -= (unsigned) MIN(n, run.n_first - place);
 	g_array_remove_range(run.list, (guint) place, (guint) n);
+}
+
+static void
+expect_outcomes(uint64_t place, uint64_t n, VmqOutcomeKind kind)
+{
+	EXPECT(place + n <= run.list->len);
+	for (uint64_t i = place; i < place + n; i++)
+		count_due(item(i)->number, kind, 1);
 }
 
 /* ---- the owner ---- */
@@ -116,13 +119,17 @@ on_lost(Queue *queue, const QueueLoss *loss)
 		seen.expired_behind_segment += loss->msg == NULL && loss->place > 0 &&
 		                               queue_peek(queue, loss->place - 1) == NULL;
 	}
+	if (loss->reason.counter == core.counters.dropped_with_segment)
+		owed.n_unread_due += (int64_t) loss->n;
+	else
+		expect_outcomes(loss->place, loss->n, loss->reason.outcome);
 	remove_items(loss->place, loss->n);
 	run.n_lost += loss->n;
 	run.last_lost_at = loss->place;
 	seen.lost_sealed += loss->reason.counter == core.counters.dropped_with_segment;
 }
 
-static const QueueOps queue_ops = {describe, find, on_change, on_lost, NULL};
+static const QueueOps queue_ops = {describe, find, on_change, on_lost, .on_outcome = on_outcome};
 
 /* ---- changes ---- */
 
@@ -342,10 +349,10 @@ end_requests(void)
 /* ---- reading and restarting ---- */
 
 static GArray *
-read_numbers(uint64_t most)
+read_numbers(const Queue *queue, uint64_t most)
 {
 	GArray      *numbers = g_array_new(FALSE, FALSE, sizeof(unsigned));
-	QueueReader *reader = queue_reader_new(&run.queue, most);
+	QueueReader *reader = queue_reader_new(queue, most);
 	Delivery     delivery;
 
 	for (ReadResult result; (result = queue_reader_next(reader, &delivery)) != READ_ENDED;) {
@@ -368,12 +375,26 @@ read_some(void)
 {
 	unsigned most = roll(2 * run.list->len + 1);
 	g_autoptr(GArray) before = g_array_copy(run.list); /* a new segment may expire at once */
-	g_autoptr(GArray) numbers = read_numbers(most);
+	g_autoptr(GArray) numbers = read_numbers(&run.queue, most);
 
 	EXPECT(numbers->len == MIN(most, before->len));
 	for (guint i = 0; i < numbers->len; i++)
 		EXPECT(g_array_index(numbers, unsigned, i) ==
 		       g_array_index(before, Item, i).number);
+}
+
+/* Afterwards each lost message has had its outcome, and no other message has had one. */
+static void
+read_inherited(void)
+{
+	for (Heir *heir; (heir = g_queue_pop_tail(&owed.heirs)) != NULL; g_free(heir)) {
+		g_autoptr(GArray) numbers = read_numbers(&heir->queue, UINT64_MAX);
+
+		for (guint i = 0; i < numbers->len; i++)
+			count_due(g_array_index(numbers, unsigned, i), heir->kind, -1);
+		queue_end(&heir->queue, "it was read");
+	}
+	EXPECT(g_hash_table_size(owed.due) == 0 && owed.n_unread_due == 0);
 }
 
 /* The journal begins anew, as after a compaction. */
@@ -441,7 +462,7 @@ restart(void)
 	EXPECT(count_before_segments() == n_ahead);
 	seen.restored_ahead += run.had_segments && n_ahead > 0;
 
-	g_autoptr(GArray) numbers = read_numbers(UINT64_MAX);
+	g_autoptr(GArray) numbers = read_numbers(&run.queue, UINT64_MAX);
 	unsigned last = 0;
 
 	EXPECT(numbers->len == run.list->len);
@@ -508,6 +529,10 @@ compare(void)
 	}
 	EXPECT(in_memory.n == queue_size_in_memory(&run.queue).n);
 	EXPECT(in_memory.bytes == queue_get_totals().memory_bytes);
+	for (const GList *link = owed.heirs.head; link != NULL; link = link->next) {
+		size.n += queue_size(link->data).n;
+		size.bytes += queue_size(link->data).bytes;
+	}
 	EXPECT(size.n == queue_get_totals().n && size.bytes == queue_get_totals().bytes);
 	EXPECT((int64_t) run.n_lost ==
 	       vmq_counter_read(core.counters.dropped_queue_full) +
@@ -529,6 +554,7 @@ begin_run(unsigned seed)
 	run.list = g_array_new(FALSE, FALSE, sizeof(Item));
 	run.taken = g_array_new(FALSE, FALSE, sizeof(Delivery));
 	g_array_set_clear_func(run.taken, clear_delivery);
+	owed.due = g_hash_table_new(NULL, NULL);
 	run.n_first = run.last_number = 0;
 	run.had_segments = false;
 	compact();
@@ -537,7 +563,10 @@ begin_run(unsigned seed)
 static void
 end_run(void)
 {
+	expect_outcomes(0, run.list->len, VMQ_OUTCOME_SESSION_ENDED);
 	queue_end(&run.queue, "the end");
+	read_inherited();
+	g_hash_table_unref(owed.due);
 	let_time_pass();
 	answer(VMQ_SEGMENT_OK);
 	g_array_unref(run.taken);
@@ -550,9 +579,9 @@ play(unsigned seed)
 {
 	static void (*const usual[])(void) = {add,  take,         give_back,
 	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract, put_first,  drop,
-	                                     drop,       recheck, read_some,  restart,
-	                                     pin_tail,   expire,  list_topics};
+	static void (*const rare[])(void) = {remove_any, extract, put_first,   drop,
+	                                     drop,       recheck, read_some,   restart,
+	                                     pin_tail,   expire,  list_topics, read_inherited};
 
 	begin_run(seed);
 	for (run.step = 0; run.step < N_STEPS; run.step++) {
@@ -572,6 +601,7 @@ static void
 start(void)
 {
 	queue_fixture_start(&(Limits){.max_journal_bytes = 1 << 30, .queue_memory = 512 << 10});
+	vmq_outcomes_watch(NULL, "#");
 	run.queue.ops = &queue_ops;
 	run.addr.generation = 1;
 }
@@ -585,6 +615,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
 	          seen.unchecked > 0);
 	ck_assert(seen.expired_in_memory > 0 && seen.expired_behind_segment > 0);
+	ck_assert(owed.inherited > 0 && owed.joined > 0);
 	queue_fixture_stop();
 }
 END_TEST
@@ -699,6 +730,7 @@ START_TEST(no_pinned_delivery_passes_a_segment_when_an_earlier_one_has_left)
 			ck_assert_uint_gt(number, last);
 			last = number;
 		}
+		g_array_set_size(run.list, 0);
 		end_run();
 	}
 	queue_fixture_stop();

@@ -6,6 +6,8 @@
 #include "core/message/message.h"
 #include "run/worker.h"
 
+#include <internal/outcome.h>
+
 #define N_GONE      1024
 #define TEXT_BYTES  4096
 #define KEEP_LENGTH 4096 /* a longer list is freed after use */
@@ -163,6 +165,12 @@ outcomes_add(const VmqOutcome *outcome)
 	own->mount = copy(own->mount);
 	own->group = copy(own->group);
 	own->why = copy(own->why);
+}
+
+void
+vmq_outcome_report(const VmqMsg *msg, VmqOutcomeKind kind, const char *group, const char *why)
+{
+	outcomes_add(&(VmqOutcome){kind, (VmqMsg *) msg, .group = group, .why = why});
 }
 
 static void

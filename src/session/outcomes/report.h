@@ -32,14 +32,5 @@ outcome_report_drop(const Session *session, const Delivery *delivery, const char
 
 void outcome_report_loss(const Session *session, const QueueLoss *loss);
 
-/* A static text for people. */
-const char *session_cause_get_text(VmqSessionCause cause);
-
-/* The session ends or has moved. Call it while that has its filters. */
-void outcome_report_end(const Session *session, VmqSessionCause cause);
-
-/* The session ends, and its shared subscriptions have got their messages back. Reports those in flight. */
-void outcome_report_window(const Session *session, VmqSessionCause cause);
-
 /* The session is new on this node, or has got more filters from records. */
 void outcome_report_load(const Session *session, VmqSessionCause cause);

@@ -3,6 +3,7 @@
 #include "session/storage/movers.h"
 
 #include "core/common/core.h"
+#include "core/storage/durable.h"
 #include "session/session_priv.h"
 
 #include <vibemq/hash.h>
@@ -201,4 +202,21 @@ session_stop_moving(Session *session)
 	movers_note(session);
 	move->ops->on_end(move->data);
 	g_free(move);
+}
+
+/* ---- messages for a session that moves ---- */
+
+bool
+session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqAddr        addr = session->addr;
+	VmqMoveVerdict verdict = session->move->ops->on_message(session->move->data, msg, grant);
+
+	/* Keep the message: the old node passes on only what matches its own session. */
+	if (verdict == VMQ_MOVE_DROP && session->merge != MERGE_NONE && session->left == NULL)
+		return true;
+	if (verdict == VMQ_MOVE_DROP && grant->flags & MATCH_DURABLE &&
+	    MIN(msg->qos, grant->qos) > 0 && journal_is_open())
+		durable_drop(addr, msg, grant->group);
+	return verdict == VMQ_MOVE_TAKE;
 }

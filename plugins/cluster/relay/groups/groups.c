@@ -7,6 +7,7 @@
 #include <internal/bounds.h>
 #include <internal/losses.h>
 #include <internal/membership.h>
+#include <internal/outcome.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -193,9 +194,13 @@ groups_choose_again(Groups *groups, VmqMsg *msg)
 	const char *group = vmq_msg_get_group(msg);
 	unsigned    n_refusals = vmq_msg_get_refusals(msg), n_dropped;
 
-	if (vmq_msg_get_expiry_s(msg) == 0)
+	if (vmq_msg_get_expiry_s(msg) == 0) {
+		vmq_outcome_report(msg, VMQ_OUTCOME_EXPIRED, group, "it had expired");
 		return;
+	}
 	if (n_refusals == VMQ_MAX_REFUSALS) {
+		vmq_outcome_report(msg, VMQ_OUTCOME_SESSION_ENDED, group,
+		                   "its group has no member left");
 		count_lost(groups->cluster, group, 1);
 		return;
 	}

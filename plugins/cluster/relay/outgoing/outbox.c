@@ -9,6 +9,7 @@
 
 #include <internal/losses.h>
 #include <internal/membership.h>
+#include <internal/outcome.h>
 #include <internal/sink.h>
 #include <vibemq/presence.h>
 
@@ -413,6 +414,18 @@ send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 	vmq_throttle_added(outbox->throttle, vmq_msg_get_publisher(msg), outbox->frame->len);
 }
 
+/* A retained message goes to all nodes, also to those without a subscriber. */
+static bool
+drop_if_expired(const VmqMsg *msg)
+{
+	if (vmq_msg_get_expiry_s(msg) != 0)
+		return false;
+	if (!vmq_msg_get_retain(msg) && !move_message_is(vmq_msg_get_topic(msg)))
+		vmq_outcome_report(msg, VMQ_OUTCOME_EXPIRED, vmq_msg_get_group(msg),
+		                   "it had expired on its way to another node");
+	return true;
+}
+
 /* False if there is none that may be sent. */
 static bool
 send_next(Outbox *outbox)
@@ -426,8 +439,7 @@ send_next(Outbox *outbox)
 	}
 
 	bool is_numbered = needs_ack(outbox, msg);
-	bool is_sent = vmq_msg_get_expiry_s(msg) != 0 &&
-	               send_message(outbox, msg, is_numbered ? number : 0);
+	bool is_sent = !drop_if_expired(msg) && send_message(outbox, msg, is_numbered ? number : 0);
 
 	if (!is_sent || !is_numbered)
 		spool_remove_last_sent(outbox->spool);
