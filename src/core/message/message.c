@@ -8,6 +8,7 @@
 #include "core/common/core.h"
 #include "core/common/presence.h"
 #include "core/memory/memory.h"
+#include "core/message/deadline.h"
 #include "mqtt/writer.h"
 
 #include <stdatomic.h>
@@ -252,10 +253,12 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.stamp = draft->stamp,
 		.publisher = draft->publisher,
 	};
-	if (draft->expiry_s != VMQ_NO_EXPIRY)
-		msg->expires_ms =
-			now_ms +
-			((int64_t) draft->expiry_s + draft_has_longest_expiry(draft)) * 1000;
+	if (draft->expiry_s != VMQ_NO_EXPIRY) {
+		int64_t interval_s = (int64_t) draft->expiry_s + draft_has_longest_expiry(draft);
+		int64_t deadline_ms = deadline_find_ms(draft->properties);
+
+		msg->expires_ms = MIN(now_ms + interval_s * 1000, deadline_ms);
+	}
 
 	uint8_t *at = writer_put_be16(msg->body, msg->topic_size);
 
