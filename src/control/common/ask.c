@@ -7,6 +7,7 @@
  */
 #include "control/common/ask.h"
 
+#include "base/container.h"
 #include "control/common/audit.h"
 #include "control/common/commands.h"
 #include "control/common/confirm.h"
@@ -80,6 +81,7 @@ struct VmqAsk {
 	unsigned       worker;
 	uint64_t       position;
 	VmqTimer      *later;
+	int64_t        wake_ms;    /* the end of the sleep that run() has asked for; 0: none */
 	bool           is_running; /* on the worker */
 	bool           is_freed;   /* meanwhile */
 };
@@ -206,8 +208,39 @@ start_part(void *data)
 {
 	VmqAsk *ask = data;
 
+	ask->wake_ms = 0;
 	ask->is_running = true;
 	vmq_invoke(ask->worker, run_part, ask, on_dropped);
+}
+
+VmqAnswerState
+ask_sleep(const VmqRequest *request, int64_t until_ms)
+{
+	container_of((VmqRequest *) request, VmqAsk, request)->wake_ms = until_ms;
+	return VMQ_ANSWER_LATER;
+}
+
+void
+ask_wake(const VmqRequest *request)
+{
+	VmqAsk *ask = container_of((VmqRequest *) request, VmqAsk, request);
+
+	if (ask->wake_ms == 0)
+		return;
+	if (ask->is_running) { /* on_part() has not set the timer yet */
+		ask->wake_ms = vmq_now_ms();
+	} else {
+		vmq_timer_stop(ask->later);
+		start_part(ask);
+	}
+}
+
+static unsigned
+get_pause_ms(const VmqAsk *ask)
+{
+	if (ask->wake_ms != 0)
+		return (unsigned) MAX(ask->wake_ms - vmq_now_ms(), 0);
+	return ask->request.changes || ask->answer.awaits_disk ? CHANGE_LATER_MS : LATER_MS;
 }
 
 static void
@@ -272,9 +305,7 @@ on_part(void *data)
 	if (lines.size > 0 || is_last) {
 		deliver(ask->sources->pdata[0], lines, is_last);
 	} else if (ask->state == VMQ_ANSWER_LATER) {
-		bool is_soon = ask->request.changes || ask->answer.awaits_disk;
-
-		vmq_timer_set(ask->later, is_soon ? CHANGE_LATER_MS : LATER_MS);
+		vmq_timer_set(ask->later, get_pause_ms(ask));
 		pass_on(ask, lines, false); /* a trace may be silent for ever */
 	} else {
 		start_part(ask);
@@ -339,7 +370,7 @@ run_command(VmqAsk *ask)
 
 	/* An internal command is one of many steps, of which only the last one has to wait. */
 	if (journal_bytes() == n_written || !ask->request.changes || ask->answer.has_error ||
-	    command->command->flags & VMQ_COMMAND_INTERNAL)
+	    command->command->flags & (VMQ_COMMAND_INTERNAL | VMQ_COMMAND_WAITS))
 		return;
 	ask->step = STEP_AWAITS_JOURNAL;
 	ask->wait = (VmqSaving){0};
