@@ -8,6 +8,18 @@
  */
 #pragma once
 
-#include <vibemq/control.h>
+#include <internal/compose.h>
 
 extern const VmqCommand publishing_commands[];
+
+/* Returns why a publishing client would have to wait now, or NULL. */
+const char *publishing_explain_wait(void);
+
+typedef enum { PUBLISH_ACCEPTED, PUBLISH_NO_SUBSCRIBERS, PUBLISH_REFUSED } PublishResult;
+
+/*
+ * Publishes one message now, as the command "publish" does, with the plugins' hooks and the topics
+ * that `request` allows. Adds the line "published", or an error if the message is refused.
+ */
+PublishResult publishing_submit(const Composed *message, const VmqRequest *request,
+                                VmqAnswer *answer);
