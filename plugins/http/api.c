@@ -3,6 +3,7 @@
 #include "api.h"
 
 #include "form.h"
+#include "schema.h"
 
 #include <internal/control.h>
 #include <internal/json_tree.h>
@@ -48,6 +49,8 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 {
 	Call *call = data;
 
+	if (is_last && !exchange_unpark(call->exchange))
+		return;
 	if (!call->has_begun)
 		exchange_begin(call->exchange, choose_status(lines, is_last), TYPE);
 	call->has_begun = true;
@@ -92,6 +95,30 @@ api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder 
 	                          json_object_get_string_member_with_default(request, "topic", ""));
 }
 
+bool
+api_admit(Exchange *exchange, const VmqCommand *command, unsigned flags)
+{
+	if (exchange_refuse_if_busy(exchange))
+		return false;
+	/* Without the right, a command that waits is refused at once. */
+	if (command == NULL || !(command->flags & VMQ_COMMAND_WAITS) || !(flags & VMQ_ASK_PAYLOADS))
+		return true;
+	exchange_require_rights(exchange, ACCESS_PAYLOADS);
+	return exchange_park(exchange);
+}
+
+/* `request` is a result of form_read(). Returns NULL for an unknown command. */
+static const VmqCommand *
+find_command(VmqHost *host, const char *request)
+{
+	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(request), NULL);
+	JsonObject *object = node != NULL ? json_node_get_object(node) : NULL;
+
+	return object != NULL
+	               ? schema_find_command(host, json_object_get_string_member(object, "command"))
+	               : NULL;
+}
+
 void
 api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name, unsigned flags,
            char *const *topics)
@@ -105,7 +132,7 @@ api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name
 			"an argument comes twice, or is not UTF-8 with escapes such as %23");
 		return;
 	}
-	if (exchange_refuse_if_busy(exchange))
+	if (!api_admit(exchange, find_command(host, request), flags))
 		return;
 
 	g_autofree char *limited = vmq_request_limit_topics(request, topics);

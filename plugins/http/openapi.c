@@ -5,6 +5,8 @@
 #include "schema.h"
 #include "strict.h"
 
+#include <internal/control.h>
+
 /* In the JSON of this file, ' stands for a double quote. */
 #define REF(name)     "{'$ref':'#/components/schemas/" name "'}"
 #define CONTENT(name) "'content':{'application/json':{'schema':" REF(name) "}}"
@@ -72,15 +74,19 @@ static const struct {
 
 static const struct {
 	const char *status, *meaning;
+	unsigned    flags; /* only commands with these have the status */
 } failures[] = {
 	{"400", "The request does not fit the schema, or the command refuses its values."},
 	{"401", "The token is missing or not valid."},
 	{"403", "The token lacks the right."},
-	{"404", "What the request names does not exist."},
+	{"404", "What the request names does not exist, or nobody subscribes to its topic."},
 	{"409", "It exists already, or is in use."},
 	{"413", "The body is too large."},
 	{"415", "The body is not application/json."},
-	{"503", "A node does not answer, or cannot make the change safe. Try again."},
+	{"502", "The device has replied, but the payload is too large for an answer.",
+         VMQ_COMMAND_WAITS},
+	{"503", "A node is busy, does not answer, or cannot make the change safe. Try again."},
+	{"504", "The device has not replied within timeout_s.", VMQ_COMMAND_WAITS},
 };
 
 static void
@@ -181,8 +187,10 @@ put_responses(GString *out, const VmqCommand *command)
 	else
 		put(out, "'The answers of the nodes.'," CONTENT("Answer") "}");
 	for (unsigned i = 0; i < G_N_ELEMENTS(failures); i++)
-		g_string_append_printf(out, ",\"%s\":{\"$ref\":\"#/components/responses/Error%s\"}",
-		                       failures[i].status, failures[i].status);
+		if ((command->flags & failures[i].flags) == failures[i].flags)
+			g_string_append_printf(
+				out, ",\"%s\":{\"$ref\":\"#/components/responses/Error%s\"}",
+				failures[i].status, failures[i].status);
 	put(out, "}");
 }
 

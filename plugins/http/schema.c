@@ -2,6 +2,8 @@
 /* schema.c - the members that a request of /api/v1 may have */
 #include "schema.h"
 
+#include <internal/control.h>
+
 /* Every program reads numbers up to this one exactly. */
 #define MAX_NUMBER ((INT64_C(1) << 53) - 1)
 
@@ -67,6 +69,11 @@ add_member(GArray *members, const VmqCommand *command, const VmqArgument *argume
 		member.max = 2;
 	if (g_str_equal(argument->name, "expiry_s"))
 		member.max = UINT32_MAX;
+	if (command->flags & VMQ_COMMAND_WAITS &&
+	    (g_str_equal(argument->name, "timeout_s") || g_str_equal(argument->name, "expiry_s"))) {
+		member.min = 1;
+		member.max = VMQ_MAX_TIMEOUT_S;
+	}
 	g_array_append_val(members, member);
 }
 

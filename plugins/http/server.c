@@ -5,6 +5,7 @@
 #include "form.h"
 #include "strict.h"
 
+#include <internal/control.h>
 #include <internal/stream.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -53,6 +54,7 @@ struct Server {
 	ServerJsonLimit get_json_limit;
 
 	unsigned n_spares;         /* among `exchanges` */
+	unsigned n_parked;         /* likewise */
 	int64_t  admitted_ms;      /* when the last connection came that is no spare */
 	int64_t  crowded_until_ms; /* so long, an answer ends its connection, as others may wait */
 };
@@ -75,6 +77,7 @@ struct Exchange {
 	uint64_t      n_sent;     /* when `silence` was set */
 	bool          is_partial; /* a part of a request has come */
 	bool          is_spare;
+	bool          is_parked; /* see exchange_park() */
 	VmqBytes      form;
 
 	/* The body of the request. */
@@ -118,6 +121,7 @@ free_exchange(void *data)
 	Exchange *exchange = data;
 
 	exchange->server->n_spares -= exchange->is_spare;
+	exchange->server->n_parked -= exchange->is_parked;
 	free_work(exchange);
 	vmq_timer_free(exchange->silence);
 	vmq_stream_free(exchange->stream);
@@ -194,6 +198,48 @@ exchange_require_rights(Exchange *exchange, unsigned rights)
 {
 	g_assert(exchange->guard != NULL);
 	exchange->rights = rights;
+}
+
+/* ---- commands that wait ---- */
+
+static bool
+is_full(const Server *server)
+{
+	return server->exchanges->len - server->n_spares - server->n_parked == MAX_CONNECTIONS;
+}
+
+bool
+exchange_park(Exchange *exchange)
+{
+	g_assert(exchange->state == EXCHANGE_ANSWERS && !exchange->is_spare);
+	if (exchange->server->n_parked == VMQ_MAX_WAITING) {
+		exchange_refuse(exchange, BUSY_STATUS, BUSY_FIELDS, VMQ_TOO_MANY_WAITING);
+		return false;
+	}
+	exchange->is_parked = true;
+	exchange->server->n_parked++;
+	if (exchange->guard != NULL)
+		vmq_timer_stop(exchange->guard);
+	return true;
+}
+
+bool
+exchange_unpark(Exchange *exchange)
+{
+	if (!exchange->is_parked)
+		return true;
+	if (exchange->guard != NULL && !exchange->is_valid(exchange->token, exchange->rights)) {
+		close_exchange(exchange);
+		return false;
+	}
+	/* Without a free place, the connection stays parked until it ends with this answer. */
+	if (is_full(exchange->server)) {
+		exchange->keeps_open = false;
+	} else {
+		exchange->is_parked = false;
+		exchange->server->n_parked--;
+	}
+	return true;
 }
 
 /* ---- answers ---- */
@@ -637,7 +683,8 @@ get_idle_ms(const Exchange *exchange)
 	bool    has_unsent = vmq_stream_get_unsent(exchange->stream) > 0;
 	int64_t age_ms = vmq_now_ms() - exchange->active_ms;
 
-	if (exchange->client != CLIENT_NEEDED) /* closing it would not free its place */
+	/* Closing it would not free a place. */
+	if (exchange->client != CLIENT_NEEDED || exchange->is_parked)
 		return 0;
 	if (age_ms >= SLOW_MS && (exchange->is_partial || exchange->is_unread || has_unsent))
 		return age_ms;
@@ -676,12 +723,6 @@ close_idle(Exchange *exchange)
 		vmq_stream_flush(exchange->stream);
 	}
 	close_exchange(exchange);
-}
-
-static bool
-is_full(const Server *server)
-{
-	return server->exchanges->len - server->n_spares == MAX_CONNECTIONS;
 }
 
 static bool

@@ -91,5 +91,18 @@ typedef bool (*ExchangeGuard)(const char *token, unsigned rights);
 
 void exchange_set_guard(Exchange *exchange, ExchangeGuard is_valid, const char *token);
 
+/*
+ * Parks an exchange whose command waits for a device. It then does not count towards the limit of
+ * connections, and no timer asks its guard. False: too many are parked, and the server has answered
+ * with 503.
+ */
+bool exchange_park(Exchange *exchange);
+
+/*
+ * Call it before the last part of any answer that may be parked. False: the guard has said no, and the
+ * exchange has ended.
+ */
+bool exchange_unpark(Exchange *exchange);
+
 /* Sets the AccessRights that the guard asks for. By default there are none. */
 void exchange_require_rights(Exchange *exchange, unsigned rights);
