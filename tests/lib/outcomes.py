@@ -21,15 +21,21 @@ class Book:
 
     def leave(self):
         self.read()
-        self.read()
         self.client.drop()
 
     def read(self):
+        """Until nothing more comes. Its acknowledgements have been read when this returns."""
+        while self.read_window():
+            pass
+
+    def read_window(self):
+        n_before = len(self.receipts)
         self.client.send(p.PINGREQ_BYTES)
         while (packet := self.client.receive(60)).type != p.PINGRESP:
             receipt = json.loads(packet.payload)
             self.receipts.append({**receipt, "payload": int(receipt.get("payload", -1)), "at": packet.topic})
             self.client.ack(p.PUBACK, packet.id)
+        return len(self.receipts) > n_before
 
     def count(self):
         return dict(collections.Counter(receipt["outcome"] for receipt in self.receipts))
@@ -41,7 +47,8 @@ class Book:
         """Exactly these messages have this outcome, each with these members."""
         def found():
             return [receipt["payload"] for receipt in self.having(outcome)]
-        wait_until(lambda: self.read() or set(found()) >= set(numbers), 90, lambda: "%s, not %s" % (outcome, self.count()))
+        wait_until(lambda: self.read() or set(found()) >= set(numbers), 90,
+                   lambda: "%s, not %s" % (outcome, self.count()))
         assert sorted(set(found()) if may_repeat else found()) == sorted(numbers), found()
         for receipt in self.having(outcome):
             assert {name: receipt.get(name) for name in members} == members, receipt

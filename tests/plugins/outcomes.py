@@ -161,11 +161,13 @@ def a_segment_that_is_missing_has_one_receipt_with_its_count(broker):
 @within(200)
 def a_queue_that_drops_one_message_after_the_other_from_disk_reports_just_those(broker):
     book, n = Book(broker), make_backlog(broker, 2)
-    broker.reload(limits={**broker.settings["limits"], "max_queued_messages": n, "drop_policy": "oldest"})
+    rule = {"client_id": "backend", "max_queued_messages": n, "drop_policy": "oldest"}
+    broker.reload(limits={**broker.settings["limits"], "clients": [rule]})
     for first in range(n, n + 300, 60):
         pile_up(broker, range(first, first + 60))
         book.awaits("dropped", range(first + 60 - n))
     assert drain(backend(broker, session_present=1), n + 299) == list(range(300, n + 300))
+    book.awaits("acknowledged", range(300, n + 300))
     await_empty_shelf(broker)
 
 
