@@ -335,6 +335,7 @@ dist_check_SCRIPTS += tests/released/image.py
 dist_check_SCRIPTS += tests/released/journals.py
 dist_check_SCRIPTS += tests/released/names.py
 dist_check_SCRIPTS += tests/released/plugins.py
+dist_check_SCRIPTS += tests/released/remains.py
 dist_check_SCRIPTS += tests/rules/calls.sh
 dist_check_SCRIPTS += tests/rules/conformance.py
 dist_check_SCRIPTS += tests/rules/layers.sh

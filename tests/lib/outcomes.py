@@ -14,7 +14,8 @@ class Book:
     def __init__(self, node, **how):
         self.receipts = []
         self.connect(node, **how)
-        self.client.subscribed("$receipts/#", qos=1)
+        if not how.get("session_present"):
+            self.client.subscribed("$receipts/#", qos=1)
 
     def connect(self, node, **how):
         self.client = node.client("book", clean=False, timeout=60, properties={"session_expiry_interval": 3600}, **how)

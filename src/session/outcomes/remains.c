@@ -74,7 +74,10 @@ remains_report(const Session *remains, VmqMsg *msg, uint64_t n_unread)
 	VmqOutcome       outcome = {VMQ_OUTCOME_DROPPED, msg, n_unread, .why = why};
 
 	if (is_whole) {
-		outcome.kind = (VmqOutcomeKind) g_ascii_strtoull(parts[PART_KIND], NULL, 10);
+		uint64_t kind = g_ascii_strtoull(parts[PART_KIND], NULL, 10);
+
+		if (kind <= VMQ_OUTCOME_NO_SUBSCRIBERS) /* a later version may know more */
+			outcome.kind = (VmqOutcomeKind) kind;
 		outcome_set_receiver(&outcome, &(SessionOwner){parts[PART_CLIENT], mount,
 		                                               remains->owner.username});
 	}
