@@ -91,6 +91,8 @@ check_topic(const Conn *conn, const char *asked, char **topic)
 		return "the topic does not fit into limits.max_packet_size";
 	if (!vmq_topic_is_valid(vmq_bytes(*topic)))
 		return "the topic is too long with its mount point";
+	if (topic_is_receipt(vmq_bytes(asked)))
+		return "only the broker publishes below $receipts";
 	if (topic_is_sys(vmq_bytes(*topic)) ||
 	    (conn->mount != NULL && prefixes_imitate_event(vmq_bytes(asked))))
 		return "only the broker publishes below $SYS";

@@ -20,5 +20,5 @@ char *prefixes_share_queue(const VmqClient *client, VmqBytes filter);
 /* Warns if `topic` has a prefix without effect, once for each prefix while the broker runs. */
 void prefixes_warn(const VmqClient *client, VmqBytes topic);
 
-/* Whether clients with the same mount point would take a message with this topic for a client event. */
+/* Whether clients with the same mount point would take this topic for a client event or a receipt. */
 bool prefixes_imitate_event(VmqBytes topic);
