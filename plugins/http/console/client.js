@@ -84,10 +84,23 @@ const lists = (answer) => [
 		{title: 'Duration', get: (line) => line.lasted_s == null ? 'refused' : duration(line.lasted_s)},
 		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}])];
 
+const MAX_RECEIPTS = 20;
+const OUTCOME_TONES = {acknowledged: 'good', sent: 'idle', withdrawn: 'idle'};
+
+/* The answer is empty without the plugin receipts. Each worker of each node lists its own, the newest first. */
+const receipts = (answer) => list('Latest receipts', answer.of('receipt').sort((a, b) => a.ago_s - b.ago_s).slice(0, MAX_RECEIPTS), [
+	{title: 'Topic', kind: 'main.code', get: (line) => line.topic},
+	{title: 'Outcome', kind: 'text', get: (line) => pill(OUTCOME_TONES[line.outcome] ?? 'warn', line.outcome.replace('_', ' '))},
+	{title: 'Identifier', kind: 'soft', get: (line) => line.id},
+	{title: 'Reason', kind: 'text', get: (line) => line.why && explain(line.why)},
+	{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}]);
+
 export function show({id = ''}, signal) {
 	const root = h('div.loads');
 	const update = poll(signal, 3000, async () => {
-		const answer = await ask('client', {client: id, limit: MAX_LINES}), sessions = answer.of('client'), one = sessions[0];
+		const [answer, latest] = await Promise.all([ask('client', {client: id, limit: MAX_LINES}),
+			ask('receipts', {client: id, values: may('payloads')})]);
+		const sessions = answer.of('client'), one = sessions[0];
 		const connections = answer.of('connection').sort((a, b) => a.ago_s - b.ago_s);
 		const at = (line) => connections.filter(({mount_point}) => mount_point === line?.mount_point);
 		const seen = [...sessions, ...connections.filter((line) => at(line)[0] === line)].slice(0, MAX_SEEN);
@@ -103,7 +116,7 @@ export function show({id = ''}, signal) {
 		one ? sessions.map((line) => presence(line, at(line))) : presence(undefined, at(connections[0])),
 		bans.map((ban) => ban_note(ban, update)), down, errors(answer),
 		sessions.map((line) => [describe(line), sessions.length > 1 && h('p', kick_button(line, line.mount_point ?? '', update))]),
-		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer),
+		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer), receipts(latest),
 		answer.lines.length === MAX_LINES && note('idle', `Only the first of ${count(one?.subscriptions, 'subscription')} are shown.`));
 	});
 	return [h('a.back', {href: link('clients')}, '← Clients'), root];
