@@ -474,6 +474,9 @@ static const VmqDigestKind file_kind = {"listener_files", "the contents of their
                                         "who may connect depends on the node", VMQ_DIGEST_OPTIONAL};
 static const VmqDigestKind plugin_kind = {
 	"plugin", "the plugin ", "logins or rights depend on the node", VMQ_DIGEST_EXPECTED};
+static const VmqDigestKind receipts_kind = {"receipts", "the plugin receipts or its options",
+                                            "some messages get no receipts, or different ones",
+                                            VMQ_DIGEST_ESSENTIAL};
 static const VmqDigestKind hook_kind = {
 	"plugin_hooks", "the plugins that check messages or subscriptions",
 	"what a client can publish or subscribe to depends on its node", VMQ_DIGEST_OPTIONAL};
@@ -587,6 +590,18 @@ add_hook_digest(void)
 	drift_add_value(&hook_kind, NULL, names != NULL ? text->str : "none");
 }
 
+/*
+ * The plugin cannot add this itself, as it uses only the public interface. A reload changes all its
+ * options, so they come from one section.
+ */
+static void
+add_receipts_digest(const PluginInfo *plugin)
+{
+	g_autofree char *text = vmq_digest_section(plugin->in_force[0], "topics id_property");
+
+	vmq_digest_add(&receipts_kind, NULL, text);
+}
+
 void
 in_force_add_digests(void)
 {
@@ -604,11 +619,14 @@ in_force_add_digests(void)
 	add_file_digest("crl", list_pem_blocks);
 	add_file_digest("psk_file", list_identities);
 	/* The plugin auth adds digests of its own. The options of others may be secrets. */
-	for (unsigned i = 0; plugins_get(i, broker.first, &plugin); i++)
+	for (unsigned i = 0; plugins_get(i, broker.first, &plugin); i++) {
 		if (plugin.is_guard && !g_str_equal(plugin.kind, "auth"))
 			drift_add_value(&plugin_kind,
 			                *plugin.kind != '\0' ? plugin.kind : plugin.name,
 			                "running");
+		if (g_str_equal(plugin.kind, "receipts"))
+			add_receipts_digest(&plugin);
+	}
 }
 
 static const VmqArgument arguments_of_config[] = {
