@@ -24,6 +24,7 @@ EXTRA_DIST += \
 	contrib/debian/http.yaml \
 	contrib/debian/not-installed \
 	contrib/debian/persist.yaml \
+	contrib/debian/receipts.yaml \
 	contrib/debian/rules \
 	contrib/debian/source/format \
 	contrib/debian/source/lintian-overrides \
@@ -40,6 +41,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemq-dev.install \
 	contrib/debian/vibemq-export.install \
 	contrib/debian/vibemq-http.install \
+	contrib/debian/vibemq-receipts.install \
 	contrib/debian/vibemq-sparkplug.install \
 	contrib/debian/vibemqd.docs \
 	contrib/debian/vibemqd.examples \
@@ -89,6 +91,7 @@ EXTRA_DIST += \
 
 EXTRA_DIST += contrib/allowlist/Makefile contrib/allowlist/allowlist.c
 EXTRA_DIST += contrib/inbox/Makefile contrib/inbox/inbox.c
+EXTRA_DIST += contrib/quota/Makefile contrib/quota/quota.c
 EXTRA_DIST += contrib/timestamp/Makefile contrib/timestamp/timestamp.c
 EXTRA_DIST += contrib/validate/Makefile contrib/validate/validate.c
 

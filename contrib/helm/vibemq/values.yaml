@@ -118,6 +118,12 @@ exports:
   # A Secret with their passwords and certificates. It is at /run/secrets/exports; changes need no restart.
   existingSecret: ""
 
+# The broker publishes what became of each message with these topic filters, such as ["cmd/#"]. None: it is off.
+receipts:
+  topics: []
+  # More options of vibemq-receipts(7), such as id_property.
+  options: {}
+
 # A pod that stops waits 3 s for the load balancers, sends its clients away within `seconds`, and then has
 # `handoverSeconds` to give its sessions to the other pods. A pod that is deleted with --force may be killed
 # earlier. While it still holds the volume, the new pod fails with "is in use", and is started again.

@@ -67,6 +67,10 @@
   {{- end -}}
 {{- end -}}
 
+{{- with ($v.receipts).topics -}}
+  {{- $plugins = append $plugins (mergeOverwrite (deepCopy ($v.receipts.options | default dict)) (dict "name" "receipts" "topics" .)) -}}
+{{- end -}}
+
 {{- if eq $v.console.access "token" -}}
   {{- $admin := dict "name" "admin" "file" "/run/secrets/console/token" "rights" (list "read" "change" "payloads") -}}
   {{- $metrics := dict "name" "metrics" "file" "/run/secrets/console/metrics" "rights" (list "read") -}}

@@ -181,6 +181,9 @@ WARNING: {{ first . }} has no effect, because {{ index . 2 }}.options.{{ index .
 {{- if and $v.cluster.existingSecret (not (hasPrefix "/run/secrets/vibemq/" ($v.cluster.options.secret_file | default "/run/secrets/vibemq/"))) }}
 WARNING: cluster.existingSecret has no effect, because cluster.options.secret_file replaces it. Remove one of them.
 {{- end }}
+{{- if and ($v.receipts).options (not ($v.receipts).topics) }}
+WARNING: receipts.options has no effect without receipts.topics.
+{{- end }}
 {{- if $v.service.spec.selector }}
 WARNING: service.spec.selector has no effect, because the chart selects the pods. Remove it.
 {{- end }}
