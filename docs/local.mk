@@ -5,6 +5,7 @@ dist_manual_DATA += docs/applications.md
 dist_manual_DATA += docs/backups.md
 dist_manual_DATA += docs/bridges.md
 dist_manual_DATA += docs/clients.md
+dist_manual_DATA += docs/commands.md
 dist_manual_DATA += docs/configuration.md
 dist_manual_DATA += docs/exports.md
 dist_manual_DATA += docs/glossary.md

@@ -357,6 +357,14 @@
     # Without tokens: whether a proxy on this machine, which checks who asks, may pass answers on.
 #    trust_proxies: false
 
+  # What became of each message with these topics is published below $receipts/: vibemq-receipts(7).
+#  - name: receipts
+#    topics: ["cmd/#", "firmware/#"]
+    # The User Property that identifies a message. Without it, the Correlation Data does.
+#    id_property: id
+    # Receipts quote payloads up to this size; 0: none.
+#    max_payload_size: 0
+
   # Birth certificates of Sparkplug are retained: vibemq-sparkplug(7).
 #  - name: sparkplug
 

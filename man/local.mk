@@ -17,5 +17,6 @@ dist_man_MANS += \
 	man/vibemq-emqx-api.7 \
 	man/vibemq-http.7 \
 	man/vibemq-persist.7 \
+	man/vibemq-receipts.7 \
 	man/vibemq-sparkplug.7 \
 	man/vibemqd.8

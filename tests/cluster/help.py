@@ -22,7 +22,8 @@ def for_test(one):
     """The nodes have each of our plugins that adds commands."""
     nodes = Nodes(**{"n": 1, **one.config})
     for node in nodes.nodes:
-        node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True}, {"name": "bridge"}, {"name": "export"}]
+        node.settings["plugins"] += [{"name": "receipts", "topics": ["cmd/#"]},
+                                     {"name": "auth", "allow_anonymous": True}, {"name": "bridge"}, {"name": "export"}]
     return nodes
 
 

@@ -22,6 +22,8 @@ NOT_READY, NO_NODE, SILENT = "Nodes that are not ready", -1, 3
 LOSS = r"(?i)drop|\blost\b|discard|delete|purge|expire|not be queued"
 NO_MESSAGES = {"vibemq_bridge_failures_total", "vibemq_cluster_clean_starts_dropped_total",
                "vibemq_sessions_expired_total"}
+# These count receipts for drops that the panel already shows.
+NO_MESSAGES |= {"vibemq_receipts_dropped_total", "vibemq_receipts_expired_total"}
 HOURS = 3
 
 
@@ -111,6 +113,14 @@ def each_counter_of_dropped_messages_is_shown():
     (panel,) = (panel for panel in PANELS if panel["title"] == "Messages dropped per second")
     missing = drops - NO_MESSAGES - set(re.findall(r"vibemq_\w+", json.dumps(panel)))
     assert not missing, "add these to the panel in contrib/grafana/vibemq.json: %s" % sorted(missing)
+
+
+@test
+def each_outcome_of_the_receipts_is_shown():
+    page = (TOP / "man/vibemq-counters.7").read_text(encoding="utf-8")
+    outcomes = set(re.findall(r"vibemq_receipts_\w+", page)) - {"vibemq_receipts_lost_total"}
+    (panel,) = (panel for panel in PANELS if panel["title"].startswith("Receipts"))
+    assert outcomes and outcomes == set(re.findall(r"vibemq_\w+", json.dumps(panel))), outcomes
 
 
 @test

@@ -81,7 +81,7 @@ def the_image_accepts_the_variables_for_a_raspberry_pi():
 def the_packages_have_a_file_for_each_plugin():
     """It is accepted as it is, and without the comment signs."""
     folder = os.path.join(TOP, "contrib", "debian")
-    for plugin in ("auth", "bridge", "cluster", "export", "http", "persist", "sparkplug"):
+    for plugin in ("auth", "bridge", "cluster", "export", "http", "persist", "receipts", "sparkplug"):
         with open(os.path.join(folder, plugin + ".yaml"), encoding="utf-8") as file:
             text = file.read()
         assert_accepted(text)

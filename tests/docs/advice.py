@@ -167,7 +167,8 @@ class Checker(socketserver.ThreadingUnixStreamServer):
 @contextlib.contextmanager
 def given(_):
     nodes = Nodes(n=1)
-    nodes[1].settings["plugins"] += [{"name": "auth", "allow_anonymous": True}, {"name": "bridge"}, {"name": "export"}]
+    nodes[1].settings["plugins"] += [{"name": "receipts", "topics": ["cmd/#"]},
+                                     {"name": "auth", "allow_anonymous": True}, {"name": "bridge"}, {"name": "export"}]
     with nodes, tempfile.TemporaryDirectory() as folder, Checker(nodes[1], folder) as checker:
         try:
             yield checker

@@ -82,6 +82,7 @@ def a_node_with_all_plugins_has_no_other_counter_or_text():
             {"name": "export", "to": [{"webhook": hook.url, "topics": ["a"]}]},
             {"name": "http", "address": "127.0.0.1:0"},
             {"name": "persist", "path": nodes[1].dir + "/data", "file_size": "64KiB"},
+            {"name": "receipts", "topics": ["a"]},
             {"name": "sparkplug"},
         ]
         assert sorted(plugin["name"] for plugin in plugins) == PLUGINS

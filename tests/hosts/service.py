@@ -249,7 +249,7 @@ def an_upgrade_takes_the_data_from_nobody(stack):
 @within(300)
 def a_fresh_host_passes_the_smoke_test(stack):
     host = new_host(stack)
-    host.run("apt install --yes ./build/deb/vibemq{d,-auth,-bridge,-cluster,-export,-http,-sparkplug}_*.deb")
+    host.run("apt install --yes ./build/deb/vibemq{d,-auth,-bridge,-cluster,-export,-http,-receipts,-sparkplug}_*.deb")
     host.write("/root/smoke", (TOP / "contrib/debian/tests/smoke").read_text())
     host.run("sh smoke")
 

@@ -39,6 +39,7 @@ EVERYTHING = {
     "console": {"ingress": {"enabled": True, "host": "mq.example.org", "tlsSecretName": "web", "className": "nginx"},
                 "emqxApi": {"enabled": True, "superuserRoles": ["all"]}},
     "config": {"watch_interval": "100ms", "limits": {"max_queued_messages": 10000000}},
+    "receipts": {"topics": ["cmd/#"], "options": {"id_property": "command"}},
     "rebalance": {"enabled": True}, "podDisruptionBudget": {"unhealthyPodEvictionPolicy": "AlwaysAllow"},
     "podLabels": {"team": "blue"}, "tolerations": [{"operator": "Exists"}], "image": {"pullSecrets": ["registry"]}}
 MONITORED = {"metrics": {"serviceMonitor": {"enabled": True}, "alerts": {"enabled": True}}}

@@ -3,8 +3,8 @@
  * on_rewrite.c - appends "/LABEL" to every topic below "rewrite/", which shows the order of the
  * plugins
  *
- * If the topic has "a=spoil", it makes the topic invalid. The new topic must stay valid until the
- * hook is called again on the same thread, so there is one for each worker.
+ * If the topic has "a=spoil", it makes the topic invalid, and with "a=receipt" that of a receipt.
+ * The new topic must stay valid until the hook is called again on the same thread, so there is one for each worker.
  */
 #include "tiny.h"
 
@@ -56,6 +56,8 @@ on_rewrite(void *state, VmqDraft *draft)
 
 	g_string_append_printf(topic, "/%s",
 	                       g_strcmp0(word, "spoil") == 0 ? "#" : self->tiny->label);
+	if (g_strcmp0(word, "receipt") == 0)
+		g_string_prepend(topic, "$receipts/");
 	draft->topic = (VmqBytes){(const uint8_t *) topic->str, topic->len};
 }
 

@@ -64,4 +64,5 @@ Read first_expires_s to watch all TLS files:
 Send plain JSON to the control socket:
 Set podSecurityContext to the IDs that you want:
 Keep an edited vibemqd.yaml:
+Move your own topics out of $receipts:
 Stop all nodes if they are older than 0.9.1:

@@ -29,7 +29,7 @@ USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coor
 # They run in `main` however long they take: the scenarios of a cluster, alone and beside VibeMQ, and each other plugin.
 ESSENTIAL = (
     "tests/cluster/scenarios.py", "tests/interop/with_python.py", "tests/wire/passwords.py", "tests/wire/persist.py",
-    *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "sparkplug")),
+    *("tests/plugins/%s.py" % name for name in ("bridge", "export_operation", "http_api", "receipts", "sparkplug")),
     # Without these, `main` would pass although acknowledged data can be lost, or a stranger gets in.
     "tests/cluster/last_value.py", "tests/cluster/links.py", "tests/cluster/secret.py", "tests/plugins/http_login.py",
     "tests/sim/acknowledgements.py", "tests/sim/test-faults", "tests/unit/test-wal-crash", "tests/wire/scram.py",

@@ -26,7 +26,7 @@ static const struct {
 	{"Clients, queues and topics",
 	 "client find kick subscriptions groups queues queue-show queue-purge retained topics traffic "
 	 "recent bulk-publish request"},
-	{"Troubleshooting", "why may-publish may-subscribe refused denials flapping log"},
+	{"Troubleshooting", "why may-publish may-subscribe receipts refused denials flapping log"},
 	{"Users and roles (with the plugin auth), and bans",
 	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
 	 "role-set role-remove auth-status bans ban unban"},
@@ -45,6 +45,7 @@ static const struct {
 	{"bridge", "bridges", "^bridges?$"},
 	{"cluster", "peers", "^(cluster(-|$)|peers$)"},
 	{"export", "exports", "^exports?(-|$)"},
+	{"receipts", "receipts", "^receipts$"},
 };
 
 /* tests/cluster/help.py runs each of them. */
