@@ -45,6 +45,7 @@ EXTRA_DIST += docs/internals/journal.md
 EXTRA_DIST += docs/internals/keyed-groups.md
 EXTRA_DIST += docs/internals/mosquitto-image.md
 EXTRA_DIST += docs/internals/moves.md
+EXTRA_DIST += docs/internals/outcomes.md
 EXTRA_DIST += docs/internals/queues.md
 EXTRA_DIST += docs/internals/relay.md
 EXTRA_DIST += docs/internals/shared-subscriptions.md

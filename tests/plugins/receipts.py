@@ -279,7 +279,7 @@ def an_export_gets_receipts_and_causes_none():
 # ---- who may read receipts ----
 
 WISHES = ("#", "+/#", "$receipts/#", "$receipts/+/south/#", "$receipts/+/+/cmd", "$share/g/$receipts/#",
-          "$receipts/+/north/#")
+          "$receipts/+/north/#", "north/cmd", "south/cmd")
 
 
 def read_receipts(broker, client, publisher):
@@ -346,6 +346,18 @@ def an_acl_file_of_mosquitto_grants_receipts_only_by_name():
     with guarded("user admin\ntopic write #\nuser wide\ntopic read #\nuser denied\ntopic deny south/#\ntopic read #\n"
                  "user auditor\ntopic read $receipts/#\npattern read $receipts/+/%u/#\n") as broker:
         check_readers(broker, **EXPECTED)
+
+
+@test
+def a_missing_right_gives_a_receipt_only_for_a_client_that_has_asked_for_that_topic():
+    with guarded("user admin\ntopic readwrite #\ntopic read $receipts/#\npattern read %u/cmd\n") as broker:
+        book = subscribed(login(broker, "admin"), "$receipts/#")
+        for user, filter in (("wide", "+/cmd"), ("denied", "north/cmd")):
+            subscribed(login(broker, user), filter)
+        login(broker, "admin", "backend").published("north/cmd", b"", 1)
+        receipt = next_receipt(book)
+        assert (receipt["outcome"], receipt["username"]) == ("dropped", "denied"), receipt
+        book.expect_quiet()
 
 
 @test
