@@ -37,6 +37,18 @@ void publish_set_resent(bool value);
 void publish_set_patient(const VmqDraft *draft);
 
 /*
+ * Checks whether the journal has room for `stored`, which keeps `draft` for later. If not, the
+ * result is that of publish_submit() on a full disk.
+ */
+VmqReason publish_check_room(const VmqDraft *draft, const VmqMsg *stored);
+
+/*
+ * The same as publish_submit() for a delayed message that is due. It was acknowledged long ago, so
+ * no limit refuses it: if it cannot be retained, it is only delivered. The caller checks the disk.
+ */
+VmqReason publish_delayed(const VmqDraft *draft);
+
+/*
  * The same as publish_submit() for a will. If it is retained, `draft->stamp` is when its client was here, and `newest`
  * as in retained_set_will(). If the will `is_kept`, the journal had it until now, and so has room
  * for it even if the disk is full. Another will that does not fit is published with QoS 0.

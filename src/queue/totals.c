@@ -43,13 +43,21 @@ totals_add_sealed(int64_t n, int64_t bytes)
 	pending.sealed_bytes += bytes;
 }
 
+void
+queue_exempt_from_totals(int64_t n, int64_t bytes)
+{
+	totals_add(-n, -bytes);
+}
+
+/* An exemption may end a turn later than its message. */
 QueueTotals
 queue_get_totals(void)
 {
 	int64_t n = total_n + pending.n, bytes = total_bytes + pending.bytes;
 	int64_t in_memory = total_memory_bytes + pending.bytes - pending.sealed_bytes;
 
-	return (QueueTotals){(uint64_t) n, (uint64_t) bytes, (uint64_t) in_memory};
+	return (QueueTotals){(uint64_t) MAX(n, 0), (uint64_t) MAX(bytes, 0),
+	                     (uint64_t) MAX(in_memory, 0)};
 }
 
 bool

@@ -23,6 +23,9 @@ typedef struct {
 
 QueueTotals queue_get_totals(void);
 
+/* Takes queued messages out of the totals, or with negative numbers puts them back. */
+void queue_exempt_from_totals(int64_t n, int64_t bytes);
+
 /*
  * Queues report each change of their size here: totals_add() for messages in memory, and
  * totals_add_sealed() for those on disk. Only src/queue calls these.

@@ -283,10 +283,11 @@ void consumer_note_end(const Session *session, const char *why);
 
 bool consumer_is_important(const Session *session); /* a client, by its entry of limits.clients */
 
-/* ---- errand.c; these two do nothing for other sessions ---- */
+/* ---- errand.c; these three do nothing for other sessions ---- */
 
 void errand_adopt(Session *session); /* it was restored, or is arriving */
 void errand_forget(Session *session);
+void errand_abandon(const Session *session); /* it ends because the broker stops */
 
 void errands_stop_worker(void);
 

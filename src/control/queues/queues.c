@@ -72,7 +72,8 @@ typedef struct {
 static size_t
 look_at(Walk *walk, const Session *session, const char *pattern)
 {
-	if (!waiting_has_any(session))
+	if (!waiting_has_any(session) ||
+	    session_kind_rules[session_inspect(session).kind].is_no_backlog)
 		return 1;
 
 	const char *name = session_inspect(session).owner.client_id;
