@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* delayed.c - keeps delayed messages, and publishes them when they are due */
+#include "session/delayed/delayed.h"
+
+#include "base/clock.h"
+#include "core/common/hold.h"
+#include "core/plugins/outcome.h"
+#include "core/publish.h"
+#include "core/watch/losses.h"
+#include "core/watch/trace.h"
+#include "journal/journal.h"
+#include "mqtt/packet.h"
+#include "route/dispatch.h"
+#include "session/delayed/quota.h"
+#include "session/delayed/schedule.h"
+#include "session/errand.h"
+
+#include <vibemq/broker.h>
+#include <vibemq/log.h>
+
+/* One turn publishes at most so many messages, and takes at most so many publish_steps(). */
+#define PUBLISH_AT_ONCE 500
+#define STEPS_AT_ONCE   10000
+
+/* The wall clock may be set, so it is read again after this time at the latest. */
+#define CLOCK_CHECK_MS 1000
+
+/* How often a due message checks whether it still has to wait. */
+#define RETRY_MS 20
+
+#define LOG_MS 10000
+
+static struct {
+	VmqCounter accepted, refused, published, cancelled, lost;
+} counters;
+
+/* ---- accepting ---- */
+
+static const char *
+find_refusal(const VmqMsg *stored)
+{
+	Delayed message;
+
+	if (stored == NULL)
+		return "it is too large";
+	if (!dispatch_is_open(core.router))
+		return "the broker is stopping";
+	delayed_unpack(stored, &message);
+	return delayed_quota_check(&message, msg_bytes(stored));
+}
+
+static const char *
+name_publisher(const VmqDraft *draft, const char *operator_name)
+{
+	if (draft->client != NULL)
+		return draft->client->id;
+	return operator_name != NULL ? TRACE_OPERATOR : "-";
+}
+
+DelayedResult
+delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
+{
+	DelayedId id = schedule_make_id(due_ms);
+	g_autoptr(VmqMsg) stored = delayed_pack(draft, id, operator_name);
+	const char *why = find_refusal(stored);
+
+	if (why != NULL) {
+		vmq_counter_add(counters.refused, 1);
+		vmq_warn_limited(LOG_MS, "delayed",
+		                 "a delayed message of client=%s was refused, because %s; "
+		                 "\"vibemqctl delayed\" lists those that wait",
+		                 name_publisher(draft, operator_name), why);
+		return (DelayedResult){VMQ_REASON_QUOTA_EXCEEDED, why};
+	}
+
+	VmqReason reason = publish_check_room(draft, stored);
+
+	if (vmq_reason_is_failure(reason))
+		return (DelayedResult){reason, "the disk of the journal is full"};
+
+	Session *session =
+		schedule_find_session() ?: errand_new(SESSION_DELAYED, "", NULL)->session;
+
+	queue_add(&session->queue, delivery_new(stored, &(VmqGrant){0}, 1, false), QUEUE_BACK);
+	schedule_update();
+	errand_wake(errand_of(session), MIN(due_ms - clock_wall_ms(), CLOCK_CHECK_MS));
+	vmq_counter_add(counters.accepted, 1);
+	if (trace_is_on())
+		trace_decision(name_publisher(draft, operator_name), "delayed", stored, draft->qos,
+		               NULL);
+	return (DelayedResult){VMQ_REASON_SUCCESS, .id = id};
+}
+
+/* ---- messages that are not published ---- */
+
+/* Plugins get the message as it would have been published. */
+static void
+report(const VmqMsg *stored, VmqOutcomeKind kind, const char *why)
+{
+	Delayed message;
+
+	if (!outcomes_are_on() || !outcomes_want(stored))
+		return;
+	delayed_unpack(stored, &message);
+
+	g_autoptr(VmqMsg) msg = vmq_msg_new(&message.draft);
+
+	outcomes_add(&(VmqOutcome){kind, msg, .why = why});
+}
+
+static void
+note_loss(uint64_t n, const char *why)
+{
+	vmq_counter_add(counters.lost, (int64_t) n);
+	vmq_losses_note(VMQ_LOSS_OF_SERVICE, &(VmqConsumer){"queue", DELAYED_PREFIX, NULL}, n, why);
+}
+
+void
+delayed_cancel(GPtrArray *messages)
+{
+	for (guint i = 0; i < messages->len; i++)
+		report(((const Scheduled *) messages->pdata[i])->stored, VMQ_OUTCOME_WITHDRAWN,
+		       "the delayed message was cancelled");
+	vmq_counter_add(counters.cancelled, messages->len);
+	schedule_remove(messages);
+}
+
+static void
+abandon(Errand *errand)
+{
+	static const char why[] = "the broker has stopped, and has no journal to keep them";
+
+	const Queue    *queue = &errand->session->queue;
+	const Delivery *delivery;
+
+	if (queue_is_empty(queue))
+		return;
+	for (uint32_t i = 0; (delivery = queue_peek_in_memory(queue, i)) != NULL; i++)
+		report(delivery->msg, VMQ_OUTCOME_DROPPED, why);
+	note_loss(queue_size(queue).n, why);
+	vmq_warn("delayed",
+	         "%" G_GUINT64_FORMAT
+	         " delayed messages are lost, because %s; add the plugin persist",
+	         queue_size(queue).n, why);
+}
+
+/* ---- publishing ---- */
+
+static char *
+copy_or_null(VmqBytes text)
+{
+	return text.size > 0 ? g_strndup((const char *) text.data, text.size) : NULL;
+}
+
+/* Its session is the publisher, so that a slow receiver can throttle that like a client. */
+static void
+publish(const Scheduled *due)
+{
+	Delayed message;
+
+	delayed_unpack(due->stored, &message);
+
+	g_autofree char *id = copy_or_null(message.client_id),
+			*user = copy_or_null(message.username);
+	g_autofree char *listener = copy_or_null(message.listener),
+			*mount = copy_or_null(message.mount);
+	g_autofree char *address = copy_or_null(message.address);
+	VmqClient        client = {.id = id ?: "",
+	                           .username = user,
+	                           .address = address ?: "-",
+	                           .protocol = MQTT_V5,
+	                           .listener = g_intern_string(listener),
+	                           .mount = g_intern_string(mount),
+	                           .has_lost_data = message.had_own_grants};
+
+	message.draft.client = message.has_client ? &client : NULL;
+	message.draft.publisher = due->session->addr;
+
+	VmqReason reason = publish_delayed(&message.draft);
+
+	/* With Quota exceeded it was delivered, but not retained; that has its own counter. */
+	if (!vmq_reason_is_failure(reason) || reason == VMQ_REASON_QUOTA_EXCEEDED) {
+		vmq_counter_add(counters.published, 1);
+		return;
+	}
+
+	const char *why = "its topic is reserved, or a plugin has made it invalid";
+
+	note_loss(1, why);
+	report(due->stored, VMQ_OUTCOME_DROPPED, why);
+	vmq_warn_limited(LOG_MS, "delayed", "a delayed message is lost, because %s: topic=%.*s",
+	                 why, (int) message.draft.topic.size,
+	                 (const char *) message.draft.topic.data);
+}
+
+static bool
+has_room_on_disk(const Scheduled *due)
+{
+	if (!journal_is_open() || journal_has_room(msg_bytes(due->stored), false))
+		return true;
+	vmq_warn_limited(60000, "delayed",
+	                 "delayed messages are late, because the disk of the journal is full. Free "
+	                 "some space");
+	return false;
+}
+
+static bool
+has_to_wait(const Scheduled *due)
+{
+	return hold_explain() != NULL || due->session->n_throttles > 0 || !has_room_on_disk(due);
+}
+
+/* The journal gets each new message before the removal of the stored one, so a crash loses none. */
+static void
+publish_due(int64_t now_ms)
+{
+	g_autoptr(GPtrArray) done = g_ptr_array_new();
+	uint64_t   first_step = publish_steps();
+	Scheduled *next = schedule_find((DelayedId){0});
+
+	while (next != NULL && next->id.due_ms <= now_ms && !has_to_wait(next) &&
+	       done->len < PUBLISH_AT_ONCE && publish_steps() - first_step < STEPS_AT_ONCE) {
+		publish(next);
+		g_ptr_array_add(done, next);
+		next = schedule_find(schedule_id_after(next->id));
+	}
+	schedule_remove(done);
+}
+
+/*
+ * A node does not know at once that it is cut off, or that it was frozen and has been replaced. But
+ * then no record of it becomes safe. So each batch begins with a record, the *probe*, and waits for
+ * that. A probe counts only while this worker keeps looking at it: a longer gap may be a freeze.
+ */
+#define PROBE_MAX_GAP_MS 500
+
+static _Thread_local struct {
+	uint64_t unit;
+	int64_t  valid_until_ms; /* 0: there is no probe */
+} probe;
+
+static bool
+owns_journal(Session *session)
+{
+	if (vmq_now_ms() >= probe.valid_until_ms) {
+		session_write_state(session);
+		probe.unit = journal_unit();
+	}
+
+	bool is_safe = journal_is_safe(probe.unit);
+
+	probe.valid_until_ms = is_safe ? 0 : vmq_now_ms() + PROBE_MAX_GAP_MS;
+	return is_safe;
+}
+
+/* All errands of a worker share one schedule, so whichever is called publishes for all of them. */
+static int64_t
+work(Errand *errand)
+{
+	queue_fetch(&errand->session->queue);
+	if (schedule_update() == SCHEDULE_LOADING)
+		return 0;
+
+	const Scheduled *first = schedule_find((DelayedId){0});
+	int64_t          now_ms = clock_wall_ms();
+
+	if (first == NULL || first->id.due_ms > now_ms)
+		return first != NULL ? MIN(first->id.due_ms - now_ms, CLOCK_CHECK_MS)
+		                     : CLOCK_CHECK_MS;
+	if (has_to_wait(first))
+		return RETRY_MS;
+	if (owns_journal(first->session))
+		publish_due(now_ms);
+	return 0;
+}
+
+/* ---- the rest ---- */
+
+uint64_t
+delayed_count_matching(const char *filter)
+{
+	uint64_t n = 0;
+
+	schedule_update();
+	for (const Scheduled *at = schedule_find((DelayedId){0}); at != NULL;
+	     at = schedule_find(schedule_id_after(at->id)))
+		n += vmq_filter_matches(filter, msg_topic(at->stored));
+	return n;
+}
+
+/* After a restart, the messages count for the quota before any client can send another one. */
+static void
+adopt(Errand *errand)
+{
+	schedule_add_session(errand->session);
+	while (schedule_update() == SCHEDULE_LOADING)
+		continue;
+}
+
+static void
+forget(Errand *errand)
+{
+	schedule_remove_session(errand->session);
+}
+
+void
+delayed_start(void)
+{
+	static const ErrandOps ops = {DELAYED_PREFIX, sizeof(Errand), work,
+	                              forget,         .adopt = adopt, .abandon = abandon};
+
+	errands_add_kind(SESSION_DELAYED, &ops);
+	delayed_quota_start();
+	counters.accepted = vmq_counter_register("vibemq_delayed_accepted_total",
+	                                         "Delayed messages that were accepted");
+	counters.refused =
+		vmq_counter_register("vibemq_delayed_refused_total",
+	                             "Delayed messages that were refused for lack of room");
+	counters.published = vmq_counter_register("vibemq_delayed_published_total",
+	                                          "Delayed messages that were published");
+	counters.cancelled =
+		vmq_counter_register("vibemq_delayed_cancelled_total",
+	                             "Delayed messages that an operator has cancelled");
+	counters.lost = vmq_counter_register("vibemq_delayed_lost_total",
+	                                     "Delayed messages that could not be published");
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* quota.c - the node's limits for delayed messages, and each sender's share of them */
+#include "session/delayed/quota.h"
+
+#include "core/common/core.h"
+#include "core/memory/memory.h"
+#include "core/memory/reserve.h"
+#include "queue/totals.h"
+#include "run/lock.h"
+
+#include <vibemq/hash.h>
+
+#define RESERVE_DIVISOR 10
+#define SHARE_DIVISOR   100
+
+typedef struct {
+	int64_t n, bytes;
+} Usage;
+
+static struct {
+	Lock        lock;
+	Usage       total;
+	GHashTable *senders; /* name_sender() -> Usage; NULL while there is none */
+	VmqCounter  n_gauge, bytes_gauge;
+} quota = {.lock = LOCK_INIT};
+
+void
+delayed_quota_start(void)
+{
+	quota.n_gauge =
+		vmq_counter_register("vibemq_delayed_messages", "Delayed messages that wait");
+	quota.bytes_gauge =
+		vmq_counter_register("vibemq_delayed_bytes", "Bytes of delayed messages that wait");
+}
+
+static char *
+name_sender(const Delayed *message)
+{
+	bool     has_user = message->username.size > 0;
+	VmqBytes name = has_user ? message->username : message->client_id;
+
+	return g_strdup_printf("%c%.*s", has_user ? 'u' : 'c', (int) name.size,
+	                       name.size > 0 ? (const char *) name.data : "");
+}
+
+typedef enum { FITS, EXCEEDS_SHARE, EXCEEDS_LIMIT } Fit;
+
+static bool
+is_small_share(uint64_t limit, uint64_t own)
+{
+	return limit == 0 || own <= MAX(limit / SHARE_DIVISOR, 1);
+}
+
+/* `total` and `own` include the new message. */
+static Fit
+find_fit(uint64_t limit, uint64_t total, uint64_t own, bool is_anonymous)
+{
+	uint64_t reserve = limit / RESERVE_DIVISOR;
+
+	if (limit == 0 || total <= limit - reserve)
+		return FITS;
+	if (total > limit)
+		return EXCEEDS_LIMIT;
+	if (is_anonymous && total > limit - reserve / 2)
+		return EXCEEDS_SHARE;
+	return is_small_share(limit, own) ? FITS : EXCEEDS_SHARE;
+}
+
+/* Delayed messages stop growing before other clients have to pay for their memory. */
+static bool
+has_memory(const Limits *limits, Usage own, size_t bytes)
+{
+	if (memory_is_short() || reserve_level == RESERVE_OVER)
+		return false;
+	return (!memory_is_pressed() && reserve_level == RESERVE_FREE) ||
+	       (is_small_share(limits->max_delayed_messages, (uint64_t) own.n + 1) &&
+	        is_small_share(limits->max_delayed_bytes, (uint64_t) own.bytes + bytes));
+}
+
+const char *
+delayed_quota_check(const Delayed *message, size_t bytes)
+{
+	static const char *const of_messages[] = {
+		[EXCEEDS_SHARE] =
+			"the rest of limits.max_delayed_messages is reserved for other senders",
+		[EXCEEDS_LIMIT] = "limits.max_delayed_messages is reached"};
+	static const char *const of_bytes[] = {
+		[EXCEEDS_SHARE] =
+			"the rest of limits.max_delayed_bytes is reserved for other senders",
+		[EXCEEDS_LIMIT] = "limits.max_delayed_bytes is reached"};
+
+	const Limits    *limits = core_limits();
+	g_autofree char *sender = name_sender(message);
+	bool             is_anonymous = message->has_client && message->username.size == 0;
+
+	lock_take(&quota.lock);
+
+	const Usage *found =
+		quota.senders != NULL ? g_hash_table_lookup(quota.senders, sender) : NULL;
+	Usage own = found != NULL ? *found : (Usage){0}, total = quota.total;
+
+	lock_release(&quota.lock);
+	if (!has_memory(limits, own, bytes))
+		return "memory is short (limits.memory_limit)";
+
+	Fit fit = find_fit(limits->max_delayed_messages, (uint64_t) total.n + 1,
+	                   (uint64_t) own.n + 1, is_anonymous);
+
+	if (fit != FITS)
+		return of_messages[fit];
+	return of_bytes[find_fit(limits->max_delayed_bytes, (uint64_t) total.bytes + bytes,
+	                         (uint64_t) own.bytes + bytes, is_anonymous)];
+}
+
+static void
+add(Usage *usage, size_t bytes, int sign)
+{
+	usage->n += sign;
+	usage->bytes += sign * (int64_t) bytes;
+	g_assert(usage->n >= 0 && usage->bytes >= 0);
+}
+
+void
+delayed_quota_count(const Delayed *message, size_t bytes, int sign)
+{
+	g_autofree char *sender = name_sender(message);
+
+	queue_exempt_from_totals(sign, sign * (int64_t) bytes);
+	vmq_counter_add(quota.n_gauge, sign);
+	vmq_counter_add(quota.bytes_gauge, sign * (int64_t) bytes);
+	lock_take(&quota.lock);
+	if (quota.senders == NULL)
+		quota.senders = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+
+	Usage *own = g_hash_table_lookup(quota.senders, sender);
+
+	if (own == NULL) {
+		own = g_new0(Usage, 1);
+		g_hash_table_insert(quota.senders, g_strdup(sender), own);
+	}
+	add(own, bytes, sign);
+	add(&quota.total, bytes, sign);
+	if (own->n == 0)
+		g_hash_table_remove(quota.senders, sender);
+	if (quota.total.n == 0)
+		g_clear_pointer(&quota.senders, g_hash_table_unref);
+	lock_release(&quota.lock);
+}
