@@ -383,9 +383,8 @@ def publish_passes_properties_on(broker):
 
 @test
 def publish_says_what_it_cannot_do(broker):
-    body = {"topic": "$delayed/5/a", "payload": "!"}
+    body = {"topic": "a", "payload": "!"}
     gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}, "content_type": None}})
-    assert broker.logged(r"uses \$delayed/")
     answer = gives(400, broker, "POST", "publish", {**body, "payload_encoding": "base64"})
     assert answer["message"].startswith("payload: "), answer
 

@@ -607,6 +607,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	bool is_valid =
 		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
 
+	ask->request.who = g_strdup(who);
 	ask->request.may_see_payloads |= (flags & VMQ_ASK_PAYLOADS) != 0;
 	if (who != NULL && ask->request.changes)
 		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);

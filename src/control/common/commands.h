@@ -45,6 +45,7 @@ struct VmqRequest {
 	GBytes        *carried; /* what the command leaves for its calls on later workers */
 	bool           may_see_payloads;
 	char          *allowed_topics; /* see vmq_request_limit_topics(); NULL: all */
+	char          *who; /* see vmq_ask_new_by(); NULL: not known, or at another node */
 	VmqStage       stage;
 	int64_t        ticket_ms; /* with VMQ_STAGE_PASSED_ON */
 

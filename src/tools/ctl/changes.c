@@ -38,10 +38,12 @@ static const Wording wordings[] = {
 	{"log", "debug", "log", NULL, "The log now has the debug lines of these areas.\nTo turn them off:", "log +node"},
 	{"log", NULL, "log", NULL, "Debug lines are off. \"vibemqctl log AREAS\" turns them on.", NULL},
 	{"retained", "clear", "retained", NULL, "Cleared # retained message~." FINAL "\nPublish them again, or restore a backup with --only retained.", NULL},
+	{"publish", "delay_s", "published", NULL, "The message will be published after its delay.\n\"vibemqctl delayed cancel ID\" deletes it before that.", NULL},
 	{"publish", "retain", "published", "payload_bytes", "Published # byte~, in place of any earlier retained message." FINAL "\nTo clear the topic:", "retained =topic --clear"},
 	{"publish", NULL, "published", NULL, "Published the message." FINAL, NULL},
 	{"bulk-publish", NULL, "published", NULL, "Published # message~." FINAL, NULL},
 	{"queue-purge", NULL, "purged", "purged", "Deleted # message~." FINAL, NULL},
+	{"delayed-cancel", NULL, "cancelled", "cancelled", "Cancelled # delayed message~." FINAL, NULL},
 	{"dead-letters-resend", NULL, "resending", "resending", "Resending # dead letter~ in the background." FINAL "\nTo see the progress:", "dead-letters"},
 	{"dead-letters-discard", NULL, "discarded", "discarded", "Deleted # dead letter~." FINAL, NULL},
 	{"confirm-damage", NULL, "damage", NULL, "The damage no longer affects the health status. Nothing was repaired." FINAL, NULL},
@@ -168,7 +170,7 @@ change_see(Change *change, JsonObject *line)
 	if (change->old_ban != NULL && line_is(line, "changed"))
 		change->wording = &replaced_ban;
 	if (line_is(line, "published") && line_switch(change->request, "retain") &&
-	    line_number(line, "payload_bytes") == 0)
+	    line_number(line, "payload_bytes") == 0 && !json_object_has_member(line, "delayed_id"))
 		change->wording = &cleared_topic;
 	for (const Wording *at = wordings;
 	     change->wording == NULL && at < wordings + G_N_ELEMENTS(wordings); at++) {

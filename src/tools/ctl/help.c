@@ -25,7 +25,7 @@ static const struct {
 	 "cluster-restore timeline history charts"},
 	{"Clients, queues and topics",
 	 "client find kick subscriptions groups queues queue-show queue-purge retained topics traffic "
-	 "recent bulk-publish request"},
+	 "recent bulk-publish request delayed delayed-cancel"},
 	{"Troubleshooting", "why may-publish may-subscribe receipts refused denials flapping log"},
 	{"Users and roles (with the plugin auth), and bans",
 	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
