@@ -12,6 +12,7 @@
 #include "mqtt/topic.h"
 #include "net/listener/mount.h"
 #include "net/pings.h"
+#include "session/delayed/prefix.h"
 #include "session/inspect.h"
 
 /* Only the first filters of each SUBSCRIBE are candidates for an early question. */
@@ -89,16 +90,23 @@ is_will_due(const Conn *conn)
 	       pings_count_packets(conn->stream, MQTT_DISCONNECT) == 0;
 }
 
-/* Without the mount point. Empty: the packet breaks the protocol. */
+/*
+ * Returns the topic without the mount point and without "$delayed/SECONDS/". It is empty if the
+ * packet breaks the protocol, or if that prefix is malformed.
+ */
 static VmqBytes
 find_topic(const Conn *conn, const MqttPublish *publish)
 {
 	uint16_t alias = publish->properties.topic_alias;
+	VmqBytes topic = publish->topic;
 
-	if (publish->topic.size > 0 || !mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS) ||
-	    alias == 0 || alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
-		return publish->topic;
-	return vmq_bytes(conn->rare->aliases[alias - 1]);
+	if (topic.size == 0 && mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS) && alias > 0 &&
+	    alias <= conn->rare->n_aliases && conn->rare->aliases[alias - 1] != NULL)
+		topic = vmq_bytes(conn->rare->aliases[alias - 1]);
+	if (G_UNLIKELY(topic.size > 0 && topic.data[0] == '$') && delayed_has_prefix(topic) &&
+	    delayed_take_prefix(&topic) == 0)
+		topic.size = 0;
+	return topic;
 }
 
 static void

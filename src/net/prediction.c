@@ -14,6 +14,7 @@
 #include "net/listener/mount.h"
 #include "net/listener/recent.h"
 #include "net/prefixes.h"
+#include "session/delayed/prefix.h"
 
 #include <internal/login_prediction.h>
 #include <internal/service_name.h>
@@ -84,11 +85,15 @@ prediction_name_shortage(void)
 
 /* Like conn_predict_filter(). The checks are those of conn_publish.c and session/receive.c. */
 static const char *
-check_topic(const Conn *conn, const char *asked, char **topic)
+check_topic(const Conn *conn, const char *given, char **topic)
 {
+	const char *asked = delayed_skip_prefix(given);
+
 	*topic = g_strconcat(conn->mount != NULL ? conn->mount : "", asked, NULL);
-	if (strlen(asked) + PUBLISH_LEAST_BYTES > conn->max_packet_in)
+	if (strlen(given) + PUBLISH_LEAST_BYTES > conn->max_packet_in)
 		return "the topic does not fit into limits.max_packet_size";
+	if (delayed_has_prefix(vmq_bytes(asked)))
+		return DELAYED_MALFORMED;
 	if (!vmq_topic_is_valid(vmq_bytes(*topic)))
 		return "the topic is too long with its mount point";
 	if (topic_is_receipt(vmq_bytes(asked)))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * prefixes.h - topics that mean something special in EMQX: $queue/, $delayed/, $stream/, $exclusive/;
- * or in mosquitto: $CONTROL/
+ * prefixes.h - topics that mean something special in EMQX: $queue/, $stream/, $exclusive/;
+ * or in mosquitto: $CONTROL/. For $delayed/, see session/delayed/prefix.h.
  *
  * With limits.queue_prefix_shared, $queue/FILTER is translated when it arrives. So rights, journals and
  * other nodes only ever see a shared subscription. The other prefixes are ordinary topic levels.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""prefixes.py - $queue/, $delayed/, $stream/ and $exclusive/, which programs for EMQX use"""
+"""prefixes.py - $queue/, $stream/ and $exclusive/, which programs for EMQX use"""
 from lib import daemon, packet as p
 from lib.bridges import Site
 from lib.cluster import drain
@@ -86,10 +86,9 @@ def each_prefix_without_effect_is_an_ordinary_topic_with_one_warning(broker):
     client = broker.client("c")
     client.subscribed("$queued/a", "a/$stream/b")
     assert "EMQX" not in broker.log()
-    client.published("$delayed/5/a", b"x", 1)
     client.subscribed("$queue/a", "$stream/a", "$exclusive/a")
-    assert broker.log().count("EMQX") == 4
-    for prefix in ("$queue/", "$delayed/", "$stream/", "$exclusive/", "$CONTROL/"):
+    assert broker.log().count("EMQX") == 3
+    for prefix in ("$queue/", "$stream/", "$exclusive/", "$CONTROL/"):
         client.subscribed(prefix + "b")
         broker.client().published(prefix + "b", b"x", 1)
         client.taken(prefix + "b", b"x")

@@ -5,6 +5,7 @@
 #include "core/common/core.h"
 #include "core/common/hold.h"
 #include "route/router.h"
+#include "session/delayed/prefix.h"
 #include "session/inspect.h"
 
 #include <internal/control.h>
@@ -78,7 +79,7 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 	vmq_answer_line(answer, "publisher");
 	vmq_answer_text(answer, "client", id);
 	vmq_answer_text(answer, "user", user);
-	vmq_answer_text(answer, "topic", topic);
+	vmq_answer_text(answer, "topic", delayed_skip_prefix(topic));
 	publisher_put_decision(answer, &prediction);
 	publisher_put_remarks(answer, &prediction);
 }
@@ -147,7 +148,8 @@ run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer
 
 	SessionInfo      info = session_inspect(session);
 	const char      *prefix = publisher_get_prefix(info.owner.mount);
-	g_autofree char *topic = g_strconcat(prefix != NULL ? prefix : "", given, NULL);
+	g_autofree char *topic =
+		g_strconcat(prefix != NULL ? prefix : "", delayed_skip_prefix(given), NULL);
 
 	put_publisher(answer, session, given, topic);
 	if (vmq_topic_is_valid(vmq_bytes(topic))) /* it may be too long now */

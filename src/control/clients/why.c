@@ -25,6 +25,7 @@
 #include "net/listener/mount.h"
 #include "route/dispatch.h"
 #include "route/router.h"
+#include "session/delayed/prefix.h"
 #include "session/inspect.h"
 #include "session/limits/waiting.h"
 #include "session/rights/rights.h"
@@ -106,6 +107,13 @@ get_argument(const Question *question, const char *name)
 	return vmq_request_get(question->request, name);
 }
 
+/* A delayed message is checked and routed with the topic behind its prefix. */
+static const char *
+get_topic(const Question *question)
+{
+	return delayed_skip_prefix(get_argument(question, "topic"));
+}
+
 /* ---- the publisher ---- */
 
 static void
@@ -134,7 +142,7 @@ put_obstacle(Question *question, VmqAnswer *answer, Grade grade, const char *wha
 static void
 check_any_publisher(Question *question, VmqAnswer *answer)
 {
-	VmqDraft    draft = {.topic = vmq_bytes(get_argument(question, "topic")),
+	VmqDraft    draft = {.topic = vmq_bytes(get_topic(question)),
 	                     .qos = question->published_qos != ANY_QOS ? question->published_qos : 0};
 	const char *limit = vmq_compose_check(&draft);
 
@@ -276,7 +284,7 @@ check_own_hold(Question *question, VmqAnswer *answer)
 static void
 check_mount_point(Question *question, VmqAnswer *answer, const char *prefix)
 {
-	const char *given = get_argument(question, "topic");
+	const char *given = get_topic(question);
 
 	if (question->publisher == NULL && topic_is_sys(vmq_bytes(given))) {
 		put_check(answer, "mount point", GRADE_BAD,
@@ -729,8 +737,7 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 
 	free_texts(question);
 	question->session = session_addr(session);
-	question->topic =
-		g_strconcat(prefix != NULL ? prefix : "", get_argument(question, "topic"), NULL);
+	question->topic = g_strconcat(prefix != NULL ? prefix : "", get_topic(question), NULL);
 	question->arrival = (Outcome){GRADE_GOOD, "accepted"};
 	question->choice = (Outcome){GRADE_BAD, NULL};
 	if (question->publisher != NULL)
