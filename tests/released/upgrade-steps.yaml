@@ -40,6 +40,7 @@ Decide whether a new password disconnects:
 Turn hide_outages off if your clients need reason codes:
   defaults-digests.json: [limits.hide_outages]
   hosts-digests.json: [limits.hide_outages]
+Check who uses topics below $delayed:
 Write ->> within a topic, key or header:
 Mount a tmpfs to keep the image in memory:
 Watch the dead letters of bridges:
