@@ -30,7 +30,7 @@ publish(Client *client, uint8_t qos, uint16_t packet_id)
 	VmqDraft draft = micro_draft(qos);
 
 	draft.publisher = session_addr(client->session);
-	return session_recv_publish(client->session, &draft, packet_id, 0) == VMQ_REASON_SUCCESS;
+	return session_recv_publish(client->session, &draft, packet_id) == VMQ_REASON_SUCCESS;
 }
 
 /* ---- names, which are created before the operations ---- */

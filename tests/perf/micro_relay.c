@@ -105,7 +105,7 @@ relay_burst(Peer *peer, const Client *publisher, const Client *subscriber, bool 
 	draft.retain = retain;
 	draft.publisher = session_addr(publisher->session);
 	for (unsigned i = 0; i < BURST; i++)
-		g_assert_cmpint(session_recv_publish(publisher->session, &draft, 1, 0), ==,
+		g_assert_cmpint(session_recv_publish(publisher->session, &draft, 1), ==,
 		                VMQ_REASON_SUCCESS);
 	commit();
 	g_assert_cmpuint(spool_get_length(peer_get_spool(peer)), ==, BURST);

@@ -61,7 +61,7 @@ publish(const char *topic, const char *payload, uint8_t qos, uint16_t packet_id)
 	VmqDraft draft = draft_of(topic, payload, qos);
 
 	draft.publisher = session_addr(session);
-	return session_recv_publish(session, &draft, packet_id, 0);
+	return session_recv_publish(session, &draft, packet_id);
 }
 
 static void
