@@ -199,6 +199,7 @@ dist_check_SCRIPTS += tests/cluster/takeover.py
 dist_check_SCRIPTS += tests/cluster/terminal.py
 dist_check_SCRIPTS += tests/cluster/topic_service.py
 dist_check_SCRIPTS += tests/cluster/two_crashes.py
+dist_check_SCRIPTS += tests/cluster/unasked_nodes.py
 dist_check_SCRIPTS += tests/cluster/unheard.py
 dist_check_SCRIPTS += tests/cluster/users.py
 dist_check_SCRIPTS += tests/cluster/verdict.py

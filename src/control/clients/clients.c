@@ -493,6 +493,8 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	}
 	if (!read_network(request, answer, &network))
 		return VMQ_ANSWER_DONE;
+	((VmqRequest *) request)->means_one =
+		client != NULL && queue_name_is_unique(client) && (!is_narrowed || mount != NULL);
 
 	Tenants tenants = is_narrowed || mount != NULL
 	                          ? TENANTS_ONE
@@ -702,7 +704,8 @@ const VmqCommand clients_commands[] = {
 	{.name = "kick",
          .help = "disconnects a client, or all clients of a user or a network",
          .arguments = arguments_of_kick,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE |
+                  VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_kick},
 	{.name = "flapping",
          .help = "lists the clients that connect again and again",

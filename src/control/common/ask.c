@@ -11,6 +11,7 @@
 #include "control/common/audit.h"
 #include "control/common/commands.h"
 #include "control/common/confirm.h"
+#include "control/common/coverage.h"
 #include "control/common/primary.h"
 #include "core/common/core.h"
 #include "core/common/registry.h"
@@ -54,6 +55,7 @@ struct VmqAsk {
 	GQueue       waiting; /* those that have waited since the last vmq_ask_next() */
 	unsigned     n_left; /* sources that are not done */
 	Audit       *audit;  /* NULL: nothing is to be logged, or nothing more */
+	Coverage    *coverage; /* NULL: nodes may be left out */
 
 	/*
 	 * The first part should tell whether the command has failed. So errors are held back as long as
@@ -146,6 +148,8 @@ deliver(Source *source, VmqBytes lines, bool is_last)
 
 	if (ask->request.n_lines == 0) /* the answer has ended */
 		return;
+	if (ask->coverage != NULL)
+		lines = coverage_take(ask->coverage, lines, is_last && ask->n_left == 1);
 	audit_take(ask->audit, lines, is_last);
 	lines = take_wanted(ask, lines);
 	if (!is_last && !source->waits)
@@ -181,6 +185,7 @@ destroy(VmqAsk *ask)
 {
 	end_worker(ask);
 	answer_clear(&ask->answer);
+	coverage_free(ask->coverage);
 	request_clear(&ask->request);
 	g_ptr_array_unref(ask->sources);
 	g_clear_pointer(&ask->held, g_byte_array_unref);
@@ -454,6 +459,7 @@ ask_other(const char *node, void *data)
 	} else {
 		return;
 	}
+	coverage_note_asked(ask->coverage, node);
 	source->is_joining = ask->held == NULL;
 	source->asked = others.ops->ask(others.state, node, what->request, what->flags,
 	                                on_other_lines, source);
@@ -620,6 +626,8 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
 		add_source(ask);
 		plan_rejoin(ask, request, flags);
+		if (!(flags & VMQ_ASK_ONLY_HERE))
+			ask->coverage = coverage_new(&ask->request);
 		ask_others(ask, request, flags);
 		if (needs_primary(&ask->request, flags))
 			ask->primary = primary_find(&others, on_primary, ask);

@@ -49,6 +49,9 @@ struct VmqRequest {
 	VmqStage       stage;
 	int64_t        ticket_ms; /* with VMQ_STAGE_PASSED_ON */
 
+	/* The command sets this if the arguments mean a single session; see coverage.h. */
+	bool means_one;
+
 	/* What the command keeps on the current worker; see vmq_request_get_state(). */
 	void          *state;
 	GDestroyNotify clear_state, free_state;

@@ -213,7 +213,9 @@ static const VmqArgument arguments_of_show[] = {
 
 static const VmqArgument arguments[] = {OWNER_ARGUMENT, {.name = NULL}};
 
-#define CHANGES (VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE)
+#define CHANGES                                                                \
+	(VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE | \
+	 VMQ_COMMAND_NEEDS_ALL_NODES)
 
 const VmqCommand letters_commands[] = {
 	{"dead-letters", "counts the messages that exports, bridges and groups have given up", NULL,

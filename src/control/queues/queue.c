@@ -62,6 +62,12 @@ parse_owner(const char *name)
 }
 
 bool
+queue_name_is_unique(const char *name)
+{
+	return !g_str_has_prefix(name, "$share/") && parse_owner(name) == NULL;
+}
+
+bool
 queue_name_matches(const Session *session, const char *pattern)
 {
 	const char *owner = dead_letters_get_owner(session);
@@ -312,6 +318,8 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 {
 	Session *session;
 
+	((VmqRequest *) request)->means_one =
+		queue_name_is_unique(vmq_request_get(request, "queue"));
 	if (!find_next(request, answer, position, &session))
 		return VMQ_ANSWER_LATER;
 	if (session == NULL)
@@ -365,7 +373,8 @@ const VmqCommand queue_commands[] = {
 	{.name = "queue-purge",
          .help = "deletes all messages of a queue; subscriptions stay",
          .arguments = arguments_of_purge,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE |
+                  VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_purge},
 	{.name = NULL},
 };

@@ -26,6 +26,9 @@ VmqConsumer queue_name_to_consumer(const char *name);
  */
 bool queue_name_matches(const Session *session, const char *pattern);
 
+/* Returns false for the name of a group or of its dead letters, as each node may have such a queue. */
+bool queue_name_is_unique(const char *name);
+
 /* Iterates like sessions_next_of(), and also finds dead-letter queues by that printed name. */
 Session *queue_next_named(const char *name, uint64_t *position);
 

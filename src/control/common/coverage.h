@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * coverage.h - a command with VMQ_COMMAND_NEEDS_ALL_NODES fails unless every node with sessions has run it
+ *
+ * Commands go only to the nodes that seem alive. But the sessions of a dead node come back with a
+ * restart or a failover, and those of a node that stops move to nodes that may have answered already.
+ * So the asked node lists all nodes with sessions when the command begins, and again when it ends.
+ * Each one that was not asked, or was handing its sessions over, adds an error to the answer.
+ *
+ * The exception is a request that means a single session (VmqRequest.means_one), and has found it.
+ *
+ * Owner:   the VmqAsk.        Threads: control.
+ */
+#pragma once
+
+#include "control/common/commands.h"
+
+typedef struct Coverage Coverage;
+
+/* Returns NULL if the request needs no check: it lacks the flag, names a node, or this is no cluster. */
+Coverage *coverage_new(const VmqRequest *request);
+void      coverage_free(Coverage *coverage); /* accepts NULL */
+
+/* Call it for each other node, in the same turn as coverage_new(). Accepts NULL. */
+void coverage_note_asked(Coverage *coverage, const char *node);
+
+/*
+ * Takes a part of one node's answer, and returns the lines to pass on instead. They are valid until
+ * the next call. `is_end`: all nodes have answered, so the errors follow.
+ */
+VmqBytes coverage_take(Coverage *coverage, VmqBytes lines, bool is_end);
+
+/*
+ * Whether the other nodes have acknowledged the messages that waited for them at the first call. See
+ * VmqClusterView.has_relayed().
+ */
+bool coverage_has_relayed(GHashTable *goals);
