@@ -772,6 +772,17 @@ burst_purge(Session *session, DropReason reason)
 		drop_deferred(burst, deferred_get_oldest(&burst->deferred), reason);
 }
 
+uint64_t
+burst_drop_matching(Session *session, const char *filter, const DropReason *reason)
+{
+	Burst *burst = session->rare->burst;
+	g_autoptr(GPtrArray) found = deferred_find_matching(&burst->deferred, filter);
+
+	for (guint i = 0; reason != NULL && i < found->len; i++)
+		drop_deferred(burst, found->pdata[i], *reason);
+	return found->len;
+}
+
 void
 burst_drop_deferred(Session *session)
 {

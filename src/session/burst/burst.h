@@ -60,6 +60,9 @@ bool burst_has_urgent(const Session *session); /* see deferred.h */
 /* The delivery was sent before the deferred messages. */
 void burst_note_passed(Session *session, const Delivery *delivery, bool is_tight);
 
+/* Drops the deferred messages whose topics match, and counts them. Without a `reason`, it only counts. */
+uint64_t burst_drop_matching(Session *session, const char *filter, const DropReason *reason);
+
 /* ---- subscriptions ---- */
 
 /* Begins to drop the deferred messages that match no subscription. That can take several turns. */

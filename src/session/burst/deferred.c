@@ -4,6 +4,8 @@
 
 #include "base/hash.h"
 
+#include <vibemq/broker.h>
+
 #define SHORT_TOPIC_MESSAGES 64
 
 static VmqBytes
@@ -110,6 +112,19 @@ deferred_is_topic_short(const DeferredEntry *oldest, uint64_t most_bytes)
 			return bytes <= most_bytes;
 	}
 	return false;
+}
+
+GPtrArray *
+deferred_find_matching(const Deferred *list, const char *filter)
+{
+	const GQueue *lines[] = {&list->urgent, &list->others};
+	GPtrArray    *found = g_ptr_array_new();
+
+	for (size_t i = 0; i < G_N_ELEMENTS(lines); i++)
+		for (const GList *link = lines[i]->head; link != NULL; link = link->next)
+			if (vmq_filter_matches(filter, get_topic(link->data)))
+				g_ptr_array_add(found, link->data);
+	return found;
 }
 
 void

@@ -51,6 +51,9 @@ DeferredEntry *deferred_find_blocker(const Deferred *list, VmqMsg *msg, int64_t 
 /* Whether the topic of this blocker has only a few messages, with at most so many bytes. */
 bool deferred_is_topic_short(const DeferredEntry *oldest, uint64_t most_bytes);
 
+/* Returns a new array of the entries whose topics match. */
+GPtrArray *deferred_find_matching(const Deferred *list, const char *filter);
+
 /* A visit returns each message that is not urgent, and then NULL. The list may change meanwhile. */
 void           deferred_begin_visit(Deferred *list);
 DeferredEntry *deferred_visit(Deferred *list);
