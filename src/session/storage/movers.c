@@ -17,6 +17,7 @@ typedef struct {
 } Listed;
 
 static _Atomic unsigned n_watchers;
+static _Atomic uint64_t n_notes_of_groups;
 
 static _Thread_local struct {
 	GPtrArray  *in_order; /* of Listed; NULL: none */
@@ -110,8 +111,9 @@ has_room(void)
 	if (!list.is_overflowed) {
 		vmq_counter_add(core.counters.backup_moves_exceeded, 1);
 		vmq_warn("session",
-		         "more than %u sessions of a worker have moved during a backup, so it "
-		         "fails: try again later, or raise limits.max_backup_moves",
+		         "more than %u sessions of a worker have moved during a backup or a "
+		         "withdrawal, so it fails: try again later, or raise "
+		         "limits.max_backup_moves",
 		         most);
 	}
 	list.is_overflowed = true;
@@ -123,6 +125,7 @@ movers_note(const Session *session)
 {
 	if (!movers_are_watched())
 		return;
+	n_notes_of_groups += session->is_member || session->kind == SESSION_GROUP_QUEUE;
 
 	BackupKey key = key_of(session);
 	Listed   *listed = find(key.text);
@@ -142,8 +145,8 @@ movers_note(const Session *session)
 }
 
 /* After a restart, a session has `left` or `note` before a plugin goes on with its move. */
-static bool
-is_moving(const Session *session)
+bool
+movers_is_moving(const Session *session)
 {
 	return session->move != NULL || session->left != NULL || session->note != NULL;
 }
@@ -157,7 +160,7 @@ movers_find(const char *key)
 	for (unsigned i = 0; listed != NULL && i < listed->addrs->len; i++) {
 		const Session *session = session_find_at(g_array_index(listed->addrs, VmqAddr, i));
 
-		if (session != NULL && is_moving(session))
+		if (session != NULL && movers_is_moving(session))
 			mover.is_moving = true;
 		else if (session != NULL)
 			mover.at_rest = session;
@@ -168,7 +171,7 @@ movers_find(const char *key)
 bool
 movers_has(const Session *session)
 {
-	if (is_moving(session))
+	if (movers_is_moving(session))
 		return true;
 	if (list.in_order == NULL)
 		return false;
@@ -176,6 +179,12 @@ movers_has(const Session *session)
 	BackupKey key = key_of(session);
 
 	return movers_find(key.text).at_rest == session;
+}
+
+uint64_t
+movers_count_of_groups(void)
+{
+	return n_notes_of_groups;
 }
 
 bool

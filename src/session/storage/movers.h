@@ -4,7 +4,8 @@
  *
  * A backup visits one node after the other, so a session that moves could be seen twice or never.
  * While a backup watches, each worker lists the sessions whose moves begin or end there. The backup
- * leaves these out of its visit, and then asks all nodes for each until one has it at rest.
+ * leaves these out of its visit, and then asks all nodes for each until one has it at rest. The
+ * command "withdraw" does the like.
  *
  * Threads: the worker of the sessions, unless a function says otherwise.
  */
@@ -21,7 +22,13 @@ bool movers_are_watched(void);
 /* A move of the session begins, goes on, or ends. Does nothing unless somebody watches. */
 void movers_note(const Session *session);
 
-/* Whether the session is leaving or arriving, or has been noted. */
+/* How often a member or the queue of a shared subscription was noted, on all workers. Any thread. */
+uint64_t movers_count_of_groups(void);
+
+/* Whether the session is leaving or arriving. */
+bool movers_is_moving(const Session *session);
+
+/* Whether it is, or has been noted. */
 bool movers_has(const Session *session);
 
 /* More than limits.max_backup_moves: the list is not complete, and the backup fails. */

@@ -44,6 +44,8 @@ static const Wording wordings[] = {
 	{"bulk-publish", NULL, "published", NULL, "Published # message~." FINAL, NULL},
 	{"queue-purge", NULL, "purged", "purged", "Deleted # message~." FINAL, NULL},
 	{"delayed-cancel", NULL, "cancelled", "cancelled", "Cancelled # delayed message~." FINAL, NULL},
+	{"withdraw", "dry_run", "withdrawn", "withdrawn", "Would withdraw # message~. Nothing was changed.", NULL},
+	{"withdraw", NULL, "withdrawn", "withdrawn", "Withdrew # message~." FINAL, NULL},
 	{"dead-letters-resend", NULL, "resending", "resending", "Resending # dead letter~ in the background." FINAL "\nTo see the progress:", "dead-letters"},
 	{"dead-letters-discard", NULL, "discarded", "discarded", "Deleted # dead letter~." FINAL, NULL},
 	{"confirm-damage", NULL, "damage", NULL, "The damage no longer affects the health status. Nothing was repaired." FINAL, NULL},

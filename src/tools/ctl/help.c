@@ -24,8 +24,8 @@ static const struct {
 	 "top listeners counters cluster peers cluster-remove cluster-freeze cluster-found "
 	 "cluster-restore timeline history charts"},
 	{"Clients, queues and topics",
-	 "client find kick subscriptions groups queues queue-show queue-purge retained topics traffic "
-	 "recent bulk-publish request delayed delayed-cancel"},
+	 "client find kick subscriptions groups queues queue-show queue-purge withdraw retained topics "
+	 "traffic recent bulk-publish request delayed delayed-cancel"},
 	{"Troubleshooting", "why may-publish may-subscribe receipts refused denials flapping log"},
 	{"Users and roles (with the plugin auth), and bans",
 	 "user-list user-add user-passwd user-roles user-console user-remove user-import role-list "
@@ -64,6 +64,7 @@ static const struct {
 	{"retained", "alarms/door --clear", "Delete the retained message of a topic"},
 	{"queues", "--by messages --count 5", "List the five longest queues"},
 	{"queue-show", "sensor12 --values", "Show the messages that wait for a client"},
+	{"withdraw", "'firmware/v2/#' --dry-run", "Count the queued messages that would be withdrawn"},
 	{"role-set", "sensors --publish 'alarms/#'", "Make a role that may publish to some topics"},
 	{"user-add", "ann --roles sensors", "Make a user with a role of \"role set\"; asks for the password"},
 	{"ban", "sensor12 --for 30m", "Keep a client out for half an hour"},
