@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* queues.js - the page of the largest queues of the cluster */
-import {ask, link} from './api.js';
+/* queues.js - the page of the largest queues of the cluster, from which messages can be withdrawn */
+import {ask, change, link, may} from './api.js';
+import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
 import {bytes, count, duration, number, sentence} from './format.js';
-import {NODE, errors, heading, note, pill, search, select, table} from './parts.js';
+import {NODE, button, errors, field, form, heading, note, pill, search, select, table} from './parts.js';
 import {poll} from './poll.js';
 import {explain} from './remedy.js';
 
@@ -43,6 +44,41 @@ export const FIGURES = [
 export const troubles = (answer, lines) => [errors(answer), answer.of('warning').map((line) => note('warn', sentence(line.warning))),
 	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', queue_title(line)), ' is stuck: ', explain(line.why)))];
 
+/* It reads all queues on disk, which can take minutes. */
+const WITHDRAW_PATIENCE_MS = 3600000;
+
+const withdraw = (filter, dry_run) => change('withdraw', {filter, dry_run, total: true}, WITHDRAW_PATIENCE_MS);
+
+function describe_total(answer, [yes, no]) {
+	const [{withdrawn, still_in_flight}] = answer.of('withdrawn');
+	return `${count(withdrawn, 'message')} ${yes}.` + (still_in_flight ? ` ${count(still_in_flight, 'message')} in flight ${no}.` : '');
+}
+
+function confirm_withdrawal(filter, counted, then) {
+	ask_first({title: `Withdraw ${filter}?`, action: 'Withdraw', is_harmful: true, then,
+		text: `The filter matches in ${count(counted.of('withdrawn')[0].queues, 'queue')}. ` +
+			describe_total(counted, ['will be lost, and any that arrive until you confirm', 'cannot be withdrawn']),
+		fields: counted.of('warning').map((line) => note('warn', explain(sentence(line.warning)))),
+		run: () => withdraw(filter, false), done: (answer) => describe_total(answer, ['withdrawn', 'could not be withdrawn'])});
+}
+
+function ask_to_withdraw(then) {
+	const dialog = h('dialog.card', {onclose: () => dialog.remove()}, form('stack', count_first,
+		h('h2.name', 'Withdraw messages'),
+		h('p.soft', 'Deletes matching messages from the queues of all clients, shared subscriptions and bridges. They are counted first.'),
+		field('Topic filter', 'filter', {required: true, placeholder: 'firmware/v2/#', hint: 'Topics begin with their mount point.'}),
+		h('footer', button('Cancel', () => dialog.close()), h('button.primary', 'Count'))));
+	async function count_first({filter}) {
+		const counted = await withdraw(filter, true);
+		if (!dialog.open)
+			return;
+		dialog.close();
+		confirm_withdrawal(filter, counted, then);
+	}
+	document.body.append(dialog);
+	dialog.showModal();
+}
+
 export function show({text, by}, signal) {
 	const view = {text, by}, total = h('span'), root = h('div.stack.loads');
 	function choose(changes) {
@@ -60,5 +96,6 @@ export function show({text, by}, signal) {
 			view.text ? `No messages waiting in a queue whose name contains “${view.text}”.` : 'No messages waiting.')));
 	});
 	return [heading('Queues', total, search('Name', text, (text) => choose({text})),
-		select({'aria-label': 'Order', onchange: (event) => choose({by: event.target.value})}, ORDERS, by)), root];
+		select({'aria-label': 'Order', onchange: (event) => choose({by: event.target.value})}, ORDERS, by),
+		may('change') && button('Withdraw', () => ask_to_withdraw(update))), root];
 }
