@@ -145,6 +145,9 @@ def each_example_does_what_it_says(nodes):
                        ("queue show", "open"), ("role set", "sensors"), ("user add", "ann"), ("backup", "Saved"),
                        ("retained", "alarms/door")):
         expect(name, text)
+    connect(node, "charger").subscribed("firmware/#", qos=1)
+    ask(node, "publish", topic="firmware/v2/a", qos=1)
+    expect("withdraw", "charger")
     assert "nothing found" in vibemqctl(node, "retained", "alarms/#", status=1)
     expect("restore", "Restored")
     wait_until(lambda: ask(node, "retained", filter="alarms/door"))

@@ -11,6 +11,7 @@
 #include "messages.h"
 #include "queue/reader.h"
 #include "queue/records.h"
+#include "queue/sift.h"
 #include "queue/totals.h"
 #include "queue_outcomes.h"
 
@@ -39,7 +40,7 @@ static struct {
 
 static struct {
 	unsigned sealed, returned_ahead, restored_ahead, lost_sealed, failed, unchecked, checked;
-	unsigned expired_in_memory, expired_behind_segment;
+	unsigned expired_in_memory, expired_behind_segment, sifted_sealed;
 } seen;
 
 static void
@@ -346,6 +347,35 @@ end_requests(void)
 	seen.failed += answer(result) > 0 && result != VMQ_SEGMENT_OK;
 }
 
+/* The queue goes on between the steps. Only a segment that cannot be read or written keeps its matches. */
+static void
+sift_topic(void)
+{
+	static void (*const others[])(void) = {add, take, drop, seal, end_requests};
+
+	unsigned topic = roll(N_TOPICS), last = run.last_number;
+	Sifter  *sifter = sifter_new(topics[topic],
+	                             &(DropReason){"withdrawn", core.counters.dropped_queue_full,
+	                                           VMQ_OUTCOME_WITHDRAWN});
+	Sift    *sift = sift_new(sifter);
+	uint64_t work = 0;
+
+	for (SiftResult result = SIFT_MORE; result != SIFT_DONE;) {
+		if (roll(3) == 0)
+			others[roll(G_N_ELEMENTS(others))]();
+		answer(VMQ_SEGMENT_OK);
+
+		QueueSize before = queue_inspect_segments(&run.queue).all;
+
+		result = sift_step(sift, &run.queue, &work);
+		seen.sifted_sealed += queue_inspect_segments(&run.queue).all.n < before.n;
+	}
+	for (guint i = 0; i < run.list->len && sift_get_failure(sift) == NULL; i++)
+		EXPECT(item(i)->number % N_TOPICS != topic || item(i)->number > last);
+	sift_free(sift);
+	sifter_free(sifter);
+}
+
 /* ---- reading and restarting ---- */
 
 static GArray *
@@ -579,9 +609,9 @@ play(unsigned seed)
 {
 	static void (*const usual[])(void) = {add,  take,         give_back,
 	                                      seal, end_requests, end_requests};
-	static void (*const rare[])(void) = {remove_any, extract, put_first,   drop,
-	                                     drop,       recheck, read_some,   restart,
-	                                     pin_tail,   expire,  list_topics, read_inherited};
+	static void (*const rare[])(void) = {
+		remove_any, extract,  put_first, drop,        drop,           recheck,   read_some,
+		restart,    pin_tail, expire,    list_topics, read_inherited, sift_topic};
 
 	begin_run(seed);
 	for (run.step = 0; run.step < N_STEPS; run.step++) {
@@ -615,7 +645,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
 	          seen.unchecked > 0);
 	ck_assert(seen.expired_in_memory > 0 && seen.expired_behind_segment > 0);
-	ck_assert(owed.inherited > 0 && owed.joined > 0);
+	ck_assert(owed.inherited > 0 && owed.joined > 0 && seen.sifted_sealed > 0);
 	queue_fixture_stop();
 }
 END_TEST
