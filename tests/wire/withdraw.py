@@ -261,13 +261,14 @@ def each_withdrawn_copy_gets_its_receipt(broker):
 
 
 @test
-def retained_messages_stay_with_a_warning(broker):
+def retained_and_delayed_messages_stay_with_a_warning(broker):
     broker.client().published(BAD, b"1", 1, retain=True)
+    broker.client().published("$delayed/600/" + BAD, b"2", 1)
     assert withdraw(broker, GOOD) == {}
     for how in {}, {"dry_run": True}:
-        line, = ask(broker, "withdraw", filter="jobs/#", **how)
-        assert line["warning"].startswith("retained messages match"), line
-    assert len(ask(broker, "retained", filter=BAD)) == 1
+        lines = ask(broker, "withdraw", filter="jobs/#", **how)
+        assert [line["warning"].split()[0] for line in lines] == ["retained", "delayed"], lines
+    assert len(ask(broker, "retained", filter=BAD)) == len(ask(broker, "delayed", filter=BAD)) == 1
 
 
 @test

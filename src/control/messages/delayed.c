@@ -159,6 +159,7 @@ begin_cancel(Cancelling *self, const VmqRequest *request, VmqAnswer *answer)
 {
 	const char *id = vmq_request_get(request, "id");
 
+	((VmqRequest *) request)->means_one = id != NULL;
 	self->stage = CANCEL_SEARCHES;
 	if (id != NULL && !delayed_parse_id(vmq_bytes(id), &self->next))
 		vmq_answer_error(answer,
@@ -278,7 +279,7 @@ const VmqCommand delayed_commands[] = {
          .help = "deletes delayed messages, so that they are never published",
          .arguments = arguments_of_cancel,
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE |
-                  VMQ_COMMAND_MUST_FIND,
+                  VMQ_COMMAND_MUST_FIND | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_cancel},
 	{.name = NULL},
 };
