@@ -720,6 +720,12 @@ void session_pause(Session *session); /* its client has gone */
 void session_complete(Session *session, InFlight *flight);
 
 /*
+ * Drops a message in flight, counts it and reports its outcome. Returns whether `flight` has ended. With QoS 2 it stays
+ * for a PUBREL: the client may know the packet identifier, and would discard the next message that has it.
+ */
+bool session_take_back(Session *session, InFlight *flight, DropReason reason);
+
+/*
  * Returns true if session->scans has a retained message to send. Frees `scans` when all are
  * complete, as queued messages wait for them. Continues in the next turn if the worker has no steps
  * left.

@@ -4,28 +4,8 @@
 
 #include "session/burst/burst.h"
 #include "session/for_plugins.h"
-#include "session/outcomes/report.h"
 
 #include <vibemq/broker.h>
-
-/*
- * A client may know the packet identifier of a message with QoS 2, and would then discard the next
- * message that has it. So it gets a PUBREL.
- */
-static void
-withdraw_in_flight(Session *session, InFlight *flight)
-{
-	vmq_counter_add(DROP_WITHDRAWN.counter, 1);
-	outcome_report(session, &flight->delivery,
-	               (VmqOutcome){VMQ_OUTCOME_WITHDRAWN, .why = DROP_WITHDRAWN.name,
-	                            .was_sent = !flight->is_unsent});
-	if (flight->delivery.qos == 2 && !flight->is_unsent) {
-		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
-		window_release_msg(&session->window, flight);
-	} else {
-		session_complete(session, flight);
-	}
-}
 
 Withdrawn
 session_withdraw(Session *session, const char *filter, bool is_dry)
@@ -51,8 +31,9 @@ session_withdraw(Session *session, const char *filter, bool is_dry)
 		result.n_withdrawn++;
 	}
 	for (i = 0; !is_dry && ids != NULL && i < ids->len; i++)
-		withdraw_in_flight(session,
-		                   window_find(&session->window, g_array_index(ids, uint16_t, i)));
+		session_take_back(session,
+		                  window_find(&session->window, g_array_index(ids, uint16_t, i)),
+		                  DROP_WITHDRAWN);
 	if (!is_dry && result.n_withdrawn > 0 && session->outlet != NULL)
 		session_pump_later(session);
 	return result;
