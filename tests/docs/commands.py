@@ -1,20 +1,22 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """commands.py - the listings of docs/commands.md work; only the addresses and the journal's folder are replaced"""
+import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
 
-from lib import packet as p
-from lib.control import ask, with_control
+from lib import calls, packet as p
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.exports import Postgres, write_file
 from lib.guide import TOP
 from lib.tap import run, skip, test, within
-from lib.users import LASTING
+from lib.users import LASTING, write
 from lib.wait import wait_until
+from lib.web import TOKEN, Broker
 
 PAGE = (TOP / "docs/commands.md").read_text(encoding="utf-8")
 
@@ -33,11 +35,15 @@ def configured(*listings):
     return broker
 
 
+def shell_lines(heading):
+    return [shlex.split(line, comments=True) for line in listing(heading, "sh").splitlines()]
+
+
 def publish(broker, heading):
     if not shutil.which("mosquitto_pub"):
         skip("mosquitto_pub is not installed")
     host, port = broker.addresses[0]
-    subprocess.run([*shlex.split(listing(heading, "sh")), "-h", host, "-p", str(port)], check=True)
+    subprocess.run([*shell_lines(heading)[0], "-h", host, "-p", str(port)], check=True)
 
 
 def device(broker, name, *filters, present=0):
@@ -89,6 +95,42 @@ def the_view_has_the_status_of_a_rollout_and_acknowledged_overrules_a_later_outc
         picky.acknowledged(picky.expect(p.PUBLISH))
         broker.client("away").disconnect()
         assert await_rows(6) == {"acknowledged": 2, "session_ended": 1}
+
+
+@test
+def the_request_of_the_page_gets_its_reply():
+    if not shutil.which("curl"):
+        skip("curl is not installed")
+    broker = Broker()
+    broker.options["tokens"] = [{"name": "shop", "file": write(broker, "shop", TOKEN), "rights": ["change", "payloads"]}]
+    with broker:
+        charger = calls.device(broker)
+        command = listing("Request and reply", "sh").replace("127.0.0.1:9883", broker.logged(r"http://([\d.]+:\d+)")[1])
+        with subprocess.Popen(command, shell=True, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                              env={"PATH": os.environ["PATH"], "TOKEN": TOKEN}) as curl:
+            calls.reply(charger, calls.take(charger))
+            assert json.load(curl.stdout)["items"][1]["payload"] == "START"
+
+
+@test
+def the_rollout_of_the_page_is_counted_and_then_withdrawn():
+    with configured(listing("Receipts", "yaml")) as broker:
+        device(broker, "charger7", "firmware/#").disconnect()
+        publish(broker, "Firmware rollouts")
+        broker.await_idle()
+        for (_, *words), n_left in zip(shell_lines("Withdraw"), (1, 0), strict=True):
+            assert "charger7" in vibemqctl(broker, *words)
+            assert ask(broker, "client", client="charger7")[0]["queued"] == n_left
+
+
+@test
+def the_delayed_command_of_the_page_is_listed_and_cancelled():
+    with configured(listing("Receipts", "yaml")) as broker:
+        publish(broker, "Send a command later")
+        (_, *listed), (_, *cancel) = shell_lines("Send a command later")[1:]
+        assert "cmd/7" in vibemqctl(broker, *listed)
+        vibemqctl(broker, *cancel)
+        assert not ask(broker, "delayed")
 
 
 run()
