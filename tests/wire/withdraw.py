@@ -7,7 +7,7 @@ import socket
 import types
 
 from lib import bursts, packet as p
-from lib.backlogs import await_no_segments, await_segments, backend, leave, pile_up, segments
+from lib.backlogs import await_no_segments, await_segments, backend, drain, leave, pile_up, segments
 from lib.cluster import free_port
 from lib.control import Operator, ask, vibemqctl, with_control
 from lib.pools import POOL, Worker, finish, hold, of_group
@@ -98,6 +98,29 @@ def queues_that_share_a_segment_share_its_replacement_and_keep_their_identifiers
             packet = device.expect(p.PUBLISH, 60)
             assert (int(packet.payload), packet.properties["subscription_identifier"]) == (n, [id]), packet.properties
             device.ack(p.PUBACK, packet.id)
+
+
+@test
+@within(240)
+@config(limits={"queue_memory": "1MiB"}, workers=2)
+def queues_that_begin_at_different_places_of_a_segment_share_its_replacement(broker):
+    good = {}
+    for first in range(0, 400, 10):
+        name = "device%d" % first
+        leave(backend(broker, name))
+        good[name] = []
+        kept = mix(broker, range(first, first + 10), lambda n: n % 5 == 2)
+        for numbers in good.values():
+            numbers += kept
+    kept = mix(broker, range(400, 600), lambda n: n % 5 == 2)
+    for numbers in good.values():
+        numbers += kept
+    await_sealed(broker)
+    n_files = len(segments(broker))
+    assert withdraw(broker) == {name: (len(numbers) // 4, 0) for name, numbers in good.items()}
+    assert len(segments(broker)) <= n_files * 3     # the old ones, and new ones for each of the two workers
+    for name, numbers in good.items():
+        assert drain(backend(broker, name, session_present=1), numbers[-1]) == numbers, name
 
 
 @test
