@@ -33,6 +33,7 @@ def each_such_command_fails_while_a_dead_node_has_sessions(nodes):
                                ("kick", {"client": "th*", "away": "1s", "end_session": True}),
                                ("kick", {"user": "ann", "end_session": True}),
                                ("kick", {"client": GROUP, "end_session": True}),
+                               ("delayed", {}),
                                ("delayed-cancel", {"filter": "#"}),
                                ("dead-letters-discard", {"of": GROUP}),
                                ("dead-letters-resend", {"of": GROUP})):

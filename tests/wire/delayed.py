@@ -3,14 +3,17 @@
 """delayed.py - messages to $delayed/SECONDS/TOPIC, and those with delay_s, on a single broker"""
 import contextlib
 import json
+import glob
 import os
 import random
 import re
+import socket
 import time
 
 from lib import acl, backups, emqx, packet as p, tiny, web
 from lib.bridges import Site
 from lib.clock import set_clock, with_clock
+from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon, is_sanitized
 from lib.delayed import (LATER, NOT_AUTHORIZED, QUOTA_EXCEEDED, TOPIC_INVALID, await_waiting, code_for, counter, reader,
@@ -479,6 +482,45 @@ def a_backup_restores_each_message_once(broker):
         set_clock(other, 601)
         assert take(device, 20) == [str(i) for i in range(20)]
         assert waiting(other) == []
+
+
+@test
+@config(workers=1)
+def a_restore_loads_the_messages_after_their_subscribers(broker):
+    path = os.path.join(broker.dir, "backup")
+    send_many(broker.client("shop"), [LATER + "a"])
+    broker.client("subscriber", clean=False, properties=LASTING).disconnect()
+    vibemqctl(broker, "backup", path)
+    assert backups.read(path).index(b"$delayed/") < backups.read(path).index(b"subscriber")
+    with new_broker(workers=1) as other:
+        vibemqctl(other, "restore", path)
+        journal = b"".join(map(backups.read, sorted(glob.glob(os.path.join(other.dir, "journal", "*.wal")))))
+        assert journal.index(b"subscriber") < journal.index(b"$delayed/")
+
+
+@test
+@config(limits={"max_delayed_messages": 300})
+def a_sender_that_is_beyond_the_limit_leaves_the_reserve_to_others(broker):
+    """The messages of two nodes can meet at one."""
+    assert count_accepted(broker.client("a", username="greedy")) == 270
+    broker.reload(limits={"max_delayed_messages": 200})
+    assert count_accepted(broker.client("a", username="greedy")) == 0
+    assert [count_accepted(broker.client("c", username="user%d" % i)) for i in range(10)] == [2] * 9 + [0]
+
+
+@test
+@config(own=True)
+def cancel_takes_the_client_of_one_mount_point():
+    listeners = [{"address": "127.0.0.1:0"},
+                 {"address": "127.0.0.1:%d" % free_port(socket.SOCK_STREAM), "mount_point": "%u/"}]
+    with new_broker(listeners=listeners) as broker:
+        send_many(broker.client("dev1"), [LATER + "a"])
+        for tenant in "north", "south":
+            send_many(broker.client("dev1", at=1, username=tenant), [LATER + "a"])
+        assert "--mount-point" in vibemqctl(broker, "delayed", "cancel", "--client", "dev1")
+        assert topics(broker, client="dev1") == ["north/a", "south/a"]
+        vibemqctl(broker, "delayed", "cancel", "--client", "dev1", "--mount-point", "north/")
+        assert [line["mount_point"] for line in waiting(broker)] == ["south/"]
 
 
 @test

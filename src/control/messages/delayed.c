@@ -61,7 +61,17 @@ is_chosen(const VmqRequest *request, const Delayed *message)
 	return (filter == NULL || vmq_filter_matches(filter, message->draft.topic)) &&
 	       has_name(request, "user", message->username) &&
 	       has_name(request, "client", message->client_id) &&
-	       has_name(request, "token", get_token(message->operator_name));
+	       has_name(request, "token", get_token(message->operator_name)) &&
+	       has_name(request, "mount_point", message->mount);
+}
+
+/* Tenants may use the same client identifiers, so the request has to say whose messages it deletes. */
+static bool
+is_of_other_tenant(const VmqRequest *request, const Delayed *message)
+{
+	return message->mount.size > 0 && vmq_request_get(request, "client") != NULL &&
+	       vmq_request_get(request, "mount_point") == NULL &&
+	       vmq_request_get(request, "user") == NULL;
 }
 
 #define INCOMPLETE                                                                              \
@@ -96,6 +106,7 @@ put_message(const VmqRequest *request, VmqAnswer *answer, DelayedId id, const De
 	vmq_answer_switch(answer, "retained", message->draft.retain);
 	vmq_answer_number(answer, "payload_bytes", (int64_t) message->draft.payload.size);
 	put_name(answer, "client", message->client_id);
+	put_name(answer, "mount_point", message->mount);
 	put_name(answer, "user", message->username);
 	put_name(answer, "token", token);
 	if (token.size == 0)
@@ -143,6 +154,7 @@ typedef struct {
 typedef struct {
 	int64_t n_cancelled;
 	bool    is_incomplete; /* a queue could not be searched */
+	bool    has_left_out;  /* see is_of_other_tenant() */
 } CancelResult;
 
 static CancelResult *
@@ -194,7 +206,11 @@ cancel_some(Cancelling *self, const VmqRequest *request)
 		}
 		self->next = schedule_id_after(found->id);
 		delayed_unpack(found->stored, &message);
-		if (is_chosen(request, &message))
+		if (!is_chosen(request, &message))
+			continue;
+		if (is_of_other_tenant(request, &message))
+			get_result(request)->has_left_out = true;
+		else
 			g_ptr_array_add(chosen, found);
 	}
 	get_result(request)->n_cancelled += chosen->len;
@@ -211,6 +227,11 @@ put_result(const VmqRequest *request, VmqAnswer *answer)
 		vmq_answer_line(answer, "cancelled");
 		vmq_answer_number(answer, "cancelled", result->n_cancelled);
 	}
+	if (result->has_left_out)
+		answer_warn(
+			answer,
+			"messages of a client with this identifier were left out, because it has "
+			"to be chosen with --mount-point; \"delayed\" shows its mount point");
 	if (result->is_incomplete) {
 		vmq_answer_error(answer, INCOMPLETE);
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
@@ -246,6 +267,7 @@ run_cancel(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 #define SENDER_ARGUMENTS \
 	{.name = "user", .value = "NAME", .help = "only those that this user has sent"}, \
 	{.name = "client", .value = "CLIENT", .help = "only those that this client has sent"}, \
+	{.name = "mount_point", .value = "PREFIX", .help = "only those of clients at this mount point"}, \
 	{.name = "token", .value = "NAME", .help = "only those that were sent with this token over HTTP"}
 /* clang-format on */
 
@@ -273,7 +295,7 @@ const VmqCommand delayed_commands[] = {
 	{.name = "delayed",
          .help = "lists the delayed messages that wait for their time",
          .arguments = arguments_of_list,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_list},
 	{.name = "delayed-cancel",
          .help = "deletes delayed messages, so that they are never published",

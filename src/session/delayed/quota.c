@@ -66,6 +66,40 @@ find_fit(uint64_t limit, uint64_t total, uint64_t own, bool is_anonymous)
 	return is_small_share(limit, own) ? FITS : EXCEEDS_SHARE;
 }
 
+/*
+ * A move can bring more than the limit. Then the reserve is still there for the first hundredth of each sender.
+ * Needs the lock.
+ */
+static bool
+is_reserve_left(uint64_t limit, bool of_bytes, uint64_t more, bool is_anonymous)
+{
+	uint64_t       reserve = limit / RESERVE_DIVISOR / (is_anonymous ? 2 : 1), used = more;
+	GHashTableIter iter;
+	Usage         *usage;
+
+	if (quota.senders == NULL)
+		return false;
+	g_hash_table_iter_init(&iter, quota.senders);
+	while (used <= reserve && g_hash_table_iter_next(&iter, NULL, (void **) &usage))
+		used += MIN((uint64_t) (of_bytes ? usage->bytes : usage->n),
+		            MAX(limit / SHARE_DIVISOR, 1));
+	return used <= reserve;
+}
+
+/* Needs the lock. */
+static Fit
+check_limit(uint64_t limit, bool of_bytes, Usage own, uint64_t more, bool is_anonymous)
+{
+	uint64_t total = (uint64_t) (of_bytes ? quota.total.bytes : quota.total.n) + more;
+	uint64_t of_sender = (uint64_t) (of_bytes ? own.bytes : own.n) + more;
+	Fit      fit = find_fit(limit, total, of_sender, is_anonymous);
+
+	if (fit != FITS && is_small_share(limit, of_sender) &&
+	    is_reserve_left(limit, of_bytes, more, is_anonymous))
+		return FITS;
+	return fit;
+}
+
 /* Delayed messages stop growing before other clients have to pay for their memory. */
 static bool
 has_memory(const Limits *limits, Usage own, size_t bytes)
@@ -97,19 +131,14 @@ delayed_quota_check(const Delayed *message, size_t bytes)
 
 	const Usage *found =
 		quota.senders != NULL ? g_hash_table_lookup(quota.senders, sender) : NULL;
-	Usage own = found != NULL ? *found : (Usage){0}, total = quota.total;
+	Usage own = found != NULL ? *found : (Usage){0};
+	Fit   of_number = check_limit(limits->max_delayed_messages, false, own, 1, is_anonymous);
+	Fit   of_size = check_limit(limits->max_delayed_bytes, true, own, bytes, is_anonymous);
 
 	lock_release(&quota.lock);
 	if (!has_memory(limits, own, bytes))
 		return "memory is short (limits.memory_limit)";
-
-	Fit fit = find_fit(limits->max_delayed_messages, (uint64_t) total.n + 1,
-	                   (uint64_t) own.n + 1, is_anonymous);
-
-	if (fit != FITS)
-		return of_messages[fit];
-	return of_bytes[find_fit(limits->max_delayed_bytes, (uint64_t) total.bytes + bytes,
-	                         (uint64_t) own.bytes + bytes, is_anonymous)];
+	return of_number != FITS ? of_messages[of_number] : of_bytes[of_size];
 }
 
 static void

@@ -68,7 +68,7 @@ typedef struct {
 typedef enum {
 	RESTORE_CHECKING, /* nothing has changed yet */
 	RESTORE_LOADING,
-	RESTORE_LOADING_EXPORTS,
+	RESTORE_LOADING_PUBLISHERS,
 } RestoreState;
 
 typedef struct {
@@ -90,7 +90,7 @@ typedef struct {
 	GHashTable *sharing;    /* a set of the nodes that read shared entries, interned */
 	bool        is_missing; /* a node has not loaded a batch, as it lacks a shared message */
 	bool        is_only_in_memory;
-	bool        has_exports; /* whose queues are left for RESTORE_LOADING_EXPORTS */
+	bool        has_publishers; /* whose queues are left for RESTORE_LOADING_PUBLISHERS */
 
 	unsigned n_open_homes; /* the first ones, which accept clients */
 
@@ -497,21 +497,28 @@ check_session(const Restore *restore, const BackupEntry *entry, GError **error)
 }
 
 static bool
-is_export(const BackupEntry *entry)
+publishes_its_queue(const BackupEntry *entry)
 {
+	static const char *const prefixes[] = {VMQ_TAP_PREFIX, "$delayed/", "$remains/"};
+
 	if (entry->kind != BACKUP_SESSION && entry->kind != BACKUP_MORE)
 		return false;
 
 	Record first = backup_first_record(entry);
-	size_t size = strlen(VMQ_TAP_PREFIX);
 
-	return first.mount.size > 0 && first.mount.data[0] == '$' && first.client_id.size > size &&
-	       memcmp(first.client_id.data, VMQ_TAP_PREFIX, size) == 0;
+	if (first.mount.size == 0 || first.mount.data[0] != '$')
+		return false;
+	for (size_t i = 0; i < G_N_ELEMENTS(prefixes); i++)
+		if (first.client_id.size > strlen(prefixes[i]) &&
+		    memcmp(first.client_id.data, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	return false;
 }
 
 /*
  * Retained messages are stored before there are sessions, which would get them as new ones. The queues
- * of exports come last, because a rule would republish its backlog before the subscribers exist.
+ * of exports, delayed messages and due receipts come last, or they would be published before their
+ * subscribers exist.
  */
 static bool
 on_entry(const BackupEntry *entry, uint64_t offset, const GArray *shared, void *data,
@@ -520,8 +527,8 @@ on_entry(const BackupEntry *entry, uint64_t offset, const GArray *shared, void *
 	Restore *restore = data;
 
 	if (restore->state != RESTORE_CHECKING &&
-	    is_export(entry) != (restore->state == RESTORE_LOADING_EXPORTS)) {
-		restore->has_exports |= restore->state == RESTORE_LOADING;
+	    publishes_its_queue(entry) != (restore->state == RESTORE_LOADING_PUBLISHERS)) {
+		restore->has_publishers |= restore->state == RESTORE_LOADING;
 		return true;
 	}
 	report_progress(restore->state == RESTORE_CHECKING ? "checking" : "restoring", offset,
@@ -567,7 +574,8 @@ load(Restore *restore, const char *socket, GError **error)
 	    !archive_foreach(restore->file, on_entry, restore, error))
 		return false;
 	return load_entries(restore, RESTORE_LOADING, error) &&
-	       (!restore->has_exports || load_entries(restore, RESTORE_LOADING_EXPORTS, error));
+	       (!restore->has_publishers ||
+	        load_entries(restore, RESTORE_LOADING_PUBLISHERS, error));
 }
 
 static void
