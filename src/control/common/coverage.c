@@ -34,6 +34,15 @@ note_problem(const char *node, const char *problem, void *data)
 		g_hash_table_insert(coverage->problems, g_strdup(node), (char *) problem);
 }
 
+/* Only the steps of "withdraw" promise something about the queues of other brokers in the cluster. */
+static void
+list_nodes(Coverage *coverage, void (*each)(const char *node, const char *problem, void *data))
+{
+	view.ops->list_nodes(view.state,
+	                     coverage->request->command->command->flags & VMQ_COMMAND_INTERNAL,
+	                     each, coverage);
+}
+
 Coverage *
 coverage_new(const VmqRequest *request)
 {
@@ -51,7 +60,7 @@ coverage_new(const VmqRequest *request)
 	};
 	answer_begin(&coverage->end, NULL);
 	coverage_note_asked(coverage, core.node_id);
-	view.ops->list_nodes(view.state, note_problem, coverage);
+	list_nodes(coverage, note_problem);
 	return coverage;
 }
 
@@ -116,7 +125,7 @@ append_errors(Coverage *coverage, VmqBytes lines)
 		return answer_end(end);
 	g_string_append(end->text, coverage->silent->str);
 	if (view.ops != NULL)
-		view.ops->list_nodes(view.state, check_at_end, coverage);
+		list_nodes(coverage, check_at_end);
 
 	/* One error is enough, and that of a wrong request must not look as if it would pass. */
 	if (!coverage->has_error && coverage->silent->len == 0)
