@@ -371,6 +371,7 @@ def publish_passes_properties_on(broker):
     assert got == {**texts, "payload_format_indicator": 1, "correlation_data": b"c42",
                    "user_property": [("z", pairs["z"]), ("", ""), ("a=,", "7"), ("on", "true")]}, got
     for odd in ({"user_properties": 1}, {"user_properties": {"a": None}}, {"user_properties": {"a": []}},
+                {"user_properties": {"a": 1.1}}, {"user_properties": {"a": 12345678901234567890}},
                 {"content_type": 1}, {"response_topic": "a/#"}, {"payload_format_indicator": 2}, {"topic_alias": 1},
                 {"message_expiry_interval": -1}, {"message_expiry_interval": 1 << 32}):
         answer = gives(400, broker, "POST", "publish", {"topic": "a", "payload": "!", "properties": odd})
