@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""commands.py - the listings of docs/commands.md work; only the addresses and the journal's folder are replaced"""
+"""commands.py - the listings of docs/commands.md work; only addresses and paths are replaced"""
 import json
 import os
 import re
@@ -30,6 +30,7 @@ def configured(*listings):
     broker = with_control(Daemon())
     os.mkdir(os.path.join(broker.dir, "conf.d"))
     for i, text in enumerate(listings):
+        text = text.replace("/etc/vibemq/db.password", write(broker, "db.password", "not needed"))
         write_file(broker.dir, "conf.d/%d.yaml" % i,
                    text.replace("name: persist", "name: persist\n    path: %s/journal" % broker.dir))
     return broker

@@ -53,7 +53,7 @@ def the_answer_has_the_reply(broker):
     assert 0 < request.properties["message_expiry_interval"] <= 300
     assert [name for name, _ in request.properties["user_property"]] == ["vibemq-deadline", "id"]
     reply(charger, request)
-    assert finish(waiting) == {"type": "reply", "topic": "reply/7", "payload_bytes": 5, "payload": "START"}
+    assert finish(waiting) == {"type": "reply", "topic": "reply/7", "size_bytes": 5, "payload": "START"}
     assert broker.logged('audit: all at .*: request --topic "cmd/7" .*--payload .not logged.*: done')
     assert "START" not in broker.log()
 
@@ -93,7 +93,7 @@ def a_reply_may_be_binary_and_have_1_mib(broker):
     waiting = begin(broker)
     reply(charger, take(charger), b"x" * (MIB + 1))
     answer = finish(waiting, 502)
-    assert answer["items"][1] == {"type": "reply", "topic": "reply/7", "payload_bytes": MIB + 1}
+    assert answer["items"][1] == {"type": "reply", "topic": "reply/7", "size_bytes": MIB + 1}
 
 
 @test

@@ -197,7 +197,7 @@ put_reply(const VmqMsg *reply, VmqAnswer *answer)
 
 	vmq_answer_line(answer, "reply");
 	vmq_answer_bytes(answer, "topic", msg_topic(reply));
-	vmq_answer_number(answer, "payload_bytes", (int64_t) payload.size);
+	vmq_answer_number(answer, "size_bytes", (int64_t) payload.size);
 	if (payload.size > MAX_REPLY_BYTES)
 		return fail(answer, VMQ_ERROR_TOO_LARGE,
 		            "the reply has come, but its payload has more than 1 MiB: read such "
