@@ -5,6 +5,7 @@
 #include "core/common/presence.h"
 #include "core/common/registry.h"
 #include "core/flow/backlog.h"
+#include "core/plugins/ended.h"
 #include "core/plugins/outcome.h"
 #include "core/plugins/tap.h"
 #include "core/storage/durable.h"
@@ -41,6 +42,7 @@ core_stop(void)
 	durable_reset();
 	taps_reset();
 	outcomes_reset();
+	ended_reset();
 	denial_stats_clear();
 	timeline_clear();
 	core.node_id = NULL;

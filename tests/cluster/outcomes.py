@@ -5,6 +5,7 @@ import time
 
 from lib.backlogs import backend, leave
 from lib.cluster import Cluster, await_mesh
+from lib.control import ask
 from lib.outcomes import PLUGIN, Book
 from lib.pools import Worker, publish_jobs
 from lib.tap import run, test, within
@@ -39,6 +40,22 @@ def a_message_expires_while_the_node_of_its_session_is_down(nodes):
     nodes[2].start()
     await_mesh(nodes.nodes)
     book.awaits("expired", [1], may_repeat=True)
+
+
+@test
+@within(200)
+def a_message_arrives_at_the_node_of_its_session_after_that_has_ended(nodes):
+    book = Book(nodes[1])
+    leave(backend(nodes[2], "device"))
+    nodes[2].kill()
+    publish_jobs(nodes[1].client(), [1])
+    nodes[1].freeze()
+    nodes[2].spawn()
+    wait_until(nodes[2].find_addresses, 60, "the listener")
+    wait_until(lambda: ask(nodes[2], "client", client="device"), 60, "the session")
+    ask(nodes[2], "kick", client="device", end_session=True, node="node2")
+    nodes[1].thaw()
+    book.awaits("session_ended", [1], may_repeat=True, clientid="device")
 
 
 run(given)

@@ -2,11 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """outcomes.py - each way in which a message leaves a session has its outcome, as the plugin receipts shows it"""
 import contextlib
+import itertools
+import random
 
 from lib import packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.control import ask
 from lib.daemon import Daemon
+from lib.disks import fill, is_refused, mounted
 from lib.outcomes import PLUGIN, Book
 from lib.pools import POOL, Worker, publish_jobs
 from lib.shelves import await_empty_shelf, counter, files, make_backlog, with_shelf
@@ -64,6 +67,21 @@ def a_full_queue_names_its_limit(broker):
     publish_jobs(broker.client(), range(5))
     book.awaits("dropped", [3, 4], clientid="device")
     assert "max_queued_messages" in book.receipts[0]["reason"]
+
+
+@test
+@within(200)
+def many_messages_expire_no_faster_than_their_receipts_are_read(broker):
+    broker.stop()
+    broker.settings.update(limits={"max_burst_bytes": "2MiB"}, plugins=[PLUGIN])
+    broker.start()
+    for i in range(150):
+        leave(backend(broker, "device%d" % i))
+    book = Book(broker)
+    publish_jobs(broker.client(), range(80), properties={"message_expiry_interval": 1})
+    wait_until(lambda: book.read() or len(book.receipts) == 150 * 80 or counter(broker, "dropped_queue_full_total"),
+               150, book.count)
+    assert book.count() == {"expired": 150 * 80}
 
 
 # ---- sessions
@@ -144,6 +162,27 @@ def without_the_plugin_dropped_segments_are_only_deleted(broker):
     broker.kill()
     broker.settings["plugins"].pop(0)
     await_empty_shelf(broker.start())
+
+
+@test
+@within(200)
+def segments_that_expire_on_a_full_disk_make_room(broker):
+    broker.stop()
+    with mounted(broker, broker.folder, "96m") as disk:
+        broker.start()
+        leave(backend(broker))
+        Book(broker).leave()
+        source, noise = broker.client(timeout=60), random.Random(1)
+        for expiry in [{"message_expiry_interval": 15}] * 1000 + [{}] * 150:     # none in memory expires
+            source.published("jobs/a", noise.randbytes(20000), 1, properties=expiry)
+        n_files = len(list(disk.glob("segments/*")))
+        fill(disk)
+        states = ("state/%d" % i for i in itertools.count())
+        while not is_refused(broker, next(states), noise.randbytes(20000), retain=True):
+            pass
+        wait_until(lambda: len(list(disk.glob("segments/*"))) < n_files // 2 and not is_refused(broker, "jobs/b"), 90,
+                   "room")
+        broker.stop()
 
 
 @test

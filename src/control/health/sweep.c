@@ -165,13 +165,14 @@ static void
 on_step(void *data)
 {
 	Sweep   *sweep = data;
-	unsigned worker = vmq_worker_here(), n = 0;
+	unsigned worker = vmq_worker_here();
+	uint64_t n = 0;
 	Session *session;
 
 	while ((session = sessions_next_with_groups(&sweep->position)) != NULL) {
-		waiting_drop_expired(session);
+		n += 1 + waiting_drop_expired(session); /* each may get a receipt */
 		look_at(sweep, session);
-		if (++n == LOOK_AT_ONCE) {
+		if (n >= LOOK_AT_ONCE) {
 			vmq_invoke(worker, on_step, sweep, free_sweep);
 			return;
 		}

@@ -18,6 +18,13 @@
 uint64_t burst_memory_get_limit(void);
 uint64_t burst_memory_get_used(void);
 
+/* Subscribers are far behind, so what the broker can publish at any time had better wait. */
+static inline bool
+burst_memory_is_half_used(void)
+{
+	return burst_memory_get_used() > burst_memory_get_limit() / 2;
+}
+
 /* What the delivery takes if no other subscriber waits for its message. */
 uint64_t burst_memory_weigh(const Delivery *delivery);
 

@@ -58,4 +58,4 @@ const QueueRates *waiting_measure(Session *session);
 bool waiting_purge(Session *session);
 
 /* Drops the expired messages that would make the health check call the consumer late or nearly full. */
-void waiting_drop_expired(Session *session);
+uint64_t waiting_drop_expired(Session *session); /* returns their number */

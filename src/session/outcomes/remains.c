@@ -10,6 +10,7 @@
 #include "core/plugins/outcome.h"
 #include "journal/journal.h"
 #include "queue/totals.h"
+#include "session/burst/burst_memory.h"
 #include "session/errand.h"
 
 /*
@@ -138,7 +139,8 @@ work(Errand *errand)
 	}
 	if (!has_turn(self))
 		return INT64_MAX;
-	if (journal_is_open() && journal_is_full()) /* it would refuse what the hooks publish */
+	/* A journal that is only full is no reason to wait, as these files may be what fills its disk. */
+	if (journal_is_stalled() || burst_memory_is_half_used())
 		return RETRY_MS;
 	if (!journal_is_safe(session->unit))
 		return JOURNAL_MS;

@@ -3,6 +3,7 @@
 #include "session/outcomes/report.h"
 
 #include "core/common/hooks.h"
+#include "core/plugins/ended.h"
 #include "session/outcomes/remains.h"
 
 /* ---- messages ---- */
@@ -70,7 +71,7 @@ session_cause_get_text(VmqSessionCause cause)
 static void
 report_session(const Session *session, VmqSessionCause cause, void (*add)(const VmqSessionEnd *))
 {
-	if (!hooks_has_session() || session->kind != SESSION_CLIENT)
+	if (session->kind != SESSION_CLIENT)
 		return;
 
 	g_autoptr(GPtrArray) filters = g_ptr_array_new();
@@ -88,13 +89,18 @@ report_session(const Session *session, VmqSessionCause cause, void (*add)(const 
 void
 outcome_report_end(const Session *session, VmqSessionCause cause)
 {
-	report_session(session, cause, outcomes_add_end);
+	if (hooks_has_session())
+		report_session(session, cause, outcomes_add_end);
+	if (outcomes_are_on() && core.node_id != NULL && session->is_durable &&
+	    cause != VMQ_SESSION_MOVED)
+		report_session(session, cause, ended_add);
 }
 
 void
 outcome_report_load(const Session *session, VmqSessionCause cause)
 {
-	report_session(session, cause, outcomes_add_load);
+	if (hooks_has_session())
+		report_session(session, cause, outcomes_add_load);
 }
 
 void
