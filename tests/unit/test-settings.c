@@ -483,14 +483,15 @@ START_TEST(the_shipped_file_has_an_example_of_each_plugin)
 	g_autoptr(VmqConf) root = read_settings(bare, &settings);
 	const VmqConf *plugins = vmq_conf_get(root, "plugins");
 
-	ck_assert_uint_eq(vmq_conf_length(plugins), 7);
+	ck_assert_uint_eq(vmq_conf_length(plugins), 8);
 	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 0), "name"), "auth");
 	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 1), "name"), "persist");
 	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 2), "name"), "bridge");
 	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 3), "name"), "http");
-	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 4), "name"), "sparkplug");
-	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 5), "name"), "export");
-	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 6), "name"), "cluster");
+	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 4), "name"), "receipts");
+	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 5), "name"), "sparkplug");
+	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 6), "name"), "export");
+	ck_assert_str_eq(conf_text(vmq_conf_at(plugins, 7), "name"), "cluster");
 }
 END_TEST
 
