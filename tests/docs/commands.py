@@ -103,7 +103,8 @@ def the_request_of_the_page_gets_its_reply():
     if not shutil.which("curl"):
         skip("curl is not installed")
     broker = Broker()
-    broker.options["tokens"] = [{"name": "shop", "file": write(broker, "shop", TOKEN), "rights": ["change", "payloads"]}]
+    broker.options["tokens"] = [{"name": "shop", "file": write(broker, "shop", TOKEN),
+                                 "rights": ["change", "payloads"]}]
     with broker:
         charger = calls.device(broker)
         command = listing("Request and reply", "sh").replace("127.0.0.1:9883", broker.logged(r"http://([\d.]+:\d+)")[1])

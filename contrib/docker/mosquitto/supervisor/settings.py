@@ -25,7 +25,8 @@ ADDITIONS = os.path.join(account.ROOT, "etc/vibemq/conf.d")
 FILE_OPTIONS = ("acl", "ca_file", "cert", "client_ca", "crl", "key", "psk_file", "users")
 USER_LINE = re.compile(rb"(\xef\xbb\xbf)?\s*(#.*|[^:]+:\s*\$[a-z0-9-]+\$[A-Za-z0-9+/.=,$:-]{40,}\s*)?", re.S)
 WRITTEN_PLUGIN = re.compile(r"^  - name: (\w+)$", re.M)
-ADDED_PLUGIN = re.compile(r"""^[^#\n]*\bname["']?: *["']?(auth|bridge|cluster|export|http|persist|receipts|sparkplug)\b""", re.M)
+ADDED_PLUGIN = re.compile(
+    r"""^[^#\n]*\bname["']?: *["']?(auth|bridge|cluster|export|http|persist|receipts|sparkplug)\b""", re.M)
 
 
 def without_unusable_users(path: str, data: bytes) -> bytes:
