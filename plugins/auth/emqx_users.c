@@ -293,6 +293,17 @@ DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
 DEFINE_RUN(run_role_set, "role", false, check_rules, set_rules)
 DEFINE_RUN(run_role_remove, "role", false, check_remove_rules, remove_rules)
 
+/* manage_list_users() counts all users in `position`, also those that are not on the page. */
+static VmqAnswerState
+list_page(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	if (manage_list_users(state, request, answer, position) == VMQ_ANSWER_MORE)
+		return VMQ_ANSWER_MORE;
+	vmq_answer_line(answer, "page");
+	vmq_answer_number(answer, "total", (int64_t) *position);
+	return VMQ_ANSWER_DONE;
+}
+
 static VmqAnswerState
 run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -301,7 +312,7 @@ run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_
 	if (refuse_if_starting(answer))
 		return VMQ_ANSWER_DONE;
 	if (user == NULL)
-		return manage_list_users(state, request, answer, position);
+		return list_page(state, request, answer, position);
 
 	g_autofree char *roles = dup_field(find_user(request), "roles");
 
@@ -349,6 +360,8 @@ run_role_get(G_GNUC_UNUSED void *state, const VmqRequest *request, VmqAnswer *an
 
 static const VmqArgument of_user_list[] = {
 	{.name = "user", .value = "NAME", .help = "only the user with exactly this name"},
+	{.name = "skip", .value = "NUMBER", .help = "how many users come before the page"},
+	{.name = "count", .value = "NUMBER", .help = "how many users the page has at most"},
 	{.name = NULL},
 };
 static const VmqArgument of_user_add[] = {USER, ROLES, ACCOUNT, {.name = NULL}};
@@ -368,7 +381,7 @@ static const VmqArgument of_role_set[] = {
 };
 
 static const VmqCommand commands[] = {
-	{EMQX_USER_LIST, "lists one user, or all", of_user_list, READS, .run = run_user_list},
+	{EMQX_USER_LIST, "lists one user, or a page", of_user_list, READS, .run = run_user_list},
 	{EMQX_USER_ADD, "makes a user", of_user_add, CHANGES, .run = run_user_add},
 	{EMQX_USER_PASSWD, "changes a user", of_user_passwd, CHANGES, .run = run_user_passwd},
 	{EMQX_USER_REMOVE, "removes a user", of_user_remove, CHANGES, .run = run_user_remove},

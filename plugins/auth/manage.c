@@ -653,17 +653,32 @@ put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const c
 	                                    : (int64_t) (entry->stamp >> 16) / 1000);
 }
 
-/* The state is the last key that was looked at. */
+static uint64_t
+get_number(const VmqRequest *request, const char *argument, uint64_t otherwise)
+{
+	const char *text = vmq_request_get(request, argument);
+
+	return text != NULL ? g_ascii_strtoull(text, NULL, 10) : otherwise;
+}
+
+/*
+ * Looks only at the names that begin as the pattern does. The state is the last key that was looked at,
+ * and `n_found` counts the matches. Only EMQX_USER_LIST has the arguments skip and count.
+ */
 static VmqAnswerState
-list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer)
+list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *n_found)
 {
 	const Settings  *settings = atomic_load((_Atomic(Settings *) *) state);
 	const char      *pattern = vmq_request_get(request, what);
 	const char      *after = vmq_request_get(request, "after");
-	g_autofree char *prefix = g_strconcat(what, "/", NULL);
+	uint64_t         skip = get_number(request, "skip", 0);
+	uint64_t         count = get_number(request, "count", UINT64_MAX);
+	g_autofree char *start = g_strndup(pattern, pattern != NULL ? strcspn(pattern, "*?") : 0);
+	g_autofree char *prefix = g_strconcat(what, "/", start, NULL);
+	bool             is_plain = pattern != NULL && g_str_equal(pattern, start);
 	void           **slot = vmq_request_get_slot(request, g_free);
 	g_autofree char *last =
-		*slot != NULL ? g_steal_pointer(slot) : g_strconcat(prefix, after, NULL);
+		*slot != NULL ? g_steal_pointer(slot) : g_strconcat(what, "/", after, NULL);
 
 	after = last;
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
@@ -672,11 +687,14 @@ list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer
 		if (entry == NULL)
 			return VMQ_ANSWER_DONE;
 
-		const char *name = entry->key + strlen(prefix);
+		const char *name = entry->key + strlen(what) + 1;
 
 		if (entry->value != NULL &&
-		    (pattern == NULL || g_pattern_match_simple(pattern, name)))
+		    (pattern == NULL || g_pattern_match_simple(pattern, name)) &&
+		    ++*n_found > skip && *n_found - skip <= count)
 			put_entry(answer, settings, what, name, entry);
+		if (is_plain) /* a name comes before all others that begin with it */
+			return VMQ_ANSWER_DONE;
 		after = entry->key;
 	}
 	*slot = g_strdup(after);
@@ -684,17 +702,15 @@ list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer
 }
 
 VmqAnswerState
-manage_list_users(void *state, const VmqRequest *request, VmqAnswer *answer,
-                  G_GNUC_UNUSED uint64_t *position)
+manage_list_users(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	return list("user", state, request, answer);
+	return list("user", state, request, answer, position);
 }
 
 static VmqAnswerState
-run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer,
-              G_GNUC_UNUSED uint64_t *position)
+run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	return list("role", state, request, answer);
+	return list("role", state, request, answer, position);
 }
 
 /* ---- the table ---- */

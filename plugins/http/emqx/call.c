@@ -94,12 +94,6 @@ call_answer_empty(Call *call)
 	exchange_answer_empty(call->exchange);
 }
 
-bool
-call_is_on_page(const Call *call, guint64 index)
-{
-	return index / call->query.limit + 1 == call->query.page;
-}
-
 void
 call_answer_page(Call *call, const char *items, guint64 count)
 {
@@ -170,8 +164,17 @@ call_add(Call *call, const char *argument, const char *value)
 }
 
 void
+call_add_number(Call *call, const char *argument, guint64 value)
+{
+	g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, value);
+
+	call_add(call, argument, text);
+}
+
+void
 call_begin(Call *call, const char *command)
 {
+	call->on_unknown = NULL;
 	g_string_assign(call->request, "{");
 	call_add(call, "command", command);
 }
@@ -203,6 +206,10 @@ on_command_end(void *data)
 
 	if (error == NULL) {
 		call->on_done(call);
+		return;
+	}
+	if (call->on_unknown != NULL && has(error, VMQ_ERROR_CODE, "unknown_command")) {
+		call->on_unknown(call);
 		return;
 	}
 

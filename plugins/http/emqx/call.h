@@ -58,6 +58,7 @@ struct Call {
 	JsonObject  *first_line, *error;
 	CallLineFunc on_line;
 	CallFunc     on_done;
+	CallFunc     on_unknown; /* replaces the error if a node lacks the command; may be NULL */
 };
 
 Call *call_new(Exchange *exchange, EmqxSettings *settings);
@@ -72,6 +73,7 @@ void  call_free(void *data); /* only for a subcall; cancels its command */
 /* Begins the next command, and adds an argument to it. A `value` of NULL is left out. */
 void call_begin(Call *call, const char *command);
 void call_add(Call *call, const char *argument, const char *value);
+void call_add_number(Call *call, const char *argument, guint64 value);
 
 /*
  * Runs the command, and passes each line to on_line(), which may be NULL and must not answer. If any
@@ -96,9 +98,6 @@ void call_refuse(Call *call, CallFailure failure, const char *why);
 
 /* Returns the body if it is an object with these members. Otherwise answers, and returns NULL. */
 JsonObject *call_check_body(Call *call, const Member *members);
-
-/* Whether the item with this index, counted from 0, is on the requested page. */
-bool call_is_on_page(const Call *call, guint64 index);
 
 /* The node that has sent a line. A standalone broker has no name, so its host's name is used. */
 const char *call_get_node(JsonObject *line);

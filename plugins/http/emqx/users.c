@@ -17,8 +17,8 @@ static const Member user_members[] = {{"user_id", IS_STRING, true},
 
 /* The users that a command has listed. */
 typedef struct {
-	GString *json; /* of those on the page */
-	guint64  count;
+	GString *json;  /* of those on the page */
+	guint64  count; /* of all pages */
 } UserPage;
 
 static void
@@ -45,8 +45,9 @@ on_user(Call *call, JsonObject *line)
 {
 	UserPage *page = call->state;
 
-	if (!g_str_equal(survey_get_text(line, "type"), "user") ||
-	    !call_is_on_page(call, page->count++))
+	if (g_str_equal(survey_get_text(line, "type"), "page"))
+		page->count = (guint64) survey_get_number(line, "total");
+	if (!g_str_equal(survey_get_text(line, "type"), "user"))
 		return;
 	g_string_append_printf(page->json, "%s{\"user_id\":", page->json->len > 0 ? "," : "");
 	strict_quote(page->json, survey_get_text(line, "user"));
@@ -75,7 +76,7 @@ answer_user(Call *call)
 {
 	const UserPage *page = call->state;
 
-	if (page->count == 0)
+	if (page->json->len == 0)
 		call_fail(call, FAIL_NOT_FOUND, "there is no such user");
 	else
 		call_answer(call, call->name != NULL ? "200 OK" : "201 Created", page->json->str);
@@ -102,6 +103,8 @@ void
 users_list(Call *call)
 {
 	call_begin(call, EMQX_USER_LIST);
+	call_add_number(call, "skip", (call->query.page - 1) * call->query.limit);
+	call_add_number(call, "count", call->query.limit);
 	collect_users(call, answer_page);
 }
 
