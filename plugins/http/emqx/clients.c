@@ -103,6 +103,8 @@ on_client(Call *call, JsonObject *line)
 	bool is_connected = json_object_get_boolean_member_with_default(line, "connected", false);
 	g_autofree char *ip = read_ip(line);
 
+	if (g_str_equal(survey_get_text(line, "type"), "page"))
+		matches->count += (guint64) survey_get_number(line, "more");
 	/* Only the sessions of exports, bridges, groups and dead letters have such a mount point. */
 	if (*mount == '$' || !g_str_equal(survey_get_text(line, "type"), "client"))
 		return;
@@ -116,7 +118,8 @@ on_client(Call *call, JsonObject *line)
 	matches->has_other_mounts |= !g_str_equal(matches->mount, mount);
 	g_sequence_insert_sorted(matches->items, print_client(line, ip, is_connected),
 	                         compare_items, NULL);
-	if (++matches->count > query->page * query->limit)
+	matches->count++;
+	if ((guint64) g_sequence_get_length(matches->items) > query->page * query->limit)
 		g_sequence_remove(g_sequence_iter_prev(g_sequence_get_end_iter(matches->items)));
 }
 
@@ -157,8 +160,43 @@ continue_search(Call *call)
 	} else {
 		call_begin(call, "clients");
 		call_add(call, "user", get_pattern(call->query.usernames));
+		call_add(call, "address", call->query.ip_address);
 	}
 	call_add(call, "client", id);
+	call_run(call, on_client, continue_search);
+}
+
+/* A node of 0.9.1 cannot choose its first clients, so all nodes are asked for all of theirs. */
+static void
+search_again(Call *call)
+{
+	Matches *matches = call->state;
+
+	g_sequence_free(matches->items);
+	matches->items = g_sequence_new(g_free);
+	matches->count = matches->n_searches = 0;
+	continue_search(call);
+}
+
+/* Any worker may have all clients up to the end of the page. It only counts its further ones. */
+static void
+search_first(Call *call)
+{
+	const Query *query = &call->query;
+	g_autoptr(GString) users = g_string_new(NULL);
+
+	for (unsigned i = 0; i < query->usernames->len; i++) {
+		g_string_append_uri_escaped(users, query->usernames->pdata[i], NULL, TRUE);
+		g_string_append_c(users, ',');
+	}
+	call_begin(call, "clients-first");
+	call_add_number(call, "count", query->page * query->limit);
+	call_add(call, "users", users->len > 0 ? users->str : NULL);
+	call_add(call, "connected", query->conn_state == CONN_CONNECTED ? "true" : NULL);
+	call_add(call, "away", query->conn_state == CONN_DISCONNECTED ? "true" : NULL);
+	((Matches *) call->state)->n_searches++;
+	call->flags |= VMQ_ASK_INTERNAL;
+	call->on_unknown = search_again;
 	call_run(call, on_client, continue_search);
 }
 
@@ -170,7 +208,10 @@ search(Call *call, CallFunc on_done)
 	call->free_state = free_matches;
 	if (call->name != NULL)
 		g_ptr_array_add(call->query.client_ids, g_strdup(call->name));
-	continue_search(call);
+	if (call->query.client_ids->len == 0 && call->query.ip_address == NULL)
+		search_first(call);
+	else
+		continue_search(call);
 }
 
 static void
