@@ -149,10 +149,12 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 
 		if (session == NULL)
 			return VMQ_ANSWER_DONE;
+		if (!queue_name_matches(session, pattern))
+			continue;
 
 		SessionInfo info = session_inspect(session);
 
-		if (info.n_queued >= least && queue_name_matches(session, pattern) &&
+		if (info.n_queued >= least &&
 		    (user == NULL ||
 		     (info.owner.username != NULL && is_like(info.owner.username, user))) &&
 		    is_from(&info, request, &network) &&

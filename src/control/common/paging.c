@@ -111,12 +111,16 @@ hash_text(VmqBytes text)
 	return hash;
 }
 
-/* A run of digits begins with '0' and its length, so that shorter numbers come first. */
-void
-paging_key_text(Paging *paging, VmqBytes text)
+/*
+ * A run of digits begins with '0' and its length, so that shorter numbers come first. The field ends as
+ * soon as it differs from `rival` in a way that puts the item behind that one. `rival` is the same field
+ * of the last item of the page, or empty.
+ */
+static void
+add_text(Paging *paging, VmqBytes text, VmqBytes rival)
 {
 	uint8_t  key[3 * KEY_TEXT_BYTES + 1];
-	unsigned n = 0, length_at = 0;
+	unsigned n = 0, length_at = 0, n_equal = 0;
 
 	for (size_t i = 0; i < MIN(text.size, KEY_TEXT_BYTES); i++) {
 		if (!g_ascii_isdigit(text.data[i])) {
@@ -128,11 +132,26 @@ paging_key_text(Paging *paging, VmqBytes text)
 		} else {
 			key[length_at]++;
 		}
-		key[n++] = (uint8_t) g_ascii_tolower((char) text.data[i]);
+		key[n++] = g_ascii_isupper(text.data[i]) ? text.data[i] - 'A' + 'a' : text.data[i];
+		/* Within a run of digits, its length can still change. */
+		while (length_at == 0 && n_equal < MIN(n, rival.size) &&
+		       key[n_equal] == rival.data[n_equal])
+			n_equal++;
+		if (length_at == 0 && n_equal < MIN(n, rival.size) &&
+		    (key[n_equal] > rival.data[n_equal]) != paging->is_reversed) {
+			g_byte_array_append(paging->key, key, n);
+			return;
+		}
 	}
 	key[n++] = 0;
 	g_byte_array_append(paging->key, key, n);
 	add_big_endian(paging->key, hash_text(text), sizeof(uint32_t));
+}
+
+void
+paging_key_text(Paging *paging, VmqBytes text)
+{
+	add_text(paging, text, (VmqBytes){0});
 }
 
 void
@@ -173,6 +192,26 @@ paging_wants(Paging *paging)
 	else
 		g_byte_array_set_size(paging->key, 0);
 	return paging->state == PAGING_WANTED;
+}
+
+bool
+paging_wants_named(Paging *paging, VmqBytes name)
+{
+	const GByteArray *key = paging->key;
+
+	if (paging->entries->len < paging->count) {
+		paging_key_text(paging, name);
+		return paging_wants(paging);
+	}
+
+	const GByteArray *last = get_entry(paging, paging->count - 1)->key;
+	int               order = memcmp(key->data, last->data, MIN(key->len, last->len));
+
+	if (order == 0 && key->len < last->len)
+		add_text(paging, name, (VmqBytes){last->data + key->len, last->len - key->len});
+	else if (order == 0 || (order < 0) != paging->is_reversed)
+		paging_key_text(paging, name);
+	return paging_wants(paging);
 }
 
 void

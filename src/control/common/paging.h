@@ -47,6 +47,12 @@ bool paging_wants(Paging *paging);
 void paging_add(Paging *paging, void *item);
 
 /*
+ * Does paging_key_text() and paging_wants() for a key that has other fields before the name. It reads
+ * only as much of the name as it needs to rule the item out.
+ */
+bool paging_wants_named(Paging *paging, VmqBytes name);
+
+/*
  * paging_next() returns the next item of the page in sort order, or NULL after the last one.
  * paging_put_key() adds the key of that item to the current line of the answer.
  */

@@ -53,8 +53,7 @@ rank(Paging *paging, Order order, const Waiting *queue, const char *name)
 	paging_key_number(paging, queue->obstacle != NULL);
 	paging_key_number(paging, values[order]);
 	paging_key_number(paging, values[BY_MESSAGES]);
-	paging_key_text(paging, vmq_bytes(name));
-	return paging_wants(paging);
+	return paging_wants_named(paging, vmq_bytes(name));
 }
 
 /* ---- one worker ---- */
@@ -72,14 +71,14 @@ typedef struct {
 static size_t
 look_at(Walk *walk, const Session *session, const char *pattern)
 {
-	if (!waiting_has_any(session) ||
-	    session_kind_rules[session_inspect(session).kind].is_no_backlog)
+	if (!waiting_is_backlog(session))
 		return 1;
 
-	const char *name = session_inspect(session).owner.client_id;
+	const char *name = waiting_get_name(session);
 
 	if (queue_name_matches(session, pattern)) {
-		Waiting queue = waiting_inspect(session);
+		Waiting queue = walk->order == BY_OLDEST ? waiting_inspect(session)
+		                                         : waiting_inspect_size(session);
 		VmqAddr addr = session_addr(session);
 
 		walk->n_queues++;

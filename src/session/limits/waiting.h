@@ -26,6 +26,15 @@ uint64_t waiting_count(const Session *session);
 bool     waiting_has_any(const Session *session); /* queued or in flight */
 Waiting  waiting_inspect(const Session *session);
 
+/* As waiting_inspect(), but leaves `oldest_s` and `is_served` at 0, which take the most time. */
+Waiting waiting_inspect_size(const Session *session);
+
+/* Whether it has messages, and is of a kind whose messages count as a backlog. */
+bool waiting_is_backlog(const Session *session);
+
+/* The name of the queue, which is the client identifier of its session. */
+const char *waiting_get_name(const Session *session);
+
 /* Whether the messages wait because the client, or the members of the group, may not read them. */
 bool waiting_lacks_rights(Session *session);
 
