@@ -76,7 +76,13 @@ queue_name_matches(const Session *session, const char *pattern)
 		return true;
 	if (owner != NULL && parse_owner(pattern) != NULL)
 		return g_pattern_match_simple(parse_owner(pattern), owner);
-	return g_pattern_match_simple(pattern, session_inspect(session).owner.client_id);
+
+	const char *name = waiting_get_name(session);
+	size_t      n_plain = strcspn(pattern, "*?");
+
+	/* GLib compiles the pattern for each call. Most names are decided by its plain start. */
+	return strncmp(name, pattern, n_plain) == 0 &&
+	       (g_str_equal(pattern + n_plain, "*") || g_pattern_match_simple(pattern, name));
 }
 
 /* They come in the order of their slots, so the caller may end each one. */
