@@ -2,13 +2,16 @@
 /* import.c - the command "user import" */
 #include "tools/ctl/import.h"
 
+#include "password/generate.h"
 #include "password/hash.h"
 #include "password/salted.h"
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/line.h"
 #include "tools/ctl/user_rows.h"
 
+#include <errno.h>
 #include <internal/text.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +29,7 @@ typedef struct {
 	const ImportOptions *options;
 	Hashing              hashing;
 	char                *roles, *superuser_roles;
-	gboolean             replaces, is_dry, has_all_topics;
+	gboolean             replaces, is_dry, has_all_topics, generates;
 
 	UserTable  *table;
 	GArray     *users;    /* of ImportedUser */
@@ -34,6 +37,11 @@ typedef struct {
 	GHashTable *stored;   /* name to hash, of the users whose plain password replaces one */
 	bool        is_checking;
 	unsigned    n_added, n_changed, n_unchanged;
+
+	/* The ImportedUser of the last batch, without those that the broker has refused. */
+	GPtrArray *batch;
+	bool       is_batch_loaded; /* the broker has said that it has these users */
+	unsigned   n_printed;       /* passwords */
 } Import;
 
 /* Takes the text. */
@@ -55,6 +63,15 @@ fail(GError **error, const char *why)
 
 /* ---- the broker ---- */
 
+static void
+note_refused(Import *import, unsigned place, const char *why)
+{
+	user_table_fail(import->table, place, "%s", why);
+	for (guint i = 0; i < import->batch->len; i++)
+		if (((const ImportedUser *) import->batch->pdata[i])->place == place)
+			g_ptr_array_remove_index(import->batch, i);
+}
+
 /* `error` is not NULL. */
 static bool
 read_answer(Import *import, GError **error)
@@ -71,8 +88,9 @@ read_answer(Import *import, GError **error)
 			g_hash_table_insert(import->stored, g_strdup(line_text(line, "user")),
 			                    g_strdup(line_text(line, "hash")));
 		if (g_str_equal(type, "refused"))
-			user_table_fail(import->table, (unsigned) line_number(line, "place"), "%s",
-			                line_text(line, "why"));
+			note_refused(import, (unsigned) line_number(line, "place"),
+			             line_text(line, "why"));
+		import->is_batch_loaded |= g_str_equal(type, "loaded");
 		import->n_added += (unsigned) line_number(line, "added");
 		import->n_changed += (unsigned) line_number(line, "changed");
 		import->n_unchanged += (unsigned) line_number(line, "unchanged");
@@ -130,6 +148,65 @@ hash_password(const Import *import, ImportedUser *user)
 	                     : salted_make(user->password);
 }
 
+/* Prints the passwords of the batch, and empties it, unless the output fails. */
+static bool
+print_passwords(Import *import)
+{
+	g_autoptr(GString) out = g_string_new(NULL);
+
+	for (guint i = 0; i < import->batch->len; i++) {
+		const ImportedUser *user = import->batch->pdata[i];
+
+		if (!import->options->is_json) {
+			g_string_append_printf(out, "%s,%s\n", user->name, user->password);
+			continue;
+		}
+
+		g_autoptr(JsonNode) name = json_node_init_string(json_node_alloc(), user->name);
+		g_autofree char *quoted = json_to_string(name, FALSE);
+
+		g_string_append_printf(out,
+		                       "{\"type\":\"password\",\"user\":%s,\"password\":\"%s\"}\n",
+		                       quoted, user->password);
+	}
+	if (fputs(out->str, stdout) == EOF || fflush(stdout) != 0)
+		return false;
+	import->n_printed += import->batch->len;
+	g_ptr_array_set_size(import->batch, 0);
+	return true;
+}
+
+/*
+ * Stores a batch with new passwords, and prints those that the broker has set, also if an error follows.
+ * A signal takes effect only after that, because a password that is set and not printed is lost.
+ */
+static bool
+store_passwords(Import *import, JsonObject *request, GError **error)
+{
+	sigset_t signals, before;
+
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGINT);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGHUP);
+	signal(SIGPIPE, SIG_IGN); /* there is an error for that */
+	sigprocmask(SIG_BLOCK, &signals, &before);
+	import->is_batch_loaded = false;
+
+	bool is_good = connection_ask(import->options->connection, request, error) &&
+	               read_answer(import, error);
+
+	if (import->is_batch_loaded && !print_passwords(import)) {
+		g_autofree char *why =
+			g_strconcat("cannot write the passwords: ", g_strerror(errno), NULL);
+
+		g_clear_error(error);
+		is_good = fail(error, why);
+	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return is_good;
+}
+
 static bool
 send_batch(Import *import, GString *batch, const char *roles, GError **error)
 {
@@ -145,6 +222,8 @@ send_batch(Import *import, GString *batch, const char *roles, GError **error)
 		json_object_set_boolean_member(request, "replace", TRUE);
 	if (import->is_checking)
 		json_object_set_boolean_member(request, "check", TRUE);
+	else if (import->generates)
+		return store_passwords(import, request, error);
 	return connection_ask(import->options->connection, request, error) &&
 	       read_answer(import, error);
 }
@@ -169,6 +248,9 @@ send_users(Import *import, bool are_superusers, GError **error)
 
 		const char *stored = g_hash_table_lookup(import->stored, user->name);
 
+		if (batch->len == 0)
+			g_ptr_array_set_size(import->batch, 0);
+		g_ptr_array_add(import->batch, user);
 		g_string_append_printf(batch, "%u\t%s\t%s", user->place, user->name, user->hash);
 		if (stored != NULL && !g_str_equal(stored, user->hash))
 			g_string_append_printf(batch, "\t%s", stored);
@@ -261,6 +343,24 @@ load_text(const char *path, GError **error)
 	return NULL;
 }
 
+/* Gives each name of the list a random password, and the fast hash that suffices for it. */
+static void
+read_names(Import *import, VmqText *text)
+{
+	import->table = user_table_read_names(text);
+	for (guint i = 0; i < import->table->rows->len; i++)
+		g_array_index(import->table->rows, UserRow, i).cells[COLUMN_PASSWORD] =
+			generate_password();
+	import->users = user_rows_convert(import->table, &(Hashing){.algorithm = (char[]) {
+						  "plain"
+					  }});
+	for (guint i = 0; i < import->users->len; i++) {
+		ImportedUser *user = &g_array_index(import->users, ImportedUser, i);
+
+		user->hash = generate_hash(user->password);
+	}
+}
+
 /* False without an error: the table has faults. */
 static bool
 import_file(Import *import, const char *path, GError **error)
@@ -269,8 +369,12 @@ import_file(Import *import, const char *path, GError **error)
 
 	if (text == NULL)
 		return false;
-	import->table = user_table_read((const char *) vmq_text_get(text).data);
-	import->users = user_rows_convert(import->table, &import->hashing);
+	if (import->generates) {
+		read_names(import, text);
+	} else {
+		import->table = user_table_read((const char *) vmq_text_get(text).data);
+		import->users = user_rows_convert(import->table, &import->hashing);
+	}
 	if (import->table->faults->len > 0)
 		return false;
 	if (import->users->len == 0 && import->table->is_export)
@@ -287,6 +391,25 @@ import_file(Import *import, const char *path, GError **error)
 
 /* ---- the command ---- */
 
+/* Repeating the whole list with --replace would also replace the passwords that were printed. */
+static void
+print_unfinished_list(const Import *import)
+{
+	const GPtrArray *batch = import->batch;
+
+	if (batch->len > 0)
+		fprintf(stderr,
+		        "vibemqctl: the users in lines %u to %u may have new passwords that were "
+		        "not "
+		        "printed\n",
+		        ((const ImportedUser *) batch->pdata[0])->place,
+		        ((const ImportedUser *) batch->pdata[batch->len - 1])->place);
+	fprintf(stderr,
+	        "vibemqctl: the import has stopped after %u passwords: keep those, and repeat it "
+	        "for the other names%s\n",
+	        import->n_printed, batch->len > 0 ? " with --replace" : "");
+}
+
 static void
 print_failure(const Import *import, const char *path, const GError *error)
 {
@@ -301,6 +424,8 @@ print_failure(const Import *import, const char *path, const GError *error)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
 	if (import->is_checking)
 		fputs("vibemqctl: nothing was changed\n", stderr);
+	else if (import->generates)
+		print_unfinished_list(import);
 	else
 		fprintf(stderr,
 		        "vibemqctl: the import has stopped after %u users: repeat it with "
@@ -316,9 +441,10 @@ print_success(const Import *import)
 		       import->is_dry ? "checked" : "imported", import->n_added, import->n_changed,
 		       import->n_unchanged);
 	else
-		printf("%s: %u added, %u changed, %u unchanged\n",
-		       import->is_dry ? "Would import" : "Imported", import->n_added,
-		       import->n_changed, import->n_unchanged);
+		fprintf(import->generates ? stderr : stdout,
+		        "%s: %u added, %u changed, %u unchanged\n",
+		        import->is_dry ? "Would import" : "Imported", import->n_added,
+		        import->n_changed, import->n_unchanged);
 	for (guint i = 0; i < import->warnings->len; i++)
 		fprintf(stderr, "vibemqctl: warning: %s\n",
 		        (const char *) import->warnings->pdata[i]);
@@ -330,6 +456,7 @@ import_clear(Import *import)
 	g_clear_pointer(&import->users, g_array_unref);
 	g_clear_pointer(&import->table, user_table_free);
 	g_ptr_array_unref(import->warnings);
+	g_ptr_array_unref(import->batch);
 	g_hash_table_unref(import->stored);
 	g_free(import->hashing.algorithm);
 	g_free(import->hashing.salt_position);
@@ -359,6 +486,9 @@ import_run(const ImportOptions *options, char **words)
 	         "instead of --roles: new users may use every topic", NULL},
 		{"replace", 0, 0, G_OPTION_ARG_NONE, &import.replaces, "change users that exist",
 	         NULL},
+		{"generate", 0, 0, G_OPTION_ARG_NONE, &import.generates,
+	         "the file has a name on each line: make random passwords, and print them once",
+	         NULL},
 		{"dry-run", 0, 0, G_OPTION_ARG_NONE, &import.is_dry, "only check the file", NULL},
 		{NULL},
 	};
@@ -372,6 +502,11 @@ import_run(const ImportOptions *options, char **words)
 			  "superuser would keep its roles";
 	if (import.has_all_topics && import.roles != NULL)
 		mistake = "roles limit the topics: give either --roles or --all-topics";
+	if (import.generates &&
+	    (import.hashing.algorithm != NULL || import.superuser_roles != NULL ||
+	     import.hashing.salt_position != NULL))
+		mistake = "--generate takes a list of names, which has no hashes and no superusers";
+	import.batch = g_ptr_array_new();
 	import.stored = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	import.warnings = g_ptr_array_new_with_free_func(g_free);
 	if (path != NULL && mistake != NULL) {

@@ -15,7 +15,7 @@ typedef struct {
 	bool        is_json;
 } ImportOptions;
 
-#define IMPORT_HELP "makes users from a CSV or JSON file for EMQX"
+#define IMPORT_HELP "makes users from a CSV or JSON file for EMQX, or from a list of names"
 
 /* `words` are those behind the command. Prints its errors, and returns the exit status. */
 int import_run(const ImportOptions *options, char **words);

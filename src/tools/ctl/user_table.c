@@ -432,19 +432,63 @@ read_json(UserTable *table, const char *text)
 	return true;
 }
 
-/* ---- either ---- */
+/* ---- a list of names ---- */
 
-UserTable *
-user_table_read(const char *text)
+/* A table, a header or a comment must not become users. The broker checks the rest of a name. */
+static const char *
+find_name_fault(const char *name, bool is_first)
+{
+	if (strpbrk(name, ",;\t\"") != NULL)
+		return "has a comma, a semicolon, a tab or a quote: the list takes one name on "
+		       "each "
+		       "line, and \"user add\" takes any name";
+	if (*name == '#')
+		return "begins with #, but the list has no comments: remove the line";
+	if (is_first && (find_column(name, "username") == COLUMN_USER ||
+	                 find_column(name, "name") == COLUMN_USER))
+		return "looks like a header, but the list has none: remove the line";
+	if (!g_utf8_validate(name, -1, NULL))
+		return "is not UTF-8: save the file as UTF-8";
+	return find_cell_fault(&(Cell){.text = (char *) name}, COLUMN_USER);
+}
+
+/* ---- any file ---- */
+
+static UserTable *
+new_table(void)
 {
 	UserTable *table = g_new0(UserTable, 1);
-	char       first = text[strspn(text, " \t\n")];
 
 	table->rows = g_array_new(FALSE, FALSE, sizeof(UserRow));
 	table->faults = g_ptr_array_new_with_free_func(g_free);
 	table->ignored = g_ptr_array_new_with_free_func(g_free);
 	table->omitted = g_ptr_array_new();
 	g_array_set_clear_func(table->rows, row_clear);
+	return table;
+}
+
+UserTable *
+user_table_read_names(VmqText *text)
+{
+	UserTable *table = new_table();
+
+	for (VmqTextLine line; vmq_text_next(text, &line);) {
+		UserRow     row = {.place = line.number, .cells[COLUMN_USER] = g_strdup(line.text)};
+		const char *fault =
+			find_name_fault(line.text, table->rows->len + table->faults->len == 0);
+
+		end_row(table, &row,
+		        fault == NULL || user_table_fail(table, row.place, "the name %s", fault));
+	}
+	return table;
+}
+
+UserTable *
+user_table_read(const char *text)
+{
+	UserTable *table = new_table();
+	char       first = text[strspn(text, " \t\n")];
+
 	if (first == '[' || first == '{')
 		read_json(table, text);
 	else

@@ -12,6 +12,7 @@
 
 #include <glib.h>
 #include <stdbool.h>
+#include <vibemq/text.h>
 
 typedef enum {
 	COLUMN_USER,
@@ -43,6 +44,9 @@ typedef struct {
 /* `text` has LF at the ends of its lines. */
 UserTable *user_table_read(const char *text);
 void       user_table_free(UserTable *table);
+
+/* Reads a list with a user name on each line. Its rows have only COLUMN_USER. */
+UserTable *user_table_read_names(VmqText *text);
 
 /* Adds a fault, and returns false. */
 bool user_table_fail(UserTable *table, unsigned place, const char *format, ...) G_GNUC_PRINTF(3, 4);
