@@ -490,6 +490,7 @@ dist_check_SCRIPTS += tests/wire/topic_service.py
 dist_check_SCRIPTS += tests/wire/transports.py
 dist_check_SCRIPTS += tests/wire/unix_sockets.py
 dist_check_SCRIPTS += tests/wire/user_import.py
+dist_check_SCRIPTS += tests/wire/user_generate.py
 dist_check_SCRIPTS += tests/wire/user_prefixes.py
 dist_check_SCRIPTS += tests/wire/username_as_id.py
 dist_check_SCRIPTS += tests/wire/version.py

@@ -30,5 +30,15 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			g_assert(user->hash == NULL || strpbrk(user->hash, "\t\n") == NULL);
 		}
 	}
+
+	g_autoptr(VmqText) list =
+		vmq_text_new((VmqBytes){data, size}, "names", VMQ_TEXT_PLAIN, NULL);
+	g_autoptr(UserTable) names = list != NULL ? user_table_read_names(list) : NULL;
+
+	for (guint i = 0; names != NULL && i < names->rows->len; i++) {
+		const char *name = g_array_index(names->rows, UserRow, i).cells[COLUMN_USER];
+
+		g_assert(g_utf8_validate(name, -1, NULL) && strpbrk(name, ",\"\t\n") == NULL);
+	}
 	return 0;
 }

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """emqx_api.py - the routes of EMQX's REST API at a single broker"""
+import fnmatch
+import json
 import os
 import pathlib
 import re
@@ -8,7 +10,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import packet as p
-from lib.accounts import LET_IN, add, add_operator, change, try_login
+from lib.accounts import LET_IN, add, add_operator, change, try_login, users
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.emqx import RULES, USERS, add_api, add_user, basic, gives, granted, request, rules, token
@@ -388,6 +390,66 @@ def publish_says_what_it_cannot_do(broker):
     gives(202, broker, "POST", "publish", {**body, "properties": {"user_properties": {}, "content_type": None}})
     answer = gives(400, broker, "POST", "publish", {**body, "payload_encoding": "base64"})
     assert answer["message"].startswith("payload: "), answer
+
+
+def check_pages(broker, path, member, right):
+    for limit in 1, 2, 7, len(right) + 1:
+        for page in 1, 2, 3, 4, len(right) // limit + 1, 2 ** 31 - 1:
+            answer = gives(200, broker, "GET", "%slimit=%d&page=%d" % (path, limit, page))
+            end = page * limit
+            assert [member(item) for item in answer["data"]] == right[end - limit:end], (path, limit, page)
+            assert answer["meta"] == {"page": page, "limit": limit, "count": len(right), "hasnext": end < len(right)}
+
+
+@test
+def pages_of_users_have_each_user_once_and_a_name_finds_only_its_user(broker):
+    names = ["u%d" % i for i in range(30)]
+    for name in names:
+        add(broker, name)
+    for name in "u2", "u15":
+        change(broker, "user-remove", user=name)
+        names.remove(name)
+    names.sort()
+    check_pages(broker, USERS + "?", lambda item: item["user_id"], names)
+    for pattern in "u1", "u2", "u", "u29", "u1*", "u?", "*1", "u*5", "v":
+        for after in "a", "u1", "u11", "u29":
+            later = [name for name in names if name > after]
+            assert users(broker, user=pattern, after=after) == fnmatch.filter(later, pattern)
+        assert users(broker, user=pattern) == fnmatch.filter(names, pattern)
+
+
+@test
+def pages_of_clients_are_in_the_order_of_their_json_whichever_worker_has_them(broker):
+    names = ["c%d" % i for i in range(40, 0, -1)] + ["c", "c ", "c!", 'c"', "c#", "c\\", "C", "c\u00e4"]
+    owners = "a,b", "a%2Cb", "c"
+    for owner in owners:
+        add(broker, owner)
+    clients = [(name, owners[i % 3], resume(broker, owners[i % 3], False, name)) for i, name in enumerate(names)]
+    for _, _, client in clients[::4]:
+        client.drop()
+    away = set(names[::4])
+    wait_until(lambda: {line["client"] for line in ask(broker, "clients", client="c*") if "away_s" in line} == away)
+    clients.sort(key=lambda client: json.dumps(client[0], ensure_ascii=False))
+    for query, is_wanted in {
+            "": lambda name, user: True,
+            "conn_state=disconnected&": lambda name, user: name in away,
+            "username=a,b&username=c&username=c&": lambda name, user: user != "a%2Cb",
+            "username=a%252Cb&conn_state=connected&": lambda name, user: user == "a%2Cb" and name not in away,
+            "ip_address=127.0.0.1&": lambda name, user: name not in away}.items():
+        right = [name for name, user, _ in clients if is_wanted(name, user)]
+        check_pages(broker, "clients?" + query, lambda item: item["clientid"], right)
+
+
+@test
+def clients_with_one_identifier_keep_their_order_across_pages(broker):
+    broker.settings["listeners"][0]["mount_point"] = "%u/"
+    broker.reload()
+    owners = ["u%d" % i for i in range(9)]
+    for owner in reversed(owners):
+        add(broker, owner)
+        resume(broker, owner, False, "same").drop()
+    wait_until(lambda: not any(line["connected"] for line in ask(broker, "clients", client="same")))
+    check_pages(broker, "clients?", lambda item: item["username"], owners)
 
 
 run(given=for_test)

@@ -225,4 +225,17 @@ def a_message_is_shown_with_its_expiry_and_marked_if_it_will_not_be_sent(broker)
             if "expired" in row] == ["old"]
 
 
+@test
+def equal_queues_are_listed_in_natural_order_however_few_are_asked_for(broker):
+    names = ["a", "a2", "a2b", "A9z", "a10", "a10-3", "a10-20", "a011", "a100", "ab", "B1", "b02", "c"]
+    for name in names[::-2] + names[1::2]:
+        client = broker.client(name, clean=False, properties=LASTING)
+        client.expect(p.SUBACK, id=client.subscribe("equal", qos=1))
+        client.drop()
+    ask(broker, "publish", topic="equal", payload="x", qos=1)
+    wait_until(lambda: len(queues(broker)) == len(names))
+    for count in range(1, len(names) + 1):
+        assert [line["queue"] for line in queues(broker, count=count)] == names[:count]
+
+
 run(given)
