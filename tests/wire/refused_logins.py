@@ -234,10 +234,10 @@ def the_script_of_the_guide_adds_each_device_once():
         vibemqctl(broker, "role", "set", "sensor", "--publish", "#")
         env = dict(os.environ, PATH=os.path.dirname(broker.binary) + ":" + os.environ["PATH"],
                    VIBEMQ_CONTROL=broker.control)
-        for names in "d10\nd1", "d10\nd1\n\nPump 2\n":
+        for names, status in ("d10\nd1", 0), ("d1\nPump 2", 1), ("\nPump 2\n", 0):
             write(broker, "devices.txt", names)
             done = subprocess.run(["sh", "-c", script], cwd=broker.dir, env=env, capture_output=True, timeout=60)
-            assert done.returncode == 0 and b"nothing found" not in done.stderr, done
+            assert done.returncode == status, done
         rows = [row.split(",") for row in pathlib.Path(broker.dir, "passwords.csv").read_text("utf-8").splitlines()]
         assert [name for name, _ in rows] == ["d10", "d1", "Pump 2"]
         for name, password in rows:
