@@ -29,7 +29,8 @@ drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why, boo
 	if (msg == NULL)
 		return;
 
-	VmqBytes     topic = msg_topic(msg);
+	/* A copy that exports share has the topic of only one of them. */
+	VmqBytes topic = session->kind == SESSION_EXPORT ? vmq_bytes(session->id) : msg_topic(msg);
 	SessionDrop *drop = &session->rare->drops->last[session->rare->drops->n_listed++ % N_DROPS];
 
 	*drop = (SessionDrop){.why = why, .at_ms = vmq_now_ms()};
