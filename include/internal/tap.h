@@ -8,6 +8,10 @@
  * As vmq_taps_set(), but taps[i] gets no message that matches one of the filters in excluded[i].
  * NULL follows the last filter. `excluded` and each of its lists may be NULL. has_query[i] tells the
  * command "why" that the export may still skip a message; `has_query` may be NULL, too.
+ *
+ * On a broker without a cluster, the taps that want a message share one copy, which has the topic of the first
+ * of them. Journals, segments and backups keep that topic. So the queue of "$export/b" can have a message
+ * with the topic "$export/a", and its reader must ignore the topic.
  */
 VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded,
                                        const bool *has_query, unsigned n);

@@ -8,6 +8,7 @@
 #include "core/watch/trace.h"
 #include "journal/steady.h"
 #include "mqtt/property.h"
+#include "route/router.h"
 #include "run/worker.h"
 
 #include <internal/tap.h>
@@ -109,15 +110,9 @@ tap_free(void *data)
 	g_free(tap);
 }
 
-void
-vmq_taps_set(const VmqTap *taps, unsigned n)
-{
-	vmq_taps_set_excluding(taps, NULL, NULL, n);
-}
-
-void
-vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, const bool *has_query,
-                       unsigned n)
+static void
+set_taps(const VmqTap *taps, char **const *excluded, const bool *has_query, unsigned n,
+         bool may_share)
 {
 	GPtrArray *list = g_ptr_array_new_with_free_func(tap_free);
 
@@ -131,13 +126,26 @@ vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, const bool *h
 		Tap tap = {g_strconcat(VMQ_TAP_PREFIX, taps[i].name, NULL),
 		           g_strdupv(taps[i].filters),
 		           excluded != NULL ? g_strdupv(excluded[i]) : NULL,
-		           has_query != NULL && has_query[i]};
+		           has_query != NULL && has_query[i], may_share};
 
 		g_ptr_array_add(list, g_memdup2(&tap, sizeof(tap)));
 	}
 	list = atomic_exchange(&taps_in_use, list);
 	if (list != NULL)
 		vmq_retire(list, (GDestroyNotify) g_ptr_array_unref);
+}
+
+void
+vmq_taps_set(const VmqTap *taps, unsigned n)
+{
+	set_taps(taps, NULL, NULL, n, false);
+}
+
+void
+vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, const bool *has_query,
+                       unsigned n)
+{
+	set_taps(taps, excluded, has_query, n, true);
 }
 
 void
@@ -281,37 +289,87 @@ note_loss(const Tap *tap, const VmqMsg *msg, VmqReason reason)
 		trace_decision(tap->topic, "dropped", msg, msg->qos, why);
 }
 
-bool
-taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg *copy))
+/* Returns a new array of the taps that want the message, or NULL if none does. */
+static GPtrArray *
+find_taps(const VmqMsg *msg)
 {
-	static const VmqClient nobody;
-	const GPtrArray       *list = taps_in_use;
-	Buf                    properties = {0};
-	bool                   is_taken = false;
+	const GPtrArray *list = taps_in_use;
+	GPtrArray       *found = NULL;
 
 	for (guint i = 0; i < list->len; i++) {
-		const Tap *tap = list->pdata[i];
-
-		if (!wants(tap, msg))
+		if (!wants(list->pdata[i], msg))
 			continue;
-		if (buf_size(&properties) == 0)
-			properties = make_properties(msg, client != NULL ? client : &nobody);
-
-		VmqDraft draft = {.topic = vmq_bytes(tap->topic),
-		                  .payload = msg_payload(msg),
-		                  .properties = buf_bytes(&properties),
-		                  .expiry_s = VMQ_NO_EXPIRY,
-		                  .qos = MAX(msg->qos, 1),
-		                  .publisher = msg->publisher};
-		g_autoptr(VmqMsg) copy = vmq_msg_new_copy(&draft, msg);
-		VmqReason reason = route(copy);
-
-		if (reason == VMQ_REASON_SUCCESS)
-			is_taken = true;
-		else
-			note_loss(tap, msg, reason);
+		if (found == NULL)
+			found = g_ptr_array_sized_new(list->len - i);
+		g_ptr_array_add(found, list->pdata[i]);
 	}
-	if (buf_size(&properties) > 0)
-		worker_give_buf(worker_here(), &properties);
+	return found;
+}
+
+/*
+ * Sets `receivers` to those of a tap. Returns whether they can take a copy that has the topic of
+ * another tap, which is so if the export's own session is the only one. In a cluster no copy is
+ * shared, because nodes route by the topic, and a session can move at any time.
+ */
+static bool
+match_tap(const Tap *tap, Matches *receivers)
+{
+	router_match(core.router, vmq_bytes(tap->topic), 0, receivers);
+	return tap->may_share && core.node_id == NULL && receivers->n == 1 &&
+	       receivers->n_groups == 0 && receivers->n_ids == 0;
+}
+
+/*
+ * Sets `receivers` to those of the tap `first`, and of the following taps that share its copy.
+ * Returns the index of the next tap that needs a copy.
+ */
+static guint
+find_receivers(const GPtrArray *taps, guint first, Matches *receivers)
+{
+	Matches next = {0};
+	guint   end = first + 1;
+
+	if (!match_tap(taps->pdata[first], receivers))
+		return end;
+	for (; end < taps->len && match_tap(taps->pdata[end], &next); end++)
+		*matches_extend(receivers, 1) = next.items[0];
+	matches_merge(receivers);
+	matches_free(&next);
+	return end;
+}
+
+bool
+taps_copy(const VmqMsg *msg, const VmqClient *client, TapRoute route)
+{
+	static const VmqClient nobody;
+	g_autoptr(GPtrArray) taps = find_taps(msg);
+
+	if (taps == NULL)
+		return false;
+
+	Buf     properties = make_properties(msg, client != NULL ? client : &nobody);
+	Matches receivers = {0};
+	bool    is_taken = false;
+
+	for (guint first = 0, end; first < taps->len; first = end) {
+		const Tap *tap = taps->pdata[first];
+		VmqDraft   draft = {.topic = vmq_bytes(tap->topic),
+		                    .payload = msg_payload(msg),
+		                    .properties = buf_bytes(&properties),
+		                    .expiry_s = VMQ_NO_EXPIRY,
+		                    .qos = MAX(msg->qos, 1),
+		                    .publisher = msg->publisher};
+		g_autoptr(VmqMsg) copy = vmq_msg_new_copy(&draft, msg);
+
+		end = find_receivers(taps, first, &receivers);
+
+		VmqReason reason = route(copy, &receivers);
+
+		is_taken |= reason == VMQ_REASON_SUCCESS;
+		for (guint i = first; i < end && reason != VMQ_REASON_SUCCESS; i++)
+			note_loss(taps->pdata[i], msg, reason);
+	}
+	matches_free(&receivers);
+	worker_give_buf(worker_here(), &properties);
 	return is_taken;
 }

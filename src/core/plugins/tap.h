@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/message/message.h"
+#include "route/matches.h"
 
 #include <stdatomic.h>
 
@@ -16,6 +17,7 @@ typedef struct {
 	char  *topic; /* "$export/NAME" */
 	char **filters, **excluded;
 	bool   has_query;
+	bool   may_share; /* its reader ignores the topic of a copy: see <internal/tap.h> */
 } Tap;
 
 /* Of Tap. It is valid until the end of the turn. NULL: no plugin has ever set any. */
@@ -39,8 +41,11 @@ bool tap_owns_filter(const char *filter);
 
 bool taps_hold_clients(void);
 
-/* These two need taps_exist(). `route` delivers a copy; the result is whether one has succeeded. */
+/* Delivers a copy to `receivers`, which are as router_match() leaves them. */
+typedef VmqReason (*TapRoute)(VmqMsg *copy, Matches *receivers);
+
+/* These two need taps_exist(). taps_copy() returns whether `route` has succeeded for a copy. */
 bool taps_want(const VmqMsg *msg);
-bool taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg *copy));
+bool taps_copy(const VmqMsg *msg, const VmqClient *client, TapRoute route);
 
 void taps_reset(void); /* after the workers have ended */
