@@ -9,7 +9,7 @@ libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/container.h src/base/control_group.c src/base/control_group.h \
 	src/base/hash.c src/base/hash.h \
 	src/base/loopback.c include/internal/loopback.h \
-	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
+	src/base/log.c src/base/log.h src/base/log_record.h src/base/metrics.c src/base/metrics.h \
 	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h \
 	src/base/numbers.h src/base/rate.h $(READER_FILES)
 libbase_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)

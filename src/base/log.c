@@ -2,6 +2,7 @@
 /* log.c - writes the log to standard error */
 #include "base/log.h"
 
+#include "base/log_record.h"
 #include "base/quote.h"
 
 #include <fcntl.h>
@@ -337,11 +338,32 @@ static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
 		atomic_fetch_add(&n_lost, 1);
 }
 
+static _Thread_local GPtrArray *recorded_warnings;
+
+void
+log_record_warnings(GPtrArray *warnings)
+{
+	recorded_warnings = warnings;
+}
+
+void
+log_repeat_warnings(const GPtrArray *warnings)
+{
+	for (unsigned i = 0; i < warnings->len; i += 2)
+		vmq_warn(warnings->pdata[i], "%s", (const char *) warnings->pdata[i + 1]);
+}
+
 void
 vmq_log(VmqLogLevel level, const char *area, const char *format, ...)
 {
 	va_list args;
 
+	if (level == VMQ_LOG_WARN && recorded_warnings != NULL) {
+		va_start(args, format);
+		g_ptr_array_add(recorded_warnings, g_strdup(area));
+		g_ptr_array_add(recorded_warnings, g_strdup_vprintf(format, args));
+		va_end(args);
+	}
 	if (!is_wanted(level))
 		return;
 	va_start(args, format);

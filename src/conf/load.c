@@ -5,6 +5,7 @@
 #include "conf/foreign.h"
 #include "conf/yaml.h"
 
+#include <internal/parsed_files.h>
 #include <internal/text.h>
 #include <vibemq/log.h>
 
@@ -78,14 +79,27 @@ read_file(const char *path, GPtrArray *strays, GError **error)
 }
 
 VmqConf *
-vmq_conf_load(const char *path, const VmqOption *options, GError **error)
+vmq_conf_parse(const VmqText *text, const char *path, const VmqOption *options, GError **error)
 {
-	g_autoptr(VmqText) text = load_text(path, YAML_LARGE_BYTES, error);
-	g_autoptr(VmqConf) root = text != NULL ? parse(text, path, YAML_LARGE_NODES, error) : NULL;
+	if (vmq_text_get_raw(text).size > YAML_LARGE_BYTES) {
+		g_set_error(error, CONF_ERROR, 0, "%s: it is larger than %d MiB", path,
+		            YAML_LARGE_BYTES >> 20);
+		return NULL;
+	}
+
+	g_autoptr(VmqConf) root = parse(text, path, YAML_LARGE_NODES, error);
 
 	if (root == NULL || !conf_check(root, options, error))
 		return NULL;
 	return g_steal_pointer(&root);
+}
+
+VmqConf *
+vmq_conf_load(const char *path, const VmqOption *options, GError **error)
+{
+	g_autoptr(VmqText) text = load_text(path, YAML_LARGE_BYTES, error);
+
+	return text != NULL ? vmq_conf_parse(text, path, options, error) : NULL;
 }
 
 /* ---- conf.d ---- */
