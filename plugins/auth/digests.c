@@ -88,59 +88,6 @@ describe_passwords(const Policy *policy)
 	               : NULL;
 }
 
-/* `known` has the digest of each Rights of the ACL. */
-static char *
-digest_roles(GHashTable *known, const GPtrArray *roles)
-{
-	g_autoptr(GPtrArray) texts = g_ptr_array_new();
-
-	for (unsigned i = 0; i < roles->len; i++)
-		g_ptr_array_add(texts, g_hash_table_lookup(known, roles->pdata[i]));
-	return vmq_digest_set(texts);
-}
-
-static char *
-describe_acl(const Acl *acl)
-{
-	g_autoptr(GHashTable) known = g_hash_table_new_full(NULL, NULL, NULL, g_free);
-	g_autoptr(GPtrArray) lines = new_texts();
-	GString       *text = g_string_new(acl->is_tolerant ? "tolerant" : "strict");
-	GHashTableIter iter;
-	gpointer       name, value;
-
-	for (unsigned i = 0; i < acl->all->len; i++) {
-		const Rights *rights = acl->all->pdata[i];
-		GString      *lists = g_string_new(NULL);
-
-		append_taken(lists, vmq_digest_set(rights->publish));
-		append_taken(lists, vmq_digest_set(rights->subscribe));
-		append_taken(lists, vmq_digest_set(rights->deny));
-		g_hash_table_insert(known, acl->all->pdata[i], g_string_free(lists, FALSE));
-	}
-	for (g_hash_table_iter_init(&iter, acl->roles);
-	     g_hash_table_iter_next(&iter, &name, &value);)
-		g_ptr_array_add(
-			lines, g_strconcat("role ", g_hash_table_lookup(known, value), name, NULL));
-	for (g_hash_table_iter_init(&iter, acl->users);
-	     g_hash_table_iter_next(&iter, &name, &value);) {
-		g_autofree char *roles = digest_roles(known, value);
-
-		g_ptr_array_add(lines, g_strconcat("user ", roles, name, NULL));
-	}
-	for (unsigned i = 0; i < acl->prefixes->len; i++) {
-		const AclPrefix *prefix = &g_array_index(acl->prefixes, AclPrefix, i);
-		g_autofree char *roles = digest_roles(known, prefix->roles);
-
-		g_ptr_array_add(lines, g_strconcat("prefix ", roles, prefix->text, NULL));
-	}
-	append_taken(text, vmq_digest_set(lines));
-	append_taken(text, digest_roles(known, acl->anonymous));
-	append_taken(text, digest_roles(known, acl->authenticated));
-	if (acl->patterns != NULL)
-		g_string_append(text, g_hash_table_lookup(known, acl->patterns));
-	return g_string_free(text, FALSE);
-}
-
 /*
  * `texts` describes the common policy, and then those of listeners. An element is NULL for "none".
  * The addresses of listeners are the node's own, so their policies count as a set, each with
@@ -197,11 +144,7 @@ digests_tell(const Settings *settings, const VmqConf *conf)
 			of_logins,
 			describe_logins(policy, policy_names_users(own) ? own : conf, hosts));
 		g_ptr_array_add(of_passwords, describe_passwords(policy));
-		if (i > 0 && policy->acl == settings->policy->acl)
-			g_ptr_array_add(of_acls, g_strdup(of_acls->pdata[0]));
-		else
-			g_ptr_array_add(of_acls,
-			                policy->has_acl ? describe_acl(policy->acl) : NULL);
+		g_ptr_array_add(of_acls, g_strdup(policy->acl_digest));
 	}
 
 	g_autofree char *all_logins = join_policies(of_logins, conf);

@@ -43,6 +43,7 @@ libauth_la_SOURCES = \
 	plugins/auth/postgresql/pg_rows.c plugins/auth/postgresql/pg_rows.h \
 	plugins/auth/postgresql/postgresql.c plugins/auth/postgresql/postgresql.h \
 	plugins/auth/rights/acl.c plugins/auth/rights/acl.h \
+	plugins/auth/rights/acl_digest.c plugins/auth/rights/acl_digest.h \
 	plugins/auth/rights/acl_file.c plugins/auth/rights/acl_file.h \
 	plugins/auth/rights/filter.c plugins/auth/rights/filter.h \
 	plugins/auth/rights/login_rights.c plugins/auth/rights/login_rights.h \

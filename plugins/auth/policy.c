@@ -2,13 +2,15 @@
 #include "policy.h"
 
 #include "common/file.h"
+#include "password/users.h"
+#include "postgresql/postgresql.h"
+#include "rights/acl_digest.h"
 #include "service/http.h"
 #include "service/http_options.h"
 #include "service/http_rights.h"
-#include "postgresql/postgresql.h"
 #include "token/tokens.h"
-#include "password/users.h"
 
+#include <internal/parsed_files.h>
 #include <vibemq/log.h>
 
 const VmqOption policy_source_options[] = {
@@ -30,6 +32,98 @@ const VmqOption policy_source_options[] = {
 
 const char *const policy_combinations[] = {"both", "either", NULL};
 
+/* These also hold all that takes a pass over the users, so that no worker has to compute it. */
+typedef struct {
+	Passwd  *passwd;
+	uint64_t digest;
+	Decoys   decoys;
+} PasswordFile;
+
+typedef struct {
+	Acl  *acl;
+	char *digest;
+} AclFile;
+
+static void *
+parse_password_file(VmqText *text, G_GNUC_UNUSED const char *path, GError **error)
+{
+	Passwd *passwd = passwd_read(text, error);
+
+	if (passwd == NULL)
+		return NULL;
+
+	PasswordFile *file = g_new0(PasswordFile, 1);
+
+	file->passwd = passwd;
+	file->digest = passwd_digest_users(passwd);
+	passwd_add_decoys(passwd, &file->decoys);
+	return file;
+}
+
+static void
+free_password_file(void *data)
+{
+	PasswordFile *file = data;
+
+	passwd_free(file->passwd);
+	decoys_clear(&file->decoys);
+	g_free(file);
+}
+
+static void *
+parse_acl_file(VmqText *text, const char *path, GError **error)
+{
+	Acl *acl = acl_parse(text, path, error);
+
+	return acl != NULL ? g_memdup2(&(AclFile){acl, acl_digest(acl)}, sizeof(AclFile)) : NULL;
+}
+
+static void
+free_acl_file(void *data)
+{
+	AclFile *file = data;
+
+	acl_free(file->acl);
+	g_free(file->digest);
+	g_free(file);
+}
+
+static const VmqFileFormat password_format = {parse_password_file, free_password_file};
+static const VmqFileFormat acl_format = {parse_acl_file, free_acl_file};
+
+/* Returns the parsed file, which lives as long as the policy; or NULL with `error`. */
+static const void *
+use_file(Policy *policy, const VmqFileFormat *format, const char *path, GError **error)
+{
+	VmqParsedFile *file = vmq_parsed_file_get(format, path, error);
+
+	if (file == NULL)
+		return NULL;
+	g_ptr_array_add(policy->files, file);
+	return vmq_parsed_file_get_value(file);
+}
+
+/* Leaves out what policy_load() refuses to open, such as a pipe. */
+static void
+list_file(const VmqConf *conf, const char *key, const VmqFileFormat *format)
+{
+	g_autoptr(GError) error = NULL;
+
+	if (vmq_conf_has(conf, key) && file_check(conf, key, "", &error))
+		vmq_parsed_files_add(format, vmq_conf_get_string(conf, key));
+}
+
+void
+policy_list_files(const VmqConf *conf)
+{
+	const VmqConf *sources = vmq_conf_get(conf, "sources");
+
+	list_file(conf, "users", &password_format);
+	for (unsigned i = 0; sources != NULL && i < vmq_conf_length(sources); i++)
+		list_file(vmq_conf_at(sources, i), "users", &password_format);
+	list_file(conf, "acl", &acl_format);
+}
+
 static void
 append(Policy *policy, Source *source, CheckedBy kind)
 {
@@ -46,19 +140,23 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 	if (!file_check(conf, "users", "\"vibemq-passwd -c FILE USER\" creates it", error))
 		return false;
 
-	Passwd *passwd = passwd_load(vmq_conf_get_string(conf, "users"), error);
+	const PasswordFile *file =
+		use_file(policy, &password_format, vmq_conf_get_string(conf, "users"), error);
 
-	if (passwd == NULL)
+	if (file == NULL)
 		return false;
+
+	const Passwd *passwd = file->passwd;
+
 	if (passwd_get_doubt(passwd) != NULL)
 		vmq_warn("auth", "%s", passwd_get_doubt(passwd));
 	if (policy->scram == NULL)
 		policy->scram = passwd;
 	policy->has_password_file = true;
-	policy->users_digest = policy->users_digest * 31 + passwd_digest_users(passwd);
+	policy->users_digest = policy->users_digest * 31 + file->digest;
 	policy->n_users += passwd_count(passwd);
 	policy->has_users |= passwd_count(passwd) > 0;
-	passwd_add_decoys(passwd, &policy->decoys);
+	decoys_add_all(&policy->decoys, &file->decoys);
 	append(policy, users_new(passwd, &policy->decoys, passwords), CHECKED_BY_FILE);
 	return true;
 }
@@ -185,6 +283,25 @@ add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckL
 	return true;
 }
 
+/* `path` may be NULL. */
+static bool
+add_acl(Policy *policy, const char *path, GError **error)
+{
+	if (path == NULL) {
+		policy->acl = policy->empty_acl = acl_new();
+		return true;
+	}
+
+	const AclFile *file = use_file(policy, &acl_format, path, error);
+
+	if (file == NULL)
+		return false;
+	policy->has_acl = true;
+	policy->acl = file->acl;
+	policy->acl_digest = file->digest;
+	return true;
+}
+
 bool
 policy_names_users(const VmqConf *conf)
 {
@@ -205,6 +322,7 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	const VmqConf *of_acl = vmq_conf_has(conf, "acl") ? conf : common;
 	const char    *acl = vmq_conf_get_string(of_acl, "acl");
 
+	policy->files = g_ptr_array_new_with_free_func(vmq_parsed_file_unref);
 	policy->sources = g_ptr_array_new_with_free_func(source_free);
 	policy->allow_anonymous = vmq_conf_get_bool(
 		vmq_conf_has(conf, "allow_anonymous") ? conf : common, "allow_anonymous");
@@ -223,9 +341,7 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 		add_accounts(policy, passwords);
 	if (conf != common && vmq_conf_get_bool(conf, "allow_unknown_users"))
 		add_unknown_users(policy);
-	policy->has_acl = acl != NULL;
-	policy->acl = acl != NULL ? acl_load(acl, error) : acl_new();
-	return policy->acl != NULL ? g_steal_pointer(&policy) : NULL;
+	return add_acl(policy, acl, error) ? g_steal_pointer(&policy) : NULL;
 }
 
 void
@@ -234,7 +350,8 @@ policy_free(Policy *policy)
 	if (policy == NULL)
 		return;
 	g_ptr_array_unref(policy->sources);
-	acl_free(policy->acl);
+	g_ptr_array_unref(policy->files);
+	acl_free(policy->empty_acl);
 	decoys_clear(&policy->decoys);
 	g_free(policy);
 }

@@ -24,7 +24,8 @@ typedef struct {
 	unsigned
 		rights_at; /* 1 + the index of the first source whose tokens have rights; 0: none */
 	unsigned accounts_at; /* the same for the users of accounts.h */
-	Acl          *acl;
+	const Acl    *acl;
+	const char   *acl_digest; /* NULL without has_acl */
 	bool          has_acl; /* false: a client may do everything, unless a token limits it */
 	bool          allow_anonymous;
 	bool          asks_anonymous; /* the service decides on clients without a user name */
@@ -35,6 +36,9 @@ typedef struct {
 	bool takes_name_tokens, takes_password_tokens; /* one of its sources does */
 
 	Decoys decoys; /* of its password files */
+
+	GPtrArray *files;     /* of VmqParsedFile, which own its users and its ACL */
+	Acl       *empty_acl; /* `acl` without has_acl; else NULL */
 } Policy;
 
 /* The options of a section from which a policy is read. */
@@ -83,6 +87,9 @@ extern const char *const policy_combinations[];
 Policy *policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
                     const CheckLimits *limits, GError **error);
 void    policy_free(Policy *policy); /* accepts NULL */
+
+/* Calls vmq_parsed_files_add() for the files that the section itself names. */
+void policy_list_files(const VmqConf *conf);
 
 /* Whether the section says where users come from. */
 bool policy_names_users(const VmqConf *conf);

@@ -151,6 +151,16 @@ settings_load(const VmqConf *conf, const Settings *old, GError **error)
 }
 
 void
+settings_list_files(const VmqConf *conf)
+{
+	const VmqConf *list = vmq_conf_get(conf, "listeners");
+
+	policy_list_files(conf);
+	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++)
+		policy_list_files(vmq_conf_at(list, i));
+}
+
+void
 settings_free(void *data)
 {
 	Settings *settings = data;

@@ -30,6 +30,9 @@ extern const VmqOption settings_options[];
  */
 Settings *settings_load(const VmqConf *conf, const Settings *old, GError **error);
 
+/* A VmqListFilesFunc, for the password files and ACL files. */
+void settings_list_files(const VmqConf *conf);
+
 /* Whether the listeners exist that the section names. Only in on_check. */
 bool settings_check_listeners(const VmqConf *conf, GError **error);
 

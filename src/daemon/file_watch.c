@@ -16,7 +16,7 @@ typedef struct {
 } Look;
 
 static struct {
-	bool (*reload)(GError **error);
+	void (*reload)(void);
 	VmqTimer *timer; /* NULL: it has not started, or has stopped */
 	unsigned  interval_ms;
 	int64_t   read_us;
@@ -63,7 +63,6 @@ take_first_look(const Look *look)
 static void
 take_look(const Look *look)
 {
-	g_autoptr(GError) error = NULL;
 	bool     is_steady = are_equal(watch.last, look->marks);
 	unsigned i = 0;
 
@@ -82,7 +81,7 @@ take_look(const Look *look)
 	/* Also if it fails: only another change can help. */
 	g_strfreev(watch.loaded);
 	watch.loaded = g_strdupv(look->marks);
-	watch.reload(&error);
+	watch.reload();
 }
 
 static void
@@ -133,7 +132,7 @@ file_watch_note_reading(void)
 }
 
 void
-file_watch_apply(const Settings *settings, bool (*reload)(GError **error))
+file_watch_apply(const Settings *settings, void (*reload)(void))
 {
 	unsigned n = vmq_conf_length(settings->watch_files);
 	g_auto(GStrv) paths = g_new0(char *, n + 1);

@@ -16,6 +16,6 @@
 void file_watch_note_reading(void);
 
 /* For the start and each reload. reload() reports its own errors. */
-void file_watch_apply(const Settings *settings, bool (*reload)(GError **error));
+void file_watch_apply(const Settings *settings, void (*reload)(void));
 
 void file_watch_stop(void); /* before offload_stop() */

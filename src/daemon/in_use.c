@@ -237,6 +237,12 @@ in_use_begin(const char *path, GError **error)
 	return conf;
 }
 
+GHashTable *
+in_use_get_pending_files(void)
+{
+	return pending.tree != NULL ? pending.files : NULL;
+}
+
 void
 in_use_end(const VmqConf *conf)
 {

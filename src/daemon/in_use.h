@@ -15,6 +15,9 @@
 /* Begins a start or a reload. As conf_load_all(), but a start uses what was passed on, if anything. */
 VmqConf *in_use_begin(const char *path, GError **error);
 
+/* Until its end: the table that it has given to text_use_files(), or NULL. */
+GHashTable *in_use_get_pending_files(void);
+
 /* Ends it. `conf` is that tree, now checked and applied; NULL: it was refused. The first one must stay. */
 void in_use_end(const VmqConf *conf);
 

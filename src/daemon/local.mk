@@ -20,6 +20,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/relief.c src/daemon/relief.h \
 	src/daemon/reload_guard.c src/daemon/reload_guard.h \
 	src/daemon/reload_health.c src/daemon/reload_health.h \
+	src/daemon/reload_queue.c src/daemon/reload_queue.h \
 	src/daemon/signals.c src/daemon/signals.h \
 	src/daemon/stranded.c src/daemon/stranded.h \
 	src/daemon/version.h \

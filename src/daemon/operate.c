@@ -4,6 +4,8 @@
 
 #include "base/log.h"
 #include "conf/conf.h"
+#include "control/common/answer.h"
+#include "control/common/confirm.h"
 #include "control/common/facts.h"
 #include "control/control.h"
 #include "control/health/health.h"
@@ -16,6 +18,7 @@
 #include "daemon/drain.h"
 #include "daemon/file_watch.h"
 #include "daemon/reload_health.h"
+#include "daemon/reload_queue.h"
 #include "daemon/version.h"
 #include "net/conn.h"
 #include "net/listener/listener.h"
@@ -26,7 +29,7 @@
 #include <errno.h>
 #include <sys/resource.h>
 
-#include <vibemq/control.h>
+#include <internal/control.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
@@ -152,22 +155,46 @@ run_counters(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 /* ---- changes ---- */
 
+typedef struct {
+	Reload   *reload; /* NULL: it was not requested yet */
+	VmqSaving saving;
+} ReloadCommand;
+
+static void
+clear_reload_command(void *command)
+{
+	reload_queue_unref(((ReloadCommand *) command)->reload);
+}
+
 static VmqAnswerState
 run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	g_autoptr(GError) error = NULL;
+	ReloadCommand *command =
+		vmq_request_get_state(request, sizeof(*command), clear_reload_command);
 
 	(void) unused;
-	(void) request;
 	(void) position;
-	if (broker->reload(&error)) {
-		vmq_answer_line(answer, "reloaded");
-		vmq_answer_text(answer, "configuration", "reloaded");
-		vmq_answer_text(answer, "state", broker->get_state());
-		reload_health_put_warnings(answer);
-	} else {
-		vmq_answer_error(answer, "the old configuration stays in use: %s", error->message);
+	if (command->reload == NULL) {
+		reload_queue_request();
+		command->reload = reload_queue_ref_last();
 	}
+
+	const Reload *reload = command->reload;
+
+	if (!reload->is_done)
+		return VMQ_ANSWER_LATER;
+	if (reload->error != NULL)
+		vmq_answer_error(answer, "the old configuration stays in use: %s",
+		                 reload->error->message);
+	else if (reload->has_written &&
+	         confirm_await_journal(&command->saving, answer) == VMQ_ANSWER_LATER)
+		return VMQ_ANSWER_LATER;
+	if (answer->has_error)
+		return VMQ_ANSWER_DONE;
+	vmq_answer_line(answer, "reloaded");
+	vmq_answer_text(answer, "configuration", "reloaded");
+	vmq_answer_text(answer, "state", broker->get_state());
+	reload_health_put_warnings(answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -187,6 +214,14 @@ run_drain(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 		                 rate);
 		return VMQ_ANSWER_DONE;
 	}
+
+	/* A reload ends a drain, so those that were requested earlier must be done first. */
+	void **earlier = vmq_request_get_slot(request, reload_queue_unref);
+
+	if (*earlier == NULL)
+		*earlier = reload_queue_ref_last();
+	if (*earlier != NULL && !((const Reload *) *earlier)->is_done)
+		return VMQ_ANSWER_LATER;
 	broker->drain((unsigned) per_second);
 	vmq_answer_line(answer, "draining");
 	vmq_answer_number(answer, "clients", count_clients());
@@ -309,7 +344,7 @@ operate_apply(const Settings *settings)
 		g_array_append_val(listeners, listener);
 	}
 	rights_renew(listeners);
-	file_watch_apply(settings, broker->reload);
+	file_watch_apply(settings, reload_queue_request);
 }
 
 void

@@ -12,7 +12,6 @@ typedef struct {
 	const char *(*get_state)(
 		void); /* "ready", "draining", "stopping", "waiting for " and a reason */
 	const char *(*get_state_code)(void); /* the same for programs; see vibemqctl(1) */
-	bool (*reload)(GError **error);
 	void (*drain)(unsigned per_second);
 } Operations;
 

@@ -72,6 +72,12 @@ reload_health_begin(void)
 	text_list_replaced(replaced);
 }
 
+GPtrArray *
+reload_health_get_replaced(void)
+{
+	return replaced;
+}
+
 /* Logs the warning `code`, and keeps it. Without names, it removes that warning. */
 static void
 set_warning(const char *code, const char *introduction, const GPtrArray *names, const char *end)

@@ -17,6 +17,9 @@ void reload_health_start(bool is_stand_in);
 /* Call it before a reload reads its first file. */
 void reload_health_begin(void);
 
+/* Until reload_health_end(): the array that it has given to text_list_replaced(). */
+GPtrArray *reload_health_get_replaced(void);
+
 /*
  * Call it after in_use_end(). It logs the warnings. `unchanged` has the names of what only a restart
  * can change. If the reload has failed, `error` is set, and its message may be extended.

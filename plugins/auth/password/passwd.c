@@ -192,8 +192,8 @@ prepare_mocks(Passwd *passwd)
 		g_checksum_get_digest(sum, passwd->secret, &size);
 }
 
-static Passwd *
-read_lines(VmqText *text, GError **error)
+Passwd *
+passwd_read(VmqText *text, GError **error)
 {
 	g_autoptr(Passwd) passwd = g_new0(Passwd, 1);
 
@@ -220,15 +220,7 @@ passwd_parse(VmqBytes content, const char *path, GError **error)
 {
 	g_autoptr(VmqText) text = vmq_text_new(content, path, VMQ_TEXT_PLAIN, error);
 
-	return text != NULL ? read_lines(text, error) : NULL;
-}
-
-Passwd *
-passwd_load(const char *path, GError **error)
-{
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, VMQ_TEXT_MAX_BYTES, error);
-
-	return text != NULL ? read_lines(text, error) : NULL;
+	return text != NULL ? passwd_read(text, error) : NULL;
 }
 
 void

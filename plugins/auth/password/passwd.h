@@ -14,6 +14,7 @@
 #include "password/decoys.h"
 #include "password/scram.h"
 
+#include <vibemq/text.h>
 #include <vibemq/types.h>
 
 typedef struct Passwd Passwd;
@@ -40,7 +41,7 @@ uint32_t passwd_read_first_digest(const char *line, const char *hash);
  * NULL with file and line in `error`. The message never quotes what follows the colon, because it might
  * be a password.
  */
-Passwd *passwd_load(const char *path, GError **error);
+Passwd *passwd_read(VmqText *text, GError **error);
 Passwd *passwd_parse(VmqBytes content, const char *path, GError **error);
 void    passwd_free(Passwd *passwd); /* accepts NULL */
 

@@ -12,7 +12,7 @@
 
 typedef struct {
 	Source  source;
-	Passwd *passwd; /* NULL: the users are those of accounts.h */
+	const Passwd *passwd; /* NULL: the users are those of accounts.h */
 	Checks *checks;
 
 	const Decoys *of_files;
@@ -254,14 +254,11 @@ on_refuse(Source *source, VmqConnect *connect, VmqTicket ticket)
 static void
 on_free(Source *source)
 {
-	Users *users = (Users *) source;
-
-	passwd_free(users->passwd);
-	g_free(users);
+	g_free(source);
 }
 
 Source *
-users_new(Passwd *passwd, const Decoys *of_files, Checks *checks)
+users_new(const Passwd *passwd, const Decoys *of_files, Checks *checks)
 {
 	Users *users = g_new0(Users, 1);
 

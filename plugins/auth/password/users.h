@@ -7,10 +7,10 @@
 #include "common/source.h"
 
 /*
- * Takes over `passwd`; NULL stands for the accounts. Passwords are checked by `checks`, which must live
+ * A `passwd` of NULL stands for the accounts. Passwords are checked by `checks`. Both must live
  * longer. So must `of_files`, the decoys of all password files that are asked beside this source.
  */
-Source *users_new(Passwd *passwd, const Decoys *of_files, Checks *checks);
+Source *users_new(const Passwd *passwd, const Decoys *of_files, Checks *checks);
 
 /*
  * VmqOperators.check() for a user of accounts.h. With `why_not`, a static string for the log, the user need

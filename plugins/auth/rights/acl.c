@@ -13,7 +13,7 @@ clear_prefix(void *data)
 Acl *
 acl_new(void)
 {
-	Acl *acl = g_atomic_rc_box_new0(Acl);
+	Acl *acl = g_new0(Acl, 1);
 
 	acl->all = g_ptr_array_new_with_free_func(rights_free);
 	acl->users = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
@@ -26,30 +26,18 @@ acl_new(void)
 	return acl;
 }
 
-Acl *
-acl_ref(Acl *acl)
+void
+acl_free(Acl *acl)
 {
-	return g_atomic_rc_box_acquire(acl);
-}
-
-static void
-clear(void *data)
-{
-	Acl *acl = data;
-
+	if (acl == NULL)
+		return;
 	g_ptr_array_unref(acl->anonymous);
 	g_ptr_array_unref(acl->authenticated);
 	g_array_unref(acl->prefixes);
 	g_hash_table_unref(acl->users);
 	g_hash_table_unref(acl->roles);
 	g_ptr_array_unref(acl->all);
-}
-
-void
-acl_free(Acl *acl)
-{
-	if (acl != NULL)
-		g_atomic_rc_box_release_full(acl, clear);
+	g_free(acl);
 }
 
 Rights *

@@ -37,8 +37,7 @@ typedef struct {
 } Acl;
 
 Acl *acl_new(void);      /* without any rights */
-Acl *acl_ref(Acl *acl);
-void acl_free(Acl *acl); /* drops a reference; accepts NULL */
+void acl_free(Acl *acl); /* accepts NULL */
 
 /* New Rights without filters, which belong to the Acl. */
 Rights *acl_add_rights(Acl *acl);

@@ -4,11 +4,10 @@
 
 #include "rights/acl.h"
 
+#include <vibemq/text.h>
+
 /*
- * The content tells which form the file has. NULL with `error`, which begins with file:line.
- *
- * A large file takes seconds. So until acl_forget_files(), a file with the same path and content gives the
- * same Acl, and no more warnings: to each listener, and to the reload after its check. Control thread.
+ * The content tells which form the file has. NULL with `error`, which begins with file:line. Logs warnings
+ * about rules that hardly mean what they say. Threads: any.
  */
-Acl *acl_load(const char *path, GError **error);
-void acl_forget_files(void);
+Acl *acl_parse(const VmqText *text, const char *path, GError **error);

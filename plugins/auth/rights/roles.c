@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "rights/roles.h"
 
+#include <internal/parsed_files.h>
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
 
@@ -191,9 +192,9 @@ read_all(Reader *reader, const VmqConf *conf, const char *key,
 }
 
 Acl *
-roles_load(const char *path, GError **error)
+roles_parse(const VmqText *text, const char *path, GError **error)
 {
-	g_autoptr(VmqConf) conf = vmq_conf_load(path, acl_options, error);
+	g_autoptr(VmqConf) conf = vmq_conf_parse(text, path, acl_options, error);
 
 	if (conf == NULL)
 		return NULL;

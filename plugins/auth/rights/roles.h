@@ -4,6 +4,8 @@
 
 #include "rights/acl.h"
 
+#include <vibemq/text.h>
+
 /* Regular expressions for what other brokers have in filters. A denial with it would deny nothing. */
 #define ROLES_STAR        "[*](/|$)"
 #define ROLES_STAR_ADVICE "* is no wildcard in MQTT: write + for one level, and # for all below"
@@ -15,4 +17,4 @@
 const char *roles_find_doubt(const char *filter);
 
 /* NULL with file:line:column in `error`. */
-Acl *roles_load(const char *path, GError **error);
+Acl *roles_parse(const VmqText *text, const char *path, GError **error);
