@@ -4,6 +4,7 @@
  *
  * Gives what a test wrote, and the table's default for what it left out.
  */
+#include <internal/parsed_files.h>
 #include <vibemq/conf.h>
 
 #include <stdio.h>
@@ -158,6 +159,13 @@ vmq_conf_load(const char *path, const VmqOption *options, GError **error)
 	conf->options = options;
 	conf->nodes = g_ptr_array_new_with_free_func(g_free);
 	return conf;
+}
+
+VmqConf *
+vmq_conf_parse(G_GNUC_UNUSED const VmqText *text, const char *path, const VmqOption *options,
+               GError **error)
+{
+	return vmq_conf_load(path, options, error);
 }
 
 void

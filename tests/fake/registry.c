@@ -7,6 +7,7 @@
 
 #include <internal/digest.h>
 #include <internal/login_prediction.h>
+#include <internal/parsed_files.h>
 #include <internal/rights_service.h>
 #include <internal/section.h>
 #include <internal/service_name.h>
@@ -300,4 +301,44 @@ const char *
 vmq_next_identifying_listener(G_GNUC_UNUSED unsigned *position)
 {
 	return NULL;
+}
+
+/* Each call of vmq_parsed_file_get() parses its file. */
+struct VmqParsedFile {
+	const VmqFileFormat *format;
+	void                *value;
+};
+
+void
+vmq_parsed_files_set_lister(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED VmqListFilesFunc list)
+{
+}
+
+void
+vmq_parsed_files_add(G_GNUC_UNUSED const VmqFileFormat *format, G_GNUC_UNUSED const char *path)
+{
+}
+
+VmqParsedFile *
+vmq_parsed_file_get(const VmqFileFormat *format, const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
+	VmqParsedFile file = {format, text != NULL ? format->parse(text, path, error) : NULL};
+
+	return file.value != NULL ? g_memdup2(&file, sizeof(file)) : NULL;
+}
+
+const void *
+vmq_parsed_file_get_value(const VmqParsedFile *file)
+{
+	return file->value;
+}
+
+void
+vmq_parsed_file_unref(void *data)
+{
+	VmqParsedFile *file = data;
+
+	file->format->free(file->value);
+	g_free(file);
 }

@@ -6,6 +6,14 @@
 #include <string.h>
 
 static Acl *
+load_file(const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
+
+	return text != NULL ? acl_parse(text, path, error) : NULL;
+}
+
+static Acl *
 load(const char *text, GError **error)
 {
 	g_autofree char *dir = g_dir_make_tmp("vibemq-XXXXXX", NULL);
@@ -13,7 +21,7 @@ load(const char *text, GError **error)
 
 	ck_assert(g_file_set_contents(path, text, -1, NULL));
 
-	Acl *acl = acl_load(path, error);
+	Acl *acl = load_file(path, error);
 
 	g_unlink(path);
 	g_rmdir(dir);
@@ -26,7 +34,7 @@ load_example(void)
 	g_autofree char *path =
 		g_build_filename(g_getenv("VMQ_TOP_SRCDIR"), "plugins", "auth", "acl.yaml", NULL);
 	g_autoptr(GError) error = NULL;
-	Acl *acl = acl_load(path, &error);
+	Acl *acl = load_file(path, &error);
 
 	ck_assert_msg(acl != NULL, "%s", error != NULL ? error->message : "");
 	return acl;

@@ -196,11 +196,19 @@ START_TEST(there_is_one_decoy_for_each_cost)
 }
 END_TEST
 
+static Passwd *
+load_file(const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
+
+	return text != NULL ? passwd_read(text, error) : NULL;
+}
+
 START_TEST(a_missing_file_is_named_in_the_error)
 {
 	g_autoptr(GError) error = NULL;
 
-	ck_assert_ptr_null(passwd_load("/nowhere/passwd", &error));
+	ck_assert_ptr_null(load_file("/nowhere/passwd", &error));
 	ck_assert_ptr_nonnull(strstr(error->message, "/nowhere/passwd"));
 }
 END_TEST
@@ -222,7 +230,7 @@ START_TEST(a_file_written_by_vibemq_passwd_is_accepted)
 	              "%s", error != NULL ? error->message : "");
 	ck_assert_int_eq(status, 0);
 
-	g_autoptr(Passwd) passwd = passwd_load(file, &error);
+	g_autoptr(Passwd) passwd = load_file(file, &error);
 
 	ck_assert_msg(passwd != NULL, "%s", error != NULL ? error->message : "");
 	ck_assert(hash_verify(passwd_find(passwd, "alice"), "correct horse"));
