@@ -163,9 +163,19 @@ def a_login_whose_check_is_under_way_does_not_stay(broker):
 
 @test
 def the_session_keeps_the_messages_that_arrive_while_its_connection_ends(broker):
+    """Only a reload without password files and ACL files is applied in the turn of its signal, with the messages."""
+    del broker.auth["users"], broker.auth["acl"]
+    broker.auth["disconnect_on_password_change"] = False
+    broker.reload()
+    add(broker, "ann")
+    add(broker, "admin")
     ann, admin = resume(broker, "ann", 0), login(broker, "admin")
     ann.subscribed("a", qos=1)
-    write(broker, "passwd", "ann:%s\nadmin:%s\n" % (hash_of(PASSWORD), HASH))
+    change(broker, "user-passwd", user="ann", hash=hash_of(PASSWORD))
+    broker.await_idle()
+    ann.pinged()
+    broker.auth["disconnect_on_password_change"] = True
+    broker.write_settings()
     broker.freeze()
     broker.signal(signal.SIGHUP)
     for _ in range(20):
