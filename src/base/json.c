@@ -73,6 +73,67 @@ take_lenient_number(JsonCursor *in)
 
 /* ---- strings ---- */
 
+/* Strings are searched and copied a word at a time. */
+#define WORD  sizeof(uint64_t)
+#define ONES  (~UINT64_C(0) / 0xFF) /* 0x0101… */
+#define HIGHS (ONES * 0x80)         /* 0x8080… */
+
+/* Returns the next WORD bytes. Those behind `end` are 0. */
+static inline uint64_t
+load_word(const char *at, const char *end)
+{
+	uint64_t word = 0;
+
+	if (G_LIKELY((size_t) (end - at) >= WORD)) {
+		memcpy(&word, at, WORD);
+		return GUINT64_FROM_LE(word);
+	}
+	while (end > at)
+		word = word << 8 | (uint8_t) * --end;
+	return word;
+}
+
+/* Sets the high bit of the first byte that is less than `limit`, and of no byte before it. */
+static inline uint64_t
+mark_below(uint64_t word, uint8_t limit)
+{
+	return (word - ONES * limit) & ~word & HIGHS;
+}
+
+static inline uint64_t
+mark_equal(uint64_t word, uint8_t byte)
+{
+	return mark_below(word ^ ONES * byte, 1);
+}
+
+/* Marks what a string has only with an escape. */
+static inline uint64_t
+mark_special(uint64_t word)
+{
+	return mark_below(word, ' ') | mark_equal(word, '"') | mark_equal(word, '\\');
+}
+
+static inline size_t
+count_unmarked(uint64_t marks)
+{
+	return marks != 0 ? (size_t) __builtin_ctzll(marks) / 8 : WORD;
+}
+
+/* Writes all of `word`, and returns how many of its bytes come before the first mark. */
+static inline size_t
+copy_unmarked(char *to, uint64_t word, uint64_t marks)
+{
+	memcpy(to, &(uint64_t){GUINT64_TO_LE(word)}, WORD);
+	return count_unmarked(marks);
+}
+
+/* Whether `at` is at \" or \\, which are nearly all escapes of a string that holds JSON. */
+static inline bool
+is_simple_escape(const char *at, const char *end)
+{
+	return end - at >= 2 && at[0] == '\\' && (at[1] == '"' || at[1] == '\\');
+}
+
 static bool
 take_code_unit(JsonCursor *in, gunichar *unit)
 {
@@ -131,39 +192,75 @@ take_escape(JsonCursor *in)
 	return 0x10000 + ((high & 0x3ff) << 10 | (low & 0x3ff));
 }
 
+/* Returns the first quote, control character or rare escape from `at` on, or else `end`. */
+static const char *
+skip_ordinary(const char *at, const char *end)
+{
+	for (;;) {
+		size_t n = count_unmarked(mark_special(load_word(at, end)));
+
+		at += n;
+		if (n == WORD)
+			continue;
+		if (!is_simple_escape(at, end))
+			return at;
+		do
+			at += 2;
+		while (is_simple_escape(at, end));
+	}
+}
+
 /* Behind the opening quote. */
 static bool
 take_string(JsonCursor *in)
 {
 	uint8_t least = in->leniency & JSON_ALLOW_CONTROLS ? 1 : ' ';
 
-	for (uint8_t byte; (byte = peek(in)) != '"';) {
-		if (byte < least)
+	for (;;) {
+		in->at = skip_ordinary(in->at, in->end);
+		if (take(in, "\""))
+			return true;
+		if (peek(in) < least)
 			return fail(in, JSON_OPEN_STRING);
-		if (byte != '\\')
+		if (peek(in) != '\\')
 			in->at++;
 		else if (in->at + 1 == in->end)
 			return fail(in, JSON_BAD_ESCAPE);
 		else if (take_escape(in) == 0)
 			return false;
 	}
-	in->at++;
-	return true;
 }
 
 void
 json_unquote(GString *out, VmqBytes token)
 {
-	JsonCursor in =
-		json_cursor((VmqBytes){token.data + 1, token.size - 2}, 0, JSON_ALLOW_C_SYNTAX);
+	const char *at = (const char *) token.data + 1, *end = at + token.size - 2;
+	size_t      start = out->len;
 
-	while (in.at < in.end) {
-		if (*in.at == '\\')
-			g_string_append_unichar(out, take_escape(&in));
-		else
-			g_string_append_c(out, *in.at++);
+	/* No character is longer than its escape. */
+	char *to = g_string_set_size(out, start + token.size + WORD)->str + start;
+
+	while (at < end) {
+		uint64_t word = load_word(at, end);
+		size_t   n = copy_unmarked(to, word, mark_equal(word, '\\'));
+
+		n = MIN(n, (size_t) (end - at));
+		at += n;
+		to += n;
+		if (n == WORD)
+			continue;
+		for (; is_simple_escape(at, end); at += 2)
+			*to++ = at[1];
+		if (at == end || *at != '\\')
+			continue;
+
+		JsonCursor in = {at, end, .leniency = JSON_ALLOW_C_SYNTAX};
+
+		to += g_unichar_to_utf8(take_escape(&in), to);
 		g_assert(in.fault == JSON_VALID);
+		at = in.at;
 	}
+	g_string_truncate(out, (size_t) (to - out->str));
 }
 
 /* ---- tokens ---- */
@@ -266,22 +363,56 @@ json_fault_describe(JsonFault fault)
 	return texts[fault];
 }
 
+/* Writes the byte at *at, or the escape of the character that begins there, and advances *at. */
+static inline char *
+put_marked(char *to, const char **at, const char *end, JsonEscapes escapes)
+{
+	static const char digits[] = "0123456789abcdef";
+
+	uint8_t byte = (uint8_t) * (*at)++;
+	bool    is_control = byte < ' ' || (byte == 0x7f && escapes & JSON_ESCAPE_DEL);
+
+	if (byte == '"' || byte == '\\') {
+		*to++ = '\\';
+	} else if (byte == 0xc2 && escapes & JSON_ESCAPE_C1 && *at < end &&
+	           (uint8_t) * *at < 0xa0) {
+		byte = (uint8_t) * (*at)++;
+		is_control = true;
+	}
+	if (is_control) {
+		memcpy(to, (char[]){'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]}, 6);
+		return to + 6;
+	}
+	*to = (char) byte;
+	return to + 1;
+}
+
 void
 json_quote(GString *out, VmqBytes text, JsonEscapes escapes)
 {
-	g_string_append_c(out, '"');
-	for (size_t i = 0; i < text.size; i++) {
-		uint8_t byte = text.data[i];
+	const char *at = text.size > 0 ? (const char *) text.data : "", *end = at + text.size;
+	char        buffer[1024], *to = buffer;
 
-		if (byte == '"' || byte == '\\')
-			g_string_append_c(out, '\\');
-		if (byte < ' ' || (byte == 0x7f && escapes & JSON_ESCAPE_DEL))
-			g_string_append_printf(out, "\\u%04x", byte);
-		else if (byte == 0xc2 && escapes & JSON_ESCAPE_C1 && i + 1 < text.size &&
-		         text.data[i + 1] < 0xa0)
-			g_string_append_printf(out, "\\u%04x", text.data[++i]);
-		else
-			g_string_append_c(out, (char) byte);
+	*to++ = '"';
+	while (at < end) {
+		uint64_t word = load_word(at, end), marks = mark_special(word);
+
+		if (escapes != 0)
+			marks |= mark_equal(word, 0x7f) | mark_equal(word, 0xc2);
+
+		size_t n = copy_unmarked(to, word, marks);
+
+		at += n;
+		to += n;
+		if (n < WORD && at < end)
+			to = put_marked(to, &at, end, escapes);
+
+		/* One turn writes less than two words. */
+		if (to >= buffer + sizeof(buffer) - 2 * WORD) {
+			g_string_append_len(out, buffer, to - buffer);
+			to = buffer;
+		}
 	}
-	g_string_append_c(out, '"');
+	*to++ = '"';
+	g_string_append_len(out, buffer, to - buffer);
 }
