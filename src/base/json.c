@@ -71,6 +71,20 @@ take_lenient_number(JsonCursor *in)
 	return in->at > first || fail(in, JSON_NO_VALUE);
 }
 
+void
+json_put_integer(GString *out, int64_t value)
+{
+	char     digits[20], *end = digits + sizeof(digits), *first = end;
+	uint64_t rest = value < 0 ? -(uint64_t) value : (uint64_t) value;
+
+	do
+		*--first = (char) ('0' + rest % 10);
+	while ((rest /= 10) > 0);
+	if (value < 0)
+		*--first = '-';
+	g_string_append_len(out, first, end - first);
+}
+
 /* ---- strings ---- */
 
 /* Strings are searched and copied a word at a time. */
@@ -405,6 +419,10 @@ json_quote(GString *out, VmqBytes text, JsonEscapes escapes)
 		at += n;
 		to += n;
 		if (n < WORD && at < end)
+			to = put_marked(to, &at, end, escapes);
+
+		/* In a string that holds JSON, a quote usually follows a backslash. */
+		if (at < end && *at == '"')
 			to = put_marked(to, &at, end, escapes);
 
 		/* One turn writes less than two words. */

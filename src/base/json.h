@@ -71,6 +71,8 @@ const char *json_fault_describe(JsonFault fault);
 /* Appends the content of a name or string that a cursor has read. */
 void json_unquote(GString *out, VmqBytes token);
 
+void json_put_integer(GString *out, int64_t value);
+
 /* Control characters that JSON allows in a string, but that a terminal may act on. */
 typedef enum {
 	JSON_ESCAPE_DEL = 1 << 0, /* U+007F */
