@@ -4,17 +4,37 @@
 
 #include "strict.h"
 
+#include "base/json.h"
+
+/* A member, or else an element of an array. */
+typedef struct {
+	const char *name;
+	unsigned    index;
+} Step;
+
 typedef struct {
 	VmqHost *host;
-	GString *place; /* such as ".messages[2].qos" */
+	Step     place[4]; /* the longest is such as messages[2].user_properties[0] */
+	size_t   depth;
 	char    *why;
+
+	/* What all messages of a batch share; NULL before the first one. */
+	GArray  *message_members;
+	GString *message_value;
 } Reader;
 
 static bool G_GNUC_PRINTF(2, 3) fail(Reader *reader, const char *format, ...)
 {
-	GString *why = g_string_new(reader->place->str + 1);
+	GString *why = g_string_new(NULL);
 	va_list  arguments;
 
+	for (const Step *step = reader->place; step < reader->place + reader->depth; step++) {
+		if (step->name == NULL)
+			g_string_append_printf(why, "[%u]", step->index);
+		else
+			g_string_append_printf(why, "%s%.64s", step > reader->place ? "." : "",
+			                       step->name);
+	}
 	g_string_append(why, ": ");
 	va_start(arguments, format);
 	g_string_append_vprintf(why, format, arguments);
@@ -23,66 +43,54 @@ static bool G_GNUC_PRINTF(2, 3) fail(Reader *reader, const char *format, ...)
 	return false;
 }
 
-/* `parent` is the length of the place of the object or array. */
+/* `parent` is the depth of the object or array. */
 static void
-go_to_member(const Reader *reader, size_t parent, const char *name)
+go_to(Reader *reader, size_t parent, Step step)
 {
-	g_string_append_printf(g_string_truncate(reader->place, parent), ".%.64s", name);
-}
-
-static void
-go_to_element(const Reader *reader, size_t parent, unsigned index)
-{
-	g_string_append_printf(g_string_truncate(reader->place, parent), "[%u]", index);
-}
-
-static const char *
-get_text(JsonNode *node)
-{
-	return node != NULL && json_node_get_value_type(node) == G_TYPE_STRING
-	               ? json_node_get_string(node)
-	               : NULL;
+	g_assert(parent < G_N_ELEMENTS(reader->place));
+	reader->place[parent] = step;
+	reader->depth = parent + 1;
 }
 
 /* ---- values: each function appends the text that the command gets ---- */
 
-typedef bool (*ReadElement)(Reader *reader, JsonNode *node, GString *out);
+typedef bool (*ReadElement)(Reader *reader, const JsonItem *item, GString *out);
 
 static bool
-read_array(Reader *reader, JsonNode *node, ReadElement read, char separator, GString *out)
+read_array(Reader *reader, const JsonItem *item, ReadElement read, char separator, GString *out)
 {
-	size_t parent = reader->place->len;
+	size_t   parent = reader->depth;
+	unsigned index = 0;
 
-	if (!JSON_NODE_HOLDS_ARRAY(node))
+	if (item->type != ITEM_ARRAY)
 		return fail(reader, "this must be an array");
-	for (unsigned i = 0; i < json_array_get_length(json_node_get_array(node)); i++) {
-		go_to_element(reader, parent, i);
-		if (i > 0)
+	FOR_EACH_ITEM (element, item) {
+		go_to(reader, parent, (Step){.index = index});
+		if (index++ > 0)
 			g_string_append_c(out, separator);
-		if (!read(reader, json_array_get_element(json_node_get_array(node), i), out))
+		if (!read(reader, element, out))
 			return false;
 	}
 	return true;
 }
 
 static bool
-read_text(Reader *reader, JsonNode *node, GString *out)
+read_text(Reader *reader, const JsonItem *item, GString *out)
 {
-	if (get_text(node) == NULL)
+	if (item->type != ITEM_STRING)
 		return fail(reader, "this must be a string");
-	g_string_append(out, get_text(node));
+	g_string_append(out, item->string);
 	return true;
 }
 
 /* With a comma, one filter of a role would become two. */
 static bool
-read_item(Reader *reader, JsonNode *node, GString *out)
+read_item(Reader *reader, const JsonItem *item, GString *out)
 {
-	const char *text = get_text(node);
-
-	if (text != NULL && (*text == '\0' || strchr(text, ',') != NULL))
+	if (item->type == ITEM_STRING &&
+	    (*item->string == '\0' || strchr(item->string, ',') != NULL))
 		return fail(reader, "an item may not be empty, nor have a comma");
-	return read_text(reader, node, out);
+	return read_text(reader, item, out);
 }
 
 static void
@@ -94,167 +102,181 @@ put_pair(GString *out, const char *name, const char *value)
 }
 
 static bool
-read_pair(Reader *reader, JsonNode *node, GString *out)
+read_pair(Reader *reader, const JsonItem *item, GString *out)
 {
-	JsonObject *pair = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
-	const char *name = pair != NULL ? get_text(json_object_get_member(pair, "name")) : NULL;
-	const char *value = pair != NULL ? get_text(json_object_get_member(pair, "value")) : NULL;
+	bool        is_pair = item->type == ITEM_OBJECT && item->length == 2;
+	const char *name = is_pair ? json_item_find_string(item, "name") : NULL;
+	const char *value = is_pair ? json_item_find_string(item, "value") : NULL;
 
-	if (name == NULL || value == NULL || json_object_get_size(pair) != 2)
+	if (name == NULL || value == NULL)
 		return fail(reader, "this must be an object with only the strings name and value");
 	put_pair(out, name, value);
 	return true;
 }
 
 static bool
-read_pairs(Reader *reader, JsonNode *node, GString *out)
+read_pairs(Reader *reader, const JsonItem *item, GString *out)
 {
-	if (JSON_NODE_HOLDS_ARRAY(node))
-		return read_array(reader, node, read_pair, ',', out);
-	if (!JSON_NODE_HOLDS_OBJECT(node))
+	if (item->type == ITEM_ARRAY)
+		return read_array(reader, item, read_pair, ',', out);
+	if (item->type != ITEM_OBJECT)
 		return fail(reader, "this must be an object or an array");
-
-	JsonObject *pairs = json_node_get_object(node);
-	g_autoptr(GList) names = json_object_get_members(pairs);
-
-	for (const GList *name = names; name != NULL; name = name->next) {
-		const char *value = get_text(json_object_get_member(pairs, name->data));
-
-		if (value == NULL) {
-			go_to_member(reader, reader->place->len, name->data);
+	FOR_EACH_ITEM (pair, item) {
+		if (pair->type != ITEM_STRING) {
+			go_to(reader, reader->depth, (Step){.name = pair->name});
 			return fail(reader, "this must be a string");
 		}
-		if (name != names)
+		if (pair != item + 1)
 			g_string_append_c(out, ',');
-		put_pair(out, name->data, value);
+		put_pair(out, pair->name, pair->string);
 	}
 	return true;
 }
 
-static bool read_members(Reader *reader, const VmqCommand *command, Where where, JsonObject *given,
-                         GString *out);
+static bool read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
+                         GString *value, GString *out);
 
 static bool
-read_message(Reader *reader, JsonNode *node, GString *out)
+read_message(Reader *reader, const JsonItem *item, GString *out)
 {
-	if (!JSON_NODE_HOLDS_OBJECT(node))
+	if (item->type != ITEM_OBJECT)
 		return fail(reader, "this must be an object");
+	if (reader->message_members == NULL) {
+		reader->message_members =
+			schema_list_members(schema_find_command(reader->host, "publish"), IN_BATCH);
+		reader->message_value = g_string_new(NULL);
+	}
 	g_string_append_c(out, '{');
-	return read_members(reader, schema_find_command(reader->host, "publish"), IN_BATCH,
-	                    json_node_get_object(node), out);
+	return read_members(reader, reader->message_members, IN_BATCH, item, reader->message_value,
+	                    out);
 }
 
 static bool
-read_value(Reader *reader, const Member *member, JsonNode *node, GString *out)
+read_value(Reader *reader, const Member *member, const JsonItem *item, GString *out)
 {
 	switch (member->kind) {
 	case KIND_SWITCH:
-		if (json_node_get_value_type(node) != G_TYPE_BOOLEAN)
+		if (item->type != ITEM_BOOLEAN)
 			return fail(reader, "this must be true or false");
-		g_string_append(out, json_node_get_boolean(node) ? "true" : "false");
+		g_string_append(out, item->boolean ? "true" : "false");
 		return true;
 	case KIND_NUMBER:
-		if (json_node_get_value_type(node) != G_TYPE_INT64 ||
-		    json_node_get_int(node) < member->min || json_node_get_int(node) > member->max)
+		if (item->type != ITEM_INTEGER || item->integer < member->min ||
+		    item->integer > member->max)
 			return fail(reader,
 			            "this must be a whole number from %" G_GINT64_FORMAT
 			            " to %" G_GINT64_FORMAT,
 			            member->min, member->max);
-		g_string_append_printf(out, "%" G_GINT64_FORMAT, json_node_get_int(node));
+		json_put_integer(out, item->integer);
 		return true;
 	case KIND_LIST:
-		return read_array(reader, node, read_item, ',', out);
+		return read_array(reader, item, read_item, ',', out);
 	case KIND_PAIRS:
-		return read_pairs(reader, node, out);
+		return read_pairs(reader, item, out);
 	case KIND_MESSAGES:
-		if (JSON_NODE_HOLDS_ARRAY(node) &&
-		    json_array_get_length(json_node_get_array(node)) > SCHEMA_MAX_MESSAGES)
+		if (item->type == ITEM_ARRAY && item->length > SCHEMA_MAX_MESSAGES)
 			return fail(reader, "send at most %d in one request", SCHEMA_MAX_MESSAGES);
-		return read_array(reader, node, read_message, '\n', out);
+		return read_array(reader, item, read_message, '\n', out);
 	case KIND_TEXT:
 		break;
 	}
-	return read_text(reader, node, out);
+	return read_text(reader, item, out);
 }
 
 /* ---- objects ---- */
 
 /* A text of a query that does not fit stays a text, which read_value() refuses. */
 static void
-convert(JsonNode *node, Kind kind)
+convert(JsonItem *item, Kind kind)
 {
-	const char *text = json_node_get_string(node);
+	const char *text = item->string;
 	gint64      number = 0;
 
-	if (kind == KIND_SWITCH && (g_str_equal(text, "true") || g_str_equal(text, "false")))
-		json_node_set_boolean(node, g_str_equal(text, "true"));
-	else if (kind == KIND_NUMBER &&
-	         g_ascii_string_to_signed(text, 10, 0, G_MAXINT64, &number, NULL))
-		json_node_set_int(node, number);
+	if (kind == KIND_SWITCH && (g_str_equal(text, "true") || g_str_equal(text, "false"))) {
+		item->type = ITEM_BOOLEAN;
+		item->boolean = g_str_equal(text, "true");
+	} else if (kind == KIND_NUMBER &&
+	           g_ascii_string_to_signed(text, 10, 0, G_MAXINT64, &number, NULL)) {
+		item->type = ITEM_INTEGER;
+		item->integer = number;
+	}
+}
+
+static const Member *
+find_member(const GArray *members, const char *name)
+{
+	for (unsigned i = 0; i < members->len; i++)
+		if (g_str_equal(g_array_index(members, Member, i).argument->name, name))
+			return &g_array_index(members, Member, i);
+	return NULL;
 }
 
 static bool
-check_names(Reader *reader, const GArray *members, Where where, JsonObject *given)
+refuse_name(Reader *reader, const GArray *members, Where where, const char *name)
 {
-	g_autoptr(GList) names = json_object_get_members(given);
-	g_autofree const char **known = g_new0(const char *, members->len + 1);
+	g_autoptr(GString) list = g_string_new(NULL);
 
 	for (unsigned i = 0; i < members->len; i++)
-		known[i] = g_array_index(members, Member, i).argument->name;
-	for (const GList *name = names; name != NULL; name = name->next) {
-		if (g_strv_contains(known, name->data))
-			continue;
-
-		g_autofree char *list = g_strjoinv(", ", (char **) known);
-
-		go_to_member(reader, reader->place->len, name->data);
-		return fail(reader, "there is no such %s; there are: %s",
-		            where == IN_QUERY ? "parameter with GET" : "member", list);
-	}
-	return true;
+		g_string_append_printf(list, "%s%s", i > 0 ? ", " : "",
+		                       g_array_index(members, Member, i).argument->name);
+	go_to(reader, reader->depth, (Step){.name = name});
+	return fail(reader, "there is no such %s; there are: %s",
+	            where == IN_QUERY ? "parameter with GET" : "member", list->str);
 }
 
-/* Completes the object that `out` has begun. */
+/* Completes the object that `out` has begun. `value` is room for the text of one member. */
 static bool
-read_members(Reader *reader, const VmqCommand *command, Where where, JsonObject *given,
-             GString *out)
+read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
+             GString *value, GString *out)
 {
-	g_autoptr(GArray) members = schema_list_members(command, where);
-	g_autoptr(GString) value = g_string_new(NULL);
-	size_t parent = reader->place->len;
+	size_t parent = reader->depth;
 
-	if (!check_names(reader, members, where, given))
-		return false;
+	FOR_EACH_ITEM (item, given) {
+		if (find_member(members, item->name) == NULL)
+			return refuse_name(reader, members, where, item->name);
+	}
 	for (unsigned i = 0; i < members->len; i++) {
-		const Member *member = &g_array_index(members, Member, i);
-		JsonNode     *node = json_object_get_member(given, member->argument->name);
+		const Member   *member = &g_array_index(members, Member, i);
+		const JsonItem *item = json_item_find(given, member->argument->name);
 
-		if (node == NULL && !member->argument->is_required)
+		if (item == NULL && !member->argument->is_required)
 			continue;
-		go_to_member(reader, parent, member->argument->name);
-		if (node == NULL)
+		go_to(reader, parent, (Step){.name = member->argument->name});
+		if (item == NULL)
 			return fail(reader, "this is required: %s", member->argument->help);
-		if (where == IN_QUERY)
-			convert(node, member->kind);
-		if (!read_value(reader, member, node, g_string_truncate(value, 0)))
+		if (!read_value(reader, member, item, g_string_truncate(value, 0)))
 			return false;
 		strict_put_name(out, member->argument->name);
-		strict_quote(out, value->str);
+		json_quote(out, (VmqBytes){(const uint8_t *) value->str, value->len},
+		           JSON_ESCAPE_DEL);
 	}
 	g_string_append_c(out, '}');
 	return true;
 }
 
 char *
-arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonObject *given, char **why)
+arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given, char **why)
 {
-	g_autoptr(GString) place = g_string_new(NULL);
-	g_autoptr(GString) request = g_string_new("{\"command\":");
-	Reader reader = {host, place, NULL};
+	g_autoptr(GArray) members = schema_list_members(command, where);
+	g_autoptr(GString) value = g_string_sized_new(511);
+	GString *request = g_string_append(g_string_sized_new(511), "{\"command\":");
+	Reader   reader = {.host = host};
 
+	for (unsigned i = 1; where == IN_QUERY && i <= given->length; i++) {
+		const Member *member = find_member(members, given[i].name);
+
+		if (member != NULL)
+			convert(&given[i], member->kind);
+	}
 	strict_quote(request, command->name);
-	if (read_members(&reader, command, where, given, request))
-		return g_string_free(g_steal_pointer(&request), FALSE);
-	*why = reader.why;
-	return NULL;
+
+	bool is_read = read_members(&reader, members, where, given, value, request);
+
+	if (reader.message_members != NULL) {
+		g_array_unref(reader.message_members);
+		g_string_free(reader.message_value, TRUE);
+	}
+	if (!is_read)
+		*why = reader.why;
+	return g_string_free(request, !is_read);
 }

@@ -18,7 +18,7 @@ schema_find_command(VmqHost *host, const char *name)
 	const VmqCommand *command;
 
 	for (unsigned i = 0; (command = vmq_commands_get(host, i)) != NULL; i++)
-		if (g_str_equal(command->name, name))
+		if (*command->name == *name && g_str_equal(command->name, name))
 			return command->flags & VMQ_COMMAND_INTERNAL ? NULL : command;
 	return NULL;
 }
@@ -80,7 +80,7 @@ add_member(GArray *members, const VmqCommand *command, const VmqArgument *argume
 GArray *
 schema_list_members(const VmqCommand *command, Where where)
 {
-	GArray *members = g_array_new(FALSE, FALSE, sizeof(Member));
+	GArray *members = g_array_sized_new(FALSE, FALSE, sizeof(Member), 16);
 	bool    may_change = command->flags & VMQ_COMMAND_CHANGES;
 
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {

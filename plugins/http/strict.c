@@ -4,10 +4,16 @@
 
 #include "base/json.h"
 
-#include <internal/json_tree.h>
-
 /* The members of an object are limited, because their names may all have the same hash. */
 static const JsonRules rules = {.max_depth = 8, .max_members = 256, .max_values = 100000};
+
+static char *
+describe(const JsonMistake *mistake)
+{
+	return g_strdup_printf("%s%sline %u, column %u: %s", mistake->member,
+	                       *mistake->member != '\0' ? ": " : "", mistake->line, mistake->column,
+	                       mistake->cause);
+}
 
 JsonNode *
 strict_parse(VmqBytes text, char **why)
@@ -16,18 +22,28 @@ strict_parse(VmqBytes text, char **why)
 	JsonNode   *root = vmq_json_read(text, &rules, &mistake);
 
 	if (root == NULL)
-		*why = g_strdup_printf("%s%sline %u, column %u: %s", mistake.member,
-		                       *mistake.member != '\0' ? ": " : "", mistake.line,
-		                       mistake.column, mistake.cause);
+		*why = describe(&mistake);
 	return root;
+}
+
+JsonItems
+strict_parse_items(VmqBytes text, char **why)
+{
+	JsonMistake mistake;
+	JsonItems   items = vmq_json_read_items(text, &rules, &mistake);
+
+	if (items.root == NULL)
+		*why = describe(&mistake);
+	return items;
 }
 
 void
 strict_quote(GString *out, const char *text)
 {
-	g_autofree char *valid = g_utf8_make_valid(text, -1);
+	g_autofree char *valid =
+		g_utf8_validate(text, -1, NULL) ? NULL : g_utf8_make_valid(text, -1);
 
-	json_quote(out, vmq_bytes(valid), JSON_ESCAPE_DEL);
+	json_quote(out, vmq_bytes(valid != NULL ? valid : text), JSON_ESCAPE_DEL);
 }
 
 void

@@ -6,12 +6,13 @@
  */
 #pragma once
 
-#include <json-glib/json-glib.h>
-
-#include <vibemq/types.h>
+#include <internal/json_items.h>
 
 /* NULL with *why, which is to be freed. It names line, column and member, and quotes no value. */
 JsonNode *strict_parse(VmqBytes text, char **why);
+
+/* The same, as items. After a mistake, their root is NULL. */
+JsonItems strict_parse_items(VmqBytes text, char **why);
 
 /* Appends `text` as a string of JSON. What is not UTF-8 is replaced. */
 void strict_quote(GString *out, const char *text);

@@ -43,14 +43,13 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	g_autofree char *why = NULL;
-	g_autoptr(JsonNode) body = strict_parse((VmqBytes){data, size}, &why);
+	g_auto(JsonItems) body = strict_parse_items((VmqBytes){data, size}, &why);
 
-	g_assert((body == NULL) == (why != NULL));
-	if (body == NULL || !JSON_NODE_HOLDS_OBJECT(body))
+	g_assert((body.root == NULL) == (why != NULL));
+	if (body.root == NULL || body.root->type != ITEM_OBJECT)
 		return 0;
 
-	g_autofree char *request =
-		arguments_read(NULL, commands, IN_BODY, json_node_get_object(body), &why);
+	g_autofree char *request = arguments_read(NULL, commands, IN_BODY, body.root, &why);
 
 	g_assert((request == NULL) == (why != NULL));
 	if (request == NULL)
@@ -58,6 +57,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	g_autoptr(JsonNode) again = json_tree_read(vmq_bytes(request), NULL);
 
-	g_assert(again != NULL && g_str_equal(get_topic(body), get_topic(again)));
+	g_assert(again != NULL &&
+	         g_str_equal(json_item_find_string(body.root, "topic"), get_topic(again)));
 	return 0;
 }
