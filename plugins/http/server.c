@@ -76,6 +76,7 @@ struct Exchange {
 	int64_t       active_ms;
 	uint64_t      n_sent;     /* when `silence` was set */
 	bool          is_partial; /* a part of a request has come */
+	bool          has_input;  /* on_bytes() has left bytes in the stream */
 	bool          is_spare;
 	bool          is_parked; /* see exchange_park() */
 	VmqBytes      form;
@@ -256,11 +257,10 @@ write_head(Exchange *exchange, const char *status, const char *fields, const cha
 	if (exchange->is_spare || vmq_now_ms() < exchange->server->crowded_until_ms)
 		exchange->keeps_open = false;
 
-	g_autofree char *head = g_strdup_printf(
-		"HTTP/1.1 %s\r\n%s%s%s%sCache-Control: no-store\r\nX-Content-Type-Options: "
-		"nosniff\r\n\r\n",
-		status, fields, exchange->added_fields, length,
-		exchange->keeps_open ? "" : "Connection: close\r\n");
+	g_autofree char *head = g_strconcat(
+		"HTTP/1.1 ", status, "\r\n", fields, exchange->added_fields, length,
+		exchange->keeps_open ? "" : "Connection: close\r\n",
+		"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n\r\n", NULL);
 
 	write_text(exchange, head);
 }
@@ -275,6 +275,8 @@ exchange_add_fields(Exchange *exchange, const char *fields)
 static void
 read_on(const Exchange *exchange)
 {
+	if (!exchange->has_input)
+		return;
 	vmq_stream_set_reading(exchange->stream, false);
 	vmq_stream_set_reading(exchange->stream, true);
 }
@@ -637,6 +639,7 @@ on_bytes(void *data, VmqBytes bytes)
 		size = take_request(exchange, (VmqBytes){bytes.data + used, bytes.size - used});
 		used += size;
 	}
+	exchange->has_input = used < bytes.size;
 	if (exchange->state == EXCHANGE_CLOSES)
 		return bytes.size;
 	if (bytes.size - used > VMQ_HTTP_HEAD_MAX + get_body_limit(exchange) ||
