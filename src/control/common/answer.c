@@ -12,7 +12,7 @@
 void
 answer_begin(VmqAnswer *answer, const char *node)
 {
-	*answer = (VmqAnswer){.text = g_string_new(NULL), .node = node};
+	*answer = (VmqAnswer){.text = g_string_sized_new(255), .node = node};
 }
 
 VmqBytes
@@ -71,7 +71,11 @@ static void
 put_key(VmqAnswer *answer, const char *key)
 {
 	g_assert(answer->is_line_open);
-	g_string_append_printf(answer->text, ",\"%s\":", key);
+	g_string_append_c(answer->text, ',');
+	g_string_append_c(answer->text, '"');
+	g_string_append(answer->text, key);
+	g_string_append_c(answer->text, '"');
+	g_string_append_c(answer->text, ':');
 }
 
 void
@@ -79,7 +83,9 @@ vmq_answer_line(VmqAnswer *answer, const char *type)
 {
 	answer_end(answer);
 	answer->is_line_open = true;
-	g_string_append_printf(answer->text, "{\"type\":\"%s\"", type);
+	g_string_append(answer->text, "{\"type\":\"");
+	g_string_append(answer->text, type);
+	g_string_append_c(answer->text, '"');
 	vmq_answer_text(answer, "node", answer->node);
 }
 
@@ -101,7 +107,7 @@ void
 vmq_answer_number(VmqAnswer *answer, const char *key, int64_t value)
 {
 	put_key(answer, key);
-	g_string_append_printf(answer->text, "%" G_GINT64_FORMAT, value);
+	json_put_integer(answer->text, value);
 }
 
 void
