@@ -30,12 +30,26 @@ trim(VmqBytes bytes)
 	return bytes;
 }
 
+/* As memmem(), which takes longer to prepare than to search a line. */
+static const uint8_t *
+find(VmqBytes text, const char *wanted, size_t n)
+{
+	for (size_t i = 0; i + n <= text.size; i++) {
+		const uint8_t *at = memchr(text.data + i, *wanted, text.size - n + 1 - i);
+
+		if (at == NULL || memcmp(at, wanted, n) == 0)
+			return at;
+		i = (size_t) (at - text.data);
+	}
+	return NULL;
+}
+
 /* Takes what comes before `separator` off the front of `rest`, or all if there is none. */
 static VmqBytes
 take_until(VmqBytes *rest, const char *separator)
 {
 	size_t         n = strlen(separator);
-	const uint8_t *at = rest->size > 0 ? memmem(rest->data, rest->size, separator, n) : NULL;
+	const uint8_t *at = find(*rest, separator, n);
 	VmqBytes       taken = {rest->data, at != NULL ? (size_t) (at - rest->data) : rest->size};
 	size_t         used = taken.size + (at != NULL ? n : 0);
 
@@ -158,6 +172,7 @@ vmq_http_next_field(const VmqHttpRequest *request, const char *name, VmqBytes *v
 {
 	const uint8_t *end = request->fields.data + request->fields.size;
 	VmqBytes       rest = request->fields;
+	size_t         n = strlen(name);
 
 	if (value->data != NULL) { /* go on after the line that has this value */
 		rest = (VmqBytes){value->data, (size_t) (end - value->data)};
@@ -165,9 +180,9 @@ vmq_http_next_field(const VmqHttpRequest *request, const char *name, VmqBytes *v
 	}
 	while (rest.size > 0) {
 		VmqBytes line = take_until(&rest, "\r\n");
-		VmqBytes found = take_until(&line, ":");
 
-		if (vmq_http_equals_fold(found, name)) {
+		if (line.size > n && line.data[n] == ':' &&
+		    vmq_http_equals_fold(take_until(&line, ":"), name)) {
 			*value = trim(line);
 			return true;
 		}
