@@ -11,12 +11,13 @@
 #define VALUE_BYTES 120
 
 struct Audit {
-	GString *line;     /* who, and the command */
-	char    *subject;  /* for the timeline */
-	bool     is_step;  /* of an import or a restore, which have too many for the log */
-	bool     is_part;  /* of a restore, which has its own event in the timeline */
-	bool     is_whole; /* a backup or a restore, with all its steps */
-	bool     is_check; /* it changes nothing, so only its failure is logged */
+	GString *line;       /* who, and the command */
+	char    *subject;    /* for the timeline */
+	bool     is_step;    /* of an import or a restore, which have too many for the log */
+	bool     is_part;    /* of a restore, which has its own event in the timeline */
+	bool     is_whole;   /* a backup or a restore, with all its steps */
+	bool     is_check;   /* it changes nothing, so only its failure is logged */
+	bool     is_publish; /* programs send many of these, so only the outcome is logged */
 	bool     has_right;
 	bool     has_effect; /* some node may have changed something */
 	GString *error;      /* the first one, with its node; NULL: none */
@@ -27,35 +28,40 @@ static const char *const public_kinds[] = {
 	"AREAS", "DURATION", "FILTER",   "FILTER,...", "ID",    "N",      "NAME",      "NETWORK",
 	"NODE",  "PATTERN",  "ROLE,...", "TEXT",       "TOPIC", "PREFIX", "RIGHT,...", NULL};
 
+/* "request" is not among them, because its outcome can take minutes. */
+static const char *const publish_commands[] = {"publish", "bulk-publish", NULL};
+
 /* In quotes and in ASCII, so that no value can imitate other arguments, fields or lines. */
 static void
 add_text(GString *line, const char *value)
 {
-	g_autofree char *start = g_strndup(value, VALUE_BYTES);
+	g_autofree char *start = g_strndup(value, strnlen(value, VALUE_BYTES));
 	g_autofree char *escaped = g_strescape(start, NULL);
-	g_autoptr(GString) text = g_string_new(escaped);
 
-	g_string_replace(text, "=", "\\075", 0);
-	g_string_append_printf(line, " \"%s\"%s", text->str,
-	                       strlen(value) > VALUE_BYTES ? "..." : "");
+	g_string_append(line, " \"");
+	for (const char *at = escaped; *at != '\0'; at++) {
+		if (*at == '=')
+			g_string_append(line, "\\075");
+		else
+			g_string_append_c(line, *at);
+	}
+	g_string_append(line, value[strlen(start)] != '\0' ? "\"..." : "\"");
 }
 
 static void
-add_value(GString *line, const char *name, const char *value)
+add_argument(GString *line, const char *name)
 {
-	g_string_append_printf(line, " --%s", name);
-	add_text(line, value);
+	g_string_append(g_string_append(line, " --"), name);
 }
 
 /* Each command of a script has another process ("pid=1,uid=0") or port ("name at address"). */
 static char *
 name_series(const char *who, const char *command)
 {
-	const char *address = g_strrstr(who, " at "), *user = strstr(who, "uid=");
+	const char      *address = g_strrstr(who, " at "), *user = strstr(who, "uid=");
+	g_autofree char *name = address != NULL ? g_strndup(who, (size_t) (address - who)) : NULL;
 
-	if (address != NULL)
-		return g_strdup_printf("%s by %.*s", command, (int) (address - who), who);
-	return g_strdup_printf("%s by %s", command, user != NULL ? user : who);
+	return g_strconcat(command, " by ", name != NULL ? name : user != NULL ? user : who, NULL);
 }
 
 /* Returns "backup" or "restore" if the request reads or loads data for one, or else NULL. */
@@ -83,28 +89,30 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	if (is_step && is_check)
 		return NULL;
 
-	GString *line = g_string_new(NULL);
+	GString *line = g_string_sized_new(255);
 
-	g_string_printf(line, "%s: %s", who, command->name);
-	if (request->node != NULL)
-		add_value(line, "node", request->node);
+	g_string_append(g_string_append(g_string_append(line, who), ": "), command->name);
+	if (request->node != NULL) {
+		add_argument(line, "node");
+		add_text(line, request->node);
+	}
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
 		const char *value = vmq_request_get(request, at->name);
 
 		if (value == NULL || is_step)
 			continue;
-		if (at->value == NULL)
-			g_string_append_printf(line, " --%s", at->name);
-		else if (g_strv_contains(public_kinds, at->value))
-			add_value(line, at->name, value);
-		else
-			g_string_append_printf(line, " --%s (not logged)", at->name);
+		add_argument(line, at->name);
+		if (at->value != NULL && g_strv_contains(public_kinds, at->value))
+			add_text(line, value);
+		else if (at->value != NULL)
+			g_string_append(line, " (not logged)");
 	}
 	return g_memdup2(&(Audit){.line = line,
 	                          .subject = name_series(who, command->name),
 	                          .is_step = is_step,
 	                          .is_part = name_whole(request) != NULL,
 	                          .is_check = is_check,
+	                          .is_publish = g_strv_contains(publish_commands, command->name),
 	                          .has_right = has_right},
 	                 sizeof(Audit));
 }
@@ -160,7 +168,7 @@ const VmqCommand audit_commands[] = {
 void
 audit_begin(const Audit *audit)
 {
-	if (audit != NULL && !audit->is_step && !audit->is_check)
+	if (audit != NULL && !audit->is_step && !audit->is_check && !audit->is_publish)
 		vmq_info("audit", "%s: asked", audit->line->str);
 }
 
