@@ -15,6 +15,7 @@
 #include "control/common/primary.h"
 #include "core/common/core.h"
 #include "core/common/registry.h"
+#include "core/memory/memory.h"
 #include "journal/journal.h"
 
 #include <internal/control.h>
@@ -609,6 +610,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	ask->later = vmq_timer_new(start_part, ask);
 	ask->held = g_byte_array_new();
 	answer_begin(&ask->answer, core.node_id);
+	memory_keep_blocks(request.size);
 
 	bool is_valid =
 		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);

@@ -38,6 +38,7 @@ extern const VmqCommand commands_list[];
 
 struct VmqRequest {
 	GHashTable    *values; /* argument -> its value */
+	GSList        *blocks; /* the memory of those strings */
 	const Command *command;
 	bool           changes; /* it may change something */
 	const char    *node;    /* which shall answer; NULL: the command decides */
