@@ -301,6 +301,23 @@ def a_change_needs_post_and_the_right_and_is_logged(broker):
 
 
 @test
+def a_publish_leaves_one_line_in_the_audit_log_with_its_outcome(broker):
+    items(broker, "publish", {"topic": "a=b"})
+    items(broker, "bulk-publish", {"messages": [{"topic": "b"}, {"topic": "c"}]})
+    refused(broker, 400, "SYS", "publish", {"topic": "$SYS/a"})
+    refused(broker, 400, "SYS", "bulk-publish", {"messages": [{"topic": "b"}, {"topic": "$SYS/a"}]})
+    refused(broker, 400, "qos", "publish", {"topic": "a", "qos": 3})
+    wait_until(lambda: broker.logged("publish: refused: qos"))
+    assert re.findall(r"audit: token_file:3 at \S+ (.*publish.*)", broker.log()) == [
+        'publish --topic "a\\075b": done',
+        "bulk-publish --messages (not logged): done",
+        'publish --topic "$SYS/a": refused: "nothing was published: only the broker publishes below $SYS"',
+        'bulk-publish --messages (not logged): refused: '
+        '"messages[1]: nothing was published: only the broker publishes below $SYS"',
+        "publish: refused: qos: this must be a whole number from 0 to 2"]
+
+
+@test
 @config(has_token=False)
 def without_tokens_only_this_machine_reads_and_nobody_changes(broker):
     assert items(broker, "status")

@@ -40,6 +40,20 @@ START_TEST(each_flag_escapes_only_its_own_characters)
 }
 END_TEST
 
+START_TEST(integers_are_written_as_printf_does)
+{
+	static const int64_t values[] = {0, 9, 10, -1, -10, INT64_MAX, INT64_MIN};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(values); i++) {
+		g_autoptr(GString) out = g_string_new(":");
+		g_autofree char *expected = g_strdup_printf(":%" G_GINT64_FORMAT, values[i]);
+
+		json_put_integer(out, values[i]);
+		ck_assert_str_eq(out->str, expected);
+	}
+}
+END_TEST
+
 START_TEST(nothing_behind_the_text_is_read)
 {
 	assert_quoted((VmqBytes){0}, ALL_ESCAPES, "");
@@ -65,6 +79,30 @@ START_TEST(every_character_but_nul_is_read_back)
 		ck_assert(json_cursor_finish(&in));
 		json_unquote(unquoted, vmq_bytes(quoted->str));
 		ck_assert(g_string_equal(unquoted, text));
+	}
+}
+END_TEST
+
+START_TEST(an_escape_is_found_at_any_distance_from_both_ends)
+{
+	static const char *const cases[][2] = {
+		{"\"", "\\\""},      {"\\\\\"", "\\\\\\\\\\\""}, {"\n\"", "\\u000a\\\""},
+		{"\x7f", "\\u007f"}, {"\xc2\x85", "\\u0085"},    {"]#ä", "]#ä"},
+	};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(cases) * 20 * 20; i++) {
+		const char *const *one = cases[i / 400];
+		g_autofree char   *head = g_strnfill(i % 20, 'a'),
+				*tail = g_strnfill(i / 20 % 20, 'b');
+		g_autofree char *text = g_strconcat(head, one[0], tail, NULL);
+		g_autofree char *content = g_strconcat(head, one[1], tail, NULL);
+		g_autofree char *token = g_strconcat("\"", content, "\"", NULL);
+		g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(token), NULL);
+
+		assert_quoted(vmq_bytes(text), ALL_ESCAPES, content);
+		ck_assert_str_eq(json_node_get_string(node), text);
+		ck_assert_ptr_null(
+			json_tree_read((VmqBytes){(uint8_t *) token, strlen(token) - 1}, NULL));
 	}
 }
 END_TEST
@@ -96,6 +134,27 @@ START_TEST(each_limit_is_exact_and_its_mistake_has_a_place)
 	ck_assert_str_eq(read_by("[1,2,3,4,5]", rules), "[4]:1:11: there are more than 5 values");
 	ck_assert_str_eq(read_by("[\"\xe9", rules), ":1:3: this is not UTF-8");
 	ck_assert_str_eq(read_by("", rules), ":1:1: a value of JSON is expected");
+}
+END_TEST
+
+START_TEST(a_repeated_name_is_found_in_an_object_of_any_size)
+{
+	const JsonRules rules = {.max_depth = 2};
+	g_autoptr(GString) members = g_string_new("\"m0\":{\"inner\":1}");
+
+	for (unsigned n = 1; n < 40; n++) {
+		g_autofree char *right = g_strdup_printf("{%s,\"inner\":2}", members->str);
+
+		ck_assert_str_eq(read_by(right, rules), right);
+		for (unsigned i = 0; i < n; i++) {
+			g_autofree char *wrong =
+				g_strdup_printf("{%s,\"\\u006d%u\":2}", members->str, i);
+
+			ck_assert(
+				g_str_has_suffix(read_by(wrong, rules), "this member comes twice"));
+		}
+		g_string_append_printf(members, ",\"m%u\":[]", n);
+	}
 }
 END_TEST
 
@@ -140,7 +199,10 @@ START_TEST(an_integer_beyond_64_bits_does_not_wrap_around)
 }
 END_TEST
 
-UNIT_MAIN("json", each_limit_is_exact_and_its_mistake_has_a_place, lax_spellings_need_their_rule,
+UNIT_MAIN("json", integers_are_written_as_printf_does,
+          each_limit_is_exact_and_its_mistake_has_a_place, lax_spellings_need_their_rule,
+          a_repeated_name_is_found_in_an_object_of_any_size,
+          an_escape_is_found_at_any_distance_from_both_ends,
           an_integer_beyond_64_bits_does_not_wrap_around,
           quotes_backslashes_and_c0_controls_are_always_escaped,
           each_flag_escapes_only_its_own_characters, nothing_behind_the_text_is_read,
