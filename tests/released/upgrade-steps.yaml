@@ -66,4 +66,5 @@ Send plain JSON to the control socket:
 Set podSecurityContext to the IDs that you want:
 Keep an edited vibemqd.yaml:
 Move your own topics out of $receipts:
+Count publishes in the audit log by their outcome:
 Stop all nodes if they are older than 0.9.1:
