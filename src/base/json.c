@@ -88,7 +88,7 @@ json_put_integer(GString *out, int64_t value)
 /* ---- strings ---- */
 
 /* Strings are searched and copied a word at a time. */
-#define WORD  sizeof(uint64_t)
+#define WORD  sizeof(uint64_t)      /* at most JSON_SPARE_BYTES */
 #define ONES  (~UINT64_C(0) / 0xFF) /* 0x0101… */
 #define HIGHS (ONES * 0x80)         /* 0x8080… */
 
@@ -206,22 +206,33 @@ take_escape(JsonCursor *in)
 	return 0x10000 + ((high & 0x3ff) << 10 | (low & 0x3ff));
 }
 
-/* Returns the first quote, control character or rare escape from `at` on, or else `end`. */
-static const char *
-skip_ordinary(const char *at, const char *end)
+/* Reads up to a quote, a control character, a rare escape or the end. */
+static inline void
+take_ordinary(JsonCursor *in)
 {
+	const char *at = in->at, *end = in->end;
+	char        unwanted[WORD], *to = in->content != NULL ? in->content : unwanted;
+	size_t      moves = in->content != NULL ? SIZE_MAX : 0; /* a mask for the steps of `to` */
+
 	for (;;) {
-		size_t n = count_unmarked(mark_special(load_word(at, end)));
+		uint64_t word = load_word(at, end);
+		size_t   n = copy_unmarked(to, word, mark_special(word));
 
 		at += n;
+		to += n & moves;
 		if (n == WORD)
 			continue;
 		if (!is_simple_escape(at, end))
-			return at;
-		do
+			break;
+		do {
+			*to = at[1];
 			at += 2;
-		while (is_simple_escape(at, end));
+			to += 1 & moves;
+		} while (is_simple_escape(at, end));
 	}
+	in->at = at;
+	if (in->content != NULL)
+		in->content = to;
 }
 
 /* Behind the opening quote. */
@@ -230,51 +241,39 @@ take_string(JsonCursor *in)
 {
 	uint8_t least = in->leniency & JSON_ALLOW_CONTROLS ? 1 : ' ';
 
-	for (;;) {
-		in->at = skip_ordinary(in->at, in->end);
-		if (take(in, "\""))
-			return true;
-		if (peek(in) < least)
+	for (take_ordinary(in); !take(in, "\""); take_ordinary(in)) {
+		gunichar c = peek(in);
+
+		if (c < least)
 			return fail(in, JSON_OPEN_STRING);
-		if (peek(in) != '\\')
+		if (c != '\\')
 			in->at++;
 		else if (in->at + 1 == in->end)
 			return fail(in, JSON_BAD_ESCAPE);
-		else if (take_escape(in) == 0)
+		else if ((c = take_escape(in)) == 0)
 			return false;
+
+		/* No character is longer than its escape. */
+		if (in->content != NULL)
+			in->content += g_unichar_to_utf8(c, in->content);
 	}
+	if (in->content != NULL)
+		*in->content++ = '\0';
+	return true;
 }
 
 void
 json_unquote(GString *out, VmqBytes token)
 {
-	const char *at = (const char *) token.data + 1, *end = at + token.size - 2;
-	size_t      start = out->len;
+	JsonCursor in = {.at = (const char *) token.data + 1,
+	                 .end = (const char *) token.data + token.size,
+	                 .leniency = JSON_ALLOW_CONTROLS | JSON_ALLOW_C_SYNTAX};
+	size_t     start = out->len;
 
-	/* No character is longer than its escape. */
-	char *to = g_string_set_size(out, start + token.size + WORD)->str + start;
-
-	while (at < end) {
-		uint64_t word = load_word(at, end);
-		size_t   n = copy_unmarked(to, word, mark_equal(word, '\\'));
-
-		n = MIN(n, (size_t) (end - at));
-		at += n;
-		to += n;
-		if (n == WORD)
-			continue;
-		for (; is_simple_escape(at, end); at += 2)
-			*to++ = at[1];
-		if (at == end || *at != '\\')
-			continue;
-
-		JsonCursor in = {at, end, .leniency = JSON_ALLOW_C_SYNTAX};
-
-		to += g_unichar_to_utf8(take_escape(&in), to);
-		g_assert(in.fault == JSON_VALID);
-		at = in.at;
-	}
-	g_string_truncate(out, (size_t) (to - out->str));
+	in.content = g_string_set_size(out, start + token.size + JSON_SPARE_BYTES)->str + start;
+	take_string(&in);
+	g_assert(in.fault == JSON_VALID);
+	g_string_truncate(out, (size_t) (in.content - 1 - out->str));
 }
 
 /* ---- tokens ---- */

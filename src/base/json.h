@@ -13,6 +13,9 @@
 
 #define JSON_MAX_DEPTH 64
 
+/* See JsonCursor.content. */
+#define JSON_SPARE_BYTES 8
+
 /* Spellings that JSON does not have, but that programs write which join strings to make it. */
 typedef enum {
 	JSON_ALLOW_CONTROLS = 1 << 0, /* in strings, without an escape */
@@ -56,6 +59,12 @@ typedef struct {
 	JsonFault fault;
 	unsigned  depth;   /* open brackets */
 	uint64_t  objects; /* a bit for each of them, the innermost lowest: whether it is { */
+
+	/*
+	 * If the caller sets this, the content of each name and string is written here with a NUL, and
+	 * the pointer moves behind it. That needs the size of the text and JSON_SPARE_BYTES.
+	 */
+	char *content;
 } JsonCursor;
 
 JsonCursor json_cursor(VmqBytes text, unsigned max_depth, JsonLeniency leniency);

@@ -22,7 +22,7 @@ typedef struct {
 	JsonMistake     *mistake;
 	JsonItem        *items;
 	size_t           n_items, capacity;
-	GString         *strings; /* large enough from the start, so it never moves */
+	const char      *string; /* the content of the token, if it is a name or a string */
 	Level           *levels;
 	unsigned         depth;
 } Parser;
@@ -36,17 +36,6 @@ static bool G_GNUC_PRINTF(3, 4) fail(Parser *parser, JsonMistakeKind kind, const
 	g_vsnprintf(parser->mistake->cause, sizeof(parser->mistake->cause), format, arguments);
 	va_end(arguments);
 	return false;
-}
-
-static const char *
-keep_string(Parser *parser)
-{
-	const char *base = parser->strings->str, *string = base + parser->strings->len;
-
-	json_unquote(parser->strings, parser->in.token);
-	g_string_append_c(parser->strings, '\0');
-	g_assert(parser->strings->str == base);
-	return string;
 }
 
 /* False: JSON_ALLOW_C_SYNTAX has passed a word. */
@@ -81,7 +70,7 @@ add_value(Parser *parser)
 		item.name = parser->levels[parser->depth - 1].name;
 	if (in->kind == JSON_STRING) {
 		item.type = ITEM_STRING;
-		item.string = keep_string(parser);
+		item.string = parser->string;
 	} else if (in->kind == JSON_OPEN) {
 		item.type = *in->token.data == '{' ? ITEM_OBJECT : ITEM_ARRAY;
 		parser->levels[parser->depth++] = (Level){.index = parser->n_items};
@@ -121,7 +110,7 @@ begin_member(Parser *parser, Level *level)
 
 	if (most > 0 && object->length == most)
 		return fail(parser, MISTAKE_OTHER, "there are more than %u members", most);
-	level->name = keep_string(parser);
+	level->name = parser->string;
 	return parser->rules->allows_repeats || is_new_name(object, level) ||
 	       fail(parser, MISTAKE_REPEAT, "this member comes twice");
 }
@@ -142,11 +131,18 @@ end_level(Parser *parser)
 }
 
 static bool
+next_token(Parser *parser)
+{
+	parser->string = parser->in.content;
+	return json_cursor_next(&parser->in);
+}
+
+static bool
 read_all(Parser *parser)
 {
 	JsonCursor *in = &parser->in;
 
-	while (json_cursor_next(in)) {
+	while (next_token(parser)) {
 		if (in->kind == JSON_CLOSE)
 			end_level(parser);
 		else if (in->kind != JSON_NAME && !add_value(parser))
@@ -215,20 +211,19 @@ vmq_json_read_items(VmqBytes text, const JsonRules *rules, JsonMistake *mistake)
 	                        (rules->allows_c_syntax ? JSON_ALLOW_C_SYNTAX : 0);
 	JsonMistake unused;
 	Level       levels[JSON_MAX_DEPTH];
-
-	/* json_unquote() needs a few more bytes than it leaves. */
+	char       *strings = g_malloc(text.size + JSON_SPARE_BYTES);
 	Parser      parser = {.in = json_cursor(text, rules->max_depth, leniency),
 	                      .rules = rules,
 	                      .mistake = mistake != NULL ? mistake : &unused,
-	                      .strings = g_string_sized_new(text.size + 16),
 	                      .levels = levels};
 	const char *start = parser.in.at;
 
+	parser.in.content = strings;
 	if (is_utf8(start, parser.in.end, &parser.in.at)) {
 		/* Programs on Windows write a byte order mark. */
 		parser.in.at = start + (g_utf8_get_char(start) == 0xFEFF ? 3 : 0);
 		if (read_all(&parser))
-			return (JsonItems){parser.items, g_string_free(parser.strings, FALSE)};
+			return (JsonItems){parser.items, strings};
 	} else {
 		fail(&parser, MISTAKE_ENCODING,
 		     *parser.in.at == '\0' ? "there is a NUL byte" : "this is not UTF-8");
@@ -237,7 +232,7 @@ vmq_json_read_items(VmqBytes text, const JsonRules *rules, JsonMistake *mistake)
 	while (parser.depth > 0)
 		end_level(&parser);
 	g_free(parser.items);
-	g_string_free(parser.strings, TRUE);
+	g_free(strings);
 	return (JsonItems){0};
 }
 
