@@ -212,16 +212,18 @@ write_now(const char *line, size_t size)
 {
 	struct stat   status;
 	struct pollfd error_output = {.fd = STDERR_FILENO, .events = POLLOUT};
-	int           fd = -1;
 
 	if (fstat(STDERR_FILENO, &status) != 0)
 		return false;
 	if (S_ISSOCK(status.st_mode))
 		return send(STDERR_FILENO, line, size, MSG_DONTWAIT | MSG_NOSIGNAL) ==
 		       (ssize_t) size;
-	if (!S_ISREG(status.st_mode))
-		fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	if (fd < 0) /* a file, or a pipe that belongs to another user */
+	if (S_ISREG(status.st_mode))
+		return write(STDERR_FILENO, line, size) == (ssize_t) size;
+
+	int fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+
+	if (fd < 0) /* a pipe that belongs to another user */
 		return poll(&error_output, 1, 0) > 0 &&
 		       write(STDERR_FILENO, line, size) == (ssize_t) size;
 
