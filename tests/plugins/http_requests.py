@@ -93,7 +93,8 @@ def alerts_and_charts_use_metrics_that_exist(broker):
     broker.settings["plugins"] += [
         {"name": "cluster", "node_id": "a", "gossip_addr": "127.0.0.1:0", "peer_addr": "127.0.0.1:0",
          "secret_file": secret},
-        {"name": "persist", "path": os.path.join(broker.dir, "journal")}]
+        {"name": "persist", "path": os.path.join(broker.dir, "journal")},
+        {"name": "receipts", "topics": ["commands/#"]}]
     broker.start()
     wait_until(lambda: broker.logged("broker: ready"), 30, broker.log)      # before that it may have no journal
     there = set(re.findall(r"^# TYPE (\w+) ", broker.ask("/metrics")[1], re.M))
