@@ -28,6 +28,12 @@
 #define WRITES_PER_CLOCK_READ 64
 #define EVENTS_WHILE_WRITING  8
 
+/*
+ * Before a worker begins so many writes, it lets the threads run that wait for its core, and reads once
+ * more. What other workers and local clients send meanwhile leaves with the same writes.
+ */
+#define MANY_WRITES 64
+
 /* After this many turns, GLib can serve the other GSources of the context. */
 #define TURNS_PER_DISPATCH 8
 
@@ -62,6 +68,7 @@ struct Worker {
 
 	/* Writes that were queued when all events were last taken. Some may have been cancelled. */
 	unsigned n_old_writes;
+	bool     has_yielded; /* the last turn has written nothing: see MANY_WRITES */
 
 	struct epoll_event events[EVENTS_PER_WAIT];
 	int                n_events, event; /* event: the next one to handle */
@@ -124,15 +131,16 @@ worker_unwatch(Worker *worker, Watch *watch)
 
 /*
  * Runs the tasks of all phases in order. A task may add others, also to earlier phases. TURN_WORK
- * is left for the next turn when no steps are left, TURN_FLUSH when it is past `until_ns`.
+ * is left for the next turn when no steps are left, TURN_FLUSH when it is past `until_ns`, or if
+ * `may_write` is false.
  */
 static void
-end_turn(Worker *worker, int64_t until_ns)
+end_turn(Worker *worker, bool may_write, int64_t until_ns)
 {
 	unsigned n_writes = 0;
 
 	for (unsigned phase = 0; phase < TURN_N_PHASES;) {
-		bool may_run = worker->agenda.n[phase] > 0;
+		bool may_run = worker->agenda.n[phase] > 0 && (may_write || phase != TURN_FLUSH);
 
 		if (may_run && phase == TURN_WORK)
 			may_run = worker->steps_left > 0;
@@ -169,7 +177,7 @@ static void
 end_last_turn(Worker *worker)
 {
 	do
-		end_turn(worker, 0);
+		end_turn(worker, true, 0);
 	while (worker->agenda.n[TURN_FLUSH] > 0);
 }
 
@@ -221,14 +229,18 @@ turn(Worker *worker)
 	     has_more && !has_old_writes && worker->now_ms == first_ms;)
 		has_more = take_events(worker, EVENTS_PER_WAIT);
 	timers_run(&worker->timers, worker->now_ms);
+	worker->has_yielded = n_workers > 1 && !has_old_writes && !worker->has_yielded &&
+	                      worker->agenda.n[TURN_FLUSH] >= MANY_WRITES;
 	if (!has_old_writes)
-		worker->n_old_writes = worker->agenda.n[TURN_FLUSH];
+		worker->n_old_writes = worker->has_yielded ? 0 : worker->agenda.n[TURN_FLUSH];
 
 	int64_t now_ns = clock_monotonic_ns();
 
 	worker->steps_left = WORKER_STEPS;
-	end_turn(worker, now_ns + (now_ns - worker->now_ns));
+	end_turn(worker, !worker->has_yielded, now_ns + (now_ns - worker->now_ns));
 	post_own_mail(worker);
+	if (worker->has_yielded)
+		sched_yield();
 	return has_more || is_unfinished(worker);
 }
 
