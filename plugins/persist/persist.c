@@ -4,6 +4,7 @@
  *
  * After init() only the thread that commits uses the log, until exit().
  */
+#include "commit.h"
 #include "permissions.h"
 #include "repair.h"
 #include "vault.h"
@@ -56,6 +57,10 @@
 #define LONGEST_NAME 255
 #define NODE_FILE    "node"
 
+/* So many commits of one block, with at most this gap, show that a client waits for each sync. */
+#define SERIES_COMMITS 32
+#define SERIES_GAP_US  2000
+
 typedef struct {
 	VmqCounter commits, bytes, rounds, file_bytes, damages, disk_full;
 } Counters;
@@ -73,6 +78,8 @@ typedef struct {
 	bool      is_stuck;        /* not even acknowledgements can be written */
 	bool      was_stuck;       /* since it is full */
 	uint64_t  n_copied;        /* bytes that are known to the log: see vmq_journal_copied() */
+	uint64_t  n_in_series;     /* see SERIES_COMMITS */
+	int64_t   committed_us;    /* when the last commit ended */
 	WalConfig config;
 
 	_Atomic uint64_t *leave_bytes; /* as in VaultSetup */
@@ -439,6 +446,7 @@ on_commit(void *data, const VmqBytes *units, size_t *n)
 	Store   *store = data;
 	int64_t  n_bytes = 0;
 	uint64_t n_copied = vmq_journal_copied(store->host);
+	bool     is_soon = g_get_monotonic_time() - store->committed_us <= SERIES_GAP_US;
 	g_autoptr(GError) error = NULL;
 
 	*n = wal_fit(store->wal, units, *n);
@@ -463,6 +471,9 @@ on_commit(void *data, const VmqBytes *units, size_t *n)
 		n_bytes += (int64_t) units[i].size;
 	vmq_counter_add(store->counters.commits, 1);
 	vmq_counter_add(store->counters.bytes, n_bytes);
+	store->n_in_series = is_soon && n_bytes < COMMIT_BLOCK_BYTES ? store->n_in_series + 1 : 0;
+	store->committed_us = g_get_monotonic_time();
+	wal_want_fast_syncs(store->wal, store->n_in_series >= SERIES_COMMITS);
 	return true;
 }
 

@@ -422,6 +422,12 @@ remove_surplus(Wal *wal, WalFile *file, bool *is_done, GError **error)
 	return problem == NULL || wal_is_only_full(problem, error);
 }
 
+void
+wal_want_fast_syncs(Wal *wal, bool is_wanted)
+{
+	wal->wants_fast_syncs = is_wanted;
+}
+
 /* Does one step of what can wait until there is nothing to commit. */
 static bool
 tidy_up(Wal *wal, bool *is_done, GError **error)
@@ -431,8 +437,9 @@ tidy_up(Wal *wal, bool *is_done, GError **error)
 
 	if (surplus != NULL)
 		return remove_surplus(wal, surplus, is_done, error);
-	/* That doubles what is written, which only pays for files that stay. */
-	if (next != NULL && next->n_filled < next->size && next->size >= wal->most.segment_bytes)
+	/* That doubles what is written, which normally only pays for files that stay. */
+	if (next != NULL && next->n_filled < next->size &&
+	    (next->size >= wal->most.segment_bytes || wal->wants_fast_syncs))
 		return fill_file(wal, next, error);
 	*is_done = true;
 	return true;

@@ -164,6 +164,12 @@ uint64_t wal_get_room(const Wal *wal);
 /* From now on wal_maintain() adds files for so much room, as far as the disk can easily spare them. */
 void wal_want_room(Wal *wal, uint64_t n_bytes);
 
+/*
+ * While this is set, wal_maintain() fills the next file with zeros even if the log is still growing. That
+ * doubles what is written, but on ext4 it almost halves the time of a small commit.
+ */
+void wal_want_fast_syncs(Wal *wal, bool is_wanted);
+
 /* After so many more, a round still fits. */
 uint64_t wal_get_reserve(const Wal *wal);
 

@@ -30,6 +30,7 @@ struct Wal {
 	bool      has_new_names;  /* files were added since the last wal_sync_names() */
 
 	uint64_t wanted_spare; /* bytes of files, for wal_want_room() */
+	bool     wants_fast_syncs;
 
 	DiskFile *current;      /* of the segment that is being written; NULL: none yet */
 	uint64_t  current_size; /* of the file */

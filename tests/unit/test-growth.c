@@ -292,6 +292,40 @@ START_TEST(files_that_are_copied_on_write_are_replaced)
 }
 END_TEST
 
+/* Returns how many files have 0 as their last byte, and sets that byte of each. */
+static unsigned
+count_and_mark_zeroed(Disk *disk)
+{
+	unsigned n = 0;
+
+	for (unsigned id = 1; id < 100; id++) {
+		g_autofree char *name = g_strdup_printf("%08u.wal", id);
+		GByteArray      *file = fake_disk_get(disk, name);
+
+		if (file != NULL) {
+			n += file->data[file->len - 1] == 0;
+			file->data[file->len - 1] = 1;
+		}
+	}
+	return n;
+}
+
+START_TEST(a_small_file_is_filled_with_zeros_only_for_fast_syncs)
+{
+	Disk *disk = new_disk(64 * MIB);
+	Wal  *wal = open_log(disk, &scaled);
+
+	ck_assert_uint_gt(count_and_mark_zeroed(disk), 1);
+	maintain(wal);
+	ck_assert_uint_eq(count_and_mark_zeroed(disk), 0);
+	wal_want_fast_syncs(wal, true);
+	maintain(wal);
+	ck_assert_uint_eq(count_and_mark_zeroed(disk), 1);
+	wal_close(wal);
+	disk->free(disk);
+}
+END_TEST
+
 UNIT_MAIN("growth", an_empty_log_has_4_mib_at_most_after_any_number_of_starts,
           large_files_replace_the_small_ones_and_stay_after_a_start,
           a_log_leaves_most_of_a_small_disk_to_others,
@@ -300,4 +334,5 @@ UNIT_MAIN("growth", an_empty_log_has_4_mib_at_most_after_any_number_of_starts,
           a_log_whose_files_are_too_large_for_its_disk_gets_smaller_ones,
           a_log_opens_without_space_in_its_files_and_goes_on_when_there_is_some,
           a_commit_that_finds_no_space_in_its_file_succeeds_later,
-          files_that_are_copied_on_write_are_replaced)
+          files_that_are_copied_on_write_are_replaced,
+          a_small_file_is_filled_with_zeros_only_for_fast_syncs)
