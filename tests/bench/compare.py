@@ -30,6 +30,8 @@ OTHER = """
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
   ./dev bench --everyday [ROW ...]          compares brokers with passwords and persistence under everyday loads;
                                             --before COMMIT adds the build of that commit
+  ./dev bench --features [NAME ...]         measures the CPU time of each feature through each interface, at two
+                                            sizes and beside a reference; --list shows the groups and rows
   ./dev bench --sizing [TABLE ...]          measures what docs/sizing.md is derived from: links, load and memory
   ./dev bench --ceilings [TABLE ...]        derives the rates of exports and logins on larger machines
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
