@@ -93,6 +93,7 @@ EXTRA_DIST += tests/endurance/levels.py tests/endurance/load.py tests/endurance/
 EXTRA_DIST += tests/tsan.h tests/tsan.supp
 
 # All test programs in Python and shell, sorted.
+dist_check_SCRIPTS += tests/bench/feature_loads.py
 dist_check_SCRIPTS += tests/bench/sequences.py
 dist_check_SCRIPTS += tests/bench/vibemq-bench.py
 dist_check_SCRIPTS += tests/bounds/clients.py tests/bounds/loops.py

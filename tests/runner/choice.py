@@ -40,7 +40,7 @@ ESSENTIAL = (
 ONCE = (
     "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
     "tests/contrib/examples.py", "tests/contrib/image_start.py", "tests/contrib/mosquitto*", "tests/contrib/publish.py",
-    "tests/plugins/console*", "tests/released/building.py",
+    "tests/plugins/console*", "tests/released/building.py", "tests/bench/feature_loads.py",
 )
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of

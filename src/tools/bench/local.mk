@@ -29,6 +29,9 @@ EXTRA_PROGRAMS += tests/bench/sequence
 tests_bench_sequence_LDADD = libmqtt.la libbase.la $(GLIB_LIBS)
 EXTRA_DIST += tests/bench/backlog.py tests/bench/noise.py tests/bench/pressure.py tests/bench/rabbitmq.py tests/bench/rights.py
 EXTRA_DIST += tests/bench/ceilings.py tests/bench/viewers.py
+EXTRA_DIST += tests/bench/features.py tests/bench/feature_groups/commands.py tests/bench/feature_groups/engine.py \
+	tests/bench/feature_groups/forwarding.py tests/bench/feature_groups/publishing.py tests/bench/feature_groups/sessions.py \
+	tests/bench/feature_groups/traffic.py tests/bench/feature_groups/users.py
 EXTRA_DIST += tests/bench/scale.py tests/bench/everyday.py tests/bench/sizing.py
 EXTRA_DIST += tests/bench/broker.py tests/bench/brokers.py tests/bench/compare.py tests/bench/confine.py \
 	tests/bench/backends.py tests/bench/failover.py tests/bench/flame.py tests/bench/fleet.py tests/bench/logins.py tests/bench/moves.py \
