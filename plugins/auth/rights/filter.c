@@ -87,9 +87,23 @@ matches_end(const char *rest)
 	return *rest == '\0' || strcmp(rest, "/#") == 0;
 }
 
+/* Whether the first byte in which they differ is an ordinary one of `granted`. That rules out most grants. */
+static bool
+differs_in_text(const char *granted, const char *requested)
+{
+	while (*granted == *requested && *granted != '\0') {
+		granted++;
+		requested++;
+	}
+	return *granted != '\0' && *granted != '/' && !is_wildcard(*granted) &&
+	       *granted != CLIENT_ID && *granted != USERNAME;
+}
+
 bool
 filter_covers(const char *granted, const char *requested, const FilterNames *names)
 {
+	if (differs_in_text(granted, requested))
+		return false;
 	if (*requested == '$' && is_wildcard(*granted)) /* [MQTT-4.7.2-1] */
 		return false;
 	if (strcmp(requested, "#") == 0) /* "+/#" matches the same topics as "#" */
