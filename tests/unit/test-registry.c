@@ -85,6 +85,28 @@ START_TEST(entries_that_are_wrong_or_forgotten_are_left_out)
 }
 END_TEST
 
+START_TEST(a_loop_goes_on_after_entries_were_replaced_or_added)
+{
+	g_autoptr(GString) seen = g_string_new(NULL);
+
+	fixture_start(1);
+	for (const char *key = "a\0c\0d\0"; *key != '\0'; key += 2)
+		ck_assert(merge(&(VmqEntry){.key = key, .value = "old", .stamp = 1}));
+	for (const VmqEntry *entry = vmq_registry_next("", NULL); entry != NULL;
+	     entry = vmq_registry_next("", entry->key)) {
+		g_string_append(seen, entry->key);
+		if (g_str_equal(entry->key, "a"))
+			ck_assert(merge(&(VmqEntry){.key = "b", .value = "new", .stamp = 2}));
+		if (g_str_equal(entry->key, "c"))
+			ck_assert(merge(&(VmqEntry){.key = "c", .value = "new", .stamp = 2}));
+	}
+	ck_assert_str_eq(seen->str, "abcd");
+	fixture_process_mail();
+	fixture_stop();
+}
+END_TEST
+
 UNIT_MAIN("registry", nodes_keep_the_same_version_in_whatever_order_they_come,
           a_change_here_wins_over_a_clock_that_is_ahead,
-          entries_that_are_wrong_or_forgotten_are_left_out)
+          entries_that_are_wrong_or_forgotten_are_left_out,
+          a_loop_goes_on_after_entries_were_replaced_or_added)

@@ -35,6 +35,7 @@ static struct {
 	uint64_t    sums[VMQ_REGISTRY_PARTS];
 	GTree      *by_key;  /* key -> Stored */
 	GTree      *by_time; /* a set of Stored that have a forget_ms */
+	GTreeNode  *found;   /* of `by_key`, by the last vmq_registry_next(); may be NULL */
 	Timer       forget;
 	GArray     *kinds;
 	bool        is_open;
@@ -115,13 +116,23 @@ vmq_registry_find(const char *prefix, const char *name)
 	return entry;
 }
 
+/* A loop passes the key that it has just got, which needs no search. */
+static GTreeNode *
+find_after(const char *key)
+{
+	return registry.found != NULL && g_tree_node_key(registry.found) == key
+	               ? g_tree_node_next(registry.found)
+	               : g_tree_upper_bound(registry.by_key, key);
+}
+
 const VmqEntry *
 vmq_registry_next(const char *prefix, const char *after)
 {
 	GTreeNode *node = after != NULL && strcmp(after, prefix) >= 0
-	                          ? g_tree_upper_bound(registry.by_key, after)
+	                          ? find_after(after)
 	                          : g_tree_lower_bound(registry.by_key, prefix);
 
+	registry.found = node;
 	return node != NULL && g_str_has_prefix(g_tree_node_key(node), prefix)
 	               ? g_tree_node_value(node)
 	               : NULL;
@@ -234,6 +245,7 @@ static void
 retire(Stored *old)
 {
 	registry.sums[part_of(old->entry.key)] -= checksum_of(&old->entry);
+	registry.found = NULL;
 	g_tree_remove(registry.by_key, old->entry.key);
 	g_tree_remove(registry.by_time, old);
 	vmq_retire(old, stored_free);
@@ -620,6 +632,7 @@ registry_stop(void)
 		vmq_registry_foreach(i, free_entry, NULL);
 		g_clear_pointer(&registry.parts[i], g_hash_table_unref);
 	}
+	registry.found = NULL;
 	g_tree_unref(registry.by_key);
 	g_tree_unref(registry.by_time);
 	g_array_unref(registry.kinds);
