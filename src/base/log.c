@@ -5,6 +5,7 @@
 #include "base/log_record.h"
 #include "base/quote.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <poll.h>
@@ -210,16 +211,16 @@ replace_controls(char *text)
 static bool
 write_now(const char *line, size_t size)
 {
-	struct stat   status;
 	struct pollfd error_output = {.fd = STDERR_FILENO, .events = POLLOUT};
 
-	if (fstat(STDERR_FILENO, &status) != 0)
-		return false;
-	if (S_ISSOCK(status.st_mode))
-		return send(STDERR_FILENO, line, size, MSG_DONTWAIT | MSG_NOSIGNAL) ==
-		       (ssize_t) size;
-	if (S_ISREG(status.st_mode))
+	/* Not fstat(), after which each write to a file has to store a new, precise time of change. */
+	if (lseek(STDERR_FILENO, 0, SEEK_CUR) >= 0)
 		return write(STDERR_FILENO, line, size) == (ssize_t) size;
+
+	ssize_t n_sent = send(STDERR_FILENO, line, size, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+	if (n_sent >= 0 || errno != ENOTSOCK)
+		return n_sent == (ssize_t) size;
 
 	int fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 
@@ -293,7 +294,12 @@ write_message(VmqLogLevel level, const char *area, const char *text)
 		size = MIN(size, LINE_MAX_BYTES - 1);
 	}
 	line[size++] = '\n';
-	return write_now(line, (size_t) size);
+
+	int  callers_errno = errno;
+	bool is_written = write_now(line, (size_t) size);
+
+	errno = callers_errno;
+	return is_written;
 }
 
 static bool
