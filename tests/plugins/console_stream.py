@@ -54,7 +54,7 @@ def a_row_names_its_client_and_opens_to_payload_properties_and_changes(broker):
     for form, text in ("Text", json.dumps(second)), ("Hex", json.dumps(second).encode().hex(" ")):
         browser.click(".chip", form)
         browser.lists(".payload", [text])
-    browser.click(".entry", "20.7")
+    browser.click(".entry", "is 20.7")       # "20.7" can also be in the time of a row
     browser.lists(".changes :is(del, ins)", ["20.5", "20.7"])
     look(browser, "stream-text")
     browser.click(".topic a", HTML)
