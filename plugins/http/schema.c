@@ -50,30 +50,39 @@ find_kind(const char *value, Where where)
 		return KIND_TEXT;
 	if (g_str_equal(value, "MESSAGES"))
 		return KIND_MESSAGES;
-	if (g_str_equal(value, "NAME=VALUE,..."))
-		return KIND_PAIRS;
-	return g_str_has_suffix(value, ",...") ? KIND_LIST : KIND_TEXT;
+	if (strchr(value, ',') == NULL || !g_str_has_suffix(value, ",..."))
+		return KIND_TEXT;
+	return g_str_equal(value, "NAME=VALUE,...") ? KIND_PAIRS : KIND_LIST;
+}
+
+static void
+set_range(Member *member, const VmqCommand *command)
+{
+	const VmqArgument *argument = member->argument;
+	bool is_count = g_str_equal(argument->name, "count") && schema_is_paged(command);
+
+	if (is_count || argument == &limit)
+		member->min = 1;
+	if (is_count)
+		member->max = SCHEMA_COUNT_MAX;
+	if (g_str_equal(argument->name, "qos"))
+		member->max = 2;
+	if (g_str_equal(argument->name, "expiry_s"))
+		member->max = UINT32_MAX;
+	if (command->flags & VMQ_COMMAND_WAITS &&
+	    (g_str_equal(argument->name, "timeout_s") || g_str_equal(argument->name, "expiry_s"))) {
+		member->min = 1;
+		member->max = VMQ_MAX_TIMEOUT_S;
+	}
 }
 
 static void
 add_member(GArray *members, const VmqCommand *command, const VmqArgument *argument, Where where)
 {
 	Member member = {argument, find_kind(argument->value, where), 0, MAX_NUMBER};
-	bool   is_count = g_str_equal(argument->name, "count") && schema_is_paged(command);
 
-	if (is_count || argument == &limit)
-		member.min = 1;
-	if (is_count)
-		member.max = SCHEMA_COUNT_MAX;
-	if (g_str_equal(argument->name, "qos"))
-		member.max = 2;
-	if (g_str_equal(argument->name, "expiry_s"))
-		member.max = UINT32_MAX;
-	if (command->flags & VMQ_COMMAND_WAITS &&
-	    (g_str_equal(argument->name, "timeout_s") || g_str_equal(argument->name, "expiry_s"))) {
-		member.min = 1;
-		member.max = VMQ_MAX_TIMEOUT_S;
-	}
+	if (member.kind == KIND_NUMBER)
+		set_range(&member, command);
 	g_array_append_val(members, member);
 }
 

@@ -86,14 +86,18 @@ vmq_log_wants_debug(const char *area)
 static int
 write_time(char *line, size_t room)
 {
+	static _Thread_local time_t printed_s;
+	static _Thread_local char   printed[32];
+
 	struct timespec now;
 	struct tm       utc;
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	gmtime_r(&now.tv_sec, &utc);
-	return snprintf(line, room, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", utc.tm_year + 1900,
-	                utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-	                (int) (now.tv_nsec / 1000000));
+	if (now.tv_sec != printed_s || *printed == '\0')
+		strftime(printed, sizeof(printed), "%Y-%m-%dT%H:%M:%S",
+		         gmtime_r(&now.tv_sec, &utc));
+	printed_s = now.tv_sec;
+	return snprintf(line, room, "%s.%03dZ", printed, (int) (now.tv_nsec / 1000000));
 }
 
 /* Child processes inherit the variable, also those that write somewhere else: systemd.exec(5). */
@@ -167,6 +171,9 @@ static size_t G_GNUC_PRINTF(1, 0) measure(const char *format, const char *end, v
 /* As g_strdup_vprintf(), but the values of find_value() are escaped and shortened. */
 static char *G_GNUC_PRINTF(1, 0) print_message(const char *format, va_list args)
 {
+	if (find_value(format) == NULL)
+		return g_strdup_vprintf(format, args);
+
 	g_autoptr(GString) raw = g_string_new(NULL);
 	GString *line = g_string_new(NULL);
 	size_t   done = 0;

@@ -39,11 +39,13 @@ add_text(GString *line, const char *value)
 	g_autofree char *escaped = g_strescape(start, NULL);
 
 	g_string_append(line, " \"");
-	for (const char *at = escaped; *at != '\0'; at++) {
-		if (*at == '=')
+	for (const char *at = escaped; *at != '\0';) {
+		size_t n = strcspn(at, "=");
+
+		g_string_append_len(line, at, (gssize) n);
+		at += n;
+		for (; *at == '='; at++)
 			g_string_append(line, "\\075");
-		else
-			g_string_append_c(line, *at);
 	}
 	g_string_append(line, value[strlen(start)] != '\0' ? "\"..." : "\"");
 }

@@ -178,12 +178,12 @@ vmq_http_next_field(const VmqHttpRequest *request, const char *name, VmqBytes *v
 		rest = (VmqBytes){value->data, (size_t) (end - value->data)};
 		take_until(&rest, "\r\n");
 	}
-	while (rest.size > 0) {
-		VmqBytes line = take_until(&rest, "\r\n");
-
-		if (line.size > n && line.data[n] == ':' &&
-		    vmq_http_equals_fold(take_until(&line, ":"), name)) {
-			*value = trim(line);
+	/* parse_head() has checked that each line ends with CR LF, and has no other line feed. */
+	for (const uint8_t *at = rest.data, *feed;
+	     at < end && (feed = memchr(at, '\n', (size_t) (end - at))) != NULL; at = feed + 1) {
+		if ((size_t) (feed - at) > n + 1 && at[n] == ':' &&
+		    g_ascii_strncasecmp((const char *) at, name, n) == 0) {
+			*value = trim((VmqBytes){at + n + 1, (size_t) (feed - at) - n - 2});
 			return true;
 		}
 	}
