@@ -6,14 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 from lib.accounts import LET_IN, change, try_login
 from lib.control import ask
-from lib.dead_nodes import Nodes
+from lib.dead_nodes import Nodes, leave_session
 from lib.emqx import RULES, USERS, add_api, add_user, connect, gives, granted, request, rules, send
-from lib.tap import run, test, within
+from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 
-def for_test(_):
-    nodes = Nodes(on_disk=True)
+def for_test(one):
+    nodes = Nodes(on_disk=True, **one.config)
     for node in nodes.nodes:
         add_api(node, allow_anonymous=True)
     return nodes
@@ -35,6 +35,20 @@ def a_user_and_its_rules_hold_at_other_nodes_and_after_a_failover(nodes):
     wait_until(lambda: try_login(three, "bob") == LET_IN, 120)
     assert granted(three, "bob", "a", "b") == ["a"]
     assert gives(200, three, "GET", USERS)["meta"]["count"] == 2
+
+
+@test
+@within(240)
+@config(takeover=False)
+def a_client_whose_node_is_down_is_not_reported_as_gone(nodes):
+    one, _, three = nodes.nodes
+    leave_session(three, "there", 2)
+    assert gives(404, one, "DELETE", "clients/nobody")["code"] == "CLIENTID_NOT_FOUND"
+    nodes.crash(three)
+    wait_until(lambda: all(line["type"] != "error" for line in ask(one, "flapping")), 60)
+    assert "node3" in gives(503, one, "DELETE", "clients/there")["message"]
+    three.start()
+    wait_until(lambda: request(one, "DELETE", "clients/there")[0] == 204, 120)
 
 
 @test

@@ -241,22 +241,30 @@ answer_client(Call *call)
 }
 
 static void
+answer_kick(Call *call)
+{
+	if (call->first_line == NULL && ((const Matches *) call->state)->count == 0)
+		call_fail(call, FAIL_NO_CLIENT, "there is no such client");
+	else
+		call_answer_empty(call);
+}
+
+/* Also if the search has found nothing, because only kick fails while a node with sessions is down. */
+static void
 end_session(Call *call)
 {
 	const Matches *matches = call->state;
 
-	if (matches->count == 0) {
-		call_fail(call, FAIL_NO_CLIENT, "there is no such client");
-	} else if (matches->has_other_mounts) {
+	if (matches->has_other_mounts) {
 		call_fail(call, FAIL_BAD_REQUEST,
 		          "clients at several mount points have this identifier: use /api/v1/kick");
 	} else {
 		/* The mount point protects an export or a group that has the client's name. */
 		call_begin(call, "kick");
 		call_add(call, "client", call->name);
-		call_add(call, "mount_point", matches->mount);
+		call_add(call, "mount_point", matches->count > 0 ? matches->mount : "");
 		call_add(call, "end_session", "true");
-		call_run(call, NULL, call_answer_empty);
+		call_run(call, NULL, answer_kick);
 	}
 }
 
