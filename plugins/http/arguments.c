@@ -134,7 +134,7 @@ read_pairs(Reader *reader, const JsonItem *item, GString *out)
 }
 
 static bool read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
-                         GString *value, GString *out);
+                         GString *out);
 
 static bool
 read_message(Reader *reader, const JsonItem *item, GString *out)
@@ -147,8 +147,10 @@ read_message(Reader *reader, const JsonItem *item, GString *out)
 		reader->message_value = g_string_new(NULL);
 	}
 	g_string_append_c(out, '{');
-	return read_members(reader, reader->message_members, IN_BATCH, item, reader->message_value,
-	                    out);
+	if (!read_members(reader, reader->message_members, IN_BATCH, item, out))
+		return false;
+	g_string_append_c(out, '}');
+	return true;
 }
 
 static bool
@@ -224,10 +226,32 @@ refuse_name(Reader *reader, const GArray *members, Where where, const char *name
 	            where == IN_QUERY ? "parameter with GET" : "member", list->str);
 }
 
-/* Completes the object that `out` has begun. `value` is room for the text of one member. */
+/* A message of a batch is JSON within the text of the member messages. */
+static bool
+put_in_message(Reader *reader, const Member *member, const JsonItem *item, GString *out)
+{
+	GString *value = g_string_truncate(reader->message_value, 0);
+
+	if (!read_value(reader, member, item, value))
+		return false;
+	strict_put_name(out, member->argument->name);
+	json_quote(out, (VmqBytes){(const uint8_t *) value->str, value->len}, JSON_ESCAPE_DEL);
+	return true;
+}
+
+static bool
+put_in_request(Reader *reader, const Member *member, const JsonItem *item, GString *out)
+{
+	g_string_append_c(g_string_append(out, member->argument->name), '\0');
+	if (!read_value(reader, member, item, out))
+		return false;
+	g_string_append_c(out, '\0');
+	return true;
+}
+
 static bool
 read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
-             GString *value, GString *out)
+             GString *out)
 {
 	size_t parent = reader->depth;
 
@@ -244,23 +268,19 @@ read_members(Reader *reader, const GArray *members, Where where, const JsonItem 
 		go_to(reader, parent, (Step){.name = member->argument->name});
 		if (item == NULL)
 			return fail(reader, "this is required: %s", member->argument->help);
-		if (!read_value(reader, member, item, g_string_truncate(value, 0)))
+		if (!(where == IN_BATCH ? put_in_message : put_in_request)(reader, member, item,
+		                                                           out))
 			return false;
-		strict_put_name(out, member->argument->name);
-		json_quote(out, (VmqBytes){(const uint8_t *) value->str, value->len},
-		           JSON_ESCAPE_DEL);
 	}
-	g_string_append_c(out, '}');
 	return true;
 }
 
-char *
+GString *
 arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given, char **why)
 {
 	g_autoptr(GArray) members = schema_list_members(command, where);
-	g_autoptr(GString) value = g_string_sized_new(511);
-	GString *request = g_string_append(g_string_sized_new(511), "{\"command\":");
-	Reader   reader = {.host = host};
+	g_autoptr(GString) request = g_string_sized_new(511);
+	Reader reader = {.host = host};
 
 	for (unsigned i = 1; where == IN_QUERY && i <= given->length; i++) {
 		const Member *member = find_member(members, given[i].name);
@@ -268,9 +288,10 @@ arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *
 		if (member != NULL)
 			convert(&given[i], member->kind);
 	}
-	strict_quote(request, command->name);
+	g_string_append_len(request, "command", sizeof("command"));
+	g_string_append_c(g_string_append(request, command->name), '\0');
 
-	bool is_read = read_members(&reader, members, where, given, value, request);
+	bool is_read = read_members(&reader, members, where, given, request);
 
 	if (reader.message_members != NULL) {
 		g_array_unref(reader.message_members);
@@ -278,5 +299,5 @@ arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *
 	}
 	if (!is_read)
 		*why = reader.why;
-	return g_string_free(request, !is_read);
+	return is_read ? g_steal_pointer(&request) : NULL;
 }

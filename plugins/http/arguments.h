@@ -7,8 +7,8 @@
 #include <internal/json_items.h>
 
 /*
- * Returns a request for vmq_ask_new(). NULL with *why, which is to be freed, and names the member
+ * Returns the members for vmq_ask_new_with(). NULL with *why, which is to be freed, and names the member
  * but not its value. The texts of a query become numbers and switches in `given`, where they should.
  */
-char *arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given,
-                     char **why);
+GString *arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given,
+                        char **why);

@@ -16,11 +16,11 @@
 
 typedef struct {
 	const VmqCommand *command;
-	const char       *request; /* for vmq_ask_new() */
+	const GString    *members; /* for vmq_ask_new_with() */
 	const char       *name;    /* of the token */
 	/* VmqAskFlags; VMQ_ASK_MAY_CHANGE only if it does change something */
 	unsigned          flags;
 	Merge            *merge; /* is taken over; NULL: the command has no pages */
 } Order;
 
-void reply_begin(VmqHost *host, Exchange *exchange, const Order *order);
+void reply_begin(Exchange *exchange, const Order *order);

@@ -33,12 +33,6 @@ vmq_commands_get(G_GNUC_UNUSED VmqHost *host, unsigned index)
 	return index < G_N_ELEMENTS(commands) ? &commands[index] : NULL;
 }
 
-static const char *
-get_topic(JsonNode *node)
-{
-	return json_object_get_string_member(json_node_get_object(node), "topic");
-}
-
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -49,15 +43,23 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (body.root == NULL || body.root->type != ITEM_OBJECT)
 		return 0;
 
-	g_autofree char *request = arguments_read(NULL, commands, IN_BODY, body.root, &why);
+	g_autoptr(GString) request = arguments_read(NULL, commands, IN_BODY, body.root, &why);
 
 	g_assert((request == NULL) == (why != NULL));
 	if (request == NULL)
 		return 0;
 
-	g_autoptr(JsonNode) again = json_tree_read(vmq_bytes(request), NULL);
+	/* Names and texts alternate, so no text may bring a NUL of its own. */
+	const char *topic = NULL, *at = request->str;
 
-	g_assert(again != NULL &&
-	         g_str_equal(json_item_find_string(body.root, "topic"), get_topic(again)));
+	while (at < request->str + request->len) {
+		const char *text = at + strlen(at) + 1;
+
+		g_assert(text < request->str + request->len && g_utf8_validate(text, -1, NULL));
+		g_assert(at == request->str || json_item_find(body.root, at) != NULL);
+		topic = g_str_equal(at, "topic") ? text : topic;
+		at = text + strlen(text) + 1;
+	}
+	g_assert(topic != NULL && g_str_equal(json_item_find_string(body.root, "topic"), topic));
 	return 0;
 }

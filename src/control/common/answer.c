@@ -128,7 +128,9 @@ vmq_answer_error(VmqAnswer *answer, const char *format, ...)
 	va_end(arguments);
 
 	g_autofree char *placed =
-		answer->place != NULL ? g_strconcat(answer->place, ": ", text, NULL) : NULL;
+		answer->array != NULL
+			? g_strdup_printf("%s[%u]: %s", answer->array, answer->index, text)
+			: NULL;
 
 	answer->has_error = true;
 	vmq_answer_line(answer, "error");

@@ -13,7 +13,8 @@
 struct VmqAnswer {
 	GString    *text;
 	const char *node; /* a member of each line; NULL: this node has no name */
-	const char *place; /* in the request; errors begin with it. May be NULL */
+	const char *array; /* of the request; errors begin with it and `index`. May be NULL */
+	unsigned    index;
 	bool        is_line_open;
 	bool        has_error;
 	bool        awaits_disk; /* so VMQ_ANSWER_LATER means a short time */

@@ -529,14 +529,21 @@ needs_primary(const VmqRequest *request, unsigned flags)
 	       (!(flags & VMQ_ASK_ONLY_HERE) || request->node != NULL);
 }
 
+static bool
+goes_to_others(const VmqRequest *request, unsigned flags)
+{
+	return others.ops != NULL && !(flags & VMQ_ASK_ONLY_HERE) &&
+	       (request->node != NULL ||
+	        !(request->command->command->flags & VMQ_COMMAND_ONE_NODE));
+}
+
 static void
 ask_others(VmqAsk *ask, VmqBytes json, unsigned flags)
 {
 	const VmqRequest *request = &ask->request;
 	Others            what = {ask, json, flags | VMQ_ASK_ONLY_HERE, request->node};
 
-	if (others.ops == NULL || flags & VMQ_ASK_ONLY_HERE ||
-	    (request->node == NULL && request->command->command->flags & VMQ_COMMAND_ONE_NODE))
+	if (!goes_to_others(request, flags))
 		return;
 	if (request->changes)
 		what.flags |= VMQ_ASK_IS_CHANGE;
@@ -591,29 +598,26 @@ free_source(void *data)
 	g_free(source);
 }
 
-VmqAsk *
-vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags, VmqLinesFunc on_lines, void *data)
-{
-	return vmq_ask_new_by(host, NULL, request, flags, on_lines, data);
-}
-
-VmqAsk *
-vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
-               VmqLinesFunc on_lines, void *data)
+static VmqAsk *
+create(size_t request_size, VmqLinesFunc on_lines, void *data)
 {
 	VmqAsk *ask = g_new0(VmqAsk, 1);
 
-	(void) host;
 	ask->on_lines = on_lines;
 	ask->data = data;
 	ask->sources = g_ptr_array_new_with_free_func(free_source);
 	ask->later = vmq_timer_new(start_part, ask);
 	ask->held = g_byte_array_new();
 	answer_begin(&ask->answer, core.node_id);
-	memory_keep_blocks(request.size);
+	memory_keep_blocks(request_size);
+	return ask;
+}
 
-	bool is_valid =
-		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
+/* The request has been read, or the answer has an error. `request` is its JSON for other nodes. */
+static VmqAsk *
+start(VmqAsk *ask, const char *who, VmqBytes request, unsigned flags)
+{
+	bool is_valid = !ask->answer.has_error && is_allowed(ask, flags);
 
 	ask->request.who = g_strdup(who);
 	ask->request.may_see_payloads |= (flags & VMQ_ASK_PAYLOADS) != 0;
@@ -653,6 +657,35 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	ask->is_running = true;
 	vmq_invoke(0, on_part, ask, on_dropped);
 	return ask;
+}
+
+VmqAsk *
+vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags, VmqLinesFunc on_lines, void *data)
+{
+	return vmq_ask_new_by(host, NULL, request, flags, on_lines, data);
+}
+
+VmqAsk *
+vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
+               VmqLinesFunc on_lines, void *data)
+{
+	VmqAsk *ask = create(request.size, on_lines, data);
+
+	(void) host;
+	request_read(&ask->request, request, &ask->answer);
+	return start(ask, who, request, flags);
+}
+
+VmqAsk *
+vmq_ask_new_with(const char *who, const GString *members, unsigned flags, VmqLinesFunc on_lines,
+                 void *data)
+{
+	VmqAsk          *ask = create(members->len, on_lines, data);
+	bool             is_read = request_read_members(&ask->request, members, &ask->answer);
+	g_autofree char *json =
+		is_read && goes_to_others(&ask->request, flags) ? vmq_members_print(members) : NULL;
+
+	return start(ask, who, vmq_bytes(json != NULL ? json : ""), flags);
 }
 
 void

@@ -36,9 +36,15 @@ extern const VmqCommand commands_list[];
 #define REQUEST_TICKET   "primary_ticket"
 #define REQUEST_PAYLOADS "primary_payloads"
 
+typedef struct {
+	const char *name, *text;
+} RequestValue;
+
 struct VmqRequest {
-	GHashTable    *values; /* argument -> its value */
-	GSList        *blocks; /* the memory of those strings */
+	RequestValue  *values; /* of the arguments, in no order */
+	unsigned       n_values;
+	char          *strings; /* the memory of their names and texts */
+	GSList        *numbers; /* that of the texts of numbers */
 	const Command *command;
 	bool           changes; /* it may change something */
 	const char    *node;    /* which shall answer; NULL: the command decides */
@@ -61,6 +67,9 @@ struct VmqRequest {
 /* Frees that state. request_clear() does so, too. */
 void request_end_state(VmqRequest *request);
 
+/* Adds or replaces a value. `values` must have room for it, and the strings are not copied. */
+void request_set(VmqRequest *request, const char *name, const char *text);
+
 /* Returns the value of an argument, or `fallback` if it was not given. */
 const char *request_get_or(const VmqRequest *request, const char *argument, const char *fallback);
 
@@ -70,6 +79,9 @@ const char *request_get_or(const VmqRequest *request, const char *argument, cons
  */
 bool request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer);
 void request_clear(VmqRequest *request);
+
+/* The same for the members of vmq_ask_new_with(). */
+bool request_read_members(VmqRequest *request, const GString *members, VmqAnswer *answer);
 
 /* The same for an object that has only arguments of `command`, which exists. */
 bool request_read_arguments(VmqRequest *request, const char *command, VmqBytes json,

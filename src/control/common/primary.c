@@ -234,13 +234,6 @@ primary_free(Primary *primary)
 	g_free(primary);
 }
 
-static void
-put_argument(gpointer name, gpointer value, gpointer json)
-{
-	g_string_append_printf(json, ",\"%s\":", (const char *) name);
-	json_quote(json, vmq_bytes(value), 0);
-}
-
 bool
 primary_pass_on(Primary *primary, const VmqRequest *request)
 {
@@ -250,7 +243,10 @@ primary_pass_on(Primary *primary, const VmqRequest *request)
 	g_string_printf(json, "{\"command\":\"%s\",\"%s\":%" G_GINT64_FORMAT ",\"%s\":%s",
 	                request->command->command->name, REQUEST_TICKET, primary->ticket,
 	                REQUEST_PAYLOADS, request->may_see_payloads ? "true" : "false");
-	g_hash_table_foreach(request->values, put_argument, json);
+	for (unsigned i = 0; i < request->n_values; i++) {
+		g_string_append_printf(json, ",\"%s\":", request->values[i].name);
+		json_quote(json, vmq_bytes(request->values[i].text), 0);
+	}
 	g_string_append_c(json, '}');
 	if (json->len > REQUEST_BYTES || primary->others->ops == NULL)
 		return false;

@@ -85,12 +85,6 @@ check_topics(const char *topic, const char *response_topic, const char *mount)
 	return NULL;
 }
 
-static void
-set_value(VmqRequest *request, const char *argument, const char *value)
-{
-	g_hash_table_insert(request->values, (char *) argument, (char *) value);
-}
-
 /* Builds the message from the arguments of the command publish, with the defaults of a request. */
 static Composed *
 compose_request(const Call *call, const char *expiry_s, const char *mount, VmqAnswer *answer)
@@ -103,19 +97,20 @@ compose_request(const Call *call, const char *expiry_s, const char *mount, VmqAn
 		g_strdup_printf(DEADLINE_PROPERTY "=%" G_GINT64_FORMAT "%s%s",
 	                        wall_ms + call->deadline_ms - clock_monotonic_ms(),
 	                        *properties != '\0' ? "," : "", properties);
-	g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
+	g_autofree RequestValue *values =
+		g_new(RequestValue, given->n_values + 5); /* with those set below */
 	VmqRequest publish = {.values = values};
 
-	set_value(&publish, "qos", core_limits()->max_qos > 0 ? "1" : "0");
+	request_set(&publish, "qos", core_limits()->max_qos > 0 ? "1" : "0");
 	if (vmq_request_get(given, "correlation_data_base64") == NULL)
-		set_value(&publish, "correlation_data", id);
+		request_set(&publish, "correlation_data", id);
 	for (const VmqArgument *at = compose_arguments; at->name != NULL; at++)
 		if (vmq_request_get(given, at->name) != NULL)
-			set_value(&publish, at->name, vmq_request_get(given, at->name));
-	set_value(&publish, "expiry_s", expiry_s);
-	set_value(&publish, "user_properties", all_properties);
-	set_value(&publish, "response_topic",
-	          vmq_request_get(given, "response_topic") + strlen(mount));
+			request_set(&publish, at->name, vmq_request_get(given, at->name));
+	request_set(&publish, "expiry_s", expiry_s);
+	request_set(&publish, "user_properties", all_properties);
+	request_set(&publish, "response_topic",
+	            vmq_request_get(given, "response_topic") + strlen(mount));
 	return compose_new(&publish, answer);
 }
 
