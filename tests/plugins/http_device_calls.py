@@ -83,6 +83,23 @@ def a_device_with_mqtt_3_replies_but_no_will_or_retained_message_does(broker):
 
 
 @test
+def a_reply_without_correlation_data_answers_none_of_two_requests_that_wait_for_it(broker):
+    charger = device(broker, 4)
+    voltage, _ = begin(broker, payload="voltage"), take(charger)
+    temperature, _ = begin(broker, payload="temperature"), take(charger)
+    elsewhere, _ = begin(broker, response_topic="reply/8"), take(charger)
+    charger.published("reply/7", b"230 V")
+    for waiting in voltage, temperature:
+        answer = finish(waiting, 409)
+        assert "one at a time" in answer["error"] and "230 V" not in json.dumps(answer)
+    charger.published("reply/8", b"other")
+    assert finish(elsewhere)["payload"] == "other"
+    alone, _ = begin(broker), take(charger)
+    charger.published("reply/7", b"21 C")
+    assert finish(alone)["payload"] == "21 C"
+
+
+@test
 @config(limits={"max_packet_size": "2MiB"})
 def a_reply_may_be_binary_and_have_1_mib(broker):
     charger = device(broker)

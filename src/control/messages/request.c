@@ -37,7 +37,8 @@ typedef struct {
 	VmqAddr           sink;
 	Confirmation     *confirmation;
 	VmqMsg           *reply;
-	GList             link; /* in `calls` */
+	bool              has_overlapped; /* with another call that waited on its response topic */
+	GList             link;           /* in `calls` */
 } Call;
 
 /* All calls that have subscribed. */
@@ -185,11 +186,33 @@ on_message(void *data, VmqMsg *msg, G_GNUC_UNUSED const VmqGrant *grant)
 	wake(call);
 }
 
-static VmqAnswerState
-put_reply(const VmqMsg *reply, VmqAnswer *answer)
+static void
+note_overlaps(Call *call)
 {
-	VmqBytes payload = msg_payload(reply);
+	const char *topic = vmq_request_get(call->request, "response_topic");
 
+	for (const GList *link = calls.head; link != NULL; link = link->next) {
+		Call *other = link->data;
+
+		if (other->state == CALL_PUBLISHED &&
+		    g_str_equal(vmq_request_get(other->request, "response_topic"), topic))
+			call->has_overlapped = other->has_overlapped = true;
+	}
+}
+
+static VmqAnswerState
+put_reply(const Call *call, VmqAnswer *answer)
+{
+	const VmqMsg *reply = call->reply;
+	VmqBytes      payload = msg_payload(reply);
+
+	if (call->has_overlapped &&
+	    !vmq_property_find(msg_properties(reply), VMQ_PROPERTY_CORRELATION_DATA,
+	                       &(VmqProperty){0}))
+		return fail(answer, VMQ_ERROR_CONFLICT,
+		            "the device may have acted, but its reply has no Correlation Data, and "
+		            "could answer another request with this response_topic: send one at a "
+		            "time, or give each its own response_topic");
 	vmq_answer_line(answer, "reply");
 	vmq_answer_bytes(answer, "topic", msg_topic(reply));
 	vmq_answer_number(answer, "size_bytes", (int64_t) payload.size);
@@ -255,6 +278,8 @@ try_to_publish(Call *call, VmqAnswer *answer)
 	if (!confirmation_is_complete(call->confirmation))
 		return ask_sleep(call->request, call->deadline_ms);
 
+	note_overlaps(call);
+
 	/* A plugin may reply while the message is published. */
 	advance(call, CALL_PUBLISHED);
 
@@ -313,8 +338,7 @@ run_request(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *an
 	}
 	if (call->state == CALL_SUBSCRIBED)
 		return try_to_publish(call, answer);
-	return call->state == CALL_PUBLISHED ? await_reply(call, answer)
-	                                     : put_reply(call->reply, answer);
+	return call->state == CALL_PUBLISHED ? await_reply(call, answer) : put_reply(call, answer);
 }
 
 void
