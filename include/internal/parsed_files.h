@@ -4,7 +4,7 @@
  *
  * A start or a reload reads each such file once. It parses the file only if no VmqParsedFile with the
  * same path and content exists, and otherwise repeats the warnings of that one. A reload does this
- * with vmq_offload(), before any on_check, for the files that the plugins list.
+ * on a thread of its own, before any on_check, for the files that the plugins list.
  *
  * Threads: control, unless a function says otherwise.
  */

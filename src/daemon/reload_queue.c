@@ -8,11 +8,14 @@
 #include "journal/journal.h"
 #include "plugin/parsed_files.h"
 
-#include <vibemq/loop.h>
+#include <internal/threads.h>
 
 static const ReloadSteps *steps;
 static Reload            *last;    /* it has a reference */
 static Reload            *running; /* it has one, too; if it is not `last`, that one waits */
+
+/* Not vmq_offload(), whose threads can all wait for a name server. NULL until it is needed. */
+static VmqSerial *reader;
 
 static void run_last(void);
 
@@ -86,7 +89,9 @@ run_last(void)
 		end_running();
 	} else if (parsed_files_are_listed()) {
 		set_noting(false);
-		vmq_offload(read_files, on_files_read, NULL);
+		if (reader == NULL)
+			reader = vmq_serial_new_named("reload");
+		vmq_serial_add(reader, read_files, on_files_read, NULL);
 	} else {
 		finish_running();
 	}
@@ -96,6 +101,12 @@ void
 reload_queue_start(const ReloadSteps *steps_)
 {
 	steps = steps_;
+}
+
+void
+reload_queue_stop(void)
+{
+	g_clear_pointer(&reader, vmq_serial_free);
 }
 
 void

@@ -27,6 +27,9 @@ typedef struct {
 
 void reload_queue_start(const ReloadSteps *steps);
 
+/* Waits until no file is being read. By then, begin() must refuse each reload. */
+void reload_queue_stop(void);
+
 /* Logs its own errors. A reload without large files may be done before this returns. */
 void reload_queue_request(void);
 

@@ -4,6 +4,7 @@
  *
  * "later-deny" answers with a ticket, from another thread. "twice" does so twice, first with allow
  * and then with deny. "pending" never answers. "briefly" allows the client for a millisecond.
+ * "stuck" occupies a thread of vmq_offload() for as long as a file with the name of the client exists.
  */
 #include "tiny.h"
 
@@ -41,6 +42,13 @@ answer_later(const Tiny *tiny, VmqTicket ticket, const char *word)
 	return VMQ_PENDING;
 }
 
+static void
+await_removal(void *path)
+{
+	while (g_file_test(path, G_FILE_TEST_EXISTS))
+		g_usleep(10000);
+}
+
 static VmqVerdict
 on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
 {
@@ -61,6 +69,10 @@ on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
 		return answer_later(tiny, ticket, word + strlen("later-"));
 	if (word != NULL && strcmp(word, "twice") == 0)
 		return answer_later(tiny, ticket, word);
+	if (word != NULL && strcmp(word, "stuck") == 0) {
+		vmq_offload(await_removal, g_free, g_strdup(vmq_client_get_id(client)));
+		return VMQ_DENY;
+	}
 	if (word != NULL && strcmp(word, "briefly") == 0) {
 		connect->valid_ms = 1;
 		return VMQ_ALLOW;

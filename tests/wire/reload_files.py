@@ -7,7 +7,7 @@ import os
 import re
 import signal
 
-from lib import packet as p
+from lib import packet as p, tiny
 from lib.control import Operator, ask, with_control
 from lib.tap import run, test
 from lib.users import Guarded, login, roles, write, write_users
@@ -131,6 +131,24 @@ def requests_during_a_reload_share_one_that_reads_the_files_again(broker):
     assert first.rest()[0]["type"] == second.rest()[0]["type"] == "reloaded"
     login(broker, "carl")
     assert count(broker, "broker: configuration reloaded$") == 2 and parses(broker) == [2, 1]
+
+
+@test
+def a_reload_does_not_wait_behind_blocked_jobs_such_as_name_lookups(broker):
+    broker.stop()
+    broker.settings["plugins"].insert(0, tiny.section("on_connect", "a"))
+    broker.start()
+    obstacle = write(broker, "obstacle", "")
+    try:
+        for _ in range(os.cpu_count() + 8):
+            client = broker.open()
+            client.connect(obstacle, username="a=stuck")
+            assert client.expect(p.CONNACK).reason >= 0x80
+        write(broker, "acl", roles(ann=["new/#"]))
+        assert reload(broker)["type"] == "reloaded"
+    finally:
+        os.remove(obstacle)
+    assert may_publish(broker, "ann", "new/1")
 
 
 @test
