@@ -67,4 +67,5 @@ Set podSecurityContext to the IDs that you want:
 Keep an edited vibemqd.yaml:
 Move your own topics out of $receipts:
 Count publishes in the audit log by their outcome:
+Wait for a reload in scripts:
 Stop all nodes if they are older than 0.9.1:
