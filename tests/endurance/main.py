@@ -19,7 +19,7 @@ import tempfile
 import time
 
 from endurance import levels
-from endurance.load import USER, Load
+from endurance.load import RECEIPTS, USER, Load
 from lib import users
 from lib.cluster import await_map, await_whole, start_together, stop_together
 from lib.daemon import BUILD, STAND_IN_LOST, TROUBLE, Daemon
@@ -30,6 +30,7 @@ from lib.tap import Skipped
 from lib.wait import wait_until
 
 RULE = "SELECT CAST(payload AS INTEGER) AS number FROM message"
+COMMANDS = "cmd/#"
 DATABASE = ("fsync=off", "shared_buffers=8MB", "jit=off", "max_wal_size=32MB", "log_min_messages=fatal")
 SLACK = {"memory_kib": 512, "open_files": 2, "threads": 1, "disk_kib": 1024}
 TURNS = ((2, "killed"), (3, "stopped"), (2, "stopped"), (3, "killed"))
@@ -40,7 +41,7 @@ MAX_NOTES, NOTE_BYTES = 256 * 1024, 56      # as in src/core/common/presence.c
 
 def unpack(packages, folder):
     """Returns the paths of the daemon and of its plugins."""
-    for name in "vibemqd", "vibemq-auth", "vibemq-cluster", "vibemq-export":
+    for name in "vibemqd", "vibemq-auth", "vibemq-cluster", "vibemq-export", "vibemq-receipts":
         files = glob.glob(os.path.join(glob.escape(packages), name + "_*.deb"))
         assert len(files) == 1, "%s must have one package %s, but has %d" % (packages, name, len(files))
         subprocess.run(["dpkg-deb", "--extract", files[0], folder], check=True)
@@ -53,7 +54,8 @@ def equip(node, certificate, postgres):
     node.settings["listeners"][0]["tls"] = certificate
     node.settings["plugins"] += [
         {"name": "auth", "users": users.write_users(node, USER),
-         "acl": users.write(node, "acl", users.roles(**{USER: ["t/#", "to/#", "gone/#", "state/#"]}))},
+         "acl": users.write(node, "acl", users.roles(**{USER: ["t/#", "gone/#", "state/#", "cmd/#", RECEIPTS]}))},
+        {"name": "receipts", "topics": [COMMANDS]},
         {"name": "persist", "path": node.folder, "file_size": "256KiB", "clean_after": "256KiB"},
         {"name": "export", "to": [{"name": "out", "topics": ["t/+"], "postgresql": postgres.url, "select": RULE,
                                    "columns": [{"name": "number", "type": "bigint"}]}]}]
@@ -145,11 +147,12 @@ class Run:
             print("%5.1f min: node%d was %s; %s; node1: %s" % (
                 self.seconds() / 60, i, how, listed(self.load.totals()), listed(measure(self.nodes[1]))), flush=True)
         least = self.load.least_totals(seconds)
-        wait_until(lambda: all(n >= least[what] for what, n in self.load.totals().items()), 10,
+        wait_until(lambda: all(self.load.totals()[what] >= n for what, n in least.items()), 10,
                    lambda: "a load of at least %s; it was %s" % (listed(least), listed(self.load.totals())))
         self.load.finish()
         print("\n%.1f minutes of %s: %s, restarts %d. Every acknowledged message has arrived." % (
             self.seconds() / 60, self.nodes[1].status()["version"], listed(self.load.totals()), n_turns))
+        print("Every acknowledged command has its receipt: %s." % listed(dict(self.load.book.outcomes)))
         stop_together(*self.nodes.nodes)
         for node in self.nodes.nodes:
             check_log(node)

@@ -60,6 +60,23 @@ def the_list_of_recent_connections_is_no_leak_but_64_more_bytes_for_each_are():
     assert not is_growth_reported(main.NOTE_BYTES) and is_growth_reported(main.NOTE_BYTES + 64)
 
 
+@test
+def only_the_expected_outcome_counts_and_a_false_acknowledgement_is_reported():
+    series, arrived = "cmd/device-node1/backend-node2", load.Tally()
+    book = load.Book(None, [series, "visitor-node1"], {series: arrived})
+    counts = {series: 1, "visitor-node1": 0}
+    book.note({"id": series + " 0", "outcome": "no_subscribers"})
+    assert book.missing(counts) == ["the command 0 of %s lacks the receipt `acknowledged`" % series]
+    arrived.append(0)
+    book.note({"id": series + " 0", "outcome": "acknowledged"})
+    assert not book.missing(counts) and not book.failure
+    for id in series + " 1", "visitor-node1 0":
+        book.failure = None
+        book.note({"id": id, "outcome": "acknowledged"})
+        assert id in book.failure
+
+
+@mock.patch.object(load.Visitors, "BRIEF_S", 2)
 def endure():
     """Returns what a run with Postgres() prints, why it has failed, and the files that it has left."""
     output, failure = io.StringIO(), ""
@@ -75,19 +92,22 @@ def endure():
 
 @test
 @within(180)
-def a_short_run_loses_no_message_and_does_not_claim_that_the_use_levels_off():
+def a_short_run_loses_no_message_or_receipt_and_does_not_claim_that_the_use_levels_off():
     output, failure, files = endure()
     assert not failure, failure
     assert "restarts 2. Every acknowledged message has arrived" in output
+    assert all(outcome in output.partition("has its receipt:")[2] for outcome in load.OUTCOMES.values())
     assert output.count(Trend.UNKNOWN.value) == 4 and files == ["samples.tsv"]
 
 
 @test
 @within(180)
-def a_lost_message_is_reported_and_the_logs_are_kept():
+def a_lost_message_and_a_missing_receipt_are_reported_and_the_logs_are_kept():
     with mock.patch.object(main, "RULE", main.RULE + " WHERE number > 0"), mock.patch.object(load, "GRACE_S", 2):
-        _, failure, files = endure()
+        with mock.patch.object(main, "COMMANDS", "cmd/+/backend-node1"):
+            _, failure, files = endure()
     assert "PostgreSQL lacks the acknowledged message 0 of" in failure, failure
+    assert "the command 0 of cmd/device-node1/backend-node2 lacks the receipt `acknowledged`" in failure, failure
     assert files == ["node1.log", "node2.log", "node3.log", "samples.tsv"]
 
 
