@@ -165,11 +165,12 @@ class Backend(Publisher):
 class Visitors(Balanced, checked.Client):
     """One client after the other, each with a new identifier, a last will, a filter and a retained message."""
     BRIEF_S, LASTING_S = 20, 600
-    N_COMMANDS = 10     # so that each worker fills its list in plugins/receipts/recent.c during the warm-up
+    COMMANDS_PER_S, MOST_COMMANDS = 5, 100      # the latter for one visit
 
     def __init__(self, broker, name):
         super().__init__(broker, name)
         self.n_begun = self.n_done = self.n_commands = 0
+        self.created = time.monotonic()
         self.away = collections.deque()     # the identifiers of the sessions to resume, each with a time before it left
 
     def connect(self):
@@ -196,7 +197,7 @@ class Visitors(Balanced, checked.Client):
         will = p.Will("gone/%d" % self.random.randrange(20), name.encode(), 1,
                       properties={"will_delay_interval": self.random.choice((0, 5))})
         client.connect(name, clean=not expiry_s, will=will,
-                       properties={"session_expiry_interval": expiry_s, "receive_maximum": self.N_COMMANDS // 2})
+                       properties={"session_expiry_interval": expiry_s, "receive_maximum": 5})
         self.answer(p.CONNACK)
         client.subscribe("cmd/%s/#" % name, "gone/%d" % self.random.randrange(20), qos=1)
         self.answer(p.SUBACK)
@@ -212,10 +213,15 @@ class Visitors(Balanced, checked.Client):
             client.send(p.disconnect(5))
 
     def leave_commands(self, name):
-        """Sends them itself, as no receipt is promised if the session ends while they come from another node."""
-        for number in range(self.n_commands, self.n_commands + self.N_COMMANDS):
+        """Sends them itself, as no receipt is promised if the session ends while they come from another node.
+
+        It makes up for slow visits: each worker must fill its list in plugins/receipts/recent.c during the warm-up.
+        """
+        due = int((time.monotonic() - self.created) * self.COMMANDS_PER_S)
+        numbers = range(self.n_commands, due)[:self.MOST_COMMANDS]
+        for number in numbers:
             self.connection.publish("cmd/" + name, b"", 1, properties=identify(self.name, number))
-        for _ in range(self.N_COMMANDS):
+        for _ in numbers:
             self.answer(p.PUBACK)
             self.n_commands += 1
 
@@ -299,9 +305,9 @@ class Load:
                 "commands": sum(self.commands().values()), "receipts": sum(dict(self.book.outcomes).values())}
 
     def least_totals(self, seconds):
-        """A quarter of what the pauses allow. One in five connections of visitors leaves commands."""
+        """A quarter of what the pauses allow."""
         rates = {"messages": 1 / PUBLISH_PAUSE_S, "connects": 1 / VISIT_PAUSE_S,
-                 "commands": 1 / COMMAND_PAUSE_S + Visitors.N_COMMANDS / 5 / VISIT_PAUSE_S}
+                 "commands": 1 / COMMAND_PAUSE_S + Visitors.COMMANDS_PER_S}
         return {what: int(len(self.nodes) * seconds * rate / 4) for what, rate in rates.items()}
 
     def commands(self):
