@@ -106,11 +106,12 @@ outcome_report_load(const Session *session, VmqSessionCause cause)
 void
 outcome_report_window(const Session *session, VmqSessionCause cause)
 {
+	if (!outcomes_are_on() || !session_rules(session)->has_outcomes)
+		return;
+
 	VmqOutcome outcome = {VMQ_OUTCOME_SESSION_ENDED, .why = session_cause_get_text(cause)};
 	uint32_t   i = 0;
 
-	if (!outcomes_are_on() || !session_rules(session)->has_outcomes)
-		return;
 	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
 		outcome.was_sent = !flight->is_unsent;
 		if (!flight->delivery.is_shared)
