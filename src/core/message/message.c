@@ -130,10 +130,13 @@ count(int messages, int64_t bytes)
 static bool
 chooses_to_time(const VmqDraft *draft)
 {
-	static _Thread_local unsigned n;
+	static _Thread_local unsigned n_to_skip;
 
 	/* A copy that this node makes for a group is younger than the message's arrival. */
-	return (draft->group == NULL || draft->origin != NULL) && n++ % TIMED_ONE_IN == 0;
+	if ((draft->group != NULL && draft->origin == NULL) || n_to_skip-- > 0)
+		return false;
+	n_to_skip = TIMED_ONE_IN - 1;
+	return true;
 }
 
 G_STATIC_ASSERT(offsetof(VmqMsg, body) == sizeof(VmqMsg));

@@ -165,7 +165,7 @@ vmq_stream_get_sent(const VmqStream *stream)
 	return stream->output.n_sent;
 }
 
-static void
+static inline void
 want_flush(VmqStream *stream)
 {
 	if (stream->state == STREAM_OPEN && !(stream->watch.events & EPOLLOUT))
