@@ -31,7 +31,7 @@ trim(VmqBytes bytes)
 }
 
 /* As memmem(), which takes longer to prepare than to search a line. */
-static const uint8_t *
+static inline const uint8_t *
 find(VmqBytes text, const char *wanted, size_t n)
 {
 	for (size_t i = 0; i + n <= text.size; i++) {
@@ -45,7 +45,7 @@ find(VmqBytes text, const char *wanted, size_t n)
 }
 
 /* Takes what comes before `separator` off the front of `rest`, or all if there is none. */
-static VmqBytes
+static inline VmqBytes
 take_until(VmqBytes *rest, const char *separator)
 {
 	size_t         n = strlen(separator);
