@@ -5,6 +5,9 @@
 
 #define WORD_MAX 64
 
+/* More mistakes make another word, however long the part that two names have in common. */
+#define MISTAKES_MAX 4
+
 /*
  * The number of typing mistakes between two words: letters that were inserted, left out, changed or
  * swapped with a neighbour ("optimal string alignment" distance; Damerau 1964).
@@ -37,7 +40,7 @@ const char *
 text_find_nearest(const char *word, const char *const *words)
 {
 	const char *nearest = NULL;
-	unsigned    least = (unsigned) strlen(word) / 3 + 2; /* more mistakes make another word */
+	unsigned    least = (unsigned) MIN(strlen(word) / 3 + 1, MISTAKES_MAX) + 1;
 
 	if (strlen(word) > WORD_MAX)
 		return NULL;

@@ -87,7 +87,8 @@ set_unknown_key(const NodeEntry *entry, const VmqOption *options, bool is_plugin
 		node_set_error(entry->place, error, "unknown key \"%s\", did you mean \"%s\"?",
 		               entry->key, nearest);
 	else
-		node_set_error(entry->place, error, "unknown key \"%s\", the keys here are %s",
+		node_set_error(entry->place, error,
+		               "unknown key \"%s\": remove or correct it; the keys here are %s",
 		               entry->key, all);
 }
 

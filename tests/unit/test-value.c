@@ -219,6 +219,8 @@ START_TEST(a_word_unlike_all_others_has_no_nearest)
 	ck_assert_pstr_eq(text_find_nearest("tls", keys), NULL);
 	ck_assert_pstr_eq(text_find_nearest("persistence", keys), NULL);
 	ck_assert_pstr_eq(text_find_nearest("", keys), NULL);
+	ck_assert_pstr_eq(text_find_nearest("max_inflight_size", keys), NULL);
+	ck_assert_pstr_eq(text_find_nearest("max_packet_count", keys), NULL);
 }
 END_TEST
 
