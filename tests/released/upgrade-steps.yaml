@@ -12,11 +12,11 @@
 Set the audience of a provider's tokens:
 Open the listeners of a plugin that only refuses:
 List the sites of your web pages:
-Save the cluster's secret as plain UTF-8:
 Say who may connect to a network listener:
   contrib/cluster/node1.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
   contrib/docker/vibemqd.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
 Give the cluster a secret:
+Save the cluster's secret as plain UTF-8:
 Remove restrictions that have no value:
 Move plugins that decide before auth:
 Write file for the shared object of a plugin:

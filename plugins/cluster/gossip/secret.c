@@ -51,6 +51,21 @@ derive_key(VmqBytes line, SecretKey *key)
 	secret_derive(line, no_salt, "vibemq link", key->link, sizeof(key->link));
 }
 
+/* Whether reading the file as text has changed no more than CR LF into LF. */
+static bool
+is_plain(VmqBytes file, VmqBytes text)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < file.size; i++) {
+		if (n < text.size && file.data[i] == text.data[n])
+			n++;
+		else if (file.data[i] != '\r')
+			return false;
+	}
+	return n == text.size;
+}
+
 bool
 secret_parse(VmqBytes file, const char *path, Secret *secret, GError **error)
 {
@@ -60,6 +75,12 @@ secret_parse(VmqBytes file, const char *path, Secret *secret, GError **error)
 	*secret = (Secret){0};
 	if (text == NULL)
 		return false;
+	if (!is_plain(file, vmq_text_get(text)))
+		return vmq_text_fail(
+			text, 1, error,
+			"the file is UTF-16, or has a byte order mark or a line that "
+			"ends with CR alone, so the nodes could differ in its keys: save "
+			"it as plain UTF-8 at all nodes, and then reload all that run");
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
 		VmqBytes key = {(const uint8_t *) line.text, line.size};
 
