@@ -10,6 +10,28 @@
 #include <internal/text.h>
 #include <string.h>
 
+/* ---- several mistakes ---- */
+
+static _Thread_local GPtrArray *collected;
+
+GPtrArray *
+conf_collect_mistakes(GPtrArray *mistakes)
+{
+	GPtrArray *earlier = collected;
+
+	collected = mistakes;
+	return earlier;
+}
+
+bool
+conf_pass_over(GError **error)
+{
+	if (collected == NULL || error == NULL || *error == NULL)
+		return false;
+	g_ptr_array_add(collected, g_steal_pointer(error));
+	return true;
+}
+
 /* ---- tables ---- */
 
 /* The options of a plugin's section that the broker reads. */
@@ -51,7 +73,8 @@ explain_address(const NodeEntry *entry, const VmqOption *options, GError **error
 	return true;
 }
 
-static void
+/* Returns whether the key resembles nothing, so that the remedy is to remove it. */
+static bool
 set_unknown_key(const NodeEntry *entry, const VmqOption *options, bool is_plugin, GError **error)
 {
 	g_autoptr(GPtrArray) keys = g_ptr_array_new();
@@ -90,6 +113,7 @@ set_unknown_key(const NodeEntry *entry, const VmqOption *options, bool is_plugin
 		node_set_error(entry->place, error,
 		               "unknown key \"%s\": remove or correct it; the keys here are %s",
 		               entry->key, all);
+	return !doubt_lacks_space(entry->key) && section == NULL && list == NULL && nearest == NULL;
 }
 
 /* ---- values ---- */
@@ -371,25 +395,41 @@ complete(VmqConf *mapping, const VmqOption *option, GError **error)
 	return true;
 }
 
+/* `may_go`: removing the key is a remedy for the error. */
+static bool
+check_key(NodeEntry *entry, const VmqOption *options, bool is_plugin, bool *may_go, GError **error)
+{
+	const VmqOption *option = find_option(options, entry->key);
+
+	if (option == NULL && is_plugin)
+		option = find_option(plugin_options, entry->key);
+	if (option == NULL) {
+		*may_go = !explain_address(entry, options, error) &&
+		          set_unknown_key(entry, options, is_plugin, error);
+		return false;
+	}
+	if (!expand_list(entry, option, error))
+		return false;
+	*may_go = option->restricts && !doubt_check_restriction(entry->value, option, error);
+	return !*may_go && doubt_check(entry->value, option, error) &&
+	       check_entry(entry, option, error);
+}
+
 static bool
 check_mapping(VmqConf *mapping, const VmqOption *options, bool is_plugin, GError **error)
 {
 	for (const VmqOption *option = options; option != NULL && option->key != NULL; option++)
 		if (!table_check_option(mapping, option, error))
 			return false;
-	for (unsigned i = 0; i < node_length(mapping); i++) {
-		NodeEntry       *entry = node_entry(mapping, i);
-		const VmqOption *option = find_option(options, entry->key);
+	for (unsigned i = 0; i < node_length(mapping);) {
+		NodeEntry *entry = node_entry(mapping, i);
+		bool       may_go = false;
 
-		if (option == NULL && is_plugin)
-			option = find_option(plugin_options, entry->key);
-		if (option == NULL) {
-			if (!explain_address(entry, options, error))
-				set_unknown_key(entry, options, is_plugin, error);
-			return false;
-		}
-		if (!expand_list(entry, option, error) ||
-		    !doubt_check(entry->value, option, error) || !check_entry(entry, option, error))
+		if (check_key(entry, options, is_plugin, &may_go, error))
+			i++;
+		else if (may_go && conf_pass_over(error))
+			vmq_conf_free(node_take(mapping, entry->key));
+		else
 			return false;
 	}
 	for (const VmqOption *option = options; option != NULL && option->key != NULL; option++)

@@ -24,8 +24,17 @@ void conf_prefix_place(const VmqConf *conf, const char *key, GError **error);
  */
 bool conf_check(VmqConf *mapping, const VmqOption *options, GError **error);
 
-/* The same for the section of a plugin, in which the broker reads the keys `name` and `path`. */
+/* The same for the section of a plugin, in which the broker reads the keys `name` and `file`. */
 bool conf_check_section(VmqConf *section, const VmqOption *options, GError **error);
+
+/*
+ * Lets the checks on this thread go on after a mistake that the rest does not depend on, and add its GError to
+ * `mistakes`. A key whose remedy is to remove it is then removed. NULL ends that. Returns the earlier array.
+ */
+GPtrArray *conf_collect_mistakes(GPtrArray *mistakes);
+
+/* For such a mistake: takes the error and returns true, if mistakes are collected. */
+bool conf_pass_over(GError **error);
 
 /* Whether `key` has the same value in both sections, which were checked against the same table. */
 bool conf_is_same(const VmqConf *a, const VmqConf *b, const char *key);

@@ -123,8 +123,8 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 }
 
 /* Docker Compose, for one, passes a variable that is not set as an empty one. */
-static bool
-check_restriction(const VmqConf *node, const VmqOption *option, GError **error)
+bool
+doubt_check_restriction(const VmqConf *node, const VmqOption *option, GError **error)
 {
 	if (node->kind != NODE_SCALAR || node->is_optional || node->has_bare_hash ||
 	    (node->text != NULL && node->text[strspn(node->text, " \t\r\n")] != '\0'))
@@ -159,8 +159,7 @@ check_secret_file(const VmqConf *node, const VmqOption *option, GError **error)
 bool
 doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 {
-	if ((option->restricts && !check_restriction(value, option, error)) ||
-	    (option->secret_file && !check_secret_file(value, option, error)))
+	if (option->secret_file && !check_secret_file(value, option, error))
 		return false;
 	/* Who expects a variable to replace the list would keep a token or a peer unawares. */
 	if (value->is_joined && !g_str_equal(option->key, "plugins"))

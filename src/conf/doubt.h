@@ -14,6 +14,9 @@
 /* For the value of an option as it was written, before its type is checked. */
 bool doubt_check(VmqConf *value, const VmqOption *option, GError **error);
 
+/* The same for an option that `restricts`: fails if the value is empty. */
+bool doubt_check_restriction(const VmqConf *node, const VmqOption *option, GError **error);
+
 /* What is wrong with a key or value that has no quotes, to be freed; or NULL. */
 char *doubt_find_lookalike(const char *text);
 

@@ -88,10 +88,12 @@ vmq_conf_parse(const VmqText *text, const char *path, const VmqOption *options, 
 	}
 
 	g_autoptr(VmqConf) root = parse(text, path, YAML_LARGE_NODES, error);
+	/* The plugin that asks for this file gets its errors, and may explain them. */
+	GPtrArray *mistakes = conf_collect_mistakes(NULL);
+	bool       is_valid = root != NULL && conf_check(root, options, error);
 
-	if (root == NULL || !conf_check(root, options, error))
-		return NULL;
-	return g_steal_pointer(&root);
+	conf_collect_mistakes(mistakes);
+	return is_valid ? g_steal_pointer(&root) : NULL;
 }
 
 VmqConf *

@@ -2,6 +2,7 @@
 /* check_config.c - vibemqd --check-config: finds what would keep the broker from starting */
 #include "daemon/check_config.h"
 
+#include "conf/conf.h"
 #include "daemon/check_addresses.h"
 #include "daemon/listener_guard.h"
 #include "net/tls/certificates.h"
@@ -99,8 +100,13 @@ int
 check_config(const char *file, const char *user, BrokerLoad load)
 {
 	g_autoptr(GError) error = NULL;
+	g_autoptr(GPtrArray) mistakes =
+		g_ptr_array_new_with_free_func((GDestroyNotify) g_error_free);
 	Settings    settings;
 	const char *other_user = become_service_user(user, &error);
+
+	conf_collect_mistakes(mistakes);
+
 	g_autoptr(VmqConf) conf = error == NULL ? load(&settings, &error) : NULL;
 	int status = EX_CONFIG;
 
@@ -111,7 +117,7 @@ check_config(const char *file, const char *user, BrokerLoad load)
 	certificates_begin_config_check();
 	if (conf != NULL && plugins_load(conf, &error) && plugins_check(conf, true, &error) &&
 	    check_addresses_compare(&settings, &error) &&
-	    listener_guard_check(conf, &settings, &error))
+	    listener_guard_check(conf, &settings, &error) && mistakes->len == 0)
 		status = check_listeners(&settings, other_user != NULL, &error)
 		                 ? EXIT_SUCCESS
 		                 : broker_exit_status(error);
@@ -120,6 +126,8 @@ check_config(const char *file, const char *user, BrokerLoad load)
 		check_control(&settings);
 	}
 	plugins_unload();
+	conf_pass_over(&error);
+	conf_collect_mistakes(NULL);
 
 	g_autofree char *as = other_user != NULL
 	                              ? g_strdup_printf(" (checked as the user %s)", other_user)
@@ -127,7 +135,8 @@ check_config(const char *file, const char *user, BrokerLoad load)
 
 	if (status == EXIT_SUCCESS)
 		printf("%s: the configuration is valid%s\n", file != NULL ? file : "no file", as);
-	else
-		fprintf(stderr, "%s%s\n", error->message, as);
+	for (unsigned i = mistakes->len; i-- > 0;)
+		fprintf(stderr, "%s%s\n", ((GError *) mistakes->pdata[i])->message,
+		        i == 0 ? as : "");
 	return status;
 }

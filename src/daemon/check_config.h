@@ -11,7 +11,7 @@
 #include "daemon/broker.h"
 
 /*
- * Returns the exit status, and prints the first mistake. `file` is for messages. root checks with the rights of
- * `user`, or of the user of the service if that is NULL and there is one.
+ * Returns the exit status, and prints the mistakes; the last line has the one at which a start would stop. `file` is
+ * for messages. root checks with the rights of `user`, or of the user of the service if that is NULL and there is one.
  */
 int check_config(const char *file, const char *user, BrokerLoad load);

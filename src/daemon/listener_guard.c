@@ -42,7 +42,8 @@ listener_guard_check(const VmqConf *conf, const Settings *settings, GError **err
 		                    ? "set \"require_client_cert: true\", or "
 		                    : "");
 		conf_prefix_place(listener->conf, "address", error);
-		return false;
+		if (!conf_pass_over(error))
+			return false;
 	}
 	return true;
 }

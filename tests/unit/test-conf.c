@@ -138,7 +138,8 @@ static const struct {
 } bad_texts[] = {
 	{"\ntxt: a\n", "f.yaml:2:1: unknown key \"txt\", did you mean \"text\"?"},
 	{"inner:\n  deptj: 1\n", "f.yaml:2:3: unknown key \"deptj\", did you mean \"depth\"?"},
-	{"inner: {zzz: 1}\n", "f.yaml:1:9: unknown key \"zzz\": remove or correct it; the keys here are depth"},
+	{"inner: {zzz: 1}\n",
+         "f.yaml:1:9: unknown key \"zzz\": remove or correct it; the keys here are depth"},
 	{"items:\n  - name: a\n    wieght: 1\n",
          "f.yaml:3:5: unknown key \"wieght\", did you mean \"weight\"?"},
 	{"count: many\n", "f.yaml:1:8: count: \"many\" is not valid: write a whole number"},
@@ -239,8 +240,8 @@ START_TEST(a_plugin_without_options_has_only_the_keys_of_the_broker)
 
 	ck_assert(conf_check_section(root, NULL, NULL));
 	ck_assert(!conf_check_section(more, NULL, &error));
-	ck_assert_str_eq(error->message,
-	                 "f.yaml:2:1: unknown key \"depth\": remove or correct it; the keys here are name, file");
+	ck_assert_str_eq(error->message, "f.yaml:2:1: unknown key \"depth\": remove or correct it; "
+	                                 "the keys here are name, file");
 }
 END_TEST
 

@@ -286,8 +286,8 @@ static const struct {
 	{"VIBEMQ__PLUGINS__CLUSTER=1",
          "VIBEMQ__PLUGINS__CLUSTER: names a list, write VIBEMQ__PLUGINS__<name>__<key>"},
 	{"VIBEMQ__=1", "VIBEMQ__: write VIBEMQ__SECTION__KEY"},
-	{"VIBEMQ____=1",
-         "VIBEMQ____: unknown key \"\": remove or correct it; the keys here are workers, seeds, limits, plugins"},
+	{"VIBEMQ____=1", "VIBEMQ____: unknown key \"\": remove or correct it; the keys here are "
+                         "workers, seeds, limits, plugins"},
 	{"VIBEMQ__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A=1",
          "VIBEMQ__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A__A: write VIBEMQ__SECTION__KEY"},
 	{"VIBEMQ__WORKERS=\xff", "VIBEMQ__WORKERS: the value is not valid UTF-8"},

@@ -150,7 +150,7 @@ expect_not_plain(VmqBytes file)
 
 START_TEST(a_file_whose_text_differs_from_its_bytes_is_refused)
 {
-	static const char *const files[] = {MARK FIRST "\r\n", MARK "# short\n" FIRST,
+	static const char *const files[] = {MARK            FIRST "\r\n", MARK "# short\n" FIRST,
 	                                    FIRST "\n" MARK SECOND, FIRST "\r" SECOND "\r"};
 	gsize                    size;
 	g_autofree char *wide = g_convert(files[0], -1, "UTF-16LE", "UTF-8", NULL, &size, NULL);
@@ -211,9 +211,8 @@ START_TEST(a_comment_that_is_long_enough_for_a_key_is_none)
 END_TEST
 
 UNIT_MAIN("secret", a_file_whose_text_differs_from_its_bytes_is_refused,
-          cr_lf_is_no_part_of_the_key, random_bytes_keep_their_key,
-          each_line_but_comments_is_a_key, keys_for_different_purposes_differ,
-          keys_are_derived_by_hkdf, keys_are_those_of_the_last_release,
-          a_wrong_file_is_refused_with_its_line_and_a_remedy,
+          cr_lf_is_no_part_of_the_key, random_bytes_keep_their_key, each_line_but_comments_is_a_key,
+          keys_for_different_purposes_differ, keys_are_derived_by_hkdf,
+          keys_are_those_of_the_last_release, a_wrong_file_is_refused_with_its_line_and_a_remedy,
           only_a_regular_file_of_reasonable_size_is_read, each_key_depends_on_the_whole_line,
           a_comment_that_is_long_enough_for_a_key_is_none)

@@ -68,6 +68,23 @@ class Broker:
 
 
 @test
+def the_check_names_independent_mistakes_at_once(broker):
+    text = """listeners:
+  - {address: "0.0.0.0:1883", mount_point: ""}
+  - {address: "0.0.0.0:1884"}
+plugins:
+  - {name: cluster, takeover_port: 0}
+"""
+    assert broker.run(text, "--check-config")[0] == EX_CONFIG
+    remedies = ("0.0.0.0:1884: add", "0.0.0.0:1883: add", 'add "secret_file', '"takeover_port": remove',
+                "remove the key")
+    lines = broker.output.splitlines()
+    assert len(lines) == len(remedies) and all(map(str.__contains__, lines, remedies)), broker.output
+    broker.refuses(text, lines[-1])
+    assert broker.run("listeners: [{adress: 127.0.0.1:0}]\n", "--check-config")[1] + "\n" == broker.output
+
+
+@test
 def a_listener_with_an_invalid_address_is_refused(broker):
     for text, complaint in (
             ("listeners:\n  - address: 127.0.0.1:1883\n  - address: 127.0.0.1:1883\n",
