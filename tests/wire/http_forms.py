@@ -157,7 +157,7 @@ def wrong_options_are_refused_without_showing_a_secret():
                 ({"superuser_url": "http://localhost/", "rights_url": "http://localhost/"}, "needs a form of go-auth"),
                 ({"rights_url": "ftp://localhost/"}, "must begin with https"),
                 ({"members": [{"name": "clientid", "rename": "id"}]}, "no such member"),
-                ({"members": [{"name": "topic", "rename": "username"}]}, "another member has this name"),
+                ({"members": [{"name": "topic", "rename": "username"}]}, "has this name: choose another, or"),
                 ({"members": [{"name": "topic"}]}, "either rename or a value"),
                 ({"headers": [{"name": "X-Key: hush"}]}, "letters, digits"),
                 ({"headers": [{"name": "X-Key"}]}, "needs a value"),

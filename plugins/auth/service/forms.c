@@ -341,7 +341,9 @@ change_member(Form *form, const VmqConf *item, GError **error)
 		is_known = true;
 		json_object_remove_member(members, name);
 		if (json_object_has_member(members, rename))
-			return fail(item, error, "rename", "another member has this name");
+			return fail(item, error, "rename",
+			            "another member has this name: choose another, or omit that "
+			            "member with rename: \"\" in an earlier item");
 		if (*rename != '\0')
 			json_object_set_string_member(members, rename, fact);
 	}
