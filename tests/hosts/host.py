@@ -17,6 +17,7 @@ from lib.wait import wait_until
 TOP = Path(os.environ["VMQ_TOP_SRCDIR"])
 STATE = TOP / "build-hosts"
 ADDRESSES = {"node1": "192.0.2.1", "node2": "192.0.2.2", "node3": "192.0.2.3"}
+OWN_ADDRESS = "192.0.2.254"     # of this program
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive",
                "container": "vibemq"}
 POWER_OFF = signal.SIGRTMIN + 4
@@ -32,7 +33,9 @@ def isolate():
         os.environ["VMQ_ISOLATED"] = str(os.getpid())
         os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    call("ip", "link", "add", "switch", "up", "type", "bridge")
+    call("ip", "link", "add", "switch", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
+    call("ip", "address", "add", OWN_ADDRESS + "/24", "dev", "switch")
+    call("ip", "link", "set", "lo", "up")
 
 
 def own_control_group():

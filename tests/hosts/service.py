@@ -8,13 +8,12 @@ import os
 import re
 import signal
 import textwrap
-from pathlib import Path
 
-from hosts.host import ADDRESSES, TOP, Host, call, isolate
+from hosts.host import ADDRESSES, TOP, call, isolate
+from hosts.packages import (PACKAGES, await_sound, from_readme, host_with_packages, install, install_command,
+                            main_process)
 from lib.tap import Test, run, test, tests, within
 
-README = (TOP / "README.md").read_text()
-PACKAGES = {"build/deb": os.environ["VMQ_DEBS"], "old": os.environ.get("VMQ_OLD_DEBS")}
 DATA, PRIVATE = "/var/lib/vibemq", "/var/lib/private/vibemq"
 OVERRIDE = "/etc/systemd/system/vibemqd.service.d/override.conf"
 WARNING = "vibemqd is not ready after 60 s"
@@ -26,34 +25,12 @@ ExecStart=sh -c 'until [ -e /run/plugged ]; do sleep 0.2; done'
 """
 
 
-def from_readme(pattern):
-    found = re.search(pattern, README)
-    assert found, "README.md has nothing like " + pattern
-    return found[1]
-
-
 def new_host(stack, name="node1"):
-    host = Host(stack, name)
-    for folder, source in PACKAGES.items():
-        if source:
-            call("install", "-D", "-t", host.root / "root" / folder, *Path(source).glob("*.deb"))
+    host = host_with_packages(stack, name)
     host.write("/etc/systemd/system/disk.service", DISK_SERVICE)
     host.boot()
     host.run("mkdir /disk; touch /run/plugged")
     return host
-
-
-def install_command(folder="build/deb"):
-    """Over the same version, dpkg takes all the steps of an upgrade."""
-    return from_readme(r"    (apt install .*)").replace("build/deb", folder) + " --yes --reinstall --allow-downgrades"
-
-
-def install(host, folder="build/deb"):
-    return host.run(install_command(folder))
-
-
-def main_process(host):
-    return host.run("systemctl -q is-active vibemqd; systemctl show --value -p MainPID vibemqd")
 
 
 def override(host, text):
@@ -76,11 +53,6 @@ def form_cluster(stack):
         host.run(from_readme(r"`(systemctl restart .*?)`"))
     await_sound(hosts)
     return hosts
-
-
-def await_sound(hosts):
-    for host in hosts:
-        host.await_success("systemctl is-active vibemqd; vibemqctl health; vibemqctl cluster | grep 'survives  *yes'")
 
 
 @contextlib.contextmanager
