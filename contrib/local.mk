@@ -97,7 +97,8 @@ EXTRA_DIST += contrib/validate/Makefile contrib/validate/validate.c
 
 EXTRA_DIST += tests/contrib/backups.py
 EXTRA_DIST += tests/contrib/mosquitto_translation.py
-EXTRA_DIST += tests/hosts/boot.sh tests/hosts/host.py tests/hosts/make-base.sh tests/hosts/service.py
+EXTRA_DIST += tests/hosts/boot.sh tests/hosts/host.py tests/hosts/make-base.sh tests/hosts/packages.py \
+	tests/hosts/service.py tests/hosts/upgrade.py
 
 include contrib/docker/mosquitto/local.mk
 include contrib/helm/local.mk
