@@ -16,7 +16,6 @@ Say who may connect to a network listener:
   contrib/cluster/node1.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
   contrib/docker/vibemqd.yaml: {"- address: 0.0.0.0:1883": "- {address: '0.0.0.0:1883', allow_anonymous: true}"}
 Give the cluster a secret:
-Save the cluster's secret as plain UTF-8:
 Remove restrictions that have no value:
 Move plugins that decide before auth:
 Write file for the shared object of a plugin:
@@ -31,6 +30,7 @@ Write | before a query that has a -- comment:
 Remove takeover_port:
   options.yaml: {"    takeover_port: 0\n": ""}
 Omit cert_common_name before you rename a member to it:
+Save the cluster's secret as plain UTF-8:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
 Check WebSocket listeners behind a local proxy:

@@ -137,35 +137,35 @@ is_key_of(const Secret *secret, VmqBytes line)
 	return secret->n_keys == 1 && memcmp(secret->keys[0].link, link, sizeof(link)) == 0;
 }
 
-static void
-expect_not_plain(VmqBytes file)
+START_TEST(a_byte_order_mark_is_no_part_of_the_key)
 {
-	g_autoptr(GError) error = NULL;
-	Secret secret;
+	Secret marked;
 
-	ck_assert(!secret_parse(file, "secret", &secret, &error));
-	ck_assert_msg(strstr(error->message, "save it as plain UTF-8 at all nodes") != NULL, "%s",
-	              error->message);
-}
-
-START_TEST(a_file_whose_text_differs_from_its_bytes_is_refused)
-{
-	static const char *const files[] = {MARK            FIRST "\r\n", MARK "# short\n" FIRST,
-	                                    FIRST "\n" MARK SECOND, FIRST "\r" SECOND "\r"};
-	gsize                    size;
-	g_autofree char *wide = g_convert(files[0], -1, "UTF-16LE", "UTF-8", NULL, &size, NULL);
-
-	for (size_t i = 0; i < G_N_ELEMENTS(files); i++)
-		expect_not_plain(vmq_bytes(files[i]));
-	expect_not_plain((VmqBytes){(const uint8_t *) wide, size});
+	ck_assert(parse(MARK FIRST "\r\n", &marked, NULL));
+	ck_assert(is_key_of(&marked, vmq_bytes(FIRST)));
 }
 END_TEST
 
-START_TEST(cr_lf_is_no_part_of_the_key)
+START_TEST(a_comment_behind_a_mark_is_no_key)
 {
+	Secret plain, marked;
+
+	ck_assert(parse(FIRST, &plain, NULL));
+	ck_assert(parse(MARK "# short\n" FIRST, &marked, NULL));
+	ck_assert(secret_equal(&plain, &marked));
+	ck_assert(parse(MARK "# " SECOND "\n" FIRST, &marked, NULL));
+	ck_assert(secret_equal(&plain, &marked));
+}
+END_TEST
+
+START_TEST(utf16_gives_the_key_of_its_text)
+{
+	gsize            size;
+	g_autofree char *wide =
+		g_convert(MARK FIRST "\r\n", -1, "UTF-16LE", "UTF-8", NULL, &size, NULL);
 	Secret secret;
 
-	ck_assert(parse(FIRST "\r\n", &secret, NULL));
+	ck_assert(secret_parse((VmqBytes){(const uint8_t *) wide, size}, "secret", &secret, NULL));
 	ck_assert(is_key_of(&secret, vmq_bytes(FIRST)));
 }
 END_TEST
@@ -210,9 +210,10 @@ START_TEST(a_comment_that_is_long_enough_for_a_key_is_none)
 }
 END_TEST
 
-UNIT_MAIN("secret", a_file_whose_text_differs_from_its_bytes_is_refused,
-          cr_lf_is_no_part_of_the_key, random_bytes_keep_their_key, each_line_but_comments_is_a_key,
-          keys_for_different_purposes_differ, keys_are_derived_by_hkdf,
-          keys_are_those_of_the_last_release, a_wrong_file_is_refused_with_its_line_and_a_remedy,
+UNIT_MAIN("secret", a_byte_order_mark_is_no_part_of_the_key, a_comment_behind_a_mark_is_no_key,
+          utf16_gives_the_key_of_its_text, random_bytes_keep_their_key,
+          each_line_but_comments_is_a_key, keys_for_different_purposes_differ,
+          keys_are_derived_by_hkdf, keys_are_those_of_the_last_release,
+          a_wrong_file_is_refused_with_its_line_and_a_remedy,
           only_a_regular_file_of_reasonable_size_is_read, each_key_depends_on_the_whole_line,
           a_comment_that_is_long_enough_for_a_key_is_none)

@@ -253,6 +253,18 @@ def a_secret_that_cannot_be_used_is_refused(broker):
 
 
 @test
+def the_check_finds_a_secret_from_which_the_last_release_takes_another_key(broker):
+    key = "0123456789abcdef" * 2
+    config = LISTENER + CLUSTER + "secret_file: HERE/key\n    gossip_addr: 127.0.0.1:0\n    peer_addr: 127.0.0.1:0\n"
+    for text, encoding, is_plain in ((key + "\r\n", "utf-8", True), (key, "utf-8-sig", False), (key, "utf-16", False),
+                                     (key + "\r" + key.upper() + "\r", "utf-8", False)):
+        with open(os.path.join(broker.folder.name, "key"), "wb") as file:
+            file.write(text.encode(encoding))
+        status, _ = broker.run(config, "--check-config")
+        assert (status == 0) == is_plain != ("save it as plain UTF-8 at all nodes" in broker.output), broker.output
+
+
+@test
 def a_host_name_with_a_comma_causes_a_warning_that_names_the_option(broker):
     bridge = 'plugins: [{name: bridge, remotes: [{address: "%s", topics: [{out: a}]}]}]'
     export = 'plugins: [{name: export, to: [{name: x, topics: [a], %s}]}]'

@@ -75,12 +75,7 @@ secret_parse(VmqBytes file, const char *path, Secret *secret, GError **error)
 	*secret = (Secret){0};
 	if (text == NULL)
 		return false;
-	if (!is_plain(file, vmq_text_get(text)))
-		return vmq_text_fail(
-			text, 1, error,
-			"the file is UTF-16, or has a byte order mark or a line that "
-			"ends with CR alone, so the nodes could differ in its keys: save "
-			"it as plain UTF-8 at all nodes, and then reload all that run");
+	secret->is_plain = is_plain(file, vmq_text_get(text));
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
 		VmqBytes key = {(const uint8_t *) line.text, line.size};
 
