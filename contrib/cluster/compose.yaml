@@ -56,7 +56,7 @@ services:
         condition: service_started
       node3:
         condition: service_started
-    tmpfs: [/var/lib/vibemq, /run/vibemq]
+    tmpfs: [/var/lib/vibemq, /run/vibemq] # so the image does not add the plugin persist
     ports:
       - "127.0.0.1:1886-1895:1883"
     volumes:

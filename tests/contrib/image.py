@@ -131,6 +131,16 @@ def a_data_folder_of_another_user_gets_an_error_with_chown(folder):
 
 
 @test
+@within(120)
+def it_adds_the_plugin_persist_unless_its_folder_is_a_tmpfs(folder):
+    pathlib.Path(folder, "vibemqd.yaml").write_text("plugins: [{name: cluster, enabled: false}]\n")
+    subprocess.run(["chmod", "-R", "a+rX", folder], check=True)
+    for tmpfs in [], ["--tmpfs=/var/lib/vibemq"]:
+        with healthy_container("-v", folder + ":/etc/vibemq:ro", *tmpfs, access=()) as name:
+            assert ("plugin: persist" in docker("logs", name).stdout) == (not tmpfs)
+
+
+@test
 @within(60)
 def it_starts_only_if_it_is_told_who_may_connect(_):
     done = docker("run", "--rm", "--network=none", IMAGE)

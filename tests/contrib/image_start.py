@@ -19,6 +19,7 @@ from lib.users import PASSWORD
 DOCKER = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"], "contrib/docker")
 CONFIG = "etc/vibemq/vibemqd.yaml"
 OWN_CONFIG = "listeners: [{address: '127.0.0.1:0', proxy_protocol: true, allow_anonymous: true}]\n"
+CLUSTER = "{name: cluster, gossip_addr: '127.0.0.1:0', peer_addr: '127.0.0.1:0'}"
 
 
 class Image(Daemon):
@@ -30,7 +31,7 @@ class Image(Daemon):
         self.write(CONFIG, (DOCKER / "vibemqd.yaml").read_text()
                    .replace("0.0.0.0:1883", "127.0.0.1:0\n    proxy_protocol: true")
                    .replace("name: http", "name: http\n    address: 127.0.0.1:0"))
-        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|run)\b)", self.dir, (DOCKER / "start").read_text()))
+        self.write("start", re.sub(r"(?<=[= ])(?=/(mosquitto|proc|run)\b)", self.dir, (DOCKER / "start").read_text()))
         # Otherwise root would check the configuration as the user vibemq, if this machine has it.
         self.write("vibemqd", '#!/bin/sh\n[ "$1 $(id -u)" != "--check-config 0" ] || set -- "$@" --user root\n'
                               'exec %s "$@"\n' % Daemon.binary).chmod(0o755)
@@ -132,15 +133,22 @@ def a_single_broker_with_a_mounted_configuration_keeps_its_data(image):
 
 
 @test
-def a_node_of_a_cluster_gets_no_journal_that_it_has_not_asked_for(image):
-    cluster = "[{name: cluster, gossip_addr: '127.0.0.1:0', peer_addr: '127.0.0.1:0'}]"
-    line = "plugins: %s\n" % cluster
-    addresses = {"VIBEMQ__PLUGINS__CLUSTER__%s_ADDR" % kind: "127.0.0.1:0" for kind in ("GOSSIP", "PEER")}
-    for in_file, in_folder, variables in ((line, "", {}), ("", line, {}), ("", "", {"VIBEMQ__PLUGINS": cluster}),
-                                          ("", "", addresses)):
-        image.write(CONFIG, OWN_CONFIG + in_file)
-        image.write("etc/vibemq/conf.d/nodes.yml", in_folder)
-        assert "plugin: cluster" in image.restart(**variables).log() and "plugin: persist" not in image.log()
+def the_word_cluster_does_not_take_the_journal_away(image):
+    add(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false"), "anna")
+    for plugin in ("{name: bridge, remotes: [{name: cluster, client_id: a, address: 'mqtt://127.0.0.1:1', "
+                   "topics: [{out: a}]}]}", "{name: cluster, enabled: false}", CLUSTER):
+        image.write(CONFIG, OWN_CONFIG + "plugins: [%s]\n" % plugin)
+        assert users(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false")) == ["anna"], plugin
+
+
+@test
+def only_a_tmpfs_of_its_own_keeps_the_broker_in_memory(image):
+    image.write(CONFIG, OWN_CONFIG + "plugins: [%s]\n" % CLUSTER)
+    for root, folder, kind, has_journal in (("/", "/var/lib/vibemq", "tmpfs", False), ("/", "/run", "tmpfs", True),
+                                            ("/data", "/var/lib/vibemq", "tmpfs", True),
+                                            ("/", "/var/lib/vibemq", "ext4", True)):
+        image.write("proc/self/mountinfo", "71 60 0:55 %s %s rw,nosuid shared:1 - %s none rw\n" % (root, folder, kind))
+        assert ("plugin: persist" in image.restart().log()) == has_journal, image.log()
 
 
 @test
