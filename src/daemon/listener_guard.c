@@ -4,13 +4,6 @@
 #include "conf/conf.h"
 #include "plugin/plugin.h"
 
-static bool
-requires_credential(const LayerSettings *layers)
-{
-	return layers->tls.require_client_cert || layers->tls.psk_file != NULL ||
-	       layers->proxy_identifies;
-}
-
 static const char *
 explain(const SettingsListener *listener)
 {
@@ -31,7 +24,7 @@ listener_guard_check(const VmqConf *conf, const Settings *settings, GError **err
 	for (unsigned i = 0; i < settings->n_listeners; i++) {
 		const SettingsListener *listener = &settings->listeners[i];
 
-		if (listener->options.is_open || requires_credential(&listener->layers))
+		if (listener->options.is_open || listener->options.needs_credential)
 			continue;
 		g_set_error(error, CONF_ERROR, 0,
 		            "nothing checks who connects to %s%s: %sadd \"- name: auth\" to "

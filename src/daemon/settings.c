@@ -632,6 +632,9 @@ derive_trust(SettingsListener *listener)
 	bool is_local = vmq_address_is_loopback(listener->address) && !layers->has_proxy &&
 	                layers->forwarders[0] == NULL;
 
+	options->is_local = is_local;
+	options->needs_credential = layers->tls.require_client_cert ||
+	                            layers->tls.psk_file != NULL || layers->proxy_identifies;
 	options->is_open = options->anonymous == ANONYMOUS_ALLOWED ||
 	                   (options->anonymous == ANONYMOUS_UNSET && is_local);
 	layers->trusts_loopback = is_local && options->anonymous != ANONYMOUS_ALLOWED;

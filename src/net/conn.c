@@ -13,6 +13,7 @@
 #include "mqtt/reason.h"
 #include "net/listener/admission.h"
 #include "net/listener/bans.h"
+#include "net/listener/mount.h"
 #include "net/listener/recent.h"
 #include "net/transport/address.h"
 #include "session/groups/release.h"
@@ -209,6 +210,12 @@ conn_close_if_banned(Conn *conn, const char *mount)
 	return true;
 }
 
+static bool
+has_credential(const Conn *conn)
+{
+	return stream_get_credential(conn->stream) != NULL || stream_get_user(conn->stream) != NULL;
+}
+
 /* An authentication method may provide the user name, but too late for the client identifier. */
 static const char *
 check_anonymous(const Conn *conn)
@@ -216,10 +223,31 @@ check_anonymous(const Conn *conn)
 	if (conn->client.username == NULL &&
 	    listener_options(conn->listener)->username_as_client_id)
 		return "no user name, and username_as_client_id of its listener is on";
-	if (conn->client.username != NULL || conn->rare->auth_method != NULL ||
-	    listener_options(conn->listener)->anonymous != ANONYMOUS_REFUSED)
+	if (conn->client.username != NULL || conn->rare->auth_method != NULL)
 		return NULL;
-	return "no user name, and allow_anonymous of its listener is off";
+	if (listener_options(conn->listener)->anonymous == ANONYMOUS_REFUSED)
+		return "no user name, and allow_anonymous of its listener is off";
+	if (listener_is_withdrawn(conn->listener) && !has_credential(conn))
+		return "no user name, and its listener was removed";
+	return NULL;
+}
+
+/* A plugin may have extended the client's mount point, so any one below that of the listener will do. */
+static const char *
+check_mount(const Conn *conn)
+{
+	const ListenerOptions *options = listener_options(conn->listener);
+
+	if (options->mount == NULL || options->mount == conn->mount)
+		return NULL;
+
+	g_autofree char *own = options->literal_mount_point
+	                               ? g_strdup(options->mount)
+	                               : mount_for_claim(options->mount, conn->client.username);
+
+	return conn->mount != NULL && g_str_has_prefix(conn->mount, own)
+	               ? NULL
+	               : "its listener has got another mount_point, so it must connect again";
 }
 
 const char *
@@ -229,8 +257,11 @@ conn_check_without_plugin(const Conn *conn)
 
 	if (stream_is_foreign_page(conn->stream))
 		return VMQ_FOREIGN_PAGE;
-	if (options->anonymous == ANONYMOUS_ALLOWED ||
-	    stream_get_credential(conn->stream) != NULL || stream_get_user(conn->stream) != NULL)
+	if (has_credential(conn))
+		return NULL;
+	if (listener_is_withdrawn(conn->listener))
+		return "no plugin has admitted it, and its listener was removed";
+	if (options->anonymous == ANONYMOUS_ALLOWED)
 		return NULL;
 	if (options->is_open && stream_is_forwarded(conn->stream))
 		return "it comes through a proxy, and no plugin has admitted it: add the plugin "
@@ -251,6 +282,8 @@ conn_close_if_shut_out(Conn *conn)
 
 	if (why == NULL)
 		why = check_anonymous(conn);
+	if (why == NULL)
+		why = check_mount(conn);
 	if (why == NULL && conn->state >= CONN_MOVING && conn->client.admitted_by == 0)
 		why = conn_check_without_plugin(conn);
 	if (why == NULL)

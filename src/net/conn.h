@@ -69,7 +69,7 @@ unsigned conns_count_outside(void);
 void conns_set_cut_off(bool is_cut_off);
 bool conns_are_cut_off(void); /* any thread */
 
-/* Disconnects clients whose listener has lost their key, or wants a user name now. On control, for all workers. */
+/* Disconnects the clients that a reload of the listeners has shut out. On control, for all workers. */
 void conns_check_listeners(void);
 
 /*

@@ -59,6 +59,13 @@ listener_find_revocation(const Listener *given, const TlsCredential *credential)
 }
 
 bool
+listener_is_withdrawn(const Listener *given)
+{
+	(void) given;
+	return false;
+}
+
+bool
 listener_has_proxy(const Listener *given)
 {
 	(void) given;

@@ -21,6 +21,13 @@ listener_find_revocation(const Listener *listener, const TlsCredential *credenti
 }
 
 bool
+listener_is_withdrawn(const Listener *listener)
+{
+	(void) listener;
+	return false;
+}
+
+bool
 listener_has_proxy(const Listener *listener)
 {
 	(void) listener;

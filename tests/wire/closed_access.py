@@ -131,6 +131,36 @@ def a_client_that_no_plugin_has_admitted_needs_an_open_listener_for_as_long_as_i
 
 
 @test
+def the_strangers_of_a_removed_listener_stay_only_if_another_one_is_as_open():
+    def moved(**more):
+        return {**PROXIED, "address": "127.0.0.1:%d" % free_port(socket.SOCK_STREAM), "allow_anonymous": True, **more}
+
+    with Authority() as files:
+        required = {**files.certificate("server"), "client_ca": files.path("ca.pem"), "require_client_cert": True}
+        for others, stays in (([moved()], True), ([], False), ([moved(tls=required)], False),
+                              ([moved(mount_point="a/")], False), ([moved(address="127.0.0.2:0")], False)):
+            with Daemon({"listeners": [LOCAL, moved()], "plugins": [section("on_connect", "a")]}) as broker:
+                (stranger, _), (admitted, _) = (login(broker, Websocket, username=user)
+                                                for user in ("a=next", "a=allow"))
+                broker.reload(listeners=[LOCAL, *others])
+                admitted.pinged()
+                if stays:
+                    stranger.pinged()
+                    broker.reload(listeners=[LOCAL])
+                stranger.expect_closed(NOT_AUTHORIZED)
+
+
+@test
+def a_removed_listener_also_loses_the_anonymous_clients_of_auth():
+    listener = dict(PROXIED, address="127.0.0.1:%d" % free_port(socket.SOCK_STREAM))
+    with Daemon({"listeners": [LOCAL, listener], "plugins": [{**AUTH, "allow_anonymous": True}]}) as broker:
+        anonymous, reason = login(broker, Websocket)
+        assert reason == 0
+        broker.reload(listeners=[LOCAL])
+        anonymous.expect_closed(NOT_AUTHORIZED)
+
+
+@test
 def an_open_listener_does_not_overrule_auth():
     with Daemon({"listeners": [LOCAL, {**LOCAL, "allow_anonymous": True}], "plugins": [AUTH]}) as broker:
         assert login(broker)[1] == NOT_AUTHORIZED

@@ -144,16 +144,18 @@ def anonymous_clients_are_disconnected_when_their_listener_wants_a_user_name(bro
 
 @test
 @config(listeners=[dict(LOCAL, mount_point="one/")])
-def a_new_mount_point_applies_to_new_connections(broker):
-    old = broker.client("old")
-    old.subscribed("t")
+def a_new_mount_point_disconnects_the_clients_that_are_outside_it(broker):
+    for mount in "two/", "two/%u/":
+        old = broker.client("old", username="ann")
+        broker.reload(listeners=[dict(LOCAL, mount_point=mount)])
+        old.expect_closed(0x87)
+    inside = broker.client("inside", username="ann")
+    for more in {"mount_point": "two/%u/"}, {"mount_point": "two/"}, {}:
+        broker.reload(listeners=[dict(LOCAL, **more)])
+        inside.pinged()
+    outside = broker.client("outside")
     broker.reload(listeners=[dict(LOCAL, mount_point="two/")])
-    new = broker.client("new")
-    new.subscribed("t")
-    old.publish("t", b"one")
-    new.publish("t", b"two")
-    old.expect_publish("t", b"one")
-    new.expect_publish("t", b"two")
+    outside.expect_closed(0x87)
 
 
 # ---- other options

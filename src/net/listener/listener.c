@@ -37,6 +37,7 @@ struct Listener {
 	_Atomic(ListenerOptions *) options;
 	_Atomic(Layers *)          layers;
 	atomic_uint                n_conns;
+	atomic_bool                is_withdrawn;
 	VmqAcceptor *acceptors[WORKER_MAX]; /* each worker has its own for the socket */
 
 	/* What it has after listeners_apply(). NULL: it will be closed. */
@@ -419,6 +420,33 @@ want_further_hosts(Listener *owner)
 		want_further_host(owner, "[::1]:0");
 }
 
+/* Whether `next` will admit the strangers that `old` has admitted, as when only the port changes. */
+static bool
+is_as_open(const Listener *next, const Listener *old)
+{
+	const ListenerOptions *will = next->next_options, *was = listener_options(old);
+	const char            *port = strrchr(old->address, ':');
+
+	if (will == NULL || will->needs_credential || will->anonymous == ANONYMOUS_REFUSED ||
+	    will->mount != was->mount || (was->is_open && !will->is_open))
+		return false;
+	return was->is_local ||
+	       (!will->is_local &&
+	        (strncmp(next->address, old->address, (size_t) (port - old->address) + 1) == 0 ||
+	         g_str_has_prefix(next->address, "0.0.0.0:") ||
+	         g_str_has_prefix(next->address, "[::]:")));
+}
+
+static void
+note_withdrawal(Listener *listener)
+{
+	bool is_gone = listener->next_options == NULL && listener_options(listener) != NULL;
+
+	for (const Listener *next = first; next != NULL && is_gone; next = next->next)
+		is_gone = !is_as_open(next, listener);
+	listener->is_withdrawn = is_gone;
+}
+
 void
 listeners_apply(VmqAcceptFunc func)
 {
@@ -430,6 +458,8 @@ listeners_apply(VmqAcceptFunc func)
 	for (Listener *listener = first; listener != NULL; listener = listener->next)
 		if (listener->next_options != NULL && listener->hosts != NULL)
 			want_further_hosts(listener);
+	for (Listener *listener = first; listener != NULL; listener = listener->next)
+		note_withdrawal(listener);
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
 		bool stays = listener->next_options != NULL || listener->is_wanted;
 
@@ -439,8 +469,7 @@ listeners_apply(VmqAcceptFunc func)
 		if (listener->state == LISTENER_BOUND) {
 			open_listener(listener);
 		} else if (listener->state == LISTENER_OPEN && !stays) {
-			vmq_info("listener",
-			         "no longer listening on %s; its clients stay connected",
+			vmq_info("listener", "no longer listening on %s",
 			         vmq_acceptor_get_address(listener->acceptors[0]));
 			stop_accepting(listener, close_last);
 		}
@@ -464,6 +493,12 @@ const ListenerOptions *
 listener_options(const Listener *listener)
 {
 	return atomic_load_explicit(&listener->options, memory_order_acquire);
+}
+
+bool
+listener_is_withdrawn(const Listener *listener)
+{
+	return atomic_load_explicit(&listener->is_withdrawn, memory_order_relaxed);
 }
 
 const char *

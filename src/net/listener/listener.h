@@ -46,6 +46,8 @@ typedef struct {
 	LISTENER_OPTIONS(FIELD_NUMBER, FIELD_SWITCH)
 	AnonymousRule anonymous;
 	bool          is_open; /* it admits clients that neither a plugin nor TLS has checked */
+	bool          is_local;         /* only clients on this machine can reach it */
+	bool          needs_credential; /* a certificate, a key, or a name from its proxy */
 	uint8_t     protocol_levels; /* a bit for each version of MQTT: 1 << 3, 1 << 4, 1 << 5 */
 	bool        has_tls;
 	bool        has_both_loopbacks; /* its address is 127.0.0.1, and it listens at ::1, too */
@@ -69,7 +71,7 @@ bool listeners_prepare(const char *address, const char *const *all, const Listen
 
 /*
  * From now on each worker calls on_stream(stream, listener) for the connections that it accepts. Listeners
- * that were not prepared are closed; their connections go on.
+ * that were not prepared are closed; conns_check_listeners() decides on their connections.
  *
  * Only now does a listener get the further addresses of its name, so that it takes none that another
  * listener or a plugin names. If one cannot be bound, that causes a warning.
@@ -112,6 +114,9 @@ const ListenerOptions *listener_options(const Listener *listener);
 bool                   listener_has_proxy(const Listener *listener);
 bool                   listener_trusts_forwarder(const Listener *listener, const char *address);
 const char            *listener_address(const Listener *listener); /* as configured, interned */
+
+/* Whether it was removed, and no other listener is as open to strangers as it was. */
+bool listener_is_withdrawn(const Listener *listener);
 
 /* Why the listener does not accept this certificate or key any more; NULL: it still does. */
 const char *listener_find_revocation(const Listener *listener, const TlsCredential *credential);
