@@ -189,7 +189,7 @@ run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	else if (reload->has_written &&
 	         confirm_await_journal(&command->saving, answer) == VMQ_ANSWER_LATER)
 		return VMQ_ANSWER_LATER;
-	if (answer->has_error)
+	if (answer->has_error || reload_health_refuse_replaced(answer))
 		return VMQ_ANSWER_DONE;
 	vmq_answer_line(answer, "reloaded");
 	vmq_answer_text(answer, "configuration", "reloaded");

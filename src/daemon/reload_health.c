@@ -11,12 +11,12 @@
 
 #include <vibemq/log.h>
 
-/* The names of notes (in_use.h). Those of the warnings are also their codes. */
+/* The names of notes (in_use.h). That of the warning is also its code. */
 #define REMEDY   "remedy"
 #define RESTART  "restart_needed"
 #define REPLACED "file_replaced"
 
-static const char *const warnings[] = {RESTART, REPLACED};
+#define REPLACED_REMEDY "mount their folder instead, and restart the container"
 
 static GPtrArray *replaced; /* paths; only during a reload */
 
@@ -44,17 +44,18 @@ check_last_reload(G_GNUC_UNUSED void *unused, VmqHealth *health)
 					 "reload`",
 			"the last reload failed, so the old configuration, users and rights "
 			"stay in use");
+	else if (in_use_get_note(REPLACED) != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "reload", REPLACED_REMEDY, "%s",
+		                  in_use_get_note(REPLACED));
 }
 
 /* A stand-in has the configuration of the node that it runs on, and that node warns. */
 static void
 check_warnings(G_GNUC_UNUSED void *unused, VmqHealth *health)
 {
-	for (size_t i = 0; i < G_N_ELEMENTS(warnings); i++)
-		if (in_use_get_note(warnings[i]) != NULL)
-			health_warn(health, warnings[i], "%s%s%s",
-			            core.node_id != NULL ? core.node_id : "",
-			            core.node_id != NULL ? ": " : "", in_use_get_note(warnings[i]));
+	if (in_use_get_note(RESTART) != NULL)
+		health_warn(health, RESTART, "%s%s%s", core.node_id != NULL ? core.node_id : "",
+		            core.node_id != NULL ? ": " : "", in_use_get_note(RESTART));
 }
 
 void
@@ -78,36 +79,38 @@ reload_health_get_replaced(void)
 	return replaced;
 }
 
-/* Logs the warning `code`, and keeps it. Without names, it removes that warning. */
-static void
-set_warning(const char *code, const char *introduction, const GPtrArray *names, const char *end)
+/* Without names, it removes the note. Returns whether there is one. */
+static bool
+set_note(const char *name, const char *introduction, const GPtrArray *names, const char *end)
 {
 	g_autoptr(GString) text = g_string_new(introduction);
 
 	for (unsigned i = 0; i < names->len; i++)
 		g_string_append_printf(text, "%s%s", i > 0 ? ", " : "", (char *) names->pdata[i]);
 	g_string_append(text, end);
-	in_use_set_note(code, names->len > 0 ? text->str : NULL);
-	if (names->len > 0)
-		vmq_warn("broker", "%s", text->str);
+	in_use_set_note(name, names->len > 0 ? text->str : NULL);
+	return names->len > 0;
 }
 
 void
 reload_health_end(const GPtrArray *unchanged, GError *error)
 {
 	text_list_replaced(NULL);
-	set_warning(REPLACED,
-	            "the broker has read the old version of files that are mounted alone and were "
-	            "replaced; mount their folder instead, and restart the container: ",
-	            replaced, "");
+	if (set_note(REPLACED,
+	             "changes of these files do not apply, because they are mounted alone and were "
+	             "replaced: ",
+	             replaced, ""))
+		vmq_error("broker", "%s; " REPLACED_REMEDY, in_use_get_note(REPLACED));
 	if (error == NULL) {
-		set_warning(RESTART,
-		            "only a restart can change these, which stay as they are: ", unchanged,
-		            "; before you restart, run `vibemqd --check-config -c FILE`");
+		if (set_note(RESTART, "only a restart can change these, which stay as they are: ",
+		             unchanged,
+		             "; before you restart, run `vibemqd --check-config -c FILE`"))
+			vmq_warn("broker", "%s", in_use_get_note(RESTART));
 	} else if (replaced->len > 0) { /* the error may have been corrected in the new version */
 		g_autofree char *cause = error->message;
 
-		error->message = g_strconcat(cause, "; warning: ", in_use_get_note(REPLACED), NULL);
+		error->message = g_strconcat(cause, "; ", in_use_get_note(REPLACED),
+		                             "; " REPLACED_REMEDY, NULL);
 	}
 	in_use_set_note(REMEDY, error != NULL && error->domain == RELOAD_GUARD_ERROR
 	                                ? error->message
@@ -115,10 +118,19 @@ reload_health_end(const GPtrArray *unchanged, GError *error)
 	g_clear_pointer(&replaced, g_ptr_array_unref);
 }
 
+bool
+reload_health_refuse_replaced(VmqAnswer *answer)
+{
+	if (in_use_get_note(REPLACED) == NULL)
+		return false;
+	vmq_answer_error(answer, "only the other files were reloaded: %s; " REPLACED_REMEDY,
+	                 in_use_get_note(REPLACED));
+	return true;
+}
+
 void
 reload_health_put_warnings(VmqAnswer *answer)
 {
-	for (size_t i = 0; i < G_N_ELEMENTS(warnings); i++)
-		if (in_use_get_note(warnings[i]) != NULL)
-			answer_warn(answer, "%s", in_use_get_note(warnings[i]));
+	if (in_use_get_note(RESTART) != NULL)
+		answer_warn(answer, "%s", in_use_get_note(RESTART));
 }

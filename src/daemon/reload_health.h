@@ -2,8 +2,9 @@
 /*
  * reload_health.h - tells operators what the last reload has left undone
  *
- * A reload that fails makes the health status "degraded" until one succeeds. Changes that wait for
- * a restart, and files of which the broker can only read an old version, are warnings.
+ * A reload that fails makes the health status "degraded" until one succeeds. So does one that
+ * could only read the old version of a file; it still applies the other files, which may revoke
+ * something. Changes that wait for a restart are a warning.
  *
  * Threads: control.
  */
@@ -25,6 +26,9 @@ GPtrArray *reload_health_get_replaced(void);
  * can change. If the reload has failed, `error` is set, and its message may be extended.
  */
 void reload_health_end(const GPtrArray *unchanged, GError *error);
+
+/* Makes the answer an error, and returns true, if the last reload has read the old version of a file. */
+bool reload_health_refuse_replaced(VmqAnswer *answer);
 
 /* Adds the warnings to the answer of a reload that has succeeded. */
 void reload_health_put_warnings(VmqAnswer *answer);

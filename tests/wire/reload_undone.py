@@ -106,7 +106,7 @@ def start_with_mounts(broker, paths):
 
 
 @test
-def a_reload_warns_of_each_mounted_file_that_was_replaced(broker):
+def a_reload_fails_and_names_each_mounted_file_that_was_replaced(broker):
     with Authority() as authority:
         broker.stop()
         os.mkdir(os.path.join(broker.dir, "conf.d"))
@@ -120,7 +120,7 @@ def a_reload_warns_of_each_mounted_file_that_was_replaced(broker):
         start_with_mounts(broker, paths)
         with open(extra + ".host", "a", encoding="ascii") as file:
             file.write("client_events: true\n")
-        assert "warning" not in call(broker, "reload")[0]
+        assert call(broker, "reload")[1] == 0
 
         with open(extra + ".host", "a", encoding="ascii") as file:
             file.write("nonsense: 1\n")
@@ -131,8 +131,10 @@ def a_reload_warns_of_each_mounted_file_that_was_replaced(broker):
             assert status == 1 and "nonsense" in text and "mount their folder" in text, text
             old.truncate(0)
         text, status = call(broker, "reload")
-        assert status == 0 and "mount their folder" in text and [text.count(path) for path in paths] == [1] * 8, text
-        assert broker.logged("mount their folder") and extra in warnings(broker)["file_replaced"]
+        assert status == 1 and "mount their folder" in text and [text.count(path) for path in paths] == [1] * 8, text
+        health = ask(broker, "health")[0]
+        assert (health["health"], health["cause"]) == ("degraded", "reload") and extra in health["reason"], health
+        assert broker.logged("error .*mount their folder")
 
 
 @test
