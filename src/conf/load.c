@@ -122,20 +122,48 @@ is_put_aside(const char *name)
 		name, G_REGEX_CASELESS | G_REGEX_RAW, 0);
 }
 
-static void
-add_name(GPtrArray *names, const char *folder, const char *name)
+/*
+ * Whether the file was meant to be read. The folder may also hold passwords and certificates, and a
+ * name such as a.yaml.1 or a.yaml.in is that of a copy or a template.
+ */
+static bool
+is_misnamed(const char *path, const char *lower)
+{
+	if (g_regex_match_simple("[.]ya?ml(?![.](txt|conf)$)", lower, G_REGEX_RAW, 0) ||
+	    !g_file_test(path, G_FILE_TEST_IS_REGULAR))
+		return false;
+
+	g_autoptr(VmqText) text = load_text(path, YAML_MAX_BYTES, NULL);
+	VmqBytes         bytes = text != NULL ? vmq_text_get(text) : vmq_bytes("");
+	g_autofree char *content = g_strndup((const char *) bytes.data, bytes.size);
+
+	return content != NULL &&
+	       g_regex_match_simple("^([{]\\s*)?\"?(limits|listeners|plugins)\"?:([\\s[{]|$)",
+	                            content, G_REGEX_MULTILINE | G_REGEX_RAW, 0);
+}
+
+#define NOT_READ \
+	"%s is not read, because its name does not end in .yaml or .yml: rename it, or move it elsewhere"
+
+static bool
+add_name(GPtrArray *names, const char *folder, const char *name, GError **error)
 {
 	g_autofree char *lower = g_ascii_strdown(name, -1);
 	g_autofree char *path = g_build_filename(folder, name, NULL);
 
-	if (name[0] != '.' && (g_str_has_suffix(lower, ".yaml") || g_str_has_suffix(lower, ".yml")))
+	if (name[0] != '.' &&
+	    (g_str_has_suffix(lower, ".yaml") || g_str_has_suffix(lower, ".yml"))) {
 		g_ptr_array_add(names, g_steal_pointer(&path));
-	else if (!is_put_aside(name))
-		vmq_warn("settings",
-		         "%s is not read, because its name does not end in .yaml or .yml: rename "
-		         "it, "
-		         "or move it elsewhere",
-		         path);
+		return true;
+	}
+	if (is_put_aside(name))
+		return true;
+	if (is_misnamed(path, lower)) {
+		g_set_error(error, CONF_ERROR, 0, NOT_READ, path);
+		return false;
+	}
+	vmq_warn("settings", NOT_READ, path);
+	return true;
 }
 
 /* The files of a folder in the order of their names; none if there is no such folder. */
@@ -157,7 +185,8 @@ list_folder(const char *folder, GError **error)
 		return NULL;
 	}
 	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;)
-		add_name(names, folder, name);
+		if (!add_name(names, folder, name, error))
+			return NULL;
 
 	g_autofree char *deleted = names->len == 0 ? text_explain_deleted(folder) : NULL;
 
@@ -382,6 +411,28 @@ conf_override(VmqConf *root, const char *const *environment, GError **error)
 	       override_some(root, environment, false, error);
 }
 
+#define NO_EFFECT                                                                              \
+	"the variable %s has no effect: write two underscores after VIBEMQ and after each section, " \
+	"as in " PREFIX "LIMITS__MAX_PACKET_SIZE"
+
+/* A name such as VIBEMQ_AUTH_USER may be for another program that shares the environment. */
+static bool
+check_strays(const GPtrArray *strays, GError **error)
+{
+	for (guint i = 0; i < strays->len; i++) {
+		const char *name = strays->pdata[i];
+
+		if (g_regex_match_simple("^VIBEMQD?[_.]+((LIMITS|LISTENERS|PLUGINS)([_.]|$)|"
+		                         "(AUTH[_.]+)?ACL([_.]+FILE)?$)",
+		                         name, G_REGEX_CASELESS | G_REGEX_RAW, 0)) {
+			g_set_error(error, CONF_ERROR, 0, NO_EFFECT, name);
+			return false;
+		}
+		vmq_warn("settings", NO_EFFECT, name);
+	}
+	return true;
+}
+
 VmqConf *
 conf_load_all(const char *path, GError **error)
 {
@@ -392,13 +443,9 @@ conf_load_all(const char *path, GError **error)
 	                                  : node_new(NODE_MAPPING, (NodePlace){"no file", 0, 0});
 
 	if (root == NULL || (path != NULL && !merge_folder(root, path, strays, error)) ||
-	    !conf_override(root, (const char *const *) environment, error))
+	    !conf_override(root, (const char *const *) environment, error) ||
+	    !check_strays(strays, error))
 		return NULL;
 	node_use_list(node_find(root, "plugins")); /* a stand-in filters them before the check */
-	for (guint i = 0; i < strays->len; i++)
-		vmq_warn("settings",
-		         "the variable %s has no effect: write two underscores after VIBEMQ and "
-		         "after each section, as in " PREFIX "LIMITS__MAX_PACKET_SIZE",
-		         (char *) strays->pdata[i]);
 	return g_steal_pointer(&root);
 }

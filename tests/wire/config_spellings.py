@@ -233,6 +233,20 @@ def no_file_in_conf_d_is_ignored_in_silence(folder):
 
 
 @test
+def a_configuration_under_a_wrong_name_in_conf_d_is_refused_unless_it_is_a_copy(folder):
+    (folder / "conf.d").mkdir()
+    (folder / "conf.d" / "passwd").write_text("plugins:%s\n" % HASH)
+    (folder / "conf.d" / "keys").mkdir()
+    for status, names in ((EX_CONFIG, ("acl.conf", "acl", "acl.yaml.txt", "acl.ymal")),
+                          (0, ("a.yaml.dpkg-dist", "a.conf.bak", "a.conf~", "#a.conf#", "a.yaml.1", "a.yml.template"))):
+        for name in names:
+            (folder / "conf.d" / name).write_text("# rights\nplugins: [{name: auth, acl: a}]\n")
+            said = check(folder, "", status)
+            assert status == 0 or name + " is not read" in said.splitlines()[-1], said
+            (folder / "conf.d" / name).unlink()
+
+
+@test
 def a_port_is_a_part_of_an_address(folder):
     assert '"listeners: [{address: 127.0.0.1:1884}]"' in check(folder, "port: 1884\n", EX_CONFIG)
     assert '"address: 127.0.0.1:1883"' in check(folder, "listeners:\n  - host: a\n", EX_CONFIG)
@@ -392,9 +406,12 @@ def a_limit_of_clients_that_shortens_the_queue_of_their_group_is_told(folder):
 
 @test
 def a_variable_that_only_looks_like_a_setting_is_named(folder):
-    for name in "VIBEMQ_PLUGINS__AUTH__USERS", "VIBEMQ_PLUGINS_AUTH_USERS", "vibemq__workers", "VIBEMQ_WORKERS":
+    for name in "vibemq__workers", "VIBEMQ_WORKERS", "VIBEMQ_AUTH_USER", "VIBEMQ_PLUGIN_DIR":
         assert name + " has no effect" in check(folder, "", **{name: "1"})
-    others = ("SERVICE_PORT", "CLUSTER_SERVICE_HOST", "AUTH_PORT", "AUTH_PORT_80_TCP_ADDR", "CONTROL", "WORKERS")
+    for name in "VIBEMQ_PLUGINS__AUTH__USERS", "VIBEMQ_PLUGINS_AUTH_ACL", "VIBEMQ_AUTH_ACL", "VIBEMQ_LIMITS_MAX_QOS":
+        assert name + " has no effect" in check(folder, "", EX_CONFIG, **{name: "1"})
+    others = ("SERVICE_PORT", "CLUSTER_SERVICE_HOST", "AUTH_PORT", "AUTH_PORT_80_TCP_ADDR", "CONTROL", "WORKERS",
+              "ACL_PORT", "PLUGINS_SERVICE_HOST", "LISTENERS_PORT_1883_TCP")
     assert "VIBEMQ" not in check(folder, "workers: ${VIBEMQ_WORKERS}", **{"VIBEMQ_" + name: "1" for name in others})
 
 
