@@ -158,16 +158,23 @@ def a_certificate_is_verified_at_each_connection():
 
 
 @test
-def a_revocation_list_among_the_authorities_is_pointed_out_and_can_be_named():
-    with brokers(tls=for_certificates()) as (broker, authority):
-        files, device = authority.certificate("gone"), authority.context()
-        device.load_cert_chain(files["cert"], files["key"])
+def a_revocation_list_among_the_authorities_shuts_out_only_those_that_it_lists():
+    """The other authority has no list."""
+    with brokers(tls=for_certificates()) as (broker, authority), Authority(authority) as other:
+        authority.certificate("gone")
+        authority.certificate("kept")
+        other.certificate("foreign")
+        append(other.path("foreign.pem"), other.path("ca.pem"))
+        foreign = authority.context()
+        foreign.load_cert_chain(other.path("foreign.pem"), other.path("foreign.key"))
+        device = authority.context("gone")
+        connected = conversation(broker, tls(device)).connected("gone")
         append(authority.path("ca.pem"), authority.revoke("gone"))
         broker.reload()
-        assert broker.logged("client_ca .* has a revocation list, which is not applied"), broker.log()
-        broker.settings["listeners"][1]["tls"]["crl"] = authority.path("ca.pem")
-        broker.reload()
+        connected.expect_closed(0x87)
         refused(broker, "closed: .*certificate revoked", p.connect(5, "c"), tls(device))
+        for context in authority.context("kept"), foreign:
+            conversation(broker, tls(context)).connected("")
 
 
 @test

@@ -560,8 +560,16 @@ tls_verify_client(X509_STORE_CTX *chain, G_GNUC_UNUSED void *unused)
 {
 	Tls *tls = SSL_get_app_data(
 		X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+	const VmqTls *context = SSL_CTX_get_app_data(SSL_get_SSL_CTX(tls->ssl));
 	bool is_valid = X509_verify_cert(chain) == 1;
+	/* OpenSSL applies a list in client_ca only with the option crl, which demands a current one. */
+	int revoked = is_valid ? tls_find_revoked(context, X509_STORE_CTX_get0_chain(chain)) : -1;
 
+	if (revoked >= 0) {
+		X509_STORE_CTX_set_error(chain, X509_V_ERR_CERT_REVOKED);
+		X509_STORE_CTX_set_error_depth(chain, revoked);
+		is_valid = false;
+	}
 	X509_free(tls->offered);
 	tls->offered = X509_STORE_CTX_get0_cert(chain);
 	X509_up_ref(tls->offered);

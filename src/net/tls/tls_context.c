@@ -48,17 +48,6 @@ allow_missing_crl(int is_valid, X509_STORE_CTX *chain)
 }
 
 static bool
-has_revocations(const X509_STORE *store)
-{
-	const STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
-
-	for (int i = 0; i < sk_X509_OBJECT_num(objects); i++)
-		if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) == X509_LU_CRL)
-			return true;
-	return false;
-}
-
-static bool
 load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **error)
 {
 	X509_STORE *store = SSL_CTX_get_cert_store(ssl);
@@ -74,12 +63,6 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		SSL_VERIFY_PEER |
 			(settings->require_client_cert ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
 		NULL);
-	if (settings->crl == NULL && has_revocations(store))
-		vmq_warn("settings",
-		         "client_ca %s has a revocation list, which is not applied: name the file "
-		         "in "
-		         "crl, too",
-		         settings->client_ca);
 	if (settings->crl == NULL)
 		return true;
 	if (!tls_read_revocations(ssl, settings->crl, error))
@@ -226,7 +209,7 @@ tls_context_new(const TlsSettings *settings, GError **error)
 		          load_trust(context, ssl, settings, error);
 	}
 	if (is_good)
-		tls_list_trust(context, settings->crl != NULL);
+		tls_list_trust(context);
 	if (is_good && settings->psk_file != NULL)
 		is_good = tls_read_shared_keys(context->keys, settings->psk_file, error);
 	if (is_good && may_resume)

@@ -86,7 +86,10 @@ bool tls_refuse(GError **error, const char *option, const char *value);
 int tls_verify_client(X509_STORE_CTX *chain, void *unused);
 
 /* Fills `authorities` and `revocations`. OpenSSL's store cannot be listed while handshakes use it. */
-void tls_list_trust(VmqTls *context, bool has_crl);
+void tls_list_trust(VmqTls *context);
+
+/* The position in a verified chain of the first certificate that a list revokes, or -1. */
+int tls_find_revoked(const VmqTls *context, const STACK_OF(X509) * chain);
 
 /* For SSL_CTX_set_cert_cb(); `data` is a VmqTls with several certificates. */
 int tls_choose_certificate(SSL *ssl, void *data);

@@ -10,7 +10,7 @@
 #include <openssl/err.h>
 
 void
-tls_list_trust(VmqTls *context, bool has_crl)
+tls_list_trust(VmqTls *context)
 {
 	const STACK_OF(X509_OBJECT) *objects =
 		X509_STORE_get0_objects(SSL_CTX_get_cert_store(context->ssl->pdata[0]));
@@ -20,7 +20,7 @@ tls_list_trust(VmqTls *context, bool has_crl)
 
 		if (X509_OBJECT_get_type(object) == X509_LU_X509)
 			g_ptr_array_add(context->authorities, X509_OBJECT_get0_X509(object));
-		else if (X509_OBJECT_get_type(object) == X509_LU_CRL && has_crl)
+		else if (X509_OBJECT_get_type(object) == X509_LU_CRL)
 			g_ptr_array_add(context->revocations, X509_OBJECT_get0_X509_CRL(object));
 	}
 }
@@ -54,21 +54,30 @@ is_revoked(const VmqTls *context, X509 *cert, const X509 *issuer)
 }
 
 /* The chain leads from the client's certificate to a root. */
+int
+tls_find_revoked(const VmqTls *context, const STACK_OF(X509) * chain)
+{
+	int n = sk_X509_num(chain);
+
+	for (int i = 0; i < n; i++)
+		if (is_revoked(context, sk_X509_value(chain, i),
+		               sk_X509_value(chain, MIN(i + 1, n - 1))))
+			return i;
+	return -1;
+}
+
 static const char *
 check_chain(const VmqTls *context, const STACK_OF(X509) * chain)
 {
-	int  n = sk_X509_num(chain);
-	bool is_trusted = false;
+	int revoked = context != NULL ? tls_find_revoked(context, chain) : -1;
 
-	for (int i = 0; context != NULL && i < n; i++) {
-		X509 *cert = sk_X509_value(chain, i);
-
-		if (is_revoked(context, cert, sk_X509_value(chain, MIN(i + 1, n - 1))))
-			return i == 0 ? "its certificate was revoked"
-			              : "an authority above its certificate was revoked";
-		is_trusted |= is_authority(context, cert);
-	}
-	return is_trusted ? NULL : "the authority of its certificate is not in client_ca any more";
+	if (revoked >= 0)
+		return revoked == 0 ? "its certificate was revoked"
+		                    : "an authority above its certificate was revoked";
+	for (int i = 0; context != NULL && i < sk_X509_num(chain); i++)
+		if (is_authority(context, sk_X509_value(chain, i)))
+			return NULL;
+	return "the authority of its certificate is not in client_ca any more";
 }
 
 const char *
