@@ -31,6 +31,7 @@ Remove takeover_port:
   options.yaml: {"    takeover_port: 0\n": ""}
 Omit cert_common_name before you rename a member to it:
 Rename files and variables that were ignored:
+Check the user names of a mount point with %u:
 Save the cluster's secret as plain UTF-8:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:

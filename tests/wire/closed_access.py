@@ -100,6 +100,18 @@ def a_listener_that_is_local_or_checked_or_opened_on_purpose_is_accepted():
 
 
 @test
+def a_tree_for_each_user_needs_a_check_of_the_user_name():
+    with Authority() as files:
+        required = {**files.certificate("server"), "client_ca": files.path("ca.pem"), "require_client_cert": True}
+        listener = {**PROXIED, "mount_point": "tenants/%u/", "tls": required}
+        refused({"listeners": [listener]}, "nothing checks the user names", "identity: cn", "allow_anonymous: true")
+        accepted({"listeners": [listener], "plugins": [AUTH]})
+        accepted({"listeners": [{**listener, **more} for more in (
+            {"tls": {**required, "identity": "cn"}}, {"allow_anonymous": True}, {"literal_mount_point": True},
+            {"mount_point": "tenants/"})]})
+
+
+@test
 def a_reload_neither_adds_an_unchecked_listener_nor_removes_the_plugin_that_checks_one():
     with Daemon() as broker:
         reload_fails(broker, "nothing checks", listeners=[LOCAL, PROXIED])
