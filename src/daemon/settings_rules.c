@@ -2,6 +2,7 @@
 /* settings_rules.c - reads the limits that can differ by client or by shared group */
 #include "daemon/settings_rules.h"
 
+#include "conf/conf.h"
 #include "conf/node.h"
 
 #include <vibemq/log.h>
@@ -92,21 +93,26 @@ covers(const char *earlier, const char *later)
 	       (strchr(earlier, '?') == NULL && g_pattern_match_simple(earlier, later));
 }
 
-static void
-warn_of_hidden(const VmqConf *entry)
+/* For an entry that `earlier` covers. A repetition does no harm. */
+static bool
+check_hidden(const VmqConf *entry, const VmqConf *earlier, GError **error)
 {
-	g_autoptr(GError) warning = NULL;
+	g_autofree char *place = node_place_text(earlier->place);
 
-	vmq_conf_set_error(entry, &warning, NULL,
-	                   "this entry never applies, because an earlier one matches first: move "
-	                   "it up, or merge them");
-	vmq_warn("settings", "%s", warning->message);
+	if (node_is_equal(entry, earlier))
+		return true;
+	vmq_conf_set_error(entry, error, NULL,
+	                   "this entry never applies, because the one at %s matches first: move "
+	                   "it up, or merge them",
+	                   place);
+	return conf_pass_over(error);
 }
 
 static bool
-add_client_rule(const VmqConf *entry, Limits *limits, GError **error)
+add_client_rule(const VmqConf *list, Limits *limits, GError **error)
 {
-	ClientRule *rule = &limits->client_rules[limits->n_client_rules++];
+	const VmqConf *entry = vmq_conf_at(list, limits->n_client_rules);
+	ClientRule    *rule = &limits->client_rules[limits->n_client_rules++];
 
 	if (!read_pattern(entry, "user", &rule->user, error) ||
 	    !read_pattern(entry, "client_id", &rule->client_id, error))
@@ -119,20 +125,19 @@ add_client_rule(const VmqConf *entry, Limits *limits, GError **error)
 	rule->limits = limits->of_others;
 	read_values(entry, false, &rule->limits);
 	rule->limits.is_important = vmq_conf_get_bool(entry, "important");
-	for (const ClientRule *earlier = limits->client_rules; earlier < rule; earlier++) {
-		if (covers(earlier->user, rule->user) &&
-		    covers(earlier->client_id, rule->client_id != NULL ? rule->client_id : "*")) {
-			warn_of_hidden(entry);
-			break;
-		}
-	}
+	for (unsigned i = 0; i + 1 < limits->n_client_rules; i++)
+		if (covers(limits->client_rules[i].user, rule->user) &&
+		    covers(limits->client_rules[i].client_id,
+		           rule->client_id != NULL ? rule->client_id : "*"))
+			return check_hidden(entry, vmq_conf_at(list, i), error);
 	return true;
 }
 
 static bool
-add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
+add_group_rule(const VmqConf *list, Limits *limits, GError **error)
 {
-	GroupRule *rule = &limits->group_rules[limits->n_group_rules++];
+	const VmqConf *entry = vmq_conf_at(list, limits->n_group_rules);
+	GroupRule     *rule = &limits->group_rules[limits->n_group_rules++];
 
 	if (!read_pattern(entry, "name", &rule->name, error))
 		return false;
@@ -151,18 +156,15 @@ add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
 	                           : limits->durable_groups;
 	limits->has_ack_timeout |= rule->ack_timeout_ms > 0;
 	limits->needs_senders |= rule->strategy == GROUP_BY_PUBLISHER;
-	for (const GroupRule *earlier = limits->group_rules; earlier < rule; earlier++) {
-		if (covers(earlier->name, rule->name)) {
-			warn_of_hidden(entry);
-			break;
-		}
-	}
+	for (unsigned i = 0; i + 1 < limits->n_group_rules; i++)
+		if (covers(limits->group_rules[i].name, rule->name))
+			return check_hidden(entry, vmq_conf_at(list, i), error);
 	return true;
 }
 
 static bool
-read_list(const VmqConf *section, const char                                        *key,
-          bool (*add)(const VmqConf *entry, Limits *limits, GError **error), Limits *limits,
+read_list(const VmqConf *section, const char                                       *key,
+          bool (*add)(const VmqConf *list, Limits *limits, GError **error), Limits *limits,
           GError **error)
 {
 	const VmqConf *list = vmq_conf_get(section, key);
@@ -174,7 +176,7 @@ read_list(const VmqConf *section, const char                                    
 		return false;
 	}
 	for (unsigned i = 0; i < vmq_conf_length(list); i++)
-		if (!add(vmq_conf_at(list, i), limits, error))
+		if (!add(list, limits, error))
 			return false;
 	return true;
 }

@@ -32,6 +32,9 @@ Remove takeover_port:
 Omit cert_common_name before you rename a member to it:
 Rename files and variables that were ignored:
 Check the user names of a mount point with %u:
+Move up entries of limits that never apply:
+  options.yaml: {"client_id: backend": "client_id: archive"}
+  options-digests.json: [limits.clients]  # by that edit
 Save the cluster's secret as plain UTF-8:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:

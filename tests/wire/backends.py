@@ -118,6 +118,8 @@ def patterns_match_as_in_a_shell_and_a_reload_applies_them_to_absent_clients(bro
         consumer(broker, name).disconnect()
     for n in (8, 8, 8, 8, 8, 1):
         patterns = ["".join(dice.choices("abé*?", k=dice.randint(2, 5))) for _ in range(n)]
+        patterns = [one for i, one in enumerate(patterns)       # a hidden entry is an error
+                    if not any(fnmatch.fnmatchcase(one, earlier) for earlier in patterns[:i])]
         broker.reload(limits={"clients": [{"client_id": one, "max_queued_messages": i}
                                           for i, one in enumerate(patterns)]})
         for name in names:
@@ -161,7 +163,9 @@ def entries_that_cannot_be_meant_are_named_with_their_place(broker):
             ({"clients": [{"user": "", "client_id": "*"}]}, True, "user: is empty"),
             ({"clients": [{"user": "a", "max_qos": 1}]}, True, "max_qos"),
             ({"clients": [{"user": "u%d" % i} for i in range(201)]}, True, "more than 200"),
-            ({"clients": [{"user": "a*"}, {"user": "ann", "client_id": "x"}]}, False, "never applies"),
+            ({"clients": [{"user": "a*"}, {"user": "ann", "client_id": "x"}]}, True, "never applies"),
+            ({"clients": [{"client_id": "a"}, {"client_id": "a", "important": True}]}, True, "never applies"),
+            ({"groups": [{"name": "*"}, {"name": "billing", "durable_groups": True}]}, True, "never applies"),
             ({"groups": [{"name": "$share/g/t", "strategy": "by_topic"}]}, True, "only the GROUP"),
             ({"groups": [{"name": "g", "strategy": "sticky"}]}, True, "by_publisher")):
         broker.settings["limits"] = limits

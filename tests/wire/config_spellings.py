@@ -365,8 +365,10 @@ def other_lists_from_a_variable_are_appended(folder):
     said = check_two(folder, "plugins: [{name: auth, acl: missing}]", "plugins: ${P}", EX_CONFIG,
                      P="[{name: sparkplug}]")
     assert '"missing"' in said and "appended" not in said, said
-    said = check_two(folder, "limits: {clients: [{user: a}]}", "limits:\n  clients: ${C}", C="[{user: a}]")
+    said = check_two(folder, "limits: {clients: [{user: a}]}", "limits:\n  clients: ${C}", EX_CONFIG,
+                     C="[{user: a, important: true}]")
     assert "a.yaml:2:12: clients: this list is appended" in said and "never applies" in said, said
+    check_two(folder, "limits: {clients: [{user: a}]}", "limits: {clients: [{user: a}]}")
 
 
 @test
