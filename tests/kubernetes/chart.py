@@ -305,15 +305,6 @@ def listeners_are_opened_only_without_auth(server):
 
 
 @test
-def a_new_salt_for_a_plain_password_disconnects_nobody(server):
-    option = "disconnect_on_password_change"
-    plain, hashed = {"name": "a", "password": "b"}, {"name": "c", "passwordHash": "$y$hash"}
-    for auth, wanted in (({}, None), ({"users": [hashed]}, None), ({"users": [plain, hashed]}, False),
-                         ({"users": [plain], "options": {option: True}}, True)):
-        assert config_of(server, {"auth": auth})["plugins"][-1].get(option) is wanted, auth
-
-
-@test
 def ports_of_the_service_can_be_changed_and_added(server):
     extra = {"name": "plant", "port": 1884}
     for change in {"name": "mqtt", "nodePort": 31883}, {"port": 1883, "nodePort": 31883}:
@@ -428,6 +419,48 @@ def pods_of_the_chart_have_users_tls_websocket_a_console_and_zones(server):
         pods[1].mount()
         wait_until(lambda: shown_name(server, pods[1]) == "second", 30, pods[1].log)
         reader.pinged()
+
+
+@test
+@within(300)
+def an_upgrade_disconnects_only_the_user_whose_password_has_changed(server):
+    def values(password):
+        return {"replicaCount": 1, "auth": {"users": [{"name": "ann", "password": password},
+                                                      {"name": "bob", "password": "ä: same"}]}}
+
+    def upgrade(password):
+        old = secret(server, namespace, "vibemq-users", "passwd")
+        install(server, namespace, values(password))
+        assert secret(server, namespace, "vibemq-users", "passwd") != old
+        pod.mount()
+        assert ask(pod, "reload")[0]["type"] == "reloaded"
+        pod.await_idle()
+
+    def pod_template():
+        return server.get(namespace, "statefulset", "vibemq")["spec"]["template"]
+
+    namespace, released = server.add_namespace("passwords"), server.authority.path("released")
+    os.mkdir(released)
+    subprocess.run(["tar", "-xC", released], check=True,
+                   input=subprocess.check_output(["git", "-C", TOP, "archive", "75b572f7:contrib/helm"]))
+    server.helm("install", "-n", namespace, "vibemq", released + "/vibemq", values=values("first"))
+    old_pod = pod_template()
+    install(server, namespace, values("first"))
+    # The pods of 0.9.1 read the new salts, but disconnect for them only with this option. New pods replace them.
+    config = server.get(namespace, "configmap", "vibemq")["data"]["vibemqd.yaml"]
+    assert "disconnect_on_password_change" not in config and pod_template() != old_pod, config
+    new_pod = pod_template()
+    with Pods(server, namespace, "vibemq", ["m1"]) as pods:
+        (pod,) = pods.nodes
+        ann = pod.client("ann", username="ann", password=b"first")
+        bob = pod.client("bob", username="bob", password="ä: same".encode())
+        upgrade("first")
+        ann.pinged()
+        bob.pinged()
+        upgrade("second")
+        ann.expect_closed(0x87)
+        bob.pinged()
+    assert pod_template() == new_pod
 
 
 class ConfigMap:

@@ -33,8 +33,7 @@ auth:
   enabled: true
   allowAnonymous: false
   # Each has a name, and a password or a passwordHash from vibemq-passwd(1). A password gets another salt
-  # each time the chart is rendered, so tools such as Argo CD need passwordHash. While any user has a plain
-  # password, disconnect_on_password_change is off, so clients stay connected when their password changes.
+  # each time the chart is rendered, so tools such as Argo CD need passwordHash.
   users: []
   # Instead of users: a Secret with a password file as the key passwd.
   existingSecret: ""

@@ -26,10 +26,6 @@
     {{- $_ := set $auth "acl" "/etc/vibemq/acl.yaml" -}}
     {{- $watched = append $watched $auth.acl -}}
   {{- end -}}
-  {{- /* Each upgrade salts a plain password anew, which the broker cannot tell from a changed password. */ -}}
-  {{- range $v.auth.users -}}
-    {{- if not .passwordHash }}{{ $_ := set $auth "disconnect_on_password_change" false }}{{ end -}}
-  {{- end -}}
   {{- $auth = mergeOverwrite $auth (deepCopy $v.auth.options) -}}
   {{- /* The chart's users come first, unless the options give them a place. */ -}}
   {{- if and (or $v.auth.users $v.auth.existingSecret) (not (contains "\"users\":\"/run/secrets/users/" (toJson $auth))) -}}
