@@ -49,6 +49,16 @@ check_last_reload(G_GNUC_UNUSED void *unused, VmqHealth *health)
 		                  in_use_get_note(REPLACED));
 }
 
+/* That image starts without a journal where mosquitto would, and says why in this variable. */
+static void
+check_disk(G_GNUC_UNUSED void *unused, VmqHealth *health)
+{
+	const char *fault = g_getenv("VMQ_DISK_FAULT");
+
+	if (fault != NULL && *fault != '\0')
+		vmq_health_report(health, VMQ_DEGRADED, "no_disk", NULL, "%s", fault);
+}
+
 /* A stand-in has the configuration of the node that it runs on, and that node warns. */
 static void
 check_warnings(G_GNUC_UNUSED void *unused, VmqHealth *health)
@@ -62,6 +72,7 @@ void
 reload_health_start(bool is_stand_in)
 {
 	vmq_health_add_check(NULL, check_last_reload, NULL);
+	vmq_health_add_check(NULL, check_disk, NULL);
 	if (!is_stand_in)
 		vmq_health_add_check(NULL, check_warnings, NULL);
 }
@@ -102,8 +113,8 @@ reload_health_end(const GPtrArray *unchanged, GError *error)
 	             replaced, ""))
 		vmq_error("broker", "%s; " REPLACED_REMEDY, in_use_get_note(REPLACED));
 	if (error == NULL) {
-		if (set_note(RESTART, "only a restart can change these, which stay as they are: ",
-		             unchanged,
+		if (set_note(RESTART,
+		             "only a restart can change these, which stay as they are: ", unchanged,
 		             "; before you restart, run `vibemqd --check-config -c FILE`"))
 			vmq_warn("broker", "%s", in_use_get_note(RESTART));
 	} else if (replaced->len > 0) { /* the error may have been corrected in the new version */

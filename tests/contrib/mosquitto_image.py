@@ -283,6 +283,16 @@ def the_variable_for_anonymous_clients_opens_no_mounted_file(box):
 
 
 @test
+def the_variable_false_refuses_a_file_that_admits_strangers(box):
+    def check(*lines, value="false"):
+        return box.configure(*lines).spawn("--test-config", VIBEMQ_ALLOW_ANONYMOUS=value).process.wait()
+
+    public = "listener %d" % (box.port + 1)
+    assert check("allow_anonymous true", public) == 78 and "VIBEMQ_ALLOW_ANONYMOUS is false, but" in box.log()
+    assert check("allow_anonymous true", public, value="") == check(public) == check("allow_anonymous true") == 0
+
+
+@test
 def a_bridge_has_its_state_at_the_topic_of_mosquitto(box):
     need_mosquitto()
     topics = ["$SYS/broker/connection/site/state", "$SYS/broker/connection/%s.b1/state" % socket.gethostname(), "own"]

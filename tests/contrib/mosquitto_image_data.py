@@ -11,6 +11,7 @@ from mosquitto_container import (DATABASE, PERSISTENCE, QUEUED, SECRET, Containe
                                  take_queue)
 
 from lib.cluster import free_port
+from lib.control import ask
 from lib.daemon import BUILD, Daemon
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -48,6 +49,15 @@ def the_options_say_where_the_file_is(box):
 def without_persistence_nothing_is_imported_or_kept(box):
     moved_in(box).configure(*PERSISTENCE, "persistence false").start().client("reader", clean=False, session_present=0)
     assert os.listdir(box.path("mosquitto/data")) == ["mosquitto.db"]
+
+
+@test
+def a_broker_that_cannot_write_starts_as_mosquitto_does_but_is_degraded(box):
+    os.rmdir(box.path("mosquitto/data"))
+    box.write("mosquitto/data", "")     # not even root can make a folder in this
+    assert box.configure(*PERSISTENCE).start().admits()
+    health = ask(box, "health")[0]
+    assert (health["health"], health["cause"]) == ("degraded", "no_disk") and "chown" in health["remedy"], health
 
 
 @test

@@ -192,8 +192,9 @@ def its_data_is_on_the_volume_that_mosquitto_has_used(project):
 @within(300)
 def it_runs_without_a_disk_if_mosquitto_could_not_write_either(project):
     project.write("config/mosquitto.conf", PERSISTENCE + "allow_anonymous true\n")
-    assert project.single(volumes=VOLUMES, user="1883:1883").admits()
-    assert "a restart loses all sessions" in project.compose("logs")
+    broker = project.single(volumes=VOLUMES, user="1883:1883")
+    assert broker.admits() and "a restart loses all sessions" in project.compose("logs")
+    assert "no_disk" in broker.run("vibemqctl health || true")
 
 
 @test

@@ -38,6 +38,7 @@ Move up entries of limits that never apply:
 Save the cluster's secret as plain UTF-8:
 Repair the rules that the check names:
 Tell the image vibemq who may connect:
+Let VIBEMQ_ALLOW_ANONYMOUS agree with mosquitto.conf:
 Check WebSocket listeners behind a local proxy:
 Give the console a login or a token:
 Name the roles of new users:

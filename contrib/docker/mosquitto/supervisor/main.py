@@ -88,7 +88,11 @@ class Supervisor:
         variables.wants_import()
         if not self.arguments.test_config and (path := self.original.database()):
             storage = Storage(Database(path, self.original), self.cluster)
-            self.storage = storage if storage.open() else None
+            if fault := storage.open():
+                log.error(fault)
+                self.runtime.disk_fault = fault
+            else:
+                self.storage = storage
         return self._convert(self.original)
 
     def start(self, settings: Settings) -> None:

@@ -5,7 +5,7 @@ import filecmp
 import glob
 import os
 import socket
-from typing import Optional
+from typing import Any, Optional
 
 from translator import reading, values
 from translator.conversion import Conversion, guess_version
@@ -60,6 +60,8 @@ class Original:
         with account.acting_as(0):      # it looks into certificates
             self.conversion.translate(self.lines)
         self._apply(arguments)
+        if variables.forbids_anonymous():
+            self._check_closed()
 
     def _apply(self, arguments: Arguments) -> None:
         default = self.conversion.default
@@ -74,6 +76,16 @@ class Original:
                 or listener.addresses
         if arguments.verbose or arguments.quiet:
             self.conversion.broker.log["level"] = "error" if arguments.quiet else "debug"
+
+    def _check_closed(self) -> None:
+        for listener in self.conversion.kept():
+            tls: Any = listener.plain.get("tls", {})
+            if not listener.is_anonymous or tls.get("require_client_cert") or tls.get("psk_file"):
+                continue
+            for address in listener.addresses:
+                if not address.startswith(("unix:", "127.", "[::1]:", "localhost:")):
+                    raise Refusal("%s is false, but %s admits anonymous clients at %s; write `allow_anonymous false` "
+                                  "there, or remove the variable" % (variables.ANONYMOUS, self.name, address))
 
     def log_differences(self) -> None:
         report = self.conversion.report

@@ -23,6 +23,7 @@ class Runtime:
             os.chmod(self.folder, 0o2755)
         self.config_link = os.path.join(self.folder, "config")
         self.failure_file = os.path.join(self.config_link, "conversion-failed")
+        self.disk_fault = ""        # why the broker has no journal, although mosquitto.conf asks for one
         self.status_file = os.path.join(self.folder, "status")
         if not self.is_temporary:
             self.status_file = os.environ.get("VIBEMQ__STATUS_FILE") or self.status_file
@@ -41,7 +42,7 @@ class Runtime:
 
     def environment(self) -> dict[str, str]:
         return {"RUNTIME_DIRECTORY": self.folder, "VIBEMQ__STATUS_FILE": self.status_file,
-                "VMQ_CONVERSION_FAILED_FILE": self.failure_file}
+                "VMQ_CONVERSION_FAILED_FILE": self.failure_file, "VMQ_DISK_FAULT": self.disk_fault}
 
     def mark_failed_conversion(self) -> None:
         """Makes the broker's verdict `degraded`, until a new configuration replaces the folder with the mark."""

@@ -51,8 +51,8 @@ class Storage:
         self.single = os.path.join(self.top, SINGLE)
         self.folder = os.path.join(self.top, NODE + cluster.own.name) if cluster else self.single
 
-    def open(self) -> bool:
-        """False if the broker has to do without a disk, as mosquitto does if it cannot write."""
+    def open(self) -> Optional[str]:
+        """Returns why the broker has to do without a disk, as mosquitto does if it cannot write; else None."""
         volume = os.path.dirname(self.top)
         account.claim(volume)
         account.claim_tree(self.top)
@@ -61,13 +61,12 @@ class Storage:
             _sync(volume)
         if _is_writable(self.top):
             self._lock(self.folder)
-            return True
+            return None
         why = "the user %d cannot write to %s" % (os.getuid(), self.top)
         remedy = "mount %s without `ro`, and run `chown -R %d` on it" % (volume, os.getuid())
         if self.cluster or account.exists(self.top) or (self.database.exists() and variables.wants_import()):
             raise Refusal("%s; %s" % (why, remedy))
-        log.error("%s, so a restart loses all sessions and retained messages; %s" % (why, remedy))
-        return False
+        return "%s, so a restart loses all sessions and retained messages; %s" % (why, remedy)
 
     def _lock(self, folder: str) -> int:
         descriptor = os.open(folder + ".lock", os.O_RDWR | os.O_CREAT, 0o600)

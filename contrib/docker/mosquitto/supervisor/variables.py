@@ -105,6 +105,10 @@ def allows_anonymous() -> bool:
     return _switch(ANONYMOUS, "false")
 
 
+def forbids_anonymous() -> bool:
+    return not _switch(ANONYMOUS, "true")
+
+
 def for_broker() -> dict[str, str]:
     """The environment without these variables."""
     return {name: value for name, value in os.environ.items() if name not in OWN}
