@@ -342,7 +342,7 @@
 
   # The console, metrics for Prometheus, health checks and commands: vibemq-http(7).
 #  - name: http
-    # Where HTTP requests are accepted. Other addresses than loopback need tokens or require_login.
+    # Where HTTP requests are accepted. Other addresses than loopback need tokens or the plugin auth.
 #    address: 127.0.0.1:9883
     # A file with a token in each line. Who has one may read and change everything, but not see payloads.
     # Without tokens, require_login and the plugin auth, every user of this machine may read all but payloads.

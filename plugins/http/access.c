@@ -237,7 +237,11 @@ access_read(const VmqConf *conf, const Access *old, GError **error)
 	for (unsigned i = 0; i < count_items(items); i++)
 		if (!read_item(&reader, vmq_conf_at(items, i), error))
 			return NULL;
-	access->requires_login = vmq_conf_get_bool(conf, "require_login");
+	access->requires_login = vmq_conf_has(conf, "require_login")
+	                                 ? vmq_conf_get_bool(conf, "require_login")
+	                                 : access->holders->len == 0 &&
+	                                           !access_is_loopback(vmq_bytes(
+							   vmq_conf_get_string(conf, "address")));
 	access->needs_token = access->requires_login || access->holders->len > 0 ||
 	                      (old != NULL && old->needs_token);
 	return g_steal_pointer(&access);

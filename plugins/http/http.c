@@ -17,6 +17,7 @@
 #include <internal/control.h>
 #include <internal/loopback.h>
 #include <internal/own_plugin.h>
+#include <internal/section.h>
 #include <internal/stream.h>
 #include <vibemq/broker.h>
 #include <vibemq/plugin.h>
@@ -651,13 +652,18 @@ on_check(const VmqConf *conf, GError **error)
 			"an item of tokens, or to a user, instead");
 		return false;
 	}
-	if (access->needs_token || access_is_loopback(vmq_bytes(address)))
+
+	/* Such an address implies require_login, which is of use only with the plugin auth. */
+	bool is_implied = access->requires_login && !vmq_conf_has(conf, "require_login");
+
+	if (is_implied ? vmq_lists_plugin("auth") || (running != NULL && has_tokens(running))
+	               : access->needs_token || access_is_loopback(vmq_bytes(address)))
 		return true;
 	vmq_conf_set_error(
 		conf, error, "address",
-		"%s is not only for this machine, so everybody could read what clients do: set "
-		"require_login, or a token_file",
-		address);
+		"%s is not only for this machine, so everybody could read what clients do: %s, "
+		"or a token_file",
+		address, is_implied ? "add the plugin auth" : "set require_login");
 	return false;
 }
 

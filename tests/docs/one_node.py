@@ -205,10 +205,6 @@ def the_page_leads_from_nothing_to_passwords_the_console_and_rows():
         assert is_admitted_from_the_network(machine, "hall") and not is_admitted_from_the_network(machine, "nobody")
         machine.check_outage(machine.database.stop, machine.restart_all)
 
-        machine.output("sed -i /require_login/d /etc/vibemq/conf.d/one-node.yaml")
-        check = machine.shell("vibemqd --check-config -c %s" % CONFIG)
-        assert check.returncode != 0 and "require_login" in check.stdout, check
-
 
 @test
 @within(120)

@@ -272,6 +272,18 @@ def without_tokens_a_login_also_works_through_a_proxy_and_require_login_closes_t
 
 
 @test
+def without_tokens_an_address_beyond_loopback_requires_a_login(broker):
+    broker.stop()
+    broker.options.update(address="0.0.0.0:0", trust_proxies=True)
+    broker.address = lambda: ("127.0.0.1", int(broker.logged(r"http://0\.0\.0\.0:(\d+)").group(1)))
+    add_operator(broker.start(), "anna", "change")
+    for _ in range(2):
+        assert broker.ask("/metrics")[0] == call(broker, "status", token="")[0] == 401
+        assert call(broker, "status", token=log_in(broker, "anna"), Host="mq.test")[0] == 200
+        assert [line["type"] for line in ask(broker, "reload")] == ["reloaded"]
+
+
+@test
 def without_tokens_only_health_checks_metrics_and_the_files_of_the_console_need_no_login(broker):
     for _ in range(2):
         for path in "/api/clients", "/api/v1/find", "/api/v1/user-list", "/api/v1/openapi.json", "/whoami":

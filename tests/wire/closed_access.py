@@ -255,6 +255,17 @@ def a_foreign_page_cannot_use_the_certificate_of_the_browser():
                     assert (reason == 0) == has_auth
 
 
+# ---- the console ----
+
+@test
+def a_console_that_other_machines_can_reach_needs_auth_or_a_token():
+    public = {"name": "http", "address": "0.0.0.0:0"}
+    accepted({"plugins": [public, AUTH]})
+    refused({"plugins": [public]}, "not only for this machine", "plugin auth", "token_file")
+    refused({"plugins": [{**public, "require_login": False}, AUTH]}, "not only for this machine", "require_login")
+    refused({"plugins": [{**public, "show_payloads": True}, AUTH]}, "show_payloads")
+
+
 # ---- the cluster ----
 
 @test
