@@ -142,8 +142,9 @@ is_misnamed(const char *path, const char *lower)
 	                            content, G_REGEX_MULTILINE | G_REGEX_RAW, 0);
 }
 
-#define NOT_READ \
-	"%s is not read, because its name does not end in .yaml or .yml: rename it, or move it elsewhere"
+#define NOT_READ                                                                                 \
+	"%s is not read, because its name does not end in .yaml or .yml: rename it, or move it " \
+	"elsewhere"
 
 static bool
 add_name(GPtrArray *names, const char *folder, const char *name, GError **error)
@@ -249,6 +250,46 @@ drop_replaced_listeners(VmqConf *root, const VmqConf *over)
 	vmq_conf_free(node_take(root, "listeners"));
 }
 
+/* Whether `other` has each key of the listener with the same value. An empty ${NAME:-} counts as no key. */
+static bool
+is_within(const VmqConf *listener, const VmqConf *other)
+{
+	for (unsigned i = 0; i < node_length(listener); i++) {
+		const NodeEntry *own = node_entry(listener, i), *same = node_find(other, own->key);
+
+		if (same != NULL ? !node_is_equal(own->value, same->value)
+		                 : node_has_value(own->value) || !own->value->is_optional)
+			return false;
+	}
+	return true;
+}
+
+/* A file may repeat a listener of an earlier one, such as that of the Docker image. */
+static void
+drop_repeated_listeners(const VmqConf *root, VmqConf *over)
+{
+	const NodeEntry *to = node_find(root, "listeners");
+	NodeEntry       *from = node_find(over, "listeners");
+
+	if (to == NULL || from == NULL || node_get_list(to->value) == NULL ||
+	    from->value->kind != NODE_SEQUENCE)
+		return;
+
+	VmqConf *rest = node_new(NODE_SEQUENCE, from->value->place);
+
+	for (unsigned i = 0; i < node_length(from->value); i++) {
+		NodeEntry     *item = node_entry(from->value, i);
+		const char    *address = conf_text(item->value, "address");
+		const VmqConf *earlier = find_listener(node_get_list(to->value), address);
+
+		if (earlier == NULL || g_str_has_suffix(address, ":0") ||
+		    !is_within(earlier, item->value) || !is_within(item->value, earlier))
+			node_add(rest, NULL, item->place, g_steal_pointer(&item->value));
+	}
+	vmq_conf_free(from->value);
+	from->value = rest;
+}
+
 static bool
 merge_folder(VmqConf *root, const char *path, GPtrArray *strays, GError **error)
 {
@@ -264,6 +305,7 @@ merge_folder(VmqConf *root, const char *path, GPtrArray *strays, GError **error)
 		if (over == NULL)
 			return false;
 		drop_replaced_listeners(root, over);
+		drop_repeated_listeners(root, over);
 		node_merge(root, over);
 	}
 	return true;
@@ -411,8 +453,9 @@ conf_override(VmqConf *root, const char *const *environment, GError **error)
 	       override_some(root, environment, false, error);
 }
 
-#define NO_EFFECT                                                                              \
-	"the variable %s has no effect: write two underscores after VIBEMQ and after each section, " \
+#define NO_EFFECT                                                                           \
+	"the variable %s has no effect: write two underscores after VIBEMQ and after each " \
+	"section, "                                                                         \
 	"as in " PREFIX "LIMITS__MAX_PACKET_SIZE"
 
 /* A name such as VIBEMQ_AUTH_USER may be for another program that shares the environment. */

@@ -361,6 +361,16 @@ def listeners_from_a_variable_replace_the_earlier_ones(folder):
 
 
 @test
+def another_file_may_repeat_a_listener_but_not_change_it(folder):
+    first = "listeners:\n  - address: 127.0.0.1:1\n    allow_anonymous: ${OPEN:-}\n"
+    assert check_two(folder, first, "listeners: [{address: 127.0.0.1:1}]") == ""
+    assert 'address: "x"' in check_two(folder, first, "listeners: [{address: 127.0.0.1:1}, {address: x}]", EX_CONFIG)
+    for more, value in ("", "true"), (", max_qos: 1", ""), (", websocket: ", ""):
+        second = "listeners: [{address: 127.0.0.1:1%s}]" % more
+        assert "is taken" in check_two(folder, first, second, EX_CONFIG, OPEN=value)
+
+
+@test
 def other_lists_from_a_variable_are_appended(folder):
     said = check_two(folder, "plugins: [{name: auth, acl: missing}]", "plugins: ${P}", EX_CONFIG,
                      P="[{name: sparkplug}]")
