@@ -90,7 +90,7 @@ def another_mistake_is_reported_by_the_broker(image):
 
 @test
 def true_admits_everybody_unless_auth_refuses(image):
-    for value in "true", "True":
+    for value in "true", "True", "yes", "1":
         assert image.restart(VIBEMQ_ALLOW_ANONYMOUS=value).answer() == LET_IN
         assert "warn" not in image.log(), image.log()
     image.write("etc/vibemq/conf.d/a.yaml", "plugins: [{name: auth}]\n")
@@ -99,8 +99,8 @@ def true_admits_everybody_unless_auth_refuses(image):
 
 @test
 def false_asks_for_passwords_also_with_a_mounted_configuration(image):
-    for user in "anna", "ben":
-        add(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false"), user)
+    for user, value in ("anna", "false"), ("ben", "0"):
+        add(image.restart(VIBEMQ_ALLOW_ANONYMOUS=value), user)
         assert image.answer() == NOT_AUTHORIZED and image.answer(username=user, password="invented") == BAD_PASSWORD
         assert image.answer(username=user, password=PASSWORD) == LET_IN
         image.write(CONFIG, OWN_CONFIG)
@@ -108,7 +108,7 @@ def false_asks_for_passwords_also_with_a_mounted_configuration(image):
 
 @test
 def any_other_value_is_an_error(image):
-    for value in "yes", "1", "ture", " true":
+    for value in "2", "ture", " true":
         assert "must be false" in image.refusal(VIBEMQ_ALLOW_ANONYMOUS=value)
 
 

@@ -274,7 +274,7 @@ def the_variable_for_anonymous_clients_opens_no_mounted_file(box):
     assert_only_alice(with_alice(box).start(VIBEMQ_ALLOW_ANONYMOUS="true"))
     assert "VIBEMQ_ALLOW_ANONYMOUS is ignored" in box.log()
     box.stop()
-    assert "must be true or false" in box.refusal(VIBEMQ_ALLOW_ANONYMOUS="yes")
+    assert "must be true or false" in box.refusal(VIBEMQ_ALLOW_ANONYMOUS="ture")
     shutil.copy(PROGRAM + ".conf", box.conf)
     os.chmod(box.dir, 0o755)
     os.chmod(box.path("run"), 0o1777)
@@ -288,7 +288,8 @@ def the_variable_false_refuses_a_file_that_admits_strangers(box):
         return box.configure(*lines).spawn("--test-config", VIBEMQ_ALLOW_ANONYMOUS=value).process.wait()
 
     public = "listener %d" % (box.port + 1)
-    assert check("allow_anonymous true", public) == 78 and "VIBEMQ_ALLOW_ANONYMOUS is false, but" in box.log()
+    for value in "false", "0":
+        assert check("allow_anonymous true", public, value=value) == 78 and "is false, but" in box.log()
     assert check("allow_anonymous true", public, value="") == check(public) == check("allow_anonymous true") == 0
 
 

@@ -13,6 +13,7 @@ from .log import Refusal
 NODES, NODE, SECRET = "VIBEMQ_CLUSTER_NODES", "VIBEMQ_CLUSTER_NODE", "VIBEMQ_CLUSTER_SECRET"
 TOKEN, IMPORT, ANONYMOUS = "VIBEMQ_CONSOLE_TOKEN", "VIBEMQ_IMPORT", "VIBEMQ_ALLOW_ANONYMOUS"
 OWN = (NODES, NODE, SECRET, SECRET + "_FILE", TOKEN, TOKEN + "_FILE", IMPORT, ANONYMOUS)
+YES, NO = ("true", "yes", "on", "1"), ("false", "no", "off", "0")
 GOSSIP_PORT = 7946
 SHORTEST_SECRET = 32
 
@@ -92,9 +93,9 @@ def cluster() -> Optional[Cluster]:
 
 def _switch(variable: str, default: str) -> bool:
     value = os.environ.get(variable, "").lower() or default
-    if value not in ("true", "false"):
+    if value not in YES + NO:
         raise Refusal('%s must be true or false, not "%s"' % (variable, value))
-    return value == "true"
+    return value in YES
 
 
 def wants_import() -> bool:
