@@ -150,7 +150,7 @@ def the_command_of_the_page_tries_the_first_rule():
 @test
 def the_expressions_that_replace_those_of_emqx_have_their_values():
     values = {"data->'deg' AS deg": '{"deg":1.50}', "data->'$.list[0]'": "7", "data->'deg' IS NOT NULL": "1",
-              "number(data->>'$.gps.lat') > 50": "1", "level(topic, 2)": "", "properties->>'unit'": "K",
+              "data->>'$.gps.lat' > 50": "1", "level(topic, 2)": "", "properties->>'unit'": "K",
               "json_set(data, '$.sender', clientid)": '{"deg":1.50,"list":[7],"gps":{"lat":52},"sender":"d"}'}
     with Hook() as hook, Exporter(webhook=hook.url) as broker:
         client = broker.client("d")

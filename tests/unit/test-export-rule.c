@@ -256,6 +256,49 @@ START_TEST(quotes_that_are_meant_stay)
 }
 END_TEST
 
+START_TEST(a_member_that_is_compared_with_a_number_is_read_as_one)
+{
+	static const char *const tests[] = {
+		"data->>'a' < 5",
+		"5 >= data->>'a' -- small",
+		"(data->'b'->>0) <= +2.5 AND NOT m.data->>'a' > 30",
+		"data->>'a' BETWEEN -1 AND 3 AND data->>'a' NOT BETWEEN 3 AND 4",
+		"json_extract(data, '$.a') < 5 AND coalesce(data->>'x', data->>'a') < 5",
+		"json_array(data->>'a' < 5, data->>'a')->>0 > 0",
+		"\"data\"->>'a'/* x */<5 AND 5>[x]",
+		"x < number('5')",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(tests); i++) {
+		g_autofree char *select =
+			g_strconcat("SELECT data->>'a' AS x FROM message m WHERE ", tests[i], NULL);
+
+		check(select, "{\"a\":2.5,\"b\":[2.5]}", "{\"x\":2.5}");
+		check(select, "{\"a\":\"2.5\",\"b\":[\"2.5\"]}", "{\"x\":\"2.5\"}");
+		check(select, "{\"a\":\"31\",\"b\":[\"31\"]}", "skipped");
+	}
+	check("SELECT id FROM message WHERE data->>'a' > 30", "{\"a\":\"unavailable\"}", "skipped");
+	ck_assert_str_eq(suspicion, "number() got a value that is not a number");
+	check("SELECT a > 30 FROM (SELECT data->>'a' AS a FROM message)", "{\"a\":\"4\"}",
+	      "{\"a > 30\":0}");
+}
+END_TEST
+
+START_TEST(other_comparisons_of_a_member_keep_their_meaning)
+{
+	static const char *const tests[] = {
+		"data->>'a' > '2027-01'", "data->>'a' > 2027 || '-01'",
+		"data->>'a' != 0",        "data->>'a' BETWEEN 0 AND 'z'",
+		"data->>'a' + 0 > 2026",  "2026 < data->>'a' * 1",
+		"1 * data->>'a' > 2026",  "length(data->>'a') > 3",
+		"NOT (data)->>'n' > 3",   "'(data->>0 > 1' = '(data->>0 ' || '> 1'",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(tests); i++)
+		check_value(tests[i], "{\"a\":\"2027-02\",\"n\":0}", "1");
+}
+END_TEST
+
 START_TEST(a_rule_with_a_wrong_comparison_neither_sends_nor_skips)
 {
 	check("SELECT id FROM message WHERE payload > 80", "9", "failed: *write number(payload)");
@@ -679,6 +722,8 @@ END_TEST
 UNIT_MAIN("export-rule", the_table_has_the_message, values_keep_their_kind,
           a_string_loses_its_quotes_in_a_topic_a_key_and_a_header,
           quotes_of_the_arrow_within_a_text_make_a_dead_letter, quotes_that_are_meant_stay,
+          a_member_that_is_compared_with_a_number_is_read_as_one,
+          other_comparisons_of_a_member_keep_their_meaning,
           a_rule_with_a_wrong_comparison_neither_sends_nor_skips,
           json_valid_gives_no_wrong_answer_without_memory, our_functions_work,
           a_skip_is_suspicious_if_the_query_misses_something, payloads_of_python_and_c_are_read,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* comparisons.c - finds comparisons in a query that are certainly wrong */
+/* comparisons.c - finds comparisons in a query that are certainly wrong, and completes others */
 #include "rules/comparisons.h"
 
 #include "rules/sql_aliases.h"
@@ -229,4 +229,62 @@ comparisons_find_wrong(const char *select)
 		if (!is_made_up_for(&g_array_index(findings, Finding, i), rest))
 			return describe(&g_array_index(findings, Finding, i));
 	return NULL;
+}
+
+/* ---- members that are compared with a number ---- */
+
+/* Matches a member as an SQL value, as in data->'a'->>'b' and coalesce(data->>'a', 0). */
+#define MEMBER_VALUE                                                                      \
+	"(?:(?:json\\w*+\\s*|CAST\\s*)?" PARENS "|" TABLE "\\w++)(?:(?:\\s*->" PATH ")*+" \
+	"\\s*->>" PATH ")++|(?:json_extract|coalesce|ifnull)\\s*" PARENS
+
+#define SURE_NUMBER "\\s*(?:" ANY_NUMBER ")(?!\\s*(?:[|]{2}|->))"
+
+/* These match x > 1, x BETWEEN 1 AND 2 and 1 < x. They consume little, as x may contain another. */
+#define MEMBER_FIRST                                                       \
+	OPERAND "(?=" VALUE "(?:[<>]=?|(?:NOT\\s+)?BETWEEN\\b" SURE_NUMBER \
+		"\\s*AND\\b)" SURE_NUMBER ")"
+#define NUMBER_FIRST \
+	OPERAND "(?=" SURE_NUMBER "\\s*[<>]=?\\s*" VALUE "(?!\\s*(?:[-+*/%&|<>(.]|COLLATE\\b)))"
+
+enum { CALL_BEGINS = 1, CALL_ENDS = 2 };
+
+/* In the mask, the quotes of a name are spaces. They belong into the call, but comments do not. */
+static void
+mark_calls(guint8 *marks, const SqlText *text, const char *definition, const char *comparison)
+{
+	g_autofree char *pattern = g_strconcat(definition, comparison, NULL);
+	g_autoptr(GMatchInfo) match = sql_text_search(text, pattern);
+
+	for (int start = 0, end = 0; g_match_info_matches(match); g_match_info_next(match, NULL)) {
+		g_match_info_fetch_named_pos(match, "found", &start, &end);
+		while (g_ascii_isspace(text->mask[end - 1]))
+			end--;
+		if (strchr("\"`[", text->sql[start - 1]) != NULL)
+			start--;
+		if (text->sql[end] != '\0' && strchr("\"`]", text->sql[end]) != NULL)
+			end++;
+		marks[start] |= CALL_BEGINS;
+		marks[end] |= CALL_ENDS;
+	}
+}
+
+char *
+comparisons_add_number(const SqlText *text)
+{
+	g_autoptr(GArray) all = sql_aliases_list(text);
+	g_autoptr(GArray) aliases = choose_aliases(text, all);
+	g_autofree char   *value = sql_aliases_define(aliases, MEMBER_VALUE, "^\\s*(?&value)\\s*$");
+	size_t             size = strlen(text->sql);
+	g_autofree guint8 *marks = g_malloc0(size + 1);
+	GString           *out = g_string_new(NULL);
+
+	mark_calls(marks, text, value, MEMBER_FIRST);
+	mark_calls(marks, text, value, NUMBER_FIRST);
+	for (size_t i = 0; i <= size; i++) {
+		g_string_append(out, marks[i] & CALL_ENDS ? ")" : "");
+		g_string_append(out, marks[i] & CALL_BEGINS ? " number(" : "");
+		g_string_append_len(out, text->sql + i, i < size);
+	}
+	return g_string_free(out, false);
 }
