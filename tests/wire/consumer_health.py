@@ -147,6 +147,25 @@ def many_new_dead_letters_count_but_not_a_single_one_or_old_ones(broker):
 
 @test
 @within(120)
+@config(clients=[{"client_id": "meter", "important": True}], max_payload_size=100)
+def a_refused_message_of_mqtt_3_is_a_loss_that_degrades_only_for_an_important_client(broker):
+    told = broker.client("told", 5)
+    assert told.expect(p.PUBACK, id=told.publish("a\r", b"", 1)).reason == 0x90
+    device = broker.client("device", 4)
+    for topic, size in ("a\r", 1), ("$delayed/1.5/a", 1), ("/".join("a" * 130), 1), ("a", 101):
+        device.published(topic, b"x" * size, 1)
+    wait_until(lambda: sum(line["count"] for line in events(broker, "loss")) == 4, 60, lambda: events(broker, "loss"))
+    verdict, *warnings = ask(broker, "health")
+    assert verdict["health"] == "healthy" and [line["code"] for line in warnings] == ["messages_discarded"] * 2
+    assert all("the client device were lately dropped" in line["warning"] for line in warnings), warnings
+    broker.client("meter", 4).published("a\t", b"", 1)
+    await_problem(broker, "the client meter were lately dropped: the broker refuses its topic", "VibemqMessagesLost")
+    await_recovery(broker)
+    assert len(ask(broker, "health")) == 1
+
+
+@test
+@within(120)
 def a_session_that_was_refused_counts_even_if_there_is_memory_again(broker):
     add_journal(broker)
     set_limits(broker, memory_limit="4MiB")

@@ -28,6 +28,7 @@
 #define LOSS_REMEDY                                                                          \
 	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
+#define PUBLISHER_REMEDY "correct what that client publishes; `vibemqctl timeline` tells how many"
 #define RESEND_REMEDY \
 	"`vibemqctl dead-letters` shows why; fix that, and run `vibemqctl dead-letters resend"
 #define FULL_REMEDY                                                                         \
@@ -50,6 +51,8 @@ static const struct {
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY
                                  "; if its session has ended, let it connect without Clean Start, "
                                  "and with a longer Session Expiry Interval"},
+	[FINDING_PUBLISHER_LOSS] = {"messages_lost", PUBLISHER_REMEDY},
+	[FINDING_PUBLISHER_WARNING] = {FINDING_WARNING_CODE, PUBLISHER_REMEDY},
 	[FINDING_DEAD_LETTERS] = {"dead_letters", RESEND_REMEDY " NAME`"},
 	[FINDING_HELD_JOB] =
 		{"messages_late",
@@ -182,7 +185,11 @@ add_loss(VmqLossKind kind, const Loss *loss)
 
 	if (g_str_equal(loss->why, LOSS_OF_SEGMENT))
 		finding = FINDING_SEGMENT_LOSS;
-	if (kind == VMQ_LOSS_OF_SERVICE || kind == VMQ_LOSS_OF_CLIENT)
+	if (g_str_equal(loss->kind, LOSS_OF_PUBLISHER))
+		finding = kind == VMQ_LOSS_ROUTINE ? FINDING_PUBLISHER_WARNING
+		                                   : FINDING_PUBLISHER_LOSS;
+	if (kind == VMQ_LOSS_OF_SERVICE || kind == VMQ_LOSS_OF_CLIENT ||
+	    finding == FINDING_PUBLISHER_WARNING)
 		findings_add(finding, g_strdup_printf("messages for %s were lately dropped: %s",
 		                                      who, loss->why));
 	else if (kind == VMQ_LOSS_DEAD_LETTER && core_limits()->health_dead_letters != 0)

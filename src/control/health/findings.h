@@ -21,6 +21,8 @@ typedef enum {
 	FINDING_SEGMENT_LOSS, /* It is shown only until the damage is confirmed (damage.h). */
 	FINDING_SERVICE_LOSS,
 	FINDING_CLIENT_LOSS,
+	FINDING_PUBLISHER_LOSS,
+	FINDING_PUBLISHER_WARNING, /* The same for a publisher that is not important. */
 	FINDING_DEAD_LETTERS,
 
 	/*
@@ -47,6 +49,9 @@ typedef enum {
 	FINDING_CLIENT_FULL,
 	N_FINDING_KINDS,
 } FindingKind;
+
+/* A finding with this cause is only a warning. */
+#define FINDING_WARNING_CODE "messages_discarded"
 
 #define FINDINGS_SHOWN 5 /* At most this many findings of each kind are reported. */
 

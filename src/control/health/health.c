@@ -404,7 +404,10 @@ check_queues(VmqHealth *health)
 static void
 report_finding(void *health, const char *cause, const char *reason, const char *remedy)
 {
-	vmq_health_report(health, VMQ_DEGRADED, cause, remedy, "%s", reason);
+	if (g_str_equal(cause, FINDING_WARNING_CODE))
+		health_warn(health, cause, "%s; %s", reason, remedy);
+	else
+		vmq_health_report(health, VMQ_DEGRADED, cause, remedy, "%s", reason);
 }
 
 static void

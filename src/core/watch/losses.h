@@ -10,6 +10,9 @@
 /* The verdict has another remedy for losses with this reason, because their consumer is not at fault. */
 #define LOSS_OF_SEGMENT "its segment could not be read"
 
+/* The kind of a loss that names the publisher, as the message has reached no consumer. */
+#define LOSS_OF_PUBLISHER "subscribers of the client"
+
 typedef struct {
 	const char *kind, *mount, *why;
 	char        name[CONSUMER_NAME_BYTES + 2]; /* one more byte shows that it was cut */

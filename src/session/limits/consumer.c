@@ -68,6 +68,14 @@ consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_
 }
 
 void
+consumer_note_discard(const Session *publisher, const char *why)
+{
+	vmq_losses_note(consumer_is_important(publisher) ? VMQ_LOSS_OF_CLIENT : VMQ_LOSS_ROUTINE,
+	                &(VmqConsumer){LOSS_OF_PUBLISHER, publisher->id, publisher->owner.mount}, 1,
+	                why);
+}
+
+void
 consumer_note_end(const Session *session, const char *why)
 {
 	static VmqLogLimit limit;

@@ -17,6 +17,12 @@
 VmqConsumer consumer_of(const Session *session);
 VmqConsumer consumer_of_service(const char *queue); /* such as "$export/db" */
 
+/*
+ * The broker has refused a message, and its publisher may take that for success. Any client can cause
+ * that, so it changes the verdict only for an important one. `why` is static.
+ */
+void consumer_note_discard(const Session *publisher, const char *why);
+
 /* Whether its late messages change the health status. */
 bool consumer_is_watched(const Session *session);
 
