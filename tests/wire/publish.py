@@ -210,6 +210,23 @@ def unknown_or_invalid_topic_aliases_end_the_connection(broker):
 
 
 @test
+@covers("MQTT-3.3.2-7")
+def a_message_that_is_resent_with_an_old_alias_is_refused_and_does_not_block_later_ones(broker):
+    subscriber = broker.client("s")
+    subscriber.subscribed("#", qos=0)
+    for topic, payload in ("old", b"1"), ("new", b"2"):
+        client = broker.client("p")
+        for qos, answer, alias in (1, p.PUBACK, 1), (2, p.PUBREC, 1), (1, p.PUBACK, 17):
+            id = client.publish("", b"resent", qos, dup=True, properties={"topic_alias": alias})
+            assert client.expect(answer, id=id).reason == 0x80
+        client.published(topic, payload, 1, properties={"topic_alias": 1})
+        subscriber.expect_publish(topic, payload)
+    assert broker.logged("client=p .* Topic Alias of an earlier connection")
+    client.publish("", b"first time", 1, properties={"topic_alias": 2})
+    client.expect_closed(0x82)
+
+
+@test
 @covers("MQTT-3.1.2-26", "MQTT-3.1.2-27", "MQTT-3.3.2-11")
 def the_broker_respects_the_topic_alias_maximum_of_the_client(broker):
     without = broker.client("without")
