@@ -3,7 +3,6 @@
 #include "group/former_members.h"
 
 #include "core/common/core.h"
-#include "core/plugins/access.h"
 
 #define MOST_FORMER 32
 
@@ -81,23 +80,5 @@ former_members_merge(GBytes **list, VmqBytes other)
 
 	for (guint i = 0; i < others->len; i++)
 		add(entries, *(const MembershipEntry *) others->pdata[i]);
-	store(list, entries);
-}
-
-void
-former_members_remove(GBytes **list, const MembershipEntry *member, const char *filter)
-{
-	g_autoptr(GPtrArray) entries = membership_unpack(former_members_get_bytes(*list));
-
-	for (guint i = entries->len; i-- > 0;) {
-		const MembershipEntry *entry = entries->pdata[i];
-		Reach reach = entry->reach == REACH_FORMER ? access_find_reach(entry, filter)
-		                                           : entry->reach;
-
-		if (membership_is_same_client(entry, member) || reach == REACH_NONE ||
-		    (is_same_user(entry, member) &&
-		     (member->reach == REACH_ALL || reach != REACH_ALL)))
-			g_ptr_array_remove_index(entries, i);
-	}
 	store(list, entries);
 }

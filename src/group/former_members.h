@@ -14,7 +14,4 @@
 void former_members_add(GBytes **list, const MembershipEntry *member);
 void former_members_merge(GBytes **list, VmqBytes other);
 
-/* The member has unsubscribed. Removes those of its user that may read no more than it, and those without rights. */
-void former_members_remove(GBytes **list, const MembershipEntry *member, const char *filter);
-
 VmqBytes former_members_get_bytes(GBytes *list);

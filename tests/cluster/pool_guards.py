@@ -211,7 +211,7 @@ def members_skip_jobs_in_segments_as_far_as_memory_allows(site):
 
 
 @everywhere(durable_groups=True)
-def only_a_client_that_may_read_its_jobs_can_end_or_empty_a_durable_group(site):
+def a_client_that_may_not_read_its_jobs_can_neither_end_nor_empty_a_durable_group(site):
     site.leave("clerk", expiry=0)
     site.publish("south", range(50))
     site.crash()
@@ -225,7 +225,7 @@ def only_a_client_that_may_read_its_jobs_can_end_or_empty_a_durable_group(site):
 
 
 @alone(durable_groups=True)
-def a_durable_group_of_one_narrow_user_keeps_only_its_jobs_and_is_ended_by_it(site):
+def a_durable_group_of_one_narrow_user_keeps_only_its_jobs_also_after_it_unsubscribes(site):
     site.leave("north", expiry=0)
     site.publish("south", range(10))
     site.publish("north", [10])
@@ -233,7 +233,31 @@ def a_durable_group_of_one_narrow_user_keeps_only_its_jobs_and_is_ended_by_it(si
     worker = site.hire("north", name="another pod")
     expect_jobs(worker, [10])
     unsubscribe(worker)
-    wait_until(lambda: not any("backlog" in line for line in ask(site.a, "groups")), 20, "the end of the group")
+    site.settle()
+    site.publish("south", range(10))
+    site.publish("north", [11])
+    site.await_waiting(1)
+
+
+@everywhere(durable_groups=True)
+def a_durable_group_outlasts_the_unsubscribe_of_its_last_member_until_it_is_kicked(site):
+    worker = site.hire("clerk")
+    unsubscribe(worker)
+    worker.client.drop()
+    site.settle()
+    site.publish("a", range(10))
+    site.crash()
+    site.publish("a", range(10, 20))
+    worker = site.hire("clerk", site.a, name="another pod")
+    assert finish([worker], 20) == list(range(20))
+    unsubscribe(worker)
+    site.settle()
+    site.publish("a", [20])
+    site.await_waiting(1)
+    assert not any("error" in line for line in ask(site.a, "kick", client=POOL, end_session=True))
+    site.settle()
+    assert site.a.client("").published("jobs/a", b"21", 1).reason == 0x10
+    site.await_waiting(0)
 
 
 @alone(durable_groups=True)

@@ -19,8 +19,6 @@ class Excuse(enum.Enum):
         "It gets only the backlog on its own node. The messages queued on other nodes are dropped."
     LARGE_BACKLOG = MISSING, GUARANTEES, "It still gets a backlog that is in memory, as far as its own queue has " \
         "room. A consumer that joins within a minute may get the rest."
-    LAST_UNSUBSCRIBE = MISSING, QUEUES, \
-        "If the last consumer unsubscribes, even a durable group may end and lose its messages."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
     STORED_VALUE = REPEATED, GUARANTEES, \

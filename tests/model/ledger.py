@@ -127,7 +127,7 @@ class Group(Consumer):
     def __init__(self, name):
         super().__init__(name)
         self.strategy, self.filter = split_share(name)
-        self.members, self.sessions, self.has_ended = set(), set(), False
+        self.members, self.sessions = set(), set()
         self.late = []          # the jobs that came out of order without an excuse, each with a description
 
     @property
@@ -229,7 +229,7 @@ class Ledger:
         if split_share(filter)[0]:
             group = self.groups.setdefault(filter, Group(filter))
             assert subscription.qos == 1 and session.group in (None, group) and not session.filters, "a bad script"
-            session.group, group.has_ended = group, False
+            session.group = group
             group.members.add(session)
             self.review_wills()
             group.sessions.add(session)
@@ -250,9 +250,6 @@ class Ledger:
         if group and session in group.members:
             group.members.remove(session)
             group.note_change_of_members()
-            if not group.members:
-                group.has_ended = True
-                excuse(group.unpaid(), Excuse.LAST_UNSUBSCRIBE)
 
     # -- messages
 
@@ -335,6 +332,4 @@ class Ledger:
             excuse([debt], Excuse.GROUP_WITHOUT_KEY)
         elif self.is_crashing:
             excuse([debt], Excuse.KEYED_IN_CRASH)
-        if group.has_ended:
-            excuse([debt], Excuse.LAST_UNSUBSCRIBE)
         return debt

@@ -51,6 +51,7 @@ Write ->> within a topic, key or header:
 Mount a tmpfs to keep the image in memory:
 Watch the dead letters of bridges:
 Discard the queue of a removed bridge yourself:
+End a durable group with kick:
 Check the claim acl in your tokens:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:

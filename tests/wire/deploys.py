@@ -5,7 +5,7 @@ import re
 import time
 
 from lib import packet as p
-from lib.control import with_control
+from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.history import await_events, events
 from lib.pools import Worker, finish, publish_jobs
@@ -110,6 +110,8 @@ def there_is_no_warning_while_something_keeps_the_jobs_or_when_the_broker_stops(
     members["stored"].client.drop()
     assert warned(broker) == []
     join(broker, "durable").client.unsubscribed("$share/durable/durable")
+    assert warned(broker) == []
+    ask(broker, "kick", client="$share/durable/durable", end_session=True)
     assert warned(broker) == ["durable"] and not broker.logged("set durable_groups")
     broker.stop()
     assert not broker.logged("running has lost")

@@ -358,15 +358,20 @@ def a_durable_group_gives_its_messages_to_the_first_member_that_returns(broker):
 
 
 @test
-@config(workers=3, limits={"durable_groups": True})
-def a_durable_group_ends_when_its_last_member_unsubscribes(broker):
-    publisher = broker.client("p")
-    client = member(broker, "m")
+@config(workers=3, limits={"durable_groups": True, "max_inflight": 1})
+def a_durable_group_keeps_its_backlog_and_later_messages_when_its_last_member_unsubscribes(broker):
+    publisher, client = broker.client("p"), member(broker, "m")
+    for i in range(5):
+        publisher.published("a", b"%d" % i, 1)
+    first = client.expect_publish("a", b"0")
     client.unsubscribed(FILTER)
-
-    def is_over():
-        return publisher.expect(p.PUBACK, id=publisher.publish("a", b"x", 1)).reason == 0x10
-    wait_until(is_over, 5, "no matching subscribers")
+    client.acknowledged(first)
+    client.expect_quiet()
+    client.disconnect()
+    publisher.published("a", b"5", 1)
+    client = member(broker, "next")
+    for i in range(1, 6):
+        client.taken("a", b"%d" % i, qos=1)
 
 
 # ---- members that join and leave

@@ -43,10 +43,8 @@ warn(const char *group, unsigned n_others, bool is_for_timeline)
 	char        others[64] = "";
 	const char *remedy =
 		limits_is_group_durable(core_limits(), group)
-			? "Unless an operator has ended this durable group, let its members "
-			  "disconnect without unsubscribing"
-			: "To keep them, set durable_groups: true for it in "
-			  "limits.groups, and let members disconnect without unsubscribing";
+			? "From then on it is durable"
+			: "To keep them, set durable_groups: true for it in limits.groups";
 
 	if (n_others > 0)
 		g_snprintf(others, sizeof(others), " (%u more groups have lost theirs)", n_others);

@@ -23,24 +23,7 @@ typedef struct {
 	VmqNodeBound     heard;
 } News;
 
-/* Whether a member here may have the same user. Only entries with REACH_PART stand for a single client. */
-static bool
-may_have_colleague(const Session *session, const MembershipEntry *left)
-{
-	g_autoptr(GPtrArray) members =
-		dispatch_list_members(core.router, session_get_group(session), false);
-
-	for (guint i = 0; i < members->len; i++) {
-		const MembershipEntry *entry = members->pdata[i];
-
-		if (vmq_addr_is_none(entry->source) && entry->reach == left->reach &&
-		    (entry->reach != REACH_PART || g_strcmp0(entry->username, left->username) == 0))
-			return true;
-	}
-	return false;
-}
-
-/* A durable group ends when its last member unsubscribes, unless a former member may read more. */
+/* A durable group outlasts its members, also if they unsubscribe. Only the operator ends it. */
 static void
 update_lasting(Session *session, const News *news)
 {
@@ -48,15 +31,9 @@ update_lasting(Session *session, const News *news)
 	g_autoptr(GBytes) before = *former != NULL ? g_bytes_ref(*former) : g_bytes_new(NULL, 0);
 	bool lasts = limits_is_group_durable(core_limits(), news->filter);
 
-	if (lasts && news->kind == NEWS_LEFT) {
-		if (!may_have_colleague(session, news->member))
-			former_members_remove(former, news->member, news->filter);
-		lasts = router_has_members(core.router, news->filter) ||
-		        (*former != NULL && news->member->reach != REACH_ALL);
-	} else if (lasts) {
+	if (lasts)
 		former_members_add(former, news->member);
-	}
-	if (!lasts)
+	else
 		g_clear_pointer(former, g_bytes_unref);
 	group_queue_set_lasting(session, lasts);
 	if (*former != NULL ? !g_bytes_equal(*former, before) : g_bytes_get_size(before) > 0) {
