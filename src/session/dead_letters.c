@@ -34,6 +34,7 @@ typedef struct {
 	const char      *owner, *name;
 	_Atomic uint64_t n, n_due;
 	_Atomic int64_t  expires_ms; /* of the first letter */
+	_Atomic int64_t  warns_ms;   /* when the last quarter of that letter's time begins */
 	Session         *session;
 	Timer            review;
 	int64_t          used_ms;
@@ -108,6 +109,7 @@ add_up(const char *owner, DeadLetterSum *sum)
 
 		if (expires_ms != 0 && (sum->expires_ms == 0 || expires_ms < sum->expires_ms))
 			sum->expires_ms = expires_ms;
+		sum->expires_soon |= expires_ms != 0 && vmq_now_ms() >= at->warns_ms;
 		sum->n += at->n;
 		sum->n_due += at->n_due;
 	}
@@ -157,13 +159,24 @@ vmq_dead_letters_count(const char *owner)
 /* ---- one queue ---- */
 
 static void
+note_first(Entry *entry, const VmqMsg *msg)
+{
+	int64_t made_ms = vmq_now_ms() - (clock_wall_ms() - dead_letter_read(msg).time_ms);
+
+	entry->warns_ms = msg->expires_ms - (msg->expires_ms - made_ms) / 4;
+	entry->expires_ms = msg->expires_ms;
+}
+
+static void
 recount(Entry *entry)
 {
 	uint64_t        n = queue_size(&entry->session->queue).n;
 	const Delivery *first = queue_peek(&entry->session->queue, 0);
 
-	if (first != NULL || n == 0)
-		entry->expires_ms = first != NULL ? first->msg->expires_ms : 0;
+	if (first != NULL)
+		note_first(entry, first->msg);
+	else if (n == 0)
+		entry->expires_ms = 0;
 	vmq_counter_add(all.waiting, (int64_t) (n - atomic_exchange(&entry->n, n)));
 }
 
@@ -185,7 +198,7 @@ read_first(Entry *entry)
 	ReadResult result = queue_reader_next(entry->reader, &first);
 
 	if (result < READ_WAITS) {
-		entry->expires_ms = first.msg->expires_ms;
+		note_first(entry, first.msg);
 		delivery_clear(&first);
 	}
 	if (result != READ_WAITS)

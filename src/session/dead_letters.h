@@ -29,6 +29,7 @@ Session *dead_letters_next(const char *owner, const char *after);
 typedef struct {
 	char    *owner; /* the caller frees it; NULL: there are no more */
 	uint64_t n, n_due;
+	bool     expires_soon; /* a first letter is in the last quarter of its time */
 	int64_t expires_ms; /* of the first letter that will expire; 0: none will, or that is not known yet */
 } DeadLetterSum;
 

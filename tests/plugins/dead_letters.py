@@ -341,6 +341,29 @@ def alerts_fire_days_before_the_first_one_expires_even_if_it_is_in_a_segment():
 
 @test
 @within(120)
+def health_tells_before_and_after_they_expire():
+    def causes():
+        return [line["cause"] for line in ask(broker, "health") if line.get("cause")]
+
+    with with_source(with_control(Daemon({"plugins": []}))) as broker:
+        give_up(broker, 1, "$export/long", expiry=3600)
+        give_up(broker, 1, "$export/lasting")
+        give_up(broker, 1, "$export/discarded")
+        ask(broker, "dead-letters-discard", of="$export/discarded")
+        await_letters(broker, 2)
+        assert causes() == []
+
+        def is_warned():
+            give_up(broker, 1, expiry=4)
+            wait_until(lambda: "dead_letters_expire" in causes() or total(broker) == 2, 60)
+            return "dead letters of the export out will soon expire" in str(ask(broker, "health"))
+        wait_until(is_warned, 60, causes)
+        wait_until(lambda: causes() == ["messages_lost"], 60, causes)
+        assert "the dead letters of $export/out were lately dropped" in ask(broker, "health")[0]["reason"]
+
+
+@test
+@within(120)
 def they_expire_in_memory_and_on_disk():
     with Hook() as hook, with_source(Exporter(persists=True, webhook=hook.url, dead_letter_expiry="1s")) as broker:
         hook.always(422)

@@ -51,6 +51,10 @@ static const struct {
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY
                                  "; if its session has ended, let it connect without Clean Start, "
                                  "and with a longer Session Expiry Interval"},
+	[FINDING_LETTER_LOSS] =
+		{"messages_lost",
+                 "`vibemqctl timeline` tells how many; resend or discard the others, "
+                 "which `vibemqctl dead-letters` lists"},
 	[FINDING_PUBLISHER_LOSS] = {"messages_lost", PUBLISHER_REMEDY},
 	[FINDING_PUBLISHER_WARNING] = {FINDING_WARNING_CODE, PUBLISHER_REMEDY},
 	[FINDING_DEAD_LETTERS] = {"dead_letters", RESEND_REMEDY " NAME`"},
@@ -183,6 +187,8 @@ add_loss(VmqLossKind kind, const Loss *loss)
 	FindingKind      finding =
                 kind == VMQ_LOSS_OF_SERVICE ? FINDING_SERVICE_LOSS : FINDING_CLIENT_LOSS;
 
+	if (g_str_equal(loss->kind, LOSS_OF_LETTERS))
+		finding = FINDING_LETTER_LOSS;
 	if (g_str_equal(loss->why, LOSS_OF_SEGMENT))
 		finding = FINDING_SEGMENT_LOSS;
 	if (g_str_equal(loss->kind, LOSS_OF_PUBLISHER))

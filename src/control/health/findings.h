@@ -21,6 +21,7 @@ typedef enum {
 	FINDING_SEGMENT_LOSS, /* It is shown only until the damage is confirmed (damage.h). */
 	FINDING_SERVICE_LOSS,
 	FINDING_CLIENT_LOSS,
+	FINDING_LETTER_LOSS,
 	FINDING_PUBLISHER_LOSS,
 	FINDING_PUBLISHER_WARNING, /* The same for a publisher that is not important. */
 	FINDING_DEAD_LETTERS,

@@ -20,6 +20,8 @@
 #include "segment/shelf.h"
 #include "segment/space.h"
 #include "segment/store.h"
+#include "session/dead_letters.h"
+#include "session/limits/consumer.h"
 
 #include <internal/control.h>
 #include <internal/health.h>
@@ -402,6 +404,30 @@ check_queues(VmqHealth *health)
 }
 
 static void
+check_dead_letters(VmqHealth *health)
+{
+	g_autofree char *last = g_strdup("");
+
+	for (unsigned n = 0; n < FINDINGS_SHOWN && core_limits()->health_dead_letters != 0;) {
+		DeadLetterSum sum = dead_letters_sum_next(last);
+
+		if (sum.owner == NULL)
+			return;
+		g_free(last);
+		last = sum.owner;
+		if (!sum.expires_soon)
+			continue;
+
+		g_autofree char *who = consumer_describe(consumer_of_service(last));
+
+		vmq_health_report(health, VMQ_DEGRADED, "dead_letters_expire",
+		                  "`vibemqctl dead-letters` shows when; resend or discard them",
+		                  "dead letters of %s will soon expire, and are then lost", who);
+		n++;
+	}
+}
+
+static void
 report_finding(void *health, const char *cause, const char *reason, const char *remedy)
 {
 	if (g_str_equal(cause, FINDING_WARNING_CODE))
@@ -447,6 +473,7 @@ examine(void)
 	check_service(&health);
 	check_resources(&health);
 	check_queues(&health);
+	check_dead_letters(&health);
 	for (const GSList *link = checks; link != NULL; link = link->next) {
 		const Check *check = link->data;
 

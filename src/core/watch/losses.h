@@ -10,6 +10,8 @@
 /* The verdict has another remedy for losses with this reason, because their consumer is not at fault. */
 #define LOSS_OF_SEGMENT "its segment could not be read"
 
+#define LOSS_OF_LETTERS "dead letters of" /* a kind */
+
 /* The kind of a loss that names the publisher, as the message has reached no consumer. */
 #define LOSS_OF_PUBLISHER "subscribers of the client"
 

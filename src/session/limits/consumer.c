@@ -31,7 +31,7 @@ consumer_of(const Session *session)
 	if (session->kind == SESSION_CLIENT)
 		return (VmqConsumer){"client", session->id, session->owner.mount};
 	if (session->kind == SESSION_DEAD_LETTERS)
-		return (VmqConsumer){"dead letters of", dead_letters_get_owner(session), NULL};
+		return (VmqConsumer){LOSS_OF_LETTERS, dead_letters_get_owner(session), NULL};
 	return consumer_of_service(session->id);
 }
 
@@ -61,7 +61,9 @@ consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_
 	VmqConsumer consumer = consumer_of(session);
 	VmqLossKind kind = VMQ_LOSS_ROUTINE;
 
-	if (is_failure && counts_now(session))
+	if (session->kind == SESSION_DEAD_LETTERS && core_limits()->health_dead_letters != 0)
+		kind = VMQ_LOSS_OF_SERVICE;
+	else if (is_failure && counts_now(session))
 		kind = session_rules(session)->is_service ? VMQ_LOSS_OF_SERVICE
 		                                          : VMQ_LOSS_OF_CLIENT;
 	vmq_losses_note(kind, &consumer, n, why);
