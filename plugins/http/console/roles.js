@@ -11,7 +11,7 @@ const LISTS = {publish: 'May publish to', subscribe: 'May subscribe to', deny: '
 
 /* The broker separates filters by commas, and the dialog by lines. */
 function ask_to_set(role, then) {
-	const join = (lines) => lines?.split(/\r?\n/).map((line) => line.trim()).filter(Boolean).join(',') || undefined;
+	const join = (lines) => lines?.split(/\r?\n/).map((line) => line.trim()).filter(Boolean).join(',') ?? '';
 	ask_first({title: role ? `The role ${role.role}` : 'Add a role', text: 'One topic filter per line.', action: 'Save', then,
 		fields: [!role && field('Name', 'role', {required: true}),
 			Object.entries(LISTS).map(([name, label]) => field(label, name, {rows: 3, class: 'code', value: role?.[name]?.replaceAll(',', '\n')}))],
