@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """delayed.py - messages to $delayed/SECONDS/TOPIC, and those with delay_s, on a single broker"""
 import contextlib
+import hmac
 import json
 import glob
 import os
@@ -11,6 +12,7 @@ import socket
 import time
 
 from lib import acl, backups, emqx, packet as p, tiny, web
+from lib.accounts import add, change, users
 from lib.bridges import Site
 from lib.clock import set_clock, with_clock
 from lib.cluster import free_port
@@ -20,8 +22,9 @@ from lib.delayed import (LATER, NOT_AUTHORIZED, QUOTA_EXCEEDED, TOPIC_INVALID, a
                          send_many, take, topics, vibemqctl, waiting)
 from lib.exports import Exporter, Hook
 from lib.hooked import calls, hooked, with_service
+from lib.issuer import make_token
 from lib.tap import config, run, skip, test, versions, within
-from lib.users import LASTING, Guarded, login, roles
+from lib.users import LASTING, Guarded, login, roles, write, write_users
 from lib.wait import wait_until
 
 
@@ -178,6 +181,72 @@ def rights_may_and_why_use_the_real_topic():
                 ("a/1", True), ("b", False), ("$delayed/a", False)], lines
         for topic, result in (LATER + "a/1", "good"), (LATER + "b/1", "bad"), ("$delayed/a/1", "bad"):
             assert ask(broker, "why", topic=topic, to="admin", **{"from": "ann"})[-1]["result"] == result, topic
+
+
+@test
+@config(own=True)
+def the_messages_of_a_revoked_sender_are_dropped_and_no_others():
+    """Tokens might know every name, so they must not hide a removal. The token has expired when its message is due."""
+    broker, secret = new_broker({"name": "receipts", "topics": ["cmd/#"]}), "s" * 32
+    broker.settings["plugins"].append({"name": "auth", "sources": [
+        {"users": write_users(broker, "reader", "fired")},
+        {"jwt": {"secret": write(broker, "secret", secret), "acl_claim": "acl"}}]})
+    revoked = "banned", "banned-id", "removed", "demoted", "fired"
+    with broker:
+        change(broker, "role-set", role="r", publish="cmd/#")
+        for user in *revoked[:-1], "stays":
+            add(broker, user, roles="r")
+        for user in *revoked, "stays":
+            login(broker, user).published(LATER + "cmd/" + user, b"", 1)
+        token = make_token("HS256", lambda text: hmac.digest(secret.encode(), text, "sha256"),
+                           exp=time.time() + 500, acl={"publish": ["cmd/#"]})
+        broker.client("", password=token).published(LATER + "cmd/token", b"", 1)
+        change(broker, "ban", user="banned")
+        change(broker, "ban", client="banned-id")
+        change(broker, "user-remove", user="removed")
+        change(broker, "user-roles", user="demoted", roles="")
+        change(broker, "user-passwd", user="stays", password="another")
+        write_users(broker, "reader")
+        broker.stop()
+        broker.start()
+        device, book = login(broker, "reader"), login(broker, "reader", "book")
+        device.subscribed("cmd/#", qos=1)
+        book.subscribed("$receipts/dropped/#", qos=1)
+        set_clock(broker, 601)
+        await_waiting(broker, 0)
+        assert [counter(broker, name) for name in ("published_total", "lost_total")] == [2, 5]
+        assert sorted(take(device, 2)) == ["cmd/stays", "cmd/token"]
+        assert set(take(book, 5)) == {"$receipts/dropped/cmd/" + user for user in revoked}
+
+
+@test
+@config(own=True)
+def a_message_is_published_where_its_user_is_not_known_yet():
+    with new_broker({"name": "auth"}) as broker, new_broker({"name": "auth"}) as other:
+        add(broker, "ann")
+        add(other, "reader")
+        login(broker, "ann").published(LATER + "a", b"x", 1)
+        path = os.path.join(broker.dir, "backup")
+        vibemqctl(broker, "backup", path)
+        content = backups.read(path)[:-backups.END_BYTES].replace(b"user/ann", b"user/amy")
+        vibemqctl(other, "restore", backups.write(other.dir, "backup", backups.sealed(content)))
+        assert topics(other) == ["a"] and users(other) == ["amy", "reader"]
+        device = login(other, "reader")
+        device.subscribed("a", qos=1)
+        set_clock(other, 601)
+        device.taken("a", b"x")
+
+
+@test
+@config(limits={"flapping_count": 1, "flapping_window": "1h", "flapping_ban_time": "1h"})
+def an_automatic_ban_drops_nothing(broker):
+    shop = broker.client("shop")
+    shop.published(LATER + "a", b"x", 1)
+    shop.disconnect()
+    wait_until(lambda: [ban["name"] for ban in ask(broker, "bans")] == ["shop"], 30)
+    set_clock(broker, 601)
+    await_waiting(broker, 0)
+    assert counter(broker, "published_total") == 1
 
 
 @test

@@ -381,7 +381,7 @@ hooks_has_review(void)
 static VmqVerdict
 ask_for_review(const VmqClient *client, bool is_absent, bool is_contested)
 {
-	VmqReview review = {client, is_absent, client->checked_by, is_contested};
+	VmqReview review = {client, is_absent, is_absent ? 0 : client->checked_by, is_contested};
 
 	if (stage != HOOKS_OPEN)
 		return VMQ_ALLOW;

@@ -63,13 +63,21 @@ bans_find(BanKind kind, const char *name, const char *mount)
 	return vmq_registry_find(key, "");
 }
 
-static bool
-is_client_banned(const char *client_id, const char *mount)
+static const Ban *
+find_in_force(BanKind kind, const char *name, const char *mount, bool with_automatic)
 {
-	const Ban *ban = bans_get(bans_find(BAN_CLIENT, client_id, NULL));
+	const Ban *ban = bans_get(bans_find(kind, name, mount));
+
+	return ban != NULL && (with_automatic || !ban->is_automatic) ? ban : NULL;
+}
+
+static bool
+is_client_banned(const char *client_id, const char *mount, bool with_automatic)
+{
+	const Ban *ban = find_in_force(BAN_CLIENT, client_id, NULL, with_automatic);
 
 	return (ban != NULL && ban->mount == NULL) ||
-	       bans_get(bans_find(BAN_CLIENT, client_id, mount)) != NULL;
+	       find_in_force(BAN_CLIENT, client_id, mount, with_automatic) != NULL;
 }
 
 bool
@@ -78,8 +86,8 @@ vmq_user_is_banned(const char *user)
 	return bans_get(bans_find(BAN_USER, user, NULL)) != NULL;
 }
 
-bool
-vmq_address_is_banned(const char *address)
+static bool
+is_address_banned(const char *address, bool with_automatic)
 {
 	Subnet host;
 
@@ -93,24 +101,42 @@ vmq_address_is_banned(const char *address)
 		char   name[SUBNET_TEXT_BYTES];
 
 		subnet_format(&network, name);
-		if (bans_get(bans_find(BAN_ADDRESS, name, NULL)) != NULL)
+		if (find_in_force(BAN_ADDRESS, name, NULL, with_automatic) != NULL)
 			return true;
 	}
 	return false;
 }
 
-const char *
-bans_check(const VmqClient *client, const char *mount)
+bool
+vmq_address_is_banned(const char *address)
+{
+	return is_address_banned(address, true);
+}
+
+static const char *
+check(const VmqClient *client, const char *mount, bool with_automatic)
 {
 	const char *why = NULL;
 
-	if (is_client_banned(client->id, mount))
+	if (is_client_banned(client->id, mount, with_automatic))
 		why = "its client identifier is banned";
 	else if (client->username != NULL && vmq_user_is_banned(client->username))
 		why = "its user is banned";
-	else if (vmq_address_is_banned(client->address))
+	else if (is_address_banned(client->address, with_automatic))
 		why = "its address is banned";
 	return why != NULL && !client_is_inside(client) ? why : NULL;
+}
+
+const char *
+bans_check(const VmqClient *client, const char *mount)
+{
+	return check(client, mount, true);
+}
+
+const char *
+bans_check_manual(const VmqClient *client, const char *mount)
+{
+	return check(client, mount, false);
 }
 
 /* ---- clients that are connected ---- */

@@ -53,3 +53,6 @@ bool bans_have_addresses(void);
 
 /* Why the client may not connect, a static string; NULL: no ban concerns it. Threads: any worker. */
 const char *bans_check(const VmqClient *client, const char *mount);
+
+/* The same without the automatic bans of flapping clients. */
+const char *bans_check_manual(const VmqClient *client, const char *mount);

@@ -4,6 +4,8 @@
 
 #include "base/clock.h"
 #include "core/common/hold.h"
+#include "core/common/hooks.h"
+#include "core/plugins/access.h"
 #include "core/plugins/outcome.h"
 #include "core/publish.h"
 #include "core/watch/losses.h"
@@ -33,6 +35,8 @@
 static struct {
 	VmqCounter accepted, refused, published, cancelled, lost;
 } counters;
+
+static DelayedBanFunc check_bans;
 
 /* ---- accepting ---- */
 
@@ -152,6 +156,40 @@ copy_or_null(VmqBytes text)
 	return text.size > 0 ? g_strndup((const char *) text.data, text.size) : NULL;
 }
 
+/* As for the will of an offline session, no service is asked, and a token need not be valid any more. */
+static const char *
+find_revocation(const VmqDraft *draft, const VmqClient *sender)
+{
+	VmqClient absent = access_describe_absent(sender->id, sender->username, sender->listener);
+	g_autofree char *topic = copy_or_null(draft->topic);
+	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
+	                           .topic = topic,
+	                           .qos = draft->qos,
+	                           .retain = draft->retain};
+
+	absent.mount = sender->mount;
+	absent.checked_by = sender->checked_by;
+	absent.has_lost_data = sender->has_lost_data;
+	if (check_bans(sender, sender->mount) != NULL)
+		return "its sender is banned";
+	if (access_is_user_gone(&absent, true))
+		return "its sender cannot log in any more";
+	if (!access_ask(&absent, true, &access))
+		return "its sender may no longer publish to the topic";
+	return NULL;
+}
+
+static void
+drop(const Scheduled *due, const char *why)
+{
+	VmqBytes topic = msg_topic(due->stored);
+
+	note_loss(1, why);
+	report(due->stored, VMQ_OUTCOME_DROPPED, why);
+	vmq_warn_limited(LOG_MS, "delayed", "a delayed message is lost, because %s: topic=%.*s",
+	                 why, (int) topic.size, (const char *) topic.data);
+}
+
 /* Its session is the publisher, so that a slow receiver can throttle that like a client. */
 static void
 publish(const Scheduled *due)
@@ -169,28 +207,26 @@ publish(const Scheduled *due)
 	                           .username = user,
 	                           .address = address ?: "-",
 	                           .protocol = MQTT_V5,
+	                           .checked_by = message.checked_by,
 	                           .listener = g_intern_string(listener),
 	                           .mount = g_intern_string(mount),
 	                           .has_lost_data = message.had_own_grants};
+	const char *why = message.needs_right ? find_revocation(&message.draft, &client) : NULL;
 
+	if (why != NULL) {
+		drop(due, why);
+		return;
+	}
 	message.draft.client = message.has_client ? &client : NULL;
 	message.draft.publisher = due->session->addr;
 
 	VmqReason reason = publish_delayed(&message.draft);
 
 	/* With Quota exceeded it was delivered, but not retained; that has its own counter. */
-	if (!vmq_reason_is_failure(reason) || reason == VMQ_REASON_QUOTA_EXCEEDED) {
+	if (!vmq_reason_is_failure(reason) || reason == VMQ_REASON_QUOTA_EXCEEDED)
 		vmq_counter_add(counters.published, 1);
-		return;
-	}
-
-	const char *why = "its topic is reserved, or a plugin has made it invalid";
-
-	note_loss(1, why);
-	report(due->stored, VMQ_OUTCOME_DROPPED, why);
-	vmq_warn_limited(LOG_MS, "delayed", "a delayed message is lost, because %s: topic=%.*s",
-	                 why, (int) message.draft.topic.size,
-	                 (const char *) message.draft.topic.data);
+	else
+		drop(due, "its topic is reserved, or a plugin has made it invalid");
 }
 
 static bool
@@ -204,10 +240,12 @@ has_room_on_disk(const Scheduled *due)
 	return false;
 }
 
+/* Until the node is ready, other nodes may still bring users, roles and bans. */
 static bool
 has_to_wait(const Scheduled *due)
 {
-	return hold_explain() != NULL || due->session->n_throttles > 0 || !has_room_on_disk(due);
+	return !hooks_were_ready() || hold_explain() != NULL || due->session->n_throttles > 0 ||
+	       !has_room_on_disk(due);
 }
 
 /* The journal gets each new message before the removal of the stored one, so a crash loses none. */
@@ -304,11 +342,12 @@ forget(Errand *errand)
 }
 
 void
-delayed_start(void)
+delayed_start(DelayedBanFunc find_ban)
 {
 	static const ErrandOps ops = {DELAYED_PREFIX, sizeof(Errand), work,
 	                              forget,         .adopt = adopt, .abandon = abandon};
 
+	check_bans = find_ban;
 	errands_add_kind(SESSION_DELAYED, &ops);
 	delayed_quota_start();
 	counters.accepted = vmq_counter_register("vibemq_delayed_accepted_total",

@@ -17,7 +17,10 @@
 
 #include "session/delayed/label.h"
 
-void delayed_start(void); /* on control, after errands_start() */
+/* Why a client is banned, as a static string; NULL: it is not. Any worker. */
+typedef const char *(*DelayedBanFunc)(const VmqClient *client, const char *mount);
+
+void delayed_start(DelayedBanFunc find_ban); /* on control, after errands_start() */
 
 typedef struct {
 	VmqReason   reason; /* Success, Quota exceeded, or as publish_check_room() */

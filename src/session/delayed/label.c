@@ -7,6 +7,7 @@
 
 #define TIME_DIGITS  12
 #define LABEL_DIGITS 34
+#define LOGIN_DIGITS 4
 
 enum { FLAG_RETAIN = 1, FLAG_LONGEST_EXPIRY = 2, FLAG_CLIENT = 4, FLAG_OWN_GRANTS = 8 };
 
@@ -68,7 +69,7 @@ delayed_pack(const VmqDraft *draft, DelayedId id, const char *operator_name)
 	static const VmqClient nobody;
 
 	const VmqClient *client = draft->client != NULL ? draft->client : &nobody;
-	char             label[LABEL_DIGITS + 1];
+	char             label[LABEL_DIGITS + LOGIN_DIGITS + 1];
 	Buf              properties = {0};
 	VmqMsg          *stored = NULL;
 	unsigned         flags = (draft->retain ? FLAG_RETAIN : 0) |
@@ -79,6 +80,9 @@ delayed_pack(const VmqDraft *draft, DelayedId id, const char *operator_name)
 	delayed_print_id(id, label);
 	g_snprintf(label + DELAYED_ID_DIGITS, sizeof(label) - DELAYED_ID_DIGITS, "%x%x%08x",
 	           draft->qos & 3u, flags, draft->expiry_s);
+	if (draft->client != NULL && !client_is_inside(client) &&
+	    !vmq_addr_is_none(draft->publisher))
+		g_snprintf(label + LABEL_DIGITS, LOGIN_DIGITS + 1, "%04x", client->checked_by);
 	append_pair(&properties, label, operator_name);
 	append_pair(&properties, client->id, client->username);
 	append_pair(&properties, client->listener, client->address);
@@ -111,8 +115,11 @@ delayed_unpack(const VmqMsg *stored, Delayed *delayed)
 	const uint8_t *terms = pairs[0].name.data + DELAYED_ID_DIGITS;
 	int64_t        qos = read_hex(terms, 1), flags = read_hex(terms + 1, 1);
 	int64_t        expiry_s = read_hex(terms + 2, 8);
+	bool           needs_right = pairs[0].name.size >= LABEL_DIGITS + LOGIN_DIGITS;
+	int64_t        checked_by =
+                needs_right ? read_hex(pairs[0].name.data + LABEL_DIGITS, LOGIN_DIGITS) : 0;
 
-	if (qos < 0 || qos > 2 || flags < 0 || expiry_s < 0)
+	if (qos < 0 || qos > 2 || flags < 0 || expiry_s < 0 || checked_by < 0)
 		return false;
 	*delayed = (Delayed){.id = id,
 	                     .draft = {msg_topic(stored), msg_payload(stored), rest,
@@ -125,6 +132,8 @@ delayed_unpack(const VmqMsg *stored, Delayed *delayed)
 	                     .address = pairs[2].value,
 	                     .mount = pairs[3].name,
 	                     .has_client = flags & FLAG_CLIENT,
-	                     .had_own_grants = flags & FLAG_OWN_GRANTS};
+	                     .had_own_grants = flags & FLAG_OWN_GRANTS,
+	                     .needs_right = needs_right,
+	                     .checked_by = (uint16_t) checked_by};
 	return true;
 }

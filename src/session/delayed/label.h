@@ -13,7 +13,8 @@
  *
  * What does not apply is empty. The label has 34 hexadecimal digits: 12 for the due time, 12 for a
  * serial number, 1 for the QoS, 1 for flags, and 8 for the Message Expiry Interval. The first 24
- * are the message's identifier. Later versions may append to the label.
+ * are the message's identifier. If a client has sent the message itself, 4 digits with its
+ * VmqConnect.checked_by follow. Later versions may append to these.
  *
  * Threads: any.
  */
@@ -39,6 +40,8 @@ typedef struct {
 	VmqBytes  operator_name, client_id, username, listener, address, mount;
 	bool      has_client;
 	bool      had_own_grants; /* see client_has_own_grants() */
+	bool      needs_right;    /* the client has sent it, and not a plugin in its name */
+	uint16_t  checked_by;
 } Delayed;
 
 /* Makes the message that is stored. `operator_name` may be NULL. Returns NULL if it is too large. */
