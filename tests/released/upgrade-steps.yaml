@@ -54,6 +54,7 @@ Watch the dead letters of bridges:
 Discard the queue of a removed bridge yourself:
 End a durable group with kick:
 Check the claim acl in your tokens:
+Expect more requests at rights_url:
 Keep an old authority until its devices have new certificates:
 Expect "unknown" from may-publish and may-subscribe:
 Use --json in scripts that read vibemqctl:

@@ -172,7 +172,7 @@ def a_question_has_the_group_where_the_other_broker_sends_it():
 
 
 @test
-def a_subscription_that_was_refused_at_a_reload_returns_and_granted_ones_cause_no_questions():
+def a_subscription_that_was_refused_at_a_reload_returns():
     with started("emqx", rights_cache="1s") as broker:
         ann, sender = login(broker, "ann"), login(broker, "sender")
         ann.subscribed("a/#", "end/#")
@@ -182,7 +182,6 @@ def a_subscription_that_was_refused_at_a_reload_returns_and_granted_ones_cause_n
         assert not hears(sender, ann, "a")
         broker.decide = lambda _: None
         wait_until(lambda: hears(sender, ann, "a"), 30)
-        assert topics(broker).count("end/#") == 2
 
 
 @test

@@ -111,6 +111,17 @@ def an_answer_ends(broker):
 
 
 @test
+@config(rights_cache="1s")
+def a_revoked_subscription_ends_without_a_reload(broker):
+    ann = login(broker, "ann")
+    ann.subscribed("a", "b", qos=1)
+    broker.service.denied.add(("ann", "a"))
+    wait_until(lambda: broker.logged("client=ann.* filter=a.*denies it|denies it.*client=ann"), 60)
+    publish(broker, "a", "b")
+    take(ann, "b")
+
+
+@test
 @config(rights_cache="0s")
 def a_repeated_publish_with_qos_2_is_not_asked_about_again(broker):
     ann = login(broker, "ann")

@@ -45,7 +45,7 @@ typedef struct {
 	bool     sends_group;     /* filters are sent with "$share/GROUP/" */
 	bool     asks_all_logins; /* also with a certificate, and without user name or password */
 	bool     drops_will;      /* a client whose will is denied connects without it */
-	bool     asks_deliveries; /* so the service never tells the broker that a right has ended */
+	bool     asks_deliveries; /* so the service may not expect filters with wildcards */
 	unsigned timeout_ms;      /* 0: the default of the option */
 } FormTraits;
 
