@@ -12,6 +12,7 @@ from lib import packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.tap import run, test
+from lib.wait import wait_until
 
 BAD_PASSWORD, DENIED = 0x86, 0x87
 
@@ -80,7 +81,7 @@ def given(_):
         source = {"url": database.url, "hash": "sha256", "login_query": "users", "rights_query": "rules",
                   "timeout": "60s"}
         with with_control(Daemon({"plugins": [{"name": "auth", "sources": [{"postgresql": source}]}]})) as broker:
-            broker.tables = database.tables
+            broker.tables, broker.columns, broker.source = database.tables, database.columns, source
             yield broker
 
 
@@ -129,6 +130,29 @@ def only_a_rule_that_allows_grants_a_right(broker):
 def only_a_true_value_makes_a_superuser(broker):
     for value in "t", "1", "f", "0", "", None:
         assert may_publish(broker, "user %s" % value, is_superuser=value) == (value in ("t", "1")), value
+
+
+@test
+def a_superuser_stays_one_until_the_database_says_otherwise(broker):
+    def allows():
+        return boss.expect(p.PUBACK, 25, id=boss.publish("a", b"", 1)).reason < 0x80
+    rows = broker.tables["users"] = [user("boss", is_superuser="t")]
+    boss = broker.client("boss", username="boss", password="walnut")
+    broker.reload()
+    assert allows()
+    columns, broker.columns["users"] = broker.columns["users"], ("a", "b", "c")
+    broker.reload()
+    assert allows() and broker.logged("is a superuser, so its last answer holds")
+    broker.columns["users"], broker.tables["users"] = columns, []
+    broker.source["rights_cache"] = "100ms"
+    broker.reload()
+    assert not allows()
+    broker.tables["users"] = rows
+    wait_until(allows, 30)
+    boss.subscribed("b", qos=1)
+    broker.tables["users"] = [user("boss", is_superuser="f")]
+    wait_until(lambda: broker.logged("messages for client=boss are queued until the database grants"), 30)
+    assert not allows()
 
 
 @test

@@ -20,6 +20,8 @@ struct LoginRights {
 	GArray *rules; /* of Rule; NULL: the answer had none */
 	char   *mount, *attributes;
 	bool    is_superuser;
+
+	SuperuserLease lease;
 };
 
 /* ---- decisions ---- */
@@ -384,6 +386,12 @@ login_rights_make_superuser(LoginRights *rights)
 	rights = rights != NULL ? rights : g_new0(LoginRights, 1);
 	rights->is_superuser = true;
 	return rights;
+}
+
+SuperuserLease *
+login_rights_get_lease(LoginRights *rights)
+{
+	return &rights->lease;
 }
 
 LoginRights *

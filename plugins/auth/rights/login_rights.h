@@ -57,6 +57,17 @@ Rights *login_rights_read_for_token(JsonNode *acl);
 /* Takes `rights`, which may be NULL. */
 LoginRights *login_rights_make_superuser(LoginRights *rights);
 
+/* How long a superuser stays one, if the service can be asked about that without a password. */
+typedef struct {
+	const void *
+		service; /* that has last answered; only compared. NULL: the login decides for good */
+	int64_t ends_ms;
+	bool    is_revoked; /* by the last answer */
+} SuperuserLease;
+
+/* After the login, only the client's worker uses it. */
+SuperuserLease *login_rights_get_lease(LoginRights *rights);
+
 /* The mount point from "client_attrs"; NULL: none. `rights` may be NULL, and the setter takes them. */
 LoginRights *login_rights_set_mount(LoginRights *rights, const char *mount);
 const char  *login_rights_get_mount(const LoginRights *rights);

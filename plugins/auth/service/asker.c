@@ -36,6 +36,11 @@ typedef struct {
 	bool                delays_grace; /* messages in rights_grace may wait behind it */
 	VmqAsker           *asker;        /* NULL: it was freed. That worker only */
 
+	/* With text.asks_superuser. `lease` is the client's, and valid as long as `asker`. */
+	SuperuserLease   *lease;
+	const HttpRights *service; /* only compared */
+	unsigned          cache_ms;
+
 	/* Worker 0 only, until the question has ended. */
 	HttpRights  *rights; /* NULL: it has */
 	Checks      *checks;
@@ -127,6 +132,8 @@ end_query(Query *query, RightsAnswer answer, const char *why)
 {
 	if (g_steal_pointer(&query->ask) != NULL)
 		checks_end_guest(query->checks);
+	else if (query->text.is_superuser) /* the service was not asked */
+		answer = RIGHTS_SUPERUSER;
 	g_clear_pointer(&query->rights, http_rights_unref);
 	g_clear_pointer(&query->checks, checks_free);
 	query->answer = answer;
@@ -302,7 +309,12 @@ take_answer(VmqAsker *asker, const Query *query)
 		      .kind = text->kind, .topic = text->topic, .qos = text->qos, .retain = text->retain};
 	VmqRuling ruling = VMQ_RULING_FAILED;
 
-	if (query->answer == RIGHTS_ALLOW || query->answer == RIGHTS_DENY) {
+	if (text->asks_superuser)
+		query->lease->is_revoked = true;
+	if (query->answer == RIGHTS_SUPERUSER) {
+		*query->lease = http_rights_make_lease(query->service, query->cache_ms);
+		ruling = VMQ_RULING_ALLOW;
+	} else if (query->answer == RIGHTS_ALLOW || query->answer == RIGHTS_DENY) {
 		ruling = query->answer == RIGHTS_ALLOW ? VMQ_RULING_ALLOW : VMQ_RULING_DENY;
 		answers_add(asker->answers, &access, query->why, vmq_now_ms());
 		asker->last_failed_ms = asker->down_until_ms = 0;
@@ -378,6 +390,43 @@ charge_question(VmqAsker *asker, const VmqClient *client, unsigned per_s)
 	return own_us / 1000 - BURST_MS;
 }
 
+/* NULL: the client is no superuser, or is one for good. */
+static SuperuserLease *
+find_lease(const VmqAccess *access)
+{
+	if (!login_rights_is_superuser(source_get_login_rights(access)))
+		return NULL;
+
+	SuperuserLease *lease = login_rights_get_lease(access->client_data);
+
+	return lease->service != NULL ? lease : NULL;
+}
+
+/* A reload makes a new service, and so ends the lease. An operator gets the last answer. */
+bool
+asker_is_superuser(const Source *source, const VmqAccess *access)
+{
+	const SuperuserLease *lease = find_lease(access);
+
+	if (lease == NULL)
+		return login_rights_is_superuser(source_get_login_rights(access));
+	return !lease->is_revoked &&
+	       (access->is_question ||
+	        (lease->service == http_get_rights(source) && vmq_now_ms() < lease->ends_ms));
+}
+
+static void
+add_lease(Query *query, const Source *source, const VmqAccess *access)
+{
+	query->lease = find_lease(access);
+	if (query->lease == NULL || !service_get_backend(source)->leases_superusers)
+		return;
+	query->service = query->rights;
+	query->cache_ms = http_rights_get_options(query->rights)->cache_ms;
+	query->text.asks_superuser = true;
+	query->text.is_superuser = !query->lease->is_revoked;
+}
+
 static Query *
 query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAskPurpose purpose)
 {
@@ -425,6 +474,7 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access, VmqAsk
 	if (source != NULL) {
 		query->rights = http_rights_ref(http_get_rights(source));
 		query->checks = checks_ref(http_get_checks(source));
+		add_lease(query, source, access);
 	}
 	return g_atomic_rc_box_acquire(query); /* for worker 0 */
 }

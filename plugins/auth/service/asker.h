@@ -28,3 +28,6 @@ void asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, Vm
                VmqRulingFunc done, void *data);
 void asker_reset(VmqAsker *asker);
 void asker_free(VmqAsker *asker);
+
+/* Whether the client's topics need no question to this source, which has rights. */
+bool asker_is_superuser(const Source *source, const VmqAccess *access);

@@ -84,4 +84,5 @@ struct Backend {
 	bool               asks_reads; /* ASK_READ follows a yes to ASK_SUBSCRIBE */
 	bool               gives_mounts, ignores_groups, checks_certified, checks_passwordless;
 	bool               sends_certificate;
+	bool               leases_superusers; /* ASK_SUPERUSER repeats what the login has said */
 };

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "common/source.h"
+#include "rights/login_rights.h"
 #include "service/backend.h"
 
 /* A connection repeats its failed questions for so long. One that waits longer changes the verdict. */
@@ -41,19 +42,22 @@ typedef struct {
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;
-	bool          is_review;     /* it is about a subscription or will that the session has */
-	bool          is_ahead;      /* VMQ_ASK_AHEAD */
-	bool          is_recheck;    /* of a subscription that delivers meanwhile */
-	bool          was_granted;   /* as in Question */
-	bool          needs_cause;   /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
-	bool          blocks_client; /* after a failure it is repeated without end */
+	bool          is_review;      /* it is about a subscription or will that the session has */
+	bool          is_ahead;       /* VMQ_ASK_AHEAD */
+	bool          is_recheck;     /* of a subscription that delivers meanwhile */
+	bool          was_granted;    /* as in Question */
+	bool          needs_cause;    /* of a failure, so the answer may be RIGHTS_BAD_TOPIC */
+	bool          blocks_client;  /* after a failure it is repeated without end */
+	bool          asks_superuser; /* first, whether the client is a superuser */
+	bool          is_superuser;   /* so far; a failure of that question leaves it one */
 } RightsQuestion;
 
 typedef enum {
 	RIGHTS_ALLOW,
 	RIGHTS_DENY,
-	RIGHTS_UNUSABLE, /* down or slow; this was counted and logged */
-	RIGHTS_UNCLEAR,  /* the same for a body that is not understood */
+	RIGHTS_SUPERUSER, /* only with asks_superuser; nothing was asked about the topic */
+	RIGHTS_UNUSABLE,  /* down or slow; this was counted and logged */
+	RIGHTS_UNCLEAR,   /* the same for a body that is not understood */
 	RIGHTS_BAD_TOPIC, /* one of these two, while the service answers other questions (suspects.h) */
 	RIGHTS_NOT_FOUND, /* as in VmqRuling */
 	RIGHTS_MAYBE_AWAY,
@@ -68,6 +72,9 @@ HttpRights *http_get_rights(const Source *source);
 const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */
 HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */
 void                     http_rights_unref(HttpRights *rights);
+
+/* The lease of a superuser that the service has just confirmed. Any thread. */
+SuperuserLease http_rights_make_lease(const HttpRights *rights, unsigned cache_ms);
 
 /* Whether questions of this kind keep failing, other than by answers that are not understood. */
 bool http_rights_is_down(const HttpRights *rights, VmqAccessKind kind);

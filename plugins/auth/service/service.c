@@ -19,6 +19,8 @@
 #define MAX_OWN_CONTROLS  20000
 #define MAX_CONTROL_BYTES 512
 
+#define MIN_LEASE_MS 500
+
 /* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
 typedef struct Service {
 	Backend          *backend;
@@ -63,7 +65,8 @@ struct HttpAsk {
 	void            *call;     /* of BackendType.send() */
 	char            *identity; /* of a login, for the cache */
 	bool             is_review, is_recheck, needs_cause, blocks_client;
-	bool             is_certified;
+	bool             is_certified, is_superuser;
+	AskKind          topic_kind; /* follows ASK_SUPERUSER */
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure;    /* of its own question, while it asks a control */
 	char            *user;       /* name_user() of its own question, if that is about a topic */
@@ -121,9 +124,10 @@ log_failure(const HttpAsk *ask)
 {
 	Service    *service = ask->service;
 	AskKind     kind = ask->question.kind;
-	const char *effect = kind < ASK_PUBLISH ? ", so the client is refused"
-	                     : ask->is_recheck  ? ", so its subscription keeps delivering"
-	                                        : "";
+	const char *effect = ask->question.about.topic == NULL ? ", so the client is refused"
+	                     : kind == ASK_SUPERUSER           ? ", so its last answer holds"
+	                     : ask->is_recheck ? ", so its subscription keeps delivering"
+	                                       : "";
 	unsigned    n_suppressed;
 	char        more[48] = "";
 
@@ -510,6 +514,25 @@ on_topic_answer(void *data, const Reply *reply)
 		           reply->why != NULL ? reply->why : get_texts(ask)->denies);
 }
 
+static void
+on_superuser_answer(void *data, const Reply *reply)
+{
+	HttpAsk    *ask = data;
+	VerdictKind kind = read_answer(ask, reply).kind;
+
+	if (kind == VERDICT_YES || (kind == VERDICT_UNCLEAR && ask->is_superuser))
+		finish_ask(ask, RIGHTS_SUPERUSER, NULL);
+	else
+		send_question(ask, ask->topic_kind, on_topic_answer, ask);
+}
+
+/* It is shorter than the period of rechecks, so that each of their passes renews it. */
+SuperuserLease
+http_rights_make_lease(const HttpRights *rights, unsigned cache_ms)
+{
+	return (SuperuserLease){rights, vmq_now_ms() + MAX(cache_ms / 2, MIN_LEASE_MS), false};
+}
+
 HttpAsk *
 http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswerFunc done,
                 void *data)
@@ -542,7 +565,12 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->blocks_client = question->blocks_client;
 	ask->done = done;
 	ask->data = data;
-	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
+	ask->is_superuser = question->is_superuser;
+	ask->topic_kind = is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE;
+	if (question->asks_superuser)
+		send_question(ask, ASK_SUPERUSER, on_superuser_answer, ask);
+	else
+		send_question(ask, ask->topic_kind, on_topic_answer, ask);
 	return ask;
 }
 
@@ -583,6 +611,9 @@ let_in(Check *check, bool is_superuser)
 		              ask->identity, vmq_now_ms());
 	if (is_superuser)
 		check->client_data = login_rights_make_superuser(check->client_data);
+	if (is_superuser && ask->service->backend->leases_superusers)
+		*login_rights_get_lease(check->client_data) =
+			http_rights_make_lease(ask->service, ask->service->options.cache_ms);
 	check_finish(check, VMQ_REASON_SUCCESS, NULL);
 }
 
@@ -761,24 +792,6 @@ const FormTraits *
 http_get_traits(const Source *source)
 {
 	return service_get_backend(source)->traits;
-}
-
-bool
-http_gives_mounts(const Source *source)
-{
-	return service_get_backend(source)->gives_mounts;
-}
-
-bool
-http_checks_certified(const Source *source)
-{
-	return service_get_backend(source)->checks_certified;
-}
-
-bool
-http_checks_passwordless(const Source *source)
-{
-	return service_get_backend(source)->checks_passwordless;
 }
 
 const HttpRightsOptions *

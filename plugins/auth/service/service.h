@@ -21,13 +21,26 @@ Checks *http_get_checks(const Source *source); /* its places, max_connections. A
 
 const FormTraits *http_get_traits(const Source *source); /* any thread */
 
-bool http_gives_mounts(const Source *source); /* see form_gives_mounts() */
+/* See form_gives_mounts(). */
+static inline bool
+http_gives_mounts(const Source *source)
+{
+	return service_get_backend(source)->gives_mounts;
+}
 
 /* Whether the source wants to be asked about clients that TLS has identified. Any thread. */
-bool http_checks_certified(const Source *source);
+static inline bool
+http_checks_certified(const Source *source)
+{
+	return service_get_backend(source)->checks_certified;
+}
 
 /* Whether it wants to be asked about clients without a password or a user name. Any thread. */
-bool http_checks_passwordless(const Source *source);
+static inline bool
+http_checks_passwordless(const Source *source)
+{
+	return service_get_backend(source)->checks_passwordless;
+}
 
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
