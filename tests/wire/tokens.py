@@ -449,4 +449,19 @@ def sources_of_one_issuer_may_differ_in_keys_or_audience(broker):
                           (0, x, 0), (1, y, 0), (0, y, 0x86), (1, x, 0x86))
 
 
+@test
+def a_client_is_disconnected_when_no_source_has_the_secret_of_its_token(broker):
+    sources, other = broker.settings["plugins"][0]["sources"], b"another " + SECRET
+    old = broker.client("old", password=make_token())
+    broker.write_secret("secret", SECRET + b"\n")
+    sources.insert(1, {"jwt": {"secret": broker.write_secret("other", other)}})
+    broker.reload()
+    new = broker.client("new", password=make_token(secret=other))
+    old.expect_quiet()
+    broker.write_secret("secret", b"a third " + SECRET)
+    broker.reload()
+    old.expect_closed(0x87)
+    new.expect_quiet()
+
+
 run(given=lambda _: with_control(Guarded()))

@@ -22,6 +22,7 @@ typedef struct {
 struct Keys {
 	GPtrArray *all; /* of Key */
 	GPtrArray *doubts;
+	uint32_t   secret_digest;
 };
 
 static void
@@ -71,6 +72,12 @@ unsigned
 keys_count(const Keys *keys)
 {
 	return keys->all->len;
+}
+
+uint32_t
+keys_get_secret_digest(const Keys *keys)
+{
+	return keys->secret_digest;
 }
 
 const GPtrArray *
@@ -321,6 +328,7 @@ keys_add_secret_file(Keys *keys, const char *path, GError **error)
 		                        "its CR or its UTF-16",
 		                        path));
 	doubt_secret(keys, text, path);
+	keys->secret_digest = MAX(g_bytes_hash(key.spelling.secret), 1);
 	return true;
 }
 

@@ -32,6 +32,9 @@ bool keys_add_public_set(Keys *keys, VmqBytes content, const char *name, GError 
 
 unsigned keys_count(const Keys *keys);
 
+/* For vmq_client_set_hash_digest(); 0 without keys_add_secret_file(). */
+uint32_t keys_get_secret_digest(const Keys *keys);
+
 /* Warnings for the log about what was added or left out, as strings. */
 const GPtrArray *keys_get_doubts(const Keys *keys);
 

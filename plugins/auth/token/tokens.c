@@ -192,6 +192,8 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	if (claims->rights != NULL && claims->rights->only_restricts)
 		vmq_client_set_narrowed(connect);
 	vmq_client_set_verified_name(connect, claims->username);
+	vmq_client_set_hash_digest(
+		connect, result.has_public_key ? 0 : keys_get_secret_digest(tokens->keys));
 	connect->client_data = g_steal_pointer(&claims->rights);
 	connect->free_client_data = rights_free;
 	connect->plugin_data = g_steal_pointer(&claims);
@@ -294,6 +296,19 @@ tokens_note_later(Source *source, const Source *later)
 		return;
 	tokens->shares_issuer |=
 		issuer == NULL || g_strcmp0(issuer, ((const Tokens *) later)->rules.issuer) == 0;
+}
+
+bool
+tokens_have_secret(const GPtrArray *sources, uint32_t digest)
+{
+	for (unsigned i = 0; i < sources->len; i++) {
+		const Tokens *tokens = sources->pdata[i];
+
+		if (((const Source *) sources->pdata[i])->kind == CHECKED_BY_TOKEN &&
+		    keys_get_secret_digest(tokens->keys) == digest)
+			return true;
+	}
+	return false;
 }
 
 /* Encoded claims begin with "eyJ". So a token stays secret behind "Bearer ", or with a bad header. */

@@ -26,6 +26,9 @@ bool tokens_warn(const VmqConf *conf);
 /* Both are of tokens_new(), and `later` is asked after `source`. */
 void tokens_note_later(Source *source, const Source *later);
 
+/* Whether one of a policy's sources has the secret with this vmq_client_get_hash_digest(). */
+bool tokens_have_secret(const GPtrArray *sources, uint32_t digest);
+
 /* Whether the text is a token, also a damaged one, or one behind "Bearer ". */
 bool tokens_resembles_one(VmqBytes text);
 
