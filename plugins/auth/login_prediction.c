@@ -32,7 +32,8 @@ predict(const VmqClient *absent)
 		return (LoginPrediction){LOGIN_REFUSED, "its listener was removed"};
 
 	bool is_listed = user != NULL && policy_has_user(policy, policy->sources->len, user);
-	bool asks_service = policy->service != NULL && !is_listed;
+	bool asks_service =
+		policy->service != NULL && policy->service->find_hash == NULL && !is_listed;
 
 	if (vmq_client_is_certified(absent)) {
 		if (asks_service && http_checks_certified(policy->service))

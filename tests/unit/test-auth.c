@@ -541,6 +541,7 @@ START_TEST(mistakes_in_sources_and_listeners_name_the_line)
 	         "section.yaml:2:17: keys: cannot read \"/nowhere\""},
 		{"sources: [{http: {url: ftp://a/b}}]\n",
 	         "section.yaml:1:24: url: it must begin with https:// or http://"},
+		{"sources: [{http: {form: emqx}}]\n", "section.yaml:1:18: http: set \"url\""},
 		{"sources: [{http: {url: a/b}}]\n", "section.yaml:1:24: url: it is not a URL"},
 		{"sources: [{http: {url: 'http://a/', ca: /nowhere}}]\n",
 	         "section.yaml:1:41: ca: cannot read \"/nowhere\""},

@@ -464,4 +464,20 @@ def a_client_is_disconnected_when_no_source_has_the_secret_of_its_token(broker):
     new.expect_quiet()
 
 
+@test
+def a_service_without_url_decides_only_on_topics(broker):
+    def answer(_, members, __):
+        return 200, {"result": "deny" if members.get("topic") == "no" else "allow"}
+    with ForeignService(answer) as service:
+        sources = broker.settings["plugins"][0]["sources"]
+        del sources[1]["jwt"]["acl_claim"]
+        sources.append({"http": {"form": "emqx", "rights_url": service.url, "timeout": "30s"}})
+        broker.reload()
+        alice = broker.client("c", password=make_token())
+        assert [alice.expect(p.PUBACK, id=alice.publish(topic, b"", 1)).reason for topic in ("yes", "no")] == [
+            0x10, 0x87]
+        assert [try_login(broker, user) for user in ("alice", None)] == [0x86, 0x87]
+        assert len(service.questions) == 2 and not broker.logged("check_passwordless")
+
+
 run(given=lambda _: with_control(Guarded()))

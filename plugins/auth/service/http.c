@@ -154,16 +154,39 @@ name_server(const char *url)
 	return g_intern_string(digest);
 }
 
+/* Without url, no login is asked about, and so no answer brings a superuser or a mount point. */
+static bool
+check_without_url(const VmqConf *conf, GError **error)
+{
+	static const char *const of_logins[] = {"superuser_url", "mount_point_attribute"};
+
+	if (!vmq_conf_has(conf, "rights_url")) {
+		vmq_conf_set_error(conf, error, NULL,
+		                   "http: set \"url\" to ask about logins, \"rights_url\" to ask "
+		                   "about topics, or both");
+		return false;
+	}
+	for (size_t i = 0; i < G_N_ELEMENTS(of_logins); i++) {
+		if (vmq_conf_has(conf, of_logins[i])) {
+			vmq_conf_set_error(conf, error, of_logins[i], "it has no effect: add url");
+			return false;
+		}
+	}
+	return true;
+}
+
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
-	Form *form = form_new(conf, error);
+	bool  has_url = vmq_conf_has(conf, "url");
+	Form *form = has_url || check_without_url(conf, error) ? form_new(conf, error) : NULL;
 
 	if (form == NULL)
 		return NULL;
 
 	Http             *http = g_new0(Http, 1);
 	const FormTraits *traits = form_get_traits(conf);
+	bool              asks_all = has_url && traits->asks_all_logins;
 
 	http->form = form;
 	http->is_check_written = vmq_conf_has(conf, "check_certified");
@@ -178,10 +201,8 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 		.gives_mounts = form_gives_mounts(form),
 		.sends_certificate = vmq_conf_get_bool(conf, "send_certificate"),
 		.ignores_groups = !vmq_conf_get_bool(conf, "send_group"),
-		.checks_certified =
-			traits->asks_all_logins && vmq_conf_get_bool(conf, "check_certified"),
-		.checks_passwordless =
-			traits->asks_all_logins && vmq_conf_get_bool(conf, "check_passwordless"),
+		.checks_certified = asks_all && vmq_conf_get_bool(conf, "check_certified"),
+		.checks_passwordless = asks_all && vmq_conf_get_bool(conf, "check_passwordless"),
 	};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
 		if (!read_target(http, conf, kind, error)) {

@@ -6,8 +6,7 @@
 const VmqOption http_options[] = {
 	{.key = "url",
          .type = VMQ_OPTION_STRING,
-         .required = true,
-         .help = "where the service is asked: https://auth.example.org/mqtt"},
+         .help = "where the service is asked about logins: https://auth.example.org/mqtt"},
 	{.key = "rights_url",
          .type = VMQ_OPTION_STRING,
          .restricts = true,
@@ -108,7 +107,8 @@ http_warn(const VmqConf *conf)
 	const FormTraits *traits = form_get_traits(conf);
 	bool              has_rights_url = vmq_conf_has(conf, "rights_url");
 
-	if (traits->asks_all_logins && !vmq_conf_has(conf, "check_passwordless"))
+	if (traits->asks_all_logins && vmq_conf_has(conf, "url") &&
+	    !vmq_conf_has(conf, "check_passwordless"))
 		vmq_warn("auth",
 		         "the HTTP service decides on clients without a password, so a service "
 		         "that does not expect them can admit strangers: write check_passwordless: "
