@@ -258,13 +258,8 @@ add_sources(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckL
 {
 	const VmqConf *list = vmq_conf_get(conf, "sources");
 
-	if (vmq_conf_has(conf, "users") && list != NULL) {
-		vmq_conf_set_error(conf, error, "users",
-		                   "there are also \"sources\": write \"- users: FILE\" there");
+	if (vmq_conf_has(conf, "users") && !add_users(policy, conf, passwords, error))
 		return false;
-	}
-	if (vmq_conf_has(conf, "users"))
-		return add_users(policy, conf, passwords, error);
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
 		if (i > 0 && vmq_conf_has(vmq_conf_at(list, i - 1), "http")) {
 			vmq_conf_set_error(

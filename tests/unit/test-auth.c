@@ -530,7 +530,6 @@ END_TEST
 START_TEST(mistakes_in_sources_and_listeners_name_the_line)
 {
 	static const char *const wrong[][2] = {
-		{"users: x\nsources: [{users: x}]\n", "section.yaml:1:8: users: there are also"},
 		{"sources:\n  - {}\n",
 	         "section.yaml:2:5: a source has one key: users, jwt, http or postgresql"},
 		{"sources:\n  - users: /nowhere\n",

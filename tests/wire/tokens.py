@@ -480,4 +480,14 @@ def a_service_without_url_decides_only_on_topics(broker):
         assert len(service.questions) == 2 and not broker.logged("check_passwordless")
 
 
+@test
+def the_option_users_is_the_first_source(broker):
+    auth = broker.settings["plugins"][0]
+    auth.update(auth["sources"].pop(0))
+    broker.stop()
+    broker.start()
+    broker.client("a", username="admin", password="correct horse").pinged()
+    assert [try_names(broker, name, name) for name in ("alice", "admin")] == [0, 0x86]
+
+
 run(given=lambda _: with_control(Guarded()))
