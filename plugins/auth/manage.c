@@ -17,7 +17,7 @@
 /* The most entries that are looked at for one part. */
 #define LOOK_AT_ONCE 2000
 
-static const char *const lists_of_roles[] = {"publish", "subscribe", "deny"};
+static const char *const lists_of_roles[MANAGE_ROLE_LISTS] = {"publish", "subscribe", "deny"};
 
 #define refuse(error_, ...) manage_refuse(G_FILE_ERROR_INVAL, error_, __VA_ARGS__)
 
@@ -172,6 +172,23 @@ has_open_listener(const Settings *settings)
 	return false;
 }
 
+static void
+warn_of_emptied(const Change *change, VmqAnswer *answer)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
+		if (!change->has_emptied[i])
+			continue;
+
+		g_autofree char *text = g_strdup_printf(
+			"the list \"%s\" of this role is empty now, because the command replaces "
+			"all lists: if that is a mistake, repeat it with --%s, too",
+			lists_of_roles[i], lists_of_roles[i]);
+
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning", text);
+	}
+}
+
 /* As a text, because readers of JSON may round so large a number. */
 static void
 put_version(VmqAnswer *answer, VmqStamp version)
@@ -235,6 +252,7 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		manage_answer_roles(answer, change->name, change->roles);
 	if (change->version != 0)
 		put_version(answer, change->version);
+	warn_of_emptied(change, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -524,28 +542,18 @@ manage_check_role(const Change *change, const VmqRequest *request, GError **erro
 	return vmq_registry_check(key, value->str, error);
 }
 
-/* To keep an omitted list could leave a right in force, and to empty it could lift a denial. */
+/* An omitted list becomes empty. That narrows the role, except for this one. */
 static bool
 check_role_set(const Change *change, const VmqRequest *request, GError **error)
 {
-	const VmqEntry *old = manage_find(ACCOUNTS_ROLE, change->name);
-	g_autoptr(GString) omitted = g_string_new(NULL);
+	const VmqEntry  *old = manage_find(ACCOUNTS_ROLE, change->name);
+	g_autofree char *denied = old != NULL ? vmq_registry_get_field(old->value, "deny") : NULL;
 
 	if (!manage_check_role(change, request, error))
 		return false;
-	for (size_t i = 0; old != NULL && i < G_N_ELEMENTS(lists_of_roles); i++) {
-		g_autofree char *had = vmq_registry_get_field(old->value, lists_of_roles[i]);
-
-		if (vmq_request_get(request, lists_of_roles[i]) == NULL && had != NULL &&
-		    *had != '\0')
-			g_string_append_printf(omitted, "%s--%s", omitted->len > 0 ? " and " : "",
-			                       lists_of_roles[i]);
-	}
-	return omitted->len == 0 ||
-	       refuse(error,
-	              "this would remove filters of the role: also give %s, with the filters that "
-	              "\"role list\" shows, or with '' to remove them",
-	              omitted->str);
+	return denied == NULL || *denied == '\0' || vmq_request_get(request, "deny") != NULL ||
+	       refuse(error, "this would lift the denials of the role: also give --deny, with the "
+	                     "filters that \"role list\" shows, or with '' to remove them");
 }
 
 bool
@@ -556,10 +564,13 @@ manage_put_role(Change *change, const VmqRequest *request, GError **error)
 	g_autoptr(GString) value = begin_role(request);
 
 	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
-		const char *list = vmq_request_get(request, lists_of_roles[i]);
+		const char      *list = vmq_request_get(request, lists_of_roles[i]);
+		g_autofree char *had =
+			old != NULL ? vmq_registry_get_field(old->value, lists_of_roles[i]) : NULL;
 
 		if (!append_list(value, lists_of_roles[i], list, error))
 			return false;
+		change->has_emptied[i] = list == NULL && had != NULL && *had != '\0';
 	}
 	change->result = old != NULL ? "changed" : "added";
 	return old != NULL ? vmq_registry_change(old, value->str, error)

@@ -7,6 +7,8 @@
 #include <internal/control.h>
 #include <vibemq/registry.h>
 
+#define MANAGE_ROLE_LISTS 3 /* publish, subscribe and deny */
+
 /* The flags of a command that changes users or roles, and an argument of those that add users. */
 #define MANAGE_CHANGES \
 	(VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE | VMQ_COMMAND_AT_PRIMARY)
@@ -32,6 +34,7 @@ typedef struct {
 	const char *result;  /* "added", "changed" or "removed" */
 	const char *console; /* the user's new console rights; NULL: they stay */
 	VmqStamp    version; /* that a user has got by changing its own password; else 0 */
+	bool        has_emptied[MANAGE_ROLE_LISTS]; /* a list that role-set has not named */
 	VmqSaving   saving;
 } Change;
 

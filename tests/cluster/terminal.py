@@ -227,7 +227,7 @@ def the_suggested_command_undoes_a_change(nodes):
     made = shown(node, "role", "set", "r", "--publish", "a/#,b c")
     vibemqctl(node, "user", "add", "ann", "--roles", "r", "--generate")
     vibemqctl(node, "user", "console", "ann", "--rights", "read")
-    for words in (["role", "set", "r", "--publish", "", "--deny", "x"], ["user", "roles", "ann", "--roles", ""],
+    for words in (["role", "set", "r", "--deny", "x"], ["user", "roles", "ann", "--roles", ""],
                   ["user", "console", "ann", "--rights", "change"]):
         paste(node, shown(node, *words))
     (role,), (user,) = ask(node, "role-list"), ask(node, "user-list")

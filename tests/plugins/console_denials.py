@@ -38,7 +38,7 @@ def a_typing_error_in_a_role_is_on_the_overview_with_links_to_why(broker):
         assert texts[1] in browser.sees(".result", texts[0])
         look(browser, "why-denied-%d" % row)
         browser.click("nav a", "Overview")
-    change(broker, "role-set", role="sensors", publish="sensors/#", subscribe="")
+    change(broker, "role-set", role="sensors", publish="sensors/#")
     browser.click(".denials tr:nth-child(2) a", "Delivery check")
     browser.sees(".result", "may publish there")
     browser.click("nav a", "History")

@@ -331,7 +331,7 @@ def rules_are_refused_and_grant_nothing_at_a_mount_point(broker):
     assert broker.logged("do not work with a mount point")
     assert "mount point" in gives(400, broker, "PUT", RULES + "/ann", rules("ann"))["message"]
     gives(400, broker, "POST", RULES, [rules("bob")])
-    change(broker, "role-set", role="rules:ann", publish="", subscribe="", deny="ann/secret/#")
+    change(broker, "role-set", role="rules:ann", deny="ann/secret/#")
     assert granted(broker, "ann", "secret/x", "a") == ["a"]
 
 

@@ -198,8 +198,6 @@ def failures_have_the_usual_status(broker):
     items(broker, "user-add", user)
     refused(broker, 409, "exists already", "user-add", user)
     refused(broker, 409, "role", "role-remove", {"role": "r"})
-    refused(broker, 400, "--publish", "role-set", {"role": "r", "deny": ["b"]})
-    items(broker, "role-set", {"role": "r", "publish": [], "deny": ["b"]})
     refused(broker, 400, "publish[1]", "role-set", {"role": "r", "publish": ["a", "b,#"]})
     for request in (["nothing"], [""], ["backup-read"], ["client?client=x"], ["status?node=x"],
                     ["unban", {"client": "x"}],

@@ -42,7 +42,7 @@ Let VIBEMQ_ALLOW_ANONYMOUS agree with mosquitto.conf:
 Check WebSocket listeners behind a local proxy:
 Give the console a login or a token:
 Name the roles of new users:
-Name all lists when you change a role:
+Repeat the denials when you change a role:
 Decide whether a new password disconnects:
 Turn hide_outages off if your clients need reason codes:
   defaults-digests.json: [limits.hide_outages]

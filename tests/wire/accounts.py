@@ -84,7 +84,7 @@ def roles_of_commands_and_of_the_file_apply_to_connected_clients(broker):
     assert [topic for topic in ("a/eve/x", "a/max", "c", "ann/x", "ann/secret", "d") if may_publish(eve, topic)] == [
         "a/eve/x", "c", "ann/x"]
     assert "eve" in refusal(broker, "role-remove", role="own")
-    change(broker, "role-set", role="own", publish="", subscribe="news/open", deny="")
+    change(broker, "role-set", role="own", subscribe="news/open", deny="")
     admin.published("news/closed", b"", 1)
     admin.published("news/open", b"", 1)
     eve.expect_publish("news/open")
@@ -338,18 +338,27 @@ def a_generated_password_is_shown_once_and_stored_only_as_a_hash(broker):
 
 
 @test
-def role_set_empties_only_the_lists_that_it_names(broker):
+def role_set_warns_of_each_list_that_it_empties_without_naming_it(broker):
+    def emptied(**lists):
+        lines = ask(broker, "role-set", role="r", **lists)
+        return [line["warning"].split('"')[1] for line in lines if "warning" in line]
+    assert emptied(publish="a", subscribe="b", deny="c") == []
+    assert emptied(publish="a", deny="c") == ["subscribe"]
+    assert emptied(publish="", subscribe="b", deny="") == []
+    status, output = type_password(broker, "", "role", "set", "r", "--publish", "a")
+    assert status == 0 and "--subscribe" in output, output
+
+
+@test
+def role_set_lifts_no_denial_that_it_does_not_name(broker):
     def lists():
         role, = ask(broker, "role-list")
-        return role["publish"], role["subscribe"], role["deny"]
-    change(broker, "role-set", role="r", publish="a", subscribe="b", deny="c")
-    assert "give --subscribe and --deny," in refusal(broker, "role-set", role="r", publish="d")
-    assert "give --deny," in vibemqctl(broker, "role", "set", "r", "--publish", "a", "--subscribe", "d", status=1)
-    assert lists() == ("a", "b", "c")
-    vibemqctl(broker, "role", "set", "r", "--publish", "", "--subscribe", "d", "--deny", "")
-    assert lists() == ("", "d", "")
-    change(broker, "role-set", role="r", subscribe="e")
-    assert lists() == ("", "e", "")
+        return role["subscribe"], role["deny"]
+    change(broker, "role-set", role="r", subscribe="b/#", deny="b/pin")
+    assert "give --deny," in vibemqctl(broker, "role", "set", "r", "--subscribe", "b/#,c", status=1)
+    assert lists() == ("b/#", "b/pin")
+    vibemqctl(broker, "role", "set", "r", "--subscribe", "b/#,c", "--deny", "")
+    assert lists() == ("b/#,c", "")
 
 
 run(for_test)

@@ -308,8 +308,7 @@ def so_does_a_command_that_takes_the_role_from_the_user(broker):
 def so_does_a_command_that_changes_the_role(broker):
     make_role(broker)
     add(broker, "made", roles="r")
-    expect_end_of_role(broker, "made", "no",
-                       lambda: change(broker, "role-set", role="r", publish="", subscribe="other"))
+    expect_end_of_role(broker, "made", "no", lambda: change(broker, "role-set", role="r", subscribe="other"))
 
 
 @test
