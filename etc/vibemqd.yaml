@@ -422,7 +422,7 @@
 #    max_spool_messages: 100000
 #    max_spool_bytes: 64MiB
     # With persist, further messages for a member go to disk: so much, but at most half of its
-    # max_segment_bytes. If you set one of the two limits above, set this one, too.
+    # max_segment_bytes.
 #    max_spool_disk_bytes: 1GiB
     # Memory for the topic filters of other nodes, mostly 12 to 24 bytes for each. Above this limit, the node
     # with the most filters gets every message instead.

@@ -692,14 +692,14 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	return true;
 }
 
-/* Whoever has set only a limit for memory has limited the whole spool. */
+/* A limit of 0 asks for no spool, so the default for the disk does not apply. */
 static void
 read_spool_limits(Cluster *cluster, const VmqConf *conf)
 {
 	cluster->max_spool_messages = (unsigned) vmq_conf_get_int(conf, "max_spool_messages");
 	cluster->max_spool_bytes = (size_t) vmq_conf_get_int(conf, "max_spool_bytes");
 	if (vmq_conf_has(conf, "max_spool_disk_bytes") ||
-	    (!vmq_conf_has(conf, "max_spool_messages") && !vmq_conf_has(conf, "max_spool_bytes")))
+	    (cluster->max_spool_messages > 0 && cluster->max_spool_bytes > 0))
 		cluster->max_spool_disk_bytes =
 			(uint64_t) vmq_conf_get_int(conf, "max_spool_disk_bytes");
 }

@@ -78,7 +78,7 @@ const VmqOption cluster_options[] = {
 	 .help = "the memory that these messages may take"},
 	{.key = "max_spool_disk_bytes", .type = VMQ_OPTION_SIZE, .fallback = "1GiB",
 	 .min = 1024 * 1024, .max = INT64_C(1) << 40,
-	 .help = "further messages kept on disk; none if max_spool_messages or max_spool_bytes is set without it"},
+	 .help = "further messages kept on disk"},
 	{.key = "max_filter_bytes", .type = VMQ_OPTION_SIZE, .fallback = "512MiB",
 	 .min = 65536, .max = INT64_C(17179869184),
 	 .help = "memory for the filters of all peers; beyond it the peer with most is sent everything"},

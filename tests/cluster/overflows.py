@@ -12,7 +12,7 @@ from lib.wait import wait_until
 
 BATCH = 10
 MIB = 1 << 20
-SMALL = {"max_spool_messages": 40, "max_spool_disk_bytes": "1GiB"}
+SMALL = {"max_spool_messages": 40}
 
 
 def for_test(one):
@@ -95,14 +95,24 @@ def the_spool_survives_a_crash_and_compactions(nodes):
 
 
 @test
-@config(max_spool_messages=40)
+@config(max_spool_messages=1000000, max_spool_bytes="1MiB")
 @within(240)
-def a_limit_that_is_set_alone_limits_the_whole_spool(nodes):
+def the_limits_for_memory_do_not_turn_the_disk_off(nodes):
     lose_partner(nodes)
     flood(nodes[1], 100)
-    wait_until(lambda: count_drops(nodes[1]) == 60, 30, lambda: count_drops(nodes[1]))
+    nodes[1].await_idle()
+    assert count_drops(nodes[1]) == 0
     nodes[2].start()
-    assert take(find_session(nodes[2], "backend"), 40) == list(range(60, 100))
+    assert take(find_session(nodes[2], "backend"), 100) == list(range(100))
+
+
+@test
+@config(max_spool_messages=0)
+@within(240)
+def with_a_limit_of_0_nothing_goes_to_disk(nodes):
+    lose_partner(nodes)
+    flood(nodes[1], 20)
+    wait_until(lambda: count_drops(nodes[1]) == 20, 30, lambda: count_drops(nodes[1]))
 
 
 @test

@@ -18,11 +18,11 @@ FLOOD = 300                 # messages; half of them are jobs of a group
 class Outages(Story):
     """A source floods a session and a group at an absent node. A quiet client talks to a neighbour of the source."""
 
-    def __init__(self, world, n_nodes, uses_disk=True, scale=1, has_sessions=True, **options):
+    def __init__(self, world, n_nodes, has_room=True, scale=1, has_sessions=True, **options):
         self.has_sessions = has_sessions
         self.options = dict(options, max_spool_bytes=scale * SPOOL_BYTES)
-        if uses_disk:
-            self.options["max_spool_disk_bytes"] = "1GiB"
+        if not has_room:
+            self.options["max_spool_disk_bytes"] = "1MiB"
         self.n_due, self.message_bytes = 0, scale * MESSAGE_BYTES
         super().__init__(world, n_nodes, has_disks=True)
 
@@ -75,14 +75,14 @@ class Outages(Story):
         super().stop_nodes()
 
 
-def play_two_nodes(uses_disk):
+def play_two_nodes(has_room):
     with World(SEED) as world:
-        story = Outages(world, 2, uses_disk)
+        story = Outages(world, 2, has_room)
         with story.outage(story.far):
             story.far.kill()
             longest = story.flood()
             assert longest < 1000, "the quiet client has waited for %d ms" % longest
-            assert story.segments() or not uses_disk
+            assert story.segments() or not has_room
             story.near.kill()
             story.near.start()
             story.far.start()
@@ -99,14 +99,14 @@ def play_two_nodes(uses_disk):
 @test
 @within(600)
 def promises_hold_while_one_of_two_nodes_is_away():
-    faults = play_two_nodes(uses_disk=True)
+    faults = play_two_nodes(has_room=True)
     assert not faults, faults
 
 
 @test
 @within(600)
-def messages_are_missed_if_the_spool_stays_in_memory():
-    faults = play_two_nodes(uses_disk=False)
+def messages_are_missed_if_the_spool_has_too_little_disk():
+    faults = play_two_nodes(has_room=False)
     assert any(fault.startswith("missed:") for fault in faults), faults
 
 
