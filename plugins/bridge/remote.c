@@ -240,6 +240,34 @@ on_connected(Remote *remote)
 	remote->will = handshake_will(remote->settings); /* the broker may take more next time */
 }
 
+static bool
+is_made_up_by_docker(const char *host_name)
+{
+	return g_regex_match_simple("^[0-9a-f]{12}$", host_name, 0, 0);
+}
+
+/*
+ * The other nodes of a cluster, and a new container or pod, go on with the session that has the noted host
+ * name. Any other host with a new name may have a copy of the disk, and then needs a session of its own.
+ */
+static void
+choose_host_name(Remote *remote)
+{
+	RemoteSettings  *settings = remote->settings;
+	g_autofree char *noted = notes_get_host(remote->traffic->notes);
+	const char      *name = g_get_host_name();
+
+	if (noted != NULL && (vmq_choose_node(settings->name) != VMQ_NEXT ||
+	                      g_getenv("KUBERNETES_SERVICE_HOST") != NULL ||
+	                      (is_made_up_by_docker(noted) && is_made_up_by_docker(name))))
+		name = noted;
+	else if (g_strcmp0(noted, name) != 0)
+		notes_set_host(remote->traffic->notes, name);
+	g_free(settings->client_id);
+	settings->client_id = g_strconcat(name, ".", settings->name, NULL);
+	remote->relay->client_id = settings->client_id;
+}
+
 static void
 send_connect(Remote *remote)
 {
@@ -616,6 +644,8 @@ on_open(void *data)
 	Remote *remote = ((End *) data)->remote;
 
 	set_stage(remote, STAGE_OPEN, ATTEMPT_MS);
+	if (remote->settings->has_host_id)
+		choose_host_name(remote);
 	send_connect(remote);
 }
 
@@ -698,19 +728,6 @@ begin_attempt(Remote *remote)
 
 /* ---- while it is connected ---- */
 
-static bool
-runs_here(const Remote *remote)
-{
-	VmqVerdict verdict = vmq_choose_node(remote->settings->name);
-
-	if (verdict == VMQ_ALLOW && remote->settings->has_host_id)
-		vmq_error_limited(3600000, "bridge",
-		                  "%s: set client_id: without it, each node of a cluster has a "
-		                  "session of its own at %s",
-		                  remote->settings->name, get_address(remote)->url);
-	return verdict != VMQ_DENY;
-}
-
 /* Returns NULL, or why the connections must be closed. */
 static const char *
 check_connection(Remote *remote)
@@ -727,7 +744,7 @@ on_timer(void *data)
 	Remote     *remote = data;
 	const char *why;
 
-	if (!runs_here(remote)) {
+	if (vmq_choose_node(remote->settings->name) == VMQ_DENY) {
 		leave_to_other_node(remote);
 	} else if (remote->stage < STAGE_LOCAL) {
 		if (remote->stage == STAGE_ELSEWHERE) { /* the other node has run it until now */
@@ -791,13 +808,6 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	remote->changed_ms = vmq_now_ms();
 	if (settings->password_doubt != NULL)
 		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
-	if (settings->has_host_id && !settings->is_clean &&
-	    g_regex_match_simple("^[0-9a-f]{12}$", g_get_host_name(), 0, 0))
-		vmq_warn("bridge",
-		         "%s: the client identifier has a host name that Docker seems to have made "
-		         "up, so a new container would not get the messages that wait at %s; write "
-		         "\"client_id: %s\" to keep this session, or give the container a hostname",
-		         settings->name, get_address(remote)->url, settings->client_id);
 	report_state(host, settings->name, "0");
 	if (vmq_choose_node(settings->name) != VMQ_DENY) /* a crash may have left "1" */
 		report_local_state(remote->traffic, false);

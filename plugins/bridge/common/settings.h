@@ -52,7 +52,7 @@ typedef struct {
 	uint16_t   keep_alive_s;
 	uint8_t    protocol;
 	bool       is_clean;    /* no session outlasts the connection */
-	bool       has_host_id; /* client_id begins with the name of this host */
+	bool       has_host_id; /* client_id begins with a host name, which remote.c chooses */
 } RemoteSettings;
 
 extern const VmqOption remote_options[];

@@ -23,12 +23,16 @@
 #define LOST      "lost"
 #define FILTERS   "subscribed"
 #define BY_NAME   NOTES_ROOT "filters/"
+#define HOSTS     NOTES_ROOT "host/"
+
+#define MAX_HOST_BYTES 255
 
 struct Notes {
 	VmqHost   *host;
 	GPtrArray *topics;
 	char      *name, *client_id;
 	char      *filters;     /* the topic of that note */
+	char      *host_name;   /* likewise */
 	char      *root;        /* "$bridge/ID" */
 	char      *former_root; /* the same with the former ID; NULL: the two are equal */
 	VmqStamp   lost;        /* of that note; 0: there is none */
@@ -55,6 +59,7 @@ notes_new(VmqHost *host, const RemoteSettings *settings)
 	notes->name = g_strdup(settings->name);
 	notes->client_id = g_strconcat(LOCAL_ID_PREFIX, settings->name, NULL);
 	notes->filters = g_strconcat(BY_NAME, settings->name, NULL);
+	notes->host_name = g_strconcat(HOSTS, settings->name, NULL);
 	notes->root = make_root(settings->route_checksum, settings->name);
 	if (!g_str_equal(settings->old_route_checksum, settings->route_checksum))
 		notes->former_root = make_root(settings->old_route_checksum, settings->name);
@@ -68,6 +73,7 @@ notes_free(Notes *notes)
 	g_free(notes->name);
 	g_free(notes->client_id);
 	g_free(notes->filters);
+	g_free(notes->host_name);
 	g_free(notes->root);
 	g_free(notes->former_root);
 	g_free(notes);
@@ -454,6 +460,24 @@ notes_set_filters(Notes *notes, VmqBytes payload)
 		write_own(notes, notes->filters, payload);
 }
 
+char *
+notes_get_host(const Notes *notes)
+{
+	g_autoptr(VmqMsg) note = unless_of_client(notes_look_up(notes->host_name));
+	VmqBytes name = note != NULL ? vmq_msg_get_payload(note) : (VmqBytes){0};
+
+	if (name.size == 0 || name.size > MAX_HOST_BYTES ||
+	    !g_utf8_validate_len((const char *) name.data, name.size, NULL))
+		return NULL;
+	return g_strndup((const char *) name.data, name.size);
+}
+
+void
+notes_set_host(Notes *notes, const char *host_name)
+{
+	write_own(notes, notes->host_name, vmq_bytes(host_name));
+}
+
 bool
 notes_are_safe(const Notes *notes)
 {
@@ -638,6 +662,12 @@ has_form_of_note(VmqBytes topic)
 	return begins_with(rest, PENDING) || begins_with(rest, LISTED) || begins_with(rest, OWN);
 }
 
+static bool
+equals(VmqBytes bytes, const char *text)
+{
+	return bytes.size == strlen(text) && begins_with(bytes, text);
+}
+
 void
 notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
 {
@@ -647,10 +677,12 @@ notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
 		const Notes *notes = all->pdata[i];
 
 		if (begins_with(topic, notes->root) || is_former_note(notes, msg) ||
-		    (begins_with(topic, notes->filters) && topic.size == strlen(notes->filters)))
+		    equals(topic, notes->filters) || equals(topic, notes->host_name))
 			return;
 	}
-	if (has_form_of_note(topic) ||
-	    (begins_with(topic, BY_NAME) && vmq_msg_get_client_id(msg) == NULL))
+
+	bool has_name = begins_with(topic, BY_NAME) || begins_with(topic, HOSTS);
+
+	if (has_form_of_note(topic) || (has_name && vmq_msg_get_client_id(msg) == NULL))
 		remove_note(host, msg);
 }

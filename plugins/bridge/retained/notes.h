@@ -13,6 +13,7 @@
  *				"subscribed" says that it was asked for all filters.
  *	$bridge/ID/own/ahead/KEY  It went out while older messages waited there for room. The payload is "1".
  *	$bridge/filters/NAME	See leftovers.h. It has the bridge's name instead of ID, so it outlasts other changes.
+ *	$bridge/host/NAME	The host name in the default client identifier. It outlasts them, too.
  *
  * Otherwise the payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not
  * fit what is stored means nothing. After a restart, a missing message alone does not count as cleared
@@ -114,6 +115,10 @@ void notes_set_own(Notes *notes, const char *name, VmqBytes payload); /* an empt
 /* The same two for the note about the filters. */
 VmqMsg *notes_get_filters(const Notes *notes);
 void    notes_set_filters(Notes *notes, VmqBytes payload);
+
+/* The same for the note about the host. The result is a copy; NULL: there is none. */
+char *notes_get_host(const Notes *notes);
+void  notes_set_host(Notes *notes, const char *host_name);
 
 /* Whether those that were set would survive a crash. A full disk is not waited for. */
 bool notes_are_safe(const Notes *notes);
