@@ -75,4 +75,19 @@ def a_purge_that_succeeds_during_a_failover_has_purged(nodes):
     take(find_session(nodes[1], "there"))
 
 
+@test
+@within(180)
+@config(on_disk=True, n=2, secured=False)
+def the_error_says_how_to_go_on_if_a_node_without_a_map_is_gone(nodes):
+    leave_session(nodes[1], "here", 2)
+    publish(nodes[1], b"purged")
+    nodes[2].stop()
+    for command in ("queue", "purge", "nobody"), ("kick", "--user", "ann"):
+        wait_until(lambda command=command: "in turn with --node" in vibemqctl(nodes[1], *command, status=1), 60)
+    nodes[1].client("phone", username="ann")
+    assert "phone" in vibemqctl(nodes[1], "kick", "--user", "ann", "--node", "node1")
+    vibemqctl(nodes[1], "queue", "purge", "here", "--node", "node1")
+    take(find_session(nodes[1], "here"))
+
+
 run(for_test)

@@ -100,8 +100,8 @@ put_problem(void *node, void *problem, void *data)
 
 	answer->node = node;
 	vmq_answer_error(answer,
-	                 "%s, so its sessions may have been missed; try again when "
-	                 "\"vibemqctl status\" shows a healthy cluster",
+	                 "%s, so its sessions may have been missed; try again later. If it is "
+	                 "gone for good, name each running node in turn with --node",
 	                 (const char *) problem);
 	vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 }
