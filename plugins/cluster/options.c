@@ -109,6 +109,16 @@ const VmqOption cluster_options[] = {
 };
 /* clang-format on */
 
+/* A number alone is a port, and a comma or space hints at a list: seeds_find_bad() refuses those. */
+static char *
+add_default_port(const char *seed)
+{
+	bool lacks_port = g_str_has_suffix(seed, "]") ||
+	                  (strpbrk(seed, ":, ") == NULL && seed[strspn(seed, "0123456789")] != '\0');
+
+	return g_strconcat(seed, lacks_port ? ":7946" : "", NULL);
+}
+
 char **
 check_read_seeds(const VmqConf *conf)
 {
@@ -116,7 +126,7 @@ check_read_seeds(const VmqConf *conf)
 	GPtrArray     *names = g_ptr_array_new();
 
 	for (unsigned i = 0; i < vmq_conf_length(list); i++)
-		g_ptr_array_add(names, g_strdup(vmq_conf_scalar(vmq_conf_at(list, i))));
+		g_ptr_array_add(names, add_default_port(vmq_conf_scalar(vmq_conf_at(list, i))));
 	g_ptr_array_add(names, NULL);
 	return (char **) g_ptr_array_free(names, FALSE);
 }

@@ -229,8 +229,10 @@ def an_invalid_file_of_roles_is_refused(broker):
 @test
 def cluster_addresses_that_cannot_work_are_refused(broker):
     for option, complaint in (
-            ("seeds: [node1]", 'v.yaml:5:12: seeds: "node1" is not a seed: write host:port, and several as a list: '
-                               "[node1:7946, node2:7946]"),
+            ("seeds: [7946]", 'v.yaml:5:12: seeds: "7946" is not a seed: write host:port, and several as a list: '
+                              "[node1:7946, node2:7946]"),
+            ("seeds: a,b", 'v.yaml:5:12: seeds: "a,b" is not a seed: write host:port, and several as a list: '
+                           "[node1:7946, node2:7946]"),
             ("seeds: a:1,b:2", 'v.yaml:5:12: seeds: "a:1,b:2" is not a seed: write host:port, and several as a list: '
                                "[node1:7946, node2:7946]"),
             ("gossip_addr: localhost:7946", 'v.yaml:5:18: gossip_addr: "localhost:7946" is not a numeric address: '
@@ -310,7 +312,7 @@ def an_address_in_use_fails_with_status_1(broker):
 def the_check_opens_addresses_and_looks_up_seeds(broker):
     status, output = broker.run("listeners: [{address: 192.0.2.1:1883, allow_anonymous: true}]\n", "--check-config")
     assert status == 1 and output.startswith("v.yaml:1:23: address: cannot listen on 192.0.2.1:1883: "), output
-    assert broker.run(LISTENER + CLUSTER + "seeds: [nowhere.invalid:7946]\n    secret_mode: none\n",
+    assert broker.run(LISTENER + CLUSTER + "seeds: [nowhere.invalid, 127.0.0.2, '[::1]']\n    secret_mode: none\n",
                       "--check-config")[0] == 0
     assert "v.yaml:5:12: seeds: nowhere.invalid:7946 does not resolve on this machine now" in broker.output, broker.output
 
