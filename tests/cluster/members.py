@@ -31,6 +31,29 @@ def a_node_whose_seeds_are_silent_serves_nobody_until_it_is_told_to_found_a_clus
     take(find_session(told, "c"), b"1")
 
 
+@test
+@within(180)
+@config(n=1, on_disk=True)
+def new_nodes_with_disks_found_no_cluster_without_a_broker_that_is_to_join(nodes):
+    old, *new = (nodes.add(seeds=[2, 3, 4], join_timeout="100ms") for _ in range(3))
+    old.options["enabled"] = False
+    leave_session(old.start(), "c", qos=2)
+    for node in new:
+        node.spawn()
+    for node in new:        # a node logs this only after ack_timeout, which is longer than join_timeout
+        wait_until(lambda node=node: node.logged("waits for an answer from its seeds"), 30, node.brief_log)
+    for node in new:
+        wait_until(lambda node=node: "from its seeds %s/udp:" % gossip_address(2) in node.status().get("hold_text", ""),
+                   30, node.brief_log)
+    old.stop()
+    assert not any(node.logged("listening on") for node in new)
+    old.options["enabled"] = True
+    old.spawn()
+    await_whole([old, *new])
+    publish(new[0].await_ready(), b"1")
+    take(find_session(old.await_ready(), "c"), b"1")
+
+
 @with_and_without_disks
 @within(180)
 @config(first={"takeover_after": "5s"})

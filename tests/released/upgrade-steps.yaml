@@ -77,4 +77,5 @@ Keep an edited vibemqd.yaml:
 Move your own topics out of $receipts:
 Count publishes in the audit log by their outcome:
 Wait for a reload in scripts:
+Start all seeds of a new cluster:
 Stop all nodes if they are older than 0.9.1:

@@ -80,6 +80,7 @@ def start(world, n_nodes, workers=1, **settings):
         node.settings.update(settings)
         if n_nodes == 1:
             del node.settings["plugins"][0]
+    world.plan_nodes(n_nodes)
     nodes = [world.add_node(prepare, workers=workers, has_disk=True) for _ in range(n_nodes)]
     await_ready(*nodes)
     if n_nodes > 2:
@@ -90,6 +91,7 @@ def start(world, n_nodes, workers=1, **settings):
 def start_with_test_journals(world):
     def prepare(node):
         node.settings["plugins"].append(tiny.section("journal", "journal", word=node.path))
+    world.plan_nodes(2)
     nodes = [world.add_node(prepare, workers=1, has_disk=False) for _ in range(2)]
     await_ready(*nodes)
     return nodes

@@ -43,6 +43,7 @@ def promises_hold_and_two_nodes_recover():
 
 
 def found(world, n_nodes=3, prepare=lambda node: None, **options):
+    world.plan_nodes(n_nodes)
     nodes = [world.add_node(prepare, workers=2, has_disk=True, **options) for _ in range(n_nodes)]
     assert world.run_until(lambda: all("broker: ready" in node.log() for node in nodes), PATIENCE)
     world.run(RECOVERY)

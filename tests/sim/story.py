@@ -34,6 +34,7 @@ class Story:
         self.has_disks = has_disks
         self.clients, self.publishers, self.requests = [], [], itertools.count()
         self.busy_until, self.is_over = 0, False
+        world.plan_nodes(n_nodes)
         for _ in range(n_nodes):
             self.add_node()
         self.expect(lambda: all("broker: ready" in node.log() for node in world.nodes), "the nodes are ready")

@@ -243,12 +243,15 @@ START_TEST(a_node_that_knows_a_forgotten_map_keeps_its_journal)
 }
 END_TEST
 
-START_TEST(wiped_nodes_found_a_second_cluster_and_the_first_one_keeps_its_copies)
+START_TEST(wiped_nodes_found_a_second_cluster_only_if_told_and_the_first_keeps_its_copies)
 {
 	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .n_replicas = 2});
 
 	sim_cut(sim, NODE(2), THREE, FOREVER);
 	sim_end(sim, NODE(0) | NODE(1), SIM_WIPE, SECONDS);
+	RUN(sim, 20 * SECONDS);
+	ck_assert_uint_eq(find_serving(sim), 0);
+	ck_assert(agent_found(sim_get_agent(sim, 0)));
 	RUN(sim, 20 * SECONDS);
 	ck_assert_uint_eq(find_serving(sim), NODE(0) | NODE(1));
 	sim_heal(sim);
@@ -652,7 +655,7 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           with_two_replicas_two_nodes_may_be_lost_at_once, a_whole_zone_may_be_lost,
           voters_without_disks_that_restart_together_find_their_map_again,
           a_node_that_knows_a_forgotten_map_keeps_its_journal,
-          wiped_nodes_found_a_second_cluster_and_the_first_one_keeps_its_copies,
+          wiped_nodes_found_a_second_cluster_only_if_told_and_the_first_keeps_its_copies,
           two_nodes_that_are_cut_both_go_on_and_nobody_fails_over,
           one_of_two_nodes_restarts_alone_again_and_again,
           a_disk_of_two_nodes_is_replaced_and_its_journal_continues_from_the_other_copy,

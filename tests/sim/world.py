@@ -103,7 +103,7 @@ class Node:
         self.expected_end = "stopping", 0   # the state in which it may end by itself, and its exit status
         cluster = {"name": "cluster", "node_id": self.name, "secret_file": world.secret,
                    "gossip_addr": address_of(host, GOSSIP_PORT), "peer_addr": address_of(host, PEER_PORT),
-                   "seeds": [address_of(seed, GOSSIP_PORT) for seed in (1, 2, 3)], **options}
+                   "seeds": [address_of(seed, GOSSIP_PORT) for seed in world.seed_hosts], **options}
         disk = {"name": "persist", "path": self.path, "file_size": "256KiB"}
         self.settings = {"workers": workers, "listeners": [{"address": address_of(host, CLIENT_PORT)}],
                          "control": {"path": self.path + ".sock"},
@@ -226,6 +226,7 @@ class World:
         self.random, self.now = random.Random(seed), 60000
         self.events, self.order = [], itertools.count()
         self.nodes, self.notes = [], []
+        self.seed_hosts = 1, 2, 3
         self.network = Network(self)
         self.folder = tempfile.mkdtemp(prefix="vibemq-")
         self.secret = os.path.join(self.folder, "secret")
@@ -237,6 +238,10 @@ class World:
             "LD_PRELOAD": ":".join(paths), "VMQ_PLUGIN_DIR": Daemon.plugin_dir, "G_SLICE": "always-malloc",
             "LOCKSTEP_STALL_MS": str(stall),
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ASAN_BOUNDS + ":verify_asan_link_order=0"}
+
+    def plan_nodes(self, n):
+        """Call it before a cluster of fewer than three is added, because nodes with disks wait for all their seeds."""
+        self.seed_hosts = self.seed_hosts[:n]
 
     def add_node(self, prepare=lambda node: None, **how):
         self.nodes.append(Node(self, len(self.nodes) + 1, **how))

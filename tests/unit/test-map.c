@@ -270,6 +270,10 @@ START_TEST(a_cluster_is_founded_when_all_seeds_have_answered_or_late_when_most_h
 	ck_assert_int_eq(founding_decide(&view), FOUNDING_WAITS_FOR_SEEDS);
 	view.is_late = true;
 	ck_assert_int_eq(founding_decide(&view), FOUNDING_NOW);
+	view.has_disk = true;
+	ck_assert_int_eq(founding_decide(&view), FOUNDING_WAITS_FOR_SEEDS);
+	view.has_mapless_seed = true;
+	ck_assert_int_eq(founding_decide(&view), FOUNDING_NOW);
 	view.n_answers = 1;
 	ck_assert_int_eq(founding_decide(&view), FOUNDING_WAITS_FOR_SEEDS);
 	view.n_answers = 3;

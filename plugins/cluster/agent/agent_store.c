@@ -357,11 +357,13 @@ look_around(const Agent *agent)
 	                      .n_addresses = agent->seeds->len,
 	                      .is_late =
 	                              roster->now_ms - agent->started_ms >= agent->join_timeout_ms,
+	                      .has_disk = agent->self.has_disk,
 	                      .is_lowest = true};
 
 	for (unsigned i = 0; i < agent->seeds->len; i++) {
 		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
 
+		view.has_mapless_seed |= seed->is_mapless;
 		view.n_answers += seed->is_mapless ||
 		                  roster_is_heard(roster, roster_find(roster, seed->process));
 	}

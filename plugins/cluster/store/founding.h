@@ -18,6 +18,8 @@ typedef struct {
 	unsigned n_answers;          /* of these addresses */
 	bool     is_late;            /* join_timeout has passed */
 	bool     is_cluster_known;   /* to any node that it hears */
+	bool     has_disk;           /* this node has persist */
+	bool     has_mapless_seed;   /* so a cluster runs already, and only lacks a map */
 	bool     is_lowest;          /* no node that it hears has a lower identity */
 } FoundingView;
 
