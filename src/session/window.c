@@ -124,9 +124,21 @@ vmq_sessions_share_ids(unsigned index, unsigned n)
 	own_ids = (index * size + 1) << 16 | (index + 1) * size;
 }
 
+/*
+ * Goes on at the same place in another part, and not at its start, so that a session that returns to
+ * a node does not get its recent identifiers again.
+ */
+static void
+enter_range(Window *window, IdRange range)
+{
+	window->last_id =
+		(uint16_t) (range.first - 1 + window->last_id % (range.last - range.first + 1));
+	window->has_wrapped = true; /* the leap can pass the first identifier in flight */
+}
+
 /* One of its identifiers is free. */
 static IdRange
-choose_range(const Window *window, uint8_t qos)
+choose_range(Window *window, uint8_t qos)
 {
 	if (qos < 2)
 		return ALL_IDS;
@@ -134,7 +146,11 @@ choose_range(const Window *window, uint8_t qos)
 	uint32_t both = own_ids;
 	IdRange  own = {(uint16_t) (both >> 16), (uint16_t) both};
 
-	return window->n_in_flight + own.first <= own.last ? own : ALL_IDS;
+	if (window->n_in_flight + own.first > own.last)
+		return ALL_IDS;
+	if (window->last_id + 1 < own.first || window->last_id > own.last)
+		enter_range(window, own);
+	return own;
 }
 
 static uint16_t

@@ -59,6 +59,23 @@ def received(client, n):
 
 
 @test
+def packet_identifiers_do_not_begin_anew_after_each_move(nodes):
+    """libmosquitto can hold an old message under an identifier that it has already completed."""
+    client = nodes[1].client("c", clean=False, properties=FOREVER)
+    client.subscribed("t", qos=2)
+    ids = []
+    for node in (nodes[2], nodes[1]) * 3:
+        client.disconnect()
+        client = returned(node)
+        node.client("source").published("t", b"x", 2)
+        packet = client.expect(p.PUBLISH)
+        ids.append(packet.id)
+        client.ack(p.PUBREC, packet.id)
+        client.ack(p.PUBCOMP, client.expect(p.PUBREL).id)
+    assert len(set(ids)) >= 5, ids      # two can be equal by chance
+
+
+@test
 def a_session_moves_with_its_client(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed(("a/+", 2), ("b", 1))

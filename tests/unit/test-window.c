@@ -309,7 +309,29 @@ START_TEST(identifiers_for_qos_2_are_free_and_from_the_share_of_the_node_while_t
 }
 END_TEST
 
+START_TEST(a_session_that_goes_from_node_to_node_gets_no_identifier_twice)
+{
+	g_autofree bool *was_given = g_new0(bool, UINT16_MAX + 1);
+	Window           window = {0};
+	unsigned         n_repeated = 0;
+
+	for (unsigned i = 0; i < 3000; i++) {
+		vmq_sessions_share_ids(i / 100 % 3, 3);
+
+		InFlight *flight = window_add(&window, delivery((uint8_t) (1 + i % 2)));
+
+		n_repeated += was_given[flight->packet_id];
+		was_given[flight->packet_id] = true;
+		window_complete(&window, flight);
+	}
+	vmq_sessions_share_ids(0, 1);
+	ck_assert_uint_eq(n_repeated, 0);
+	end(&window);
+}
+END_TEST
+
 UNIT_MAIN("window", identifiers_are_given_in_a_row_and_never_zero,
+          a_session_that_goes_from_node_to_node_gets_no_identifier_twice,
           identifiers_for_qos_2_are_free_and_from_the_share_of_the_node_while_that_has_room,
           only_identifiers_in_flight_are_found,
           after_pubrec_the_message_is_released_and_its_identifier_stays_in_use,

@@ -292,6 +292,18 @@ resume_sending(Session *session, const ImageSession *stored)
 		session_change_rare(session)->n_maybe_sent = stored->waiting.length;
 }
 
+/*
+ * Without a message in flight, a cluster does not know the last packet identifier. But libmosquitto
+ * keeps a second copy of a message with QoS 2 that was sent again, and later delivers that instead of
+ * the next message with the same identifier. So they must not begin with 1 after each move.
+ */
+static void
+avoid_recent_ids(Session *session)
+{
+	if (session->window.last_id == 0)
+		session->window.last_id = (uint16_t) (clock_wall_ms() % UINT16_MAX);
+}
+
 void
 load_messages(Session *session, const ImageSession *stored, Origin origin)
 {
@@ -306,6 +318,8 @@ load_messages(Session *session, const ImageSession *stored, Origin origin)
 	load_list(session, stored->in_flight.head, NULL, origin, &dedup);
 	if (origin == FROM_JOURNAL && !follow_exists())
 		resume_sending(session, stored);
+	else if (origin != FROM_BACKUP)
+		avoid_recent_ids(session);
 	load_list(session, stored->waiting.head, tail, origin, &dedup);
 	if (stored->segments.length > 0)
 		load_segments(session, stored, origin);
