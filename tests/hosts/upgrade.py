@@ -183,14 +183,14 @@ def roll(hosts, folder, await_progress, has_failover=True):
         await_progress()
 
 
-def upgrade_stops(host, await_progress, *remedies):
+def upgrade_stops(host, await_progress, *remedies, options=""):
     """The check in advance and the package name all remedies, and the old broker goes on serving."""
     process = main_process(host)
     for done in check_in_advance(host), host.attempt(APT % NEW):
         assert done.returncode != 0 and all(remedy in done.stdout for remedy in remedies), done.stdout
     assert 'keeps running. Fix the configuration, and run "dpkg --configure -a"' in done.stdout, done.stdout
     assert host.attempt("systemctl reload vibemqd").returncode != 0
-    host.run("for command in reload status clients bridges exports; do vibemqctl --node $HOSTNAME $command; done")
+    host.run(f"for command in reload status clients bridges exports; do vibemqctl {options} $command; done")
     await_progress()
     assert main_process(host) == process
 
@@ -247,7 +247,8 @@ def forgotten_steps_stop_the_upgrade_at_the_first_of_three_nodes_without_a_secre
     hosts = set_up(stack, 3, passwords=PASSWORD_FILE % ", acl: ", nodes=NODES % ", takeover_port: 0")
     with traffic(hosts, may_move=False) as await_progress:
         drain(hosts[0])
-        upgrade_stops(hosts[0], await_progress, "remove the key", '"takeover_port": remove', 'add "secret_file')
+        upgrade_stops(hosts[0], await_progress, "remove the key", '"takeover_port": remove', 'add "secret_file',
+                      options="--node node1")      # without a secret, commands reach no other node
         for mode in ", secret_mode: accept", ", secret_mode: send", "":
             configure(hosts, passwords=PASSWORD_FILE % "", nodes=NODES % (SECRET + mode))
             for host in hosts:

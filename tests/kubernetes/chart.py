@@ -23,6 +23,7 @@ from lib import cluster, coordinated
 from lib.control import ask
 from lib.daemon import BUILD
 from lib.exports import Exporter, Hook, Postgres, write_file
+from lib.mqtt import Closed
 from lib.secure import Websocket
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -534,7 +535,9 @@ def a_pod_reads_its_users_from_postgresql_with_the_password_of_a_secret(server):
     def logs_in():
         client = pod.open()
         client.connect("pump7", username="pump7", password="PASSWORD")
-        return client.receive(30).reason == 0
+        with contextlib.suppress(Closed):       # as when the database fails
+            return client.receive(30).reason == 0
+        return False
 
     def shown(page, pattern):
         with open(os.path.join(TOP, "docs", page), encoding="utf-8") as file:
