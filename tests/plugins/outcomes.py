@@ -14,7 +14,7 @@ from lib.outcomes import PLUGIN, Book
 from lib.pools import POOL, Worker, publish_jobs
 from lib.shelves import await_empty_shelf, counter, files, make_backlog, with_shelf
 from lib.tap import config, run, test, within
-from lib.wait import wait_until
+from lib.wait import in_less_than, wait_until, with_enough_time
 
 
 @contextlib.contextmanager
@@ -165,24 +165,27 @@ def without_the_plugin_dropped_segments_are_only_deleted(broker):
 
 
 @test
-@within(200)
+@within(400)
 def segments_that_expire_on_a_full_disk_make_room(broker):
-    broker.stop()
-    with mounted(broker, broker.folder, "96m") as disk:
-        broker.start()
-        leave(backend(broker))
-        Book(broker).leave()
-        source, noise = broker.client(timeout=60), random.Random(1)
-        for expiry in [{"message_expiry_interval": 15}] * 1000 + [{}] * 150:     # none in memory expires
-            source.published("jobs/a", noise.randbytes(20000), 1, properties=expiry)
-        n_files = len(list(disk.glob("segments/*")))
-        fill(disk)
-        states = ("state/%d" % i for i in itertools.count())
-        while not is_refused(broker, next(states), noise.randbytes(20000), retain=True):
-            pass
-        wait_until(lambda: len(list(disk.glob("segments/*"))) < n_files // 2 and not is_refused(broker, "jobs/b"), 90,
-                   "room")
+    def attempt(expiry_s):
         broker.stop()
+        with mounted(broker, broker.folder, "96m") as disk:
+            broker.start()
+            leave(backend(broker))
+            Book(broker).leave()
+            source, noise = broker.client(timeout=60), random.Random(1)
+            with in_less_than(expiry_s - 1):        # or this test may fill the new room
+                for expiry in [{"message_expiry_interval": expiry_s}] * 1000 + [{}] * 150:     # none in memory expires
+                    source.published("jobs/a", noise.randbytes(20000), 1, properties=expiry)
+                n_files = len(list(disk.glob("segments/*")))
+                fill(disk)
+                states = ("state/%d" % i for i in itertools.count())
+                while not is_refused(broker, next(states), noise.randbytes(20000), retain=True):
+                    pass
+            wait_until(lambda: len(list(disk.glob("segments/*"))) < n_files // 2 and not is_refused(broker, "jobs/b"),
+                       expiry_s + 75, "room")
+            broker.stop()
+    with_enough_time(attempt, 15, 60, 180)
 
 
 @test
