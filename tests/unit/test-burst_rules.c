@@ -387,18 +387,23 @@ require_no_loss(const char *rule, uint8_t qos)
 }
 
 static void
+run_seed(unsigned seed, void (*play)(void), void (*check)(void), bool may_have_limits)
+{
+	begin_run(seed, may_have_limits);
+	play();
+	read_the_rest();
+	check_counters();
+	if (check != NULL)
+		check();
+	teardown();
+	g_rand_free(world.rand);
+}
+
+static void
 run(void (*play)(void), void (*check)(void), bool may_have_limits)
 {
-	for (unsigned i = 0; i < unit_rounds(ROUNDS); i++) {
-		begin_run(unit_seed() + i, may_have_limits);
-		play();
-		read_the_rest();
-		check_counters();
-		if (check != NULL)
-			check();
-		teardown();
-		g_rand_free(world.rand);
-	}
+	for (unsigned i = 0; i < unit_rounds(ROUNDS); i++)
+		run_seed(unit_seed() + i, play, check, may_have_limits);
 }
 
 /* ---- rule 1 ---- */
@@ -537,6 +542,9 @@ check_streams(void)
 START_TEST(a_stream_that_is_too_fast_never_loses_everything_for_long)
 {
 	run(play_streams, check_streams, true);
+
+	/* With max_unsent_bytes, a reconnect puts a stream with QoS 0 into a member's queue. */
+	run_seed(1294636436, play_streams, check_streams, true);
 }
 END_TEST
 

@@ -587,15 +587,18 @@ burst_defer_retained(Session *session, const Delivery *delivery)
 
 /*
  * New messages with QoS 0 are queued as long as one is, so a stream would never leave the queue. With
- * limits.queue_qos0, only a queued message outlasts the connection.
+ * limits.queue_qos0, only a queued message outlasts the connection. If limits.max_unsent_bytes is set,
+ * leaving means being dropped; that is only right for a member, which takes no jobs while it has a backlog.
  */
 bool
 burst_wants_queued(const Session *session, const Delivery *next)
 {
-	return session->has_deferred ||
-	       (core_limits()->is_unsent_default && !core_limits()->queue_qos0 &&
-	        (session->rare->burst->covered.length > 0 ||
-	         has_room(session, false, delivery_bytes(next))));
+	if (session->has_deferred || core_limits()->queue_qos0)
+		return session->has_deferred;
+	if (!core_limits()->is_unsent_default)
+		return session->is_member && !next->is_shared;
+	return session->rare->burst->covered.length > 0 ||
+	       has_room(session, false, delivery_bytes(next));
 }
 
 void
