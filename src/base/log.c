@@ -283,30 +283,54 @@ write_json(char *line, size_t room, VmqLogLevel level, const char *area, const c
 	return size;
 }
 
-/* Writes a line with this message, and returns whether all of it was written. */
-static bool
-write_message(VmqLogLevel level, const char *area, const char *text)
+/* What the lines of one call have in common. */
+static size_t
+write_head(char *head, VmqLogLevel level, const char *area, bool as_json)
 {
-	char line[JSON_MAX_BYTES];
-	int  size = write_start(line, sizeof(line), level);
+	int size = write_start(head, LINE_MAX_BYTES, level);
 
-	if (atomic_load_explicit(&is_json, memory_order_relaxed)) {
-		size += write_json(line + size, sizeof(line) - (size_t) size - 1, level, area,
-		                   text);
-	} else {
-		size += process_name == NULL ? snprintf(line + size, LINE_MAX_BYTES - (size_t) size,
-		                                        "%s: %s", area, text)
-		                             : snprintf(line + size, LINE_MAX_BYTES - (size_t) size,
-		                                        "%s: [%s] %s", area, process_name, text);
-		size = MIN(size, LINE_MAX_BYTES - 1);
+	if (!as_json)
+		size += process_name == NULL ? snprintf(head + size, LINE_MAX_BYTES - (size_t) size,
+		                                        "%s: ", area)
+		                             : snprintf(head + size, LINE_MAX_BYTES - (size_t) size,
+		                                        "%s: [%s] ", area, process_name);
+	return (size_t) MIN(size, LINE_MAX_BYTES - 1);
+}
+
+/* Writes a line for each message, as many at once as a pipe takes whole. Returns how many were not written. */
+static unsigned
+write_messages(VmqLogLevel level, const char *area, char *const *texts, unsigned n)
+{
+	bool     as_json = atomic_load_explicit(&is_json, memory_order_relaxed);
+	char     head[LINE_MAX_BYTES], lines[2 * JSON_MAX_BYTES];
+	size_t   head_size = write_head(head, level, area, as_json), held = 0;
+	unsigned n_written = 0;
+	int      callers_errno = errno;
+
+	for (unsigned i = 0, first = 0; i < n; i++) {
+		char  *line = memcpy(lines + held, head, head_size);
+		size_t size = head_size;
+
+		if (as_json) {
+			size += (size_t) write_json(line + size, JSON_MAX_BYTES - size - 1, level,
+			                            area, texts[i]);
+		} else {
+			size += strnlen(texts[i], LINE_MAX_BYTES - 1 - size);
+			memcpy(line + head_size, texts[i], size - head_size);
+		}
+		line[size++] = '\n';
+		if (held + size > JSON_MAX_BYTES) {
+			n_written += write_now(lines, held) ? i - first : 0;
+			memmove(lines, line, size);
+			held = 0;
+			first = i;
+		}
+		held += size;
+		if (i + 1 == n && write_now(lines, held))
+			n_written += n - first;
 	}
-	line[size++] = '\n';
-
-	int  callers_errno = errno;
-	bool is_written = write_now(line, (size_t) size);
-
 	errno = callers_errno;
-	return is_written;
+	return n - n_written;
 }
 
 static bool
@@ -316,7 +340,7 @@ write_lost(unsigned n)
 
 	snprintf(text, sizeof(text),
 	         "%u lines of the log were lost, because it was not read fast enough", n);
-	return write_message(VMQ_LOG_WARN, "log", text);
+	return write_messages(VMQ_LOG_WARN, "log", &(char *){text}, 1) == 0;
 }
 
 static bool
@@ -326,9 +350,8 @@ is_wanted(VmqLogLevel level)
 	       (int) level <= atomic_load_explicit(&threshold, memory_order_relaxed);
 }
 
-/* Adds, if n_suppressed is not 0, how many such lines were not written. An advised command stays last. */
-static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
-                                           unsigned n_suppressed, const char *format, va_list args)
+static void
+write_texts(VmqLogLevel level, const char *area, char *const *texts, unsigned n)
 {
 	if (level != VMQ_LOG_DEBUG && (int) level >= quiet_level) {
 		if (!vmq_log_wants_debug(area))
@@ -336,21 +359,38 @@ static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
 		level = VMQ_LOG_DEBUG;
 	}
 
+	unsigned n_lost_before = atomic_exchange(&n_lost, 0);
+
+	for (unsigned i = 0; i < n; i++)
+		replace_controls(texts[i]);
+	if (n_lost_before > 0 && !write_lost(n_lost_before))
+		atomic_fetch_add(&n_lost, n_lost_before + n);
+	else
+		atomic_fetch_add(&n_lost, write_messages(level, area, texts, n));
+}
+
+void
+log_lines(const char *area, char *const *texts, unsigned n)
+{
+	if (is_wanted(VMQ_LOG_INFO))
+		write_texts(VMQ_LOG_INFO, area, texts, n);
+}
+
+/* Adds, if n_suppressed is not 0, how many such lines were not written. An advised command stays last. */
+static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
+                                           unsigned n_suppressed, const char *format, va_list args)
+{
 	char             text[LINE_MAX_BYTES];
 	g_autofree char *message = print_message(format, args);
 	size_t           length = g_strlcpy(text, message, sizeof(text));
 	const char      *command = strstr(message, ": vibemqctl ");
-	size_t size = MIN(command != NULL ? (size_t) (command - message) : length, sizeof(text) - 1);
-	unsigned         n_lost_before = atomic_exchange(&n_lost, 0);
+	size_t           size =
+		MIN(command != NULL ? (size_t) (command - message) : length, sizeof(text) - 1);
 
 	if (n_suppressed > 0)
 		snprintf(text + size, sizeof(text) - size, " (%u more since the last such line)%s",
 		         n_suppressed, message + size);
-	replace_controls(text);
-	if (n_lost_before > 0 && !write_lost(n_lost_before))
-		atomic_fetch_add(&n_lost, n_lost_before + 1);
-	else if (!write_message(level, area, text))
-		atomic_fetch_add(&n_lost, 1);
+	write_texts(level, area, &(char *){text}, 1);
 }
 
 static _Thread_local GPtrArray *recorded_warnings;

@@ -40,5 +40,8 @@ typedef struct {
  */
 void log_burst(LogBurst *burst, const char *area, const char *format, ...) G_GNUC_PRINTF(3, 4);
 
+/* Writes a line at the level info for each text, with few system calls. It replaces their control characters. */
+void log_lines(const char *area, char *const *texts, unsigned n);
+
 /* The areas whose debug lines are written: "conn,gossip*", for example. NULL: none. */
 void log_set_debug(const char *globs);

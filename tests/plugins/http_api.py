@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """http_api.py - the routes below /api/v1 at one node"""
 import base64
+import contextlib
 import json
 import os
 import pathlib
@@ -315,6 +316,24 @@ def a_publish_leaves_one_line_in_the_audit_log_with_its_outcome(broker):
         'bulk-publish --messages (not logged): refused: '
         '"messages[1]: nothing was published: only the broker publishes below $SYS"',
         "publish: refused: qos: this must be a whole number from 0 to 2"]
+
+
+@test
+def each_of_many_simultaneous_publishes_is_in_the_log_when_it_is_answered(broker):
+    host, port = broker.logged(r"http: .*http://([\d.]+):(\d+)").groups()
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_connection((host, int(port)), 60 * PATIENCE)) for _ in range(90)]
+        for n in range(2):      # in the second round, the broker has accepted all and reads them at once
+            broker.signal(signal.SIGSTOP)
+            for i, one in enumerate(sockets):
+                body = b'{"topic": "t/%d/%d"}' % (n, i)
+                one.sendall(HEAD + b"Content-Length: %d\r\n\r\n" % len(body) + body)
+            broker.signal(signal.SIGCONT)
+            for i, one in enumerate(sockets):
+                assert one.recv(4096).startswith(b"HTTP/1.1 200")
+                with open(broker.log_path, encoding="utf-8") as log:
+                    assert log.read().count('publish --topic "t/%d/%d": done\n' % (n, i)) == 1
+    assert sum(line["count"] for line in ask(broker, "timeline") if line.get("kind") == "change") == 180
 
 
 @test

@@ -273,12 +273,46 @@ START_TEST(a_line_can_be_a_json_object)
 }
 END_TEST
 
-UNIT_MAIN("log", a_line_has_its_time_its_level_and_its_area,
-          under_systemd_a_line_has_a_priority_instead, lines_below_the_level_are_not_written,
-          debug_lines_are_chosen_by_area, control_characters_are_replaced,
-          a_client_cannot_imitate_fields, a_client_cannot_push_fields_out_of_a_line,
-          a_long_line_is_cut_and_ends_with_a_line_feed, a_full_pipe_loses_lines_and_counts_them,
-          a_full_socket_loses_lines_and_counts_them,
+START_TEST(many_lines_at_once_are_written_like_single_ones)
+{
+	g_autoptr(GPtrArray) texts = g_ptr_array_new_with_free_func(g_free);
+
+	for (unsigned i = 0; i < 60; i++)
+		g_ptr_array_add(texts,
+		                g_strdup_printf("%u\n%*s.", i, i == 30 ? 3000 : (int) i * 9, ""));
+	for (int is_json = 0; is_json < 2; is_json++) {
+		g_autoptr(GRegex) time = g_regex_new("\"time\":\"[^\"]*", 0, 0, NULL);
+
+		log_set_json(is_json);
+		begin();
+		for (unsigned i = 0; i < texts->len; i++)
+			vmq_info("a", "%s", (const char *) texts->pdata[i]);
+
+		g_autofree char *single = g_regex_replace(time, end(), -1, 0, "", 0, NULL);
+
+		begin();
+		log_lines("a", (char **) texts->pdata, texts->len);
+
+		g_autofree char *together = g_regex_replace(time, end(), -1, 0, "", 0, NULL);
+
+		/* Of the longest line, JSON has room for more than a formatted message keeps. */
+		g_auto(GStrv) wanted = g_strsplit(single, "\n", -1);
+		g_auto(GStrv) got = g_strsplit(together, "\n", -1);
+
+		ck_assert_uint_eq(g_strv_length(got), texts->len + 1);
+		for (unsigned i = 0; i < texts->len; i++)
+			ck_assert((is_json && i == 30) || g_str_equal(got[i], wanted[i]));
+	}
+	log_set_json(false);
+}
+END_TEST
+
+UNIT_MAIN("log", many_lines_at_once_are_written_like_single_ones,
+          a_line_has_its_time_its_level_and_its_area, under_systemd_a_line_has_a_priority_instead,
+          lines_below_the_level_are_not_written, debug_lines_are_chosen_by_area,
+          control_characters_are_replaced, a_client_cannot_imitate_fields,
+          a_client_cannot_push_fields_out_of_a_line, a_long_line_is_cut_and_ends_with_a_line_feed,
+          a_full_pipe_loses_lines_and_counts_them, a_full_socket_loses_lines_and_counts_them,
           a_rate_limit_allows_one_line_and_counts_the_others,
           a_line_has_the_number_of_suppressed_lines,
           a_burst_is_written_and_then_one_line_in_each_interval, a_line_can_be_a_json_object)

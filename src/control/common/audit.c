@@ -2,6 +2,9 @@
 /* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
 #include "control/common/audit.h"
 
+#include "base/log.h"
+#include "run/worker.h"
+
 #include <internal/control.h>
 #include <internal/json_tree.h>
 #include <internal/timeline.h>
@@ -11,8 +14,12 @@
 #define VALUE_BYTES 120
 
 struct Audit {
-	GString *line;       /* who, and the command */
-	char    *subject;    /* for the timeline */
+	GString    *line; /* who, and the command */
+	const char *command;
+
+	/* The part of `line` that names the operator in the timeline. */
+	size_t name_start, name_size;
+
 	bool     is_step;    /* of an import or a restore, which have too many for the log */
 	bool     is_part;    /* of a restore, which has its own event in the timeline */
 	bool     is_whole;   /* a backup or a restore, with all its steps */
@@ -31,23 +38,42 @@ static const char *const public_kinds[] = {
 /* "request" is not among them, because its outcome can take minutes. */
 static const char *const publish_commands[] = {"publish", "bulk-publish", NULL};
 
+static bool
+is_listed(const char *const *words, const char *word)
+{
+	for (; *words != NULL; words++)
+		if (**words == *word && g_str_equal(*words, word))
+			return true;
+	return false;
+}
+
+static bool
+is_plain(char c)
+{
+	return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '=';
+}
+
 /* In quotes and in ASCII, so that no value can imitate other arguments, fields or lines. */
 static void
 add_text(GString *line, const char *value)
 {
-	g_autofree char *start = g_strndup(value, strnlen(value, VALUE_BYTES));
-	g_autofree char *escaped = g_strescape(start, NULL);
+	const char *end = value + strnlen(value, VALUE_BYTES);
 
 	g_string_append(line, " \"");
-	for (const char *at = escaped; *at != '\0';) {
-		size_t n = strcspn(at, "=");
+	for (const char *at = value; at < end; at++) {
+		const char *start = at;
 
-		g_string_append_len(line, at, (gssize) n);
-		at += n;
-		for (; *at == '='; at++)
-			g_string_append(line, "\\075");
+		while (at < end && is_plain(*at))
+			at++;
+		g_string_append_len(line, start, at - start);
+		if (at == end)
+			break;
+
+		g_autofree char *escaped = g_strescape((char[]){*at, '\0'}, NULL);
+
+		g_string_append(line, *at == '=' ? "\\075" : escaped);
 	}
-	g_string_append(line, value[strlen(start)] != '\0' ? "\"..." : "\"");
+	g_string_append(line, *end != '\0' ? "\"..." : "\"");
 }
 
 static void
@@ -57,13 +83,48 @@ add_argument(GString *line, const char *name)
 }
 
 /* Each command of a script has another process ("pid=1,uid=0") or port ("name at address"). */
-static char *
-name_series(const char *who, const char *command)
+static Audit *
+create(const char *who, const char *command)
 {
-	const char      *address = g_strrstr(who, " at "), *user = strstr(who, "uid=");
-	g_autofree char *name = address != NULL ? g_strndup(who, (size_t) (address - who)) : NULL;
+	const char *address = g_strrstr(who, " at ");
+	const char *user = address == NULL ? strstr(who, "uid=") : NULL;
+	size_t      start = user != NULL ? (size_t) (user - who) : 0;
+	Audit      *audit = g_new(Audit, 1);
 
-	return g_strconcat(command, " by ", name != NULL ? name : user != NULL ? user : who, NULL);
+	*audit = (Audit){.line = g_string_append(g_string_sized_new(255), who),
+	                 .command = command,
+	                 .name_start = start,
+	                 .name_size =
+	                         address != NULL ? (size_t) (address - who) : strlen(who + start)};
+	g_string_append(g_string_append(audit->line, ": "), command);
+	return audit;
+}
+
+static void
+destroy(Audit *audit)
+{
+	if (audit->error != NULL)
+		g_string_free(audit->error, TRUE);
+	g_string_free(audit->line, TRUE);
+	g_free(audit);
+}
+
+static bool
+is_same_series(const Audit *a, const Audit *b)
+{
+	return a->command == b->command && a->name_size == b->name_size &&
+	       memcmp(a->line->str + a->name_start, b->line->str + b->name_start, a->name_size) ==
+	               0;
+}
+
+static void
+add_to_timeline(const Audit *audit, VmqLogLevel level, unsigned count)
+{
+	g_autofree char *subject =
+		g_strdup_printf("%s by %.*s", audit->command, (int) audit->name_size,
+	                        audit->line->str + audit->name_start);
+
+	vmq_timeline_add(VMQ_EVENT_CHANGE, level, subject, count, "%s", audit->line->str);
 }
 
 /* Returns "backup" or "restore" if the request reads or loads data for one, or else NULL. */
@@ -91,9 +152,9 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	if (is_step && is_check)
 		return NULL;
 
-	GString *line = g_string_sized_new(255);
+	Audit   *audit = create(who, command->name);
+	GString *line = audit->line;
 
-	g_string_append(g_string_append(g_string_append(line, who), ": "), command->name);
 	if (request->node != NULL) {
 		add_argument(line, "node");
 		add_text(line, request->node);
@@ -104,19 +165,17 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 		if (value == NULL || is_step)
 			continue;
 		add_argument(line, at->name);
-		if (at->value != NULL && g_strv_contains(public_kinds, at->value))
+		if (at->value != NULL && is_listed(public_kinds, at->value))
 			add_text(line, value);
 		else if (at->value != NULL)
 			g_string_append(line, " (not logged)");
 	}
-	return g_memdup2(&(Audit){.line = line,
-	                          .subject = name_series(who, command->name),
-	                          .is_step = is_step,
-	                          .is_part = name_whole(request) != NULL,
-	                          .is_check = is_check,
-	                          .is_publish = g_strv_contains(publish_commands, command->name),
-	                          .has_right = has_right},
-	                 sizeof(Audit));
+	audit->is_step = is_step;
+	audit->is_part = name_whole(request) != NULL;
+	audit->is_check = is_check;
+	audit->is_publish = is_listed(publish_commands, command->name);
+	audit->has_right = has_right;
+	return audit;
 }
 
 void
@@ -128,13 +187,8 @@ audit_note_step(Audit **audit, const char *who, const VmqRequest *request)
 	const char *whole = name_whole(request);
 
 	if (*audit == NULL && whole != NULL) {
-		*audit = g_new(Audit, 1);
-		**audit = (Audit){.line = g_string_new(NULL),
-		                  .subject = name_series(who, whole),
-		                  .is_whole = true,
-		                  .has_right = true,
-		                  .has_effect = true};
-		g_string_printf((*audit)->line, "%s: %s", who, whole);
+		*audit = create(who, whole);
+		(*audit)->is_whole = (*audit)->has_right = (*audit)->has_effect = true;
 		audit_begin(*audit);
 	} else if (*audit != NULL && g_str_equal(request->command->command->name, "audit-end")) {
 		const char *error = vmq_request_get(request, "error");
@@ -167,11 +221,53 @@ const VmqCommand audit_commands[] = {
 	{.name = NULL},
 };
 
+/* ---- successful publishes ---- */
+
+/*
+ * A busy API completes many in a turn. They are logged together, before the answers are sent, and
+ * before any other line of the audit. They are of one series, and so one event in the timeline.
+ */
+static struct {
+	Audit   *audits[64];
+	unsigned n;
+	TurnTask task;
+} published;
+
+static void
+log_published(G_GNUC_UNUSED TurnTask *task)
+{
+	char *lines[G_N_ELEMENTS(published.audits)];
+
+	if (published.n == 0)
+		return;
+	for (unsigned i = 0; i < published.n; i++)
+		lines[i] = published.audits[i]->line->str;
+	add_to_timeline(published.audits[published.n - 1], VMQ_LOG_INFO, published.n);
+	log_lines("audit", lines, published.n);
+	while (published.n > 0)
+		destroy(published.audits[--published.n]);
+}
+
+static void
+add_published(Audit *audit)
+{
+	if (published.n == G_N_ELEMENTS(published.audits) ||
+	    (published.n > 0 && !is_same_series(published.audits[0], audit)))
+		log_published(NULL);
+	published.audits[published.n++] = audit;
+	published.task.run = log_published;
+	worker_at_turn_end(worker_here(), TURN_POST, &published.task);
+}
+
+/* ---- other commands, and outcomes ---- */
+
 void
 audit_begin(const Audit *audit)
 {
-	if (audit != NULL && !audit->is_step && !audit->is_check && !audit->is_publish)
-		vmq_info("audit", "%s: asked", audit->line->str);
+	if (audit == NULL || audit->is_step || audit->is_check || audit->is_publish)
+		return;
+	log_published(NULL);
+	vmq_info("audit", "%s: asked", audit->line->str);
 }
 
 static GString *
@@ -226,20 +322,21 @@ audit_end(Audit *audit, bool is_complete)
 		                       : audit->has_effect ? "failed in part"
 		                                           : "refused",
 		                       audit->error->str);
+	if (audit->is_publish && is_complete && audit->error == NULL) {
+		add_published(audit);
+		return;
+	}
+	log_published(NULL);
 	if (audit->has_right && !audit->is_check && !audit->is_part &&
 	    (audit->has_effect || !is_complete))
-		vmq_timeline_add(VMQ_EVENT_CHANGE,
-		                 is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
-		                 audit->subject, 1, "%s", audit->line->str);
+		add_to_timeline(audit,
+		                is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
+		                1);
 	if (audit->is_step || (audit->is_check && audit->error == NULL))
 		vmq_debug("audit", "%s", audit->line->str);
 	else if (audit->has_right)
 		vmq_info("audit", "%s", audit->line->str);
 	else
 		vmq_info_limited(1000, "audit", "%s", audit->line->str);
-	if (audit->error != NULL)
-		g_string_free(audit->error, TRUE);
-	g_string_free(audit->line, TRUE);
-	g_free(audit->subject);
-	g_free(audit);
+	destroy(audit);
 }

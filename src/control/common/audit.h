@@ -5,7 +5,8 @@
  * The line "asked" is logged before the command runs, so that a crash cannot hide the request. A
  * second line says "done", "refused" (by all nodes), "failed in part" or "cancelled". Unless the
  * command was refused, the second line is also added to the node's timeline of events.
- * The commands publish and bulk-publish have only the second line.
+ * The commands publish and bulk-publish have only the second line, and if they succeed, it is
+ * written at the end of the turn.
  *
  * A backup or a restore consists of many internal commands on one connection to the control socket.
  * That connection has one audit record for all of them; see audit_note_step().
