@@ -12,14 +12,27 @@ typedef struct {
 	unsigned    index;
 } Step;
 
+/* What an object may have. */
+typedef struct {
+	const VmqCommand *command;
+	Where             where;
+	GPtrArray        *arguments; /* see schema_list_members() */
+} Members;
+
+static Members
+list_members(const VmqCommand *command, Where where)
+{
+	return (Members){command, where, schema_list_members(command, where)};
+}
+
 typedef struct {
 	VmqHost *host;
 	Step     place[4]; /* the longest is such as messages[2].user_properties[0] */
 	size_t   depth;
 	char    *why;
 
-	/* What all messages of a batch share; NULL before the first one. */
-	GArray  *message_members;
+	/* What all messages of a batch share; zeros before the first one. */
+	Members  message_members;
 	GString *message_value;
 } Reader;
 
@@ -133,7 +146,7 @@ read_pairs(Reader *reader, const JsonItem *item, GString *out)
 	return true;
 }
 
-static bool read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
+static bool read_members(Reader *reader, const Members *members, const JsonItem *given,
                          GString *out);
 
 static bool
@@ -141,13 +154,13 @@ read_message(Reader *reader, const JsonItem *item, GString *out)
 {
 	if (item->type != ITEM_OBJECT)
 		return fail(reader, "this must be an object");
-	if (reader->message_members == NULL) {
+	if (reader->message_value == NULL) {
 		reader->message_members =
-			schema_list_members(schema_find_command(reader->host, "publish"), IN_BATCH);
+			list_members(schema_find_command(reader->host, "publish"), IN_BATCH);
 		reader->message_value = g_string_new(NULL);
 	}
 	g_string_append_c(out, '{');
-	if (!read_members(reader, reader->message_members, IN_BATCH, item, out))
+	if (!read_members(reader, &reader->message_members, item, out))
 		return false;
 	g_string_append_c(out, '}');
 	return true;
@@ -204,26 +217,29 @@ convert(JsonItem *item, Kind kind)
 	}
 }
 
-static const Member *
-find_member(const GArray *members, const char *name)
+static const VmqArgument *
+find_member(const Members *members, const char *name)
 {
-	for (unsigned i = 0; i < members->len; i++)
-		if (g_str_equal(g_array_index(members, Member, i).argument->name, name))
-			return &g_array_index(members, Member, i);
+	for (unsigned i = 0; i < members->arguments->len; i++) {
+		const VmqArgument *argument = members->arguments->pdata[i];
+
+		if (*argument->name == *name && g_str_equal(argument->name, name))
+			return argument;
+	}
 	return NULL;
 }
 
 static bool
-refuse_name(Reader *reader, const GArray *members, Where where, const char *name)
+refuse_name(Reader *reader, const Members *members, const char *name)
 {
 	g_autoptr(GString) list = g_string_new(NULL);
 
-	for (unsigned i = 0; i < members->len; i++)
+	for (unsigned i = 0; i < members->arguments->len; i++)
 		g_string_append_printf(list, "%s%s", i > 0 ? ", " : "",
-		                       g_array_index(members, Member, i).argument->name);
+		                       ((const VmqArgument *) members->arguments->pdata[i])->name);
 	go_to(reader, reader->depth, (Step){.name = name});
 	return fail(reader, "there is no such %s; there are: %s",
-	            where == IN_QUERY ? "parameter with GET" : "member", list->str);
+	            members->where == IN_QUERY ? "parameter with GET" : "member", list->str);
 }
 
 /* A message of a batch is JSON within the text of the member messages. */
@@ -250,26 +266,28 @@ put_in_request(Reader *reader, const Member *member, const JsonItem *item, GStri
 }
 
 static bool
-read_members(Reader *reader, const GArray *members, Where where, const JsonItem *given,
-             GString *out)
+read_members(Reader *reader, const Members *members, const JsonItem *given, GString *out)
 {
 	size_t parent = reader->depth;
 
 	FOR_EACH_ITEM (item, given) {
 		if (find_member(members, item->name) == NULL)
-			return refuse_name(reader, members, where, item->name);
+			return refuse_name(reader, members, item->name);
 	}
-	for (unsigned i = 0; i < members->len; i++) {
-		const Member   *member = &g_array_index(members, Member, i);
-		const JsonItem *item = json_item_find(given, member->argument->name);
+	for (unsigned i = 0; i < members->arguments->len; i++) {
+		const VmqArgument *argument = members->arguments->pdata[i];
+		const JsonItem    *item = json_item_find(given, argument->name);
 
-		if (item == NULL && !member->argument->is_required)
+		if (item == NULL && !argument->is_required)
 			continue;
-		go_to(reader, parent, (Step){.name = member->argument->name});
+		go_to(reader, parent, (Step){.name = argument->name});
 		if (item == NULL)
-			return fail(reader, "this is required: %s", member->argument->help);
-		if (!(where == IN_BATCH ? put_in_message : put_in_request)(reader, member, item,
-		                                                           out))
+			return fail(reader, "this is required: %s", argument->help);
+
+		Member member = schema_describe(members->command, argument, members->where);
+
+		if (members->where == IN_BATCH ? !put_in_message(reader, &member, item, out)
+		                               : !put_in_request(reader, &member, item, out))
 			return false;
 	}
 	return true;
@@ -278,23 +296,24 @@ read_members(Reader *reader, const GArray *members, Where where, const JsonItem 
 GString *
 arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given, char **why)
 {
-	g_autoptr(GArray) members = schema_list_members(command, where);
+	Members members = list_members(command, where);
 	g_autoptr(GString) request = g_string_sized_new(511);
 	Reader reader = {.host = host};
 
 	for (unsigned i = 1; where == IN_QUERY && i <= given->length; i++) {
-		const Member *member = find_member(members, given[i].name);
+		const VmqArgument *argument = find_member(&members, given[i].name);
 
-		if (member != NULL)
-			convert(&given[i], member->kind);
+		if (argument != NULL)
+			convert(&given[i], schema_describe(command, argument, where).kind);
 	}
 	g_string_append_len(request, "command", sizeof("command"));
 	g_string_append_c(g_string_append(request, command->name), '\0');
 
-	bool is_read = read_members(&reader, members, where, given, request);
+	bool is_read = read_members(&reader, &members, given, request);
 
-	if (reader.message_members != NULL) {
-		g_array_unref(reader.message_members);
+	g_ptr_array_unref(members.arguments);
+	if (reader.message_value != NULL) {
+		g_ptr_array_unref(reader.message_members.arguments);
 		g_string_free(reader.message_value, TRUE);
 	}
 	if (!is_read)

@@ -366,9 +366,12 @@ find_route(Asked *asked)
 	VmqBytes target = asked->request->target;
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(routes); i++) {
-		size_t size = strlen(routes[i].path);
+		const char *path = routes[i].path;
+		size_t      size = 0;
 
-		if (target.size < size || memcmp(target.data, routes[i].path, size) != 0)
+		while (path[size] != '\0' && size < target.size && target.data[size] == path[size])
+			size++;
+		if (path[size] != '\0')
 			continue;
 		asked->rest = (VmqBytes){target.data + size, target.size - size};
 		if (routes[i].is_folder || asked->rest.size == 0 || asked->rest.data[0] == '?')

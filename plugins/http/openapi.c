@@ -136,17 +136,17 @@ put_schema(GString *out, const Member *member)
 static bool
 put_object(GString *out, const VmqCommand *command, Where where)
 {
-	g_autoptr(GArray) members = schema_list_members(command, where);
+	g_autoptr(GPtrArray) members = schema_list_members(command, where);
 	g_autoptr(GString) required = g_string_new(NULL);
 
 	put(out, "{'type':'object','additionalProperties':false,'properties':{");
 	for (unsigned i = 0; i < members->len; i++) {
-		const Member *member = &g_array_index(members, Member, i);
+		Member member = schema_describe(command, members->pdata[i], where);
 
-		strict_put_name(out, member->argument->name);
-		put_schema(out, member);
-		if (member->argument->is_required)
-			strict_quote(g_string_append(required, ","), member->argument->name);
+		strict_put_name(out, member.argument->name);
+		put_schema(out, &member);
+		if (member.argument->is_required)
+			strict_quote(g_string_append(required, ","), member.argument->name);
 	}
 	put(out, "}");
 	if (required->len > 0)
@@ -158,18 +158,18 @@ put_object(GString *out, const VmqCommand *command, Where where)
 static void
 put_parameters(GString *out, const VmqCommand *command)
 {
-	g_autoptr(GArray) members = schema_list_members(command, IN_QUERY);
+	g_autoptr(GPtrArray) members = schema_list_members(command, IN_QUERY);
 
 	put(out, ",'parameters':[");
 	for (unsigned i = 0; i < members->len; i++) {
-		const Member *member = &g_array_index(members, Member, i);
+		Member member = schema_describe(command, members->pdata[i], IN_QUERY);
 
 		put(out, i > 0 ? ",{" : "{");
-		put_text(out, "name", member->argument->name);
-		put_text(out, "description", member->argument->help);
-		put(out, member->argument->is_required ? ",'required':true" : "");
+		put_text(out, "name", member.argument->name);
+		put_text(out, "description", member.argument->help);
+		put(out, member.argument->is_required ? ",'required':true" : "");
 		put(out, ",'in':'query','schema':");
-		put_schema(out, member);
+		put_schema(out, &member);
 		put(out, "}");
 	}
 	put(out, "]");

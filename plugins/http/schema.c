@@ -50,9 +50,9 @@ find_kind(const char *value, Where where)
 		return KIND_TEXT;
 	if (g_str_equal(value, "MESSAGES"))
 		return KIND_MESSAGES;
-	if (strchr(value, ',') == NULL || !g_str_has_suffix(value, ",..."))
-		return KIND_TEXT;
-	return g_str_equal(value, "NAME=VALUE,...") ? KIND_PAIRS : KIND_LIST;
+	if (g_str_equal(value, "NAME=VALUE,..."))
+		return KIND_PAIRS;
+	return g_str_has_suffix(value, ",...") ? KIND_LIST : KIND_TEXT;
 }
 
 static void
@@ -76,32 +76,32 @@ set_range(Member *member, const VmqCommand *command)
 	}
 }
 
-static void
-add_member(GArray *members, const VmqCommand *command, const VmqArgument *argument, Where where)
+Member
+schema_describe(const VmqCommand *command, const VmqArgument *argument, Where where)
 {
 	Member member = {argument, find_kind(argument->value, where), 0, MAX_NUMBER};
 
 	if (member.kind == KIND_NUMBER)
 		set_range(&member, command);
-	g_array_append_val(members, member);
+	return member;
 }
 
-GArray *
+GPtrArray *
 schema_list_members(const VmqCommand *command, Where where)
 {
-	GArray *members = g_array_sized_new(FALSE, FALSE, sizeof(Member), 16);
-	bool    may_change = command->flags & VMQ_COMMAND_CHANGES;
+	GPtrArray *members = g_ptr_array_sized_new(16);
+	bool       may_change = command->flags & VMQ_COMMAND_CHANGES;
 
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
 		if (at->changes && where == IN_QUERY)
 			continue;
 		may_change |= at->changes;
-		add_member(members, command, at, where);
+		g_ptr_array_add(members, (gpointer) at);
 	}
 	if (where != IN_BATCH)
-		add_member(members, command, &node, where);
+		g_ptr_array_add(members, (gpointer) &node);
 	/* A limit would end a change in its middle, and leave out the pages of some workers. */
 	if (!may_change && !schema_is_paged(command))
-		add_member(members, command, &limit, where);
+		g_ptr_array_add(members, (gpointer) &limit);
 	return members;
 }

@@ -35,7 +35,8 @@ typedef enum { IN_QUERY, IN_BODY, IN_BATCH } Where;
 /* NULL: there is no such command, or it is internal. */
 const VmqCommand *schema_find_command(VmqHost *host, const char *name);
 
-GArray *schema_list_members(const VmqCommand *command, Where where); /* of Member */
+GPtrArray *schema_list_members(const VmqCommand *command, Where where); /* of const VmqArgument */
+Member     schema_describe(const VmqCommand *command, const VmqArgument *argument, Where where);
 
 /* Whether each worker answers with a sorted page, as vibemq-control(7) describes. */
 bool schema_is_paged(const VmqCommand *command);
