@@ -350,7 +350,7 @@ def the_limit_of_bytes_has_the_same_reserve_and_holds_after_a_restart(broker):
 @config(own=True)
 def a_greedy_sender_is_refused_before_memory_runs_out():
     if is_sanitized():
-        skip("a sanitizer takes more memory than the limit")
+        skip("sanitizers, which use much of the resident memory")
     with new_broker(limits={"memory_limit": "48MiB"}) as broker:
         assert count_accepted(broker.client("greedy"), bytes(20000)) > 0
         assert broker.logged("client=greedy was refused, because memory is short")
