@@ -93,6 +93,10 @@ def jobs_do_not_go_back_and_forth_while_all_consumers_are_behind(nodes):
 
     publisher = nodes[2].client()
     publisher.published("jobs", b"0", 1)    # until they have exchanged a job, the nodes take each other for idle
+    for _ in range(USUAL_BYTES // SIZE):    # this makes room for the job
+        read_one_picture()
+    # It can then take 5 s, in which more reading would use up the burst.
+    wait_until(lambda: any(consumers.values()) or any(counter(node, "messages_in_flight") for node in homes), 30)
     while not any(consumers.values()):
         read_one_picture()
     n_relayed = counter(nodes[1], "cluster_frames_sent_total")
