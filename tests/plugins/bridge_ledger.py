@@ -69,7 +69,9 @@ class Run:
         self.pair.line.mend()
 
     def refuse(self):
+        """At a reconnect, mosquitto 2.0.20 drops a message that awaits its PUBREL if the ACL file now denies it."""
         self.site.reload()      # it connects at once
+        wait_until(lambda: self.site.bridge()["backlog"] == 0, 180, self.site.brief_log)
         self.allow("up/a/#")
         self.send()
         wait_until(lambda: self.site.bridge()["backlog"] == 0, 180, self.site.brief_log)
