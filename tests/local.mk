@@ -65,6 +65,7 @@ EXTRA_DIST += tests/model/scripts/expired-job-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/expired-job-returns.script
 EXTRA_DIST += tests/model/scripts/expired-message-in-a-full-queue.script
 EXTRA_DIST += tests/model/scripts/expiry-at-the-end.script
+EXTRA_DIST += tests/model/scripts/jobs-handed-on-during-a-stop.script
 EXTRA_DIST += tests/model/scripts/jobs-leave-the-node-of-a-busy-member.script
 EXTRA_DIST += tests/model/scripts/jobs-of-a-clean-member-after-a-crash.script
 EXTRA_DIST += tests/model/scripts/jobs-on-their-way-before-a-scan.script

@@ -409,6 +409,8 @@ class Broker:
         for session in self.sessions.values():
             if not (self.has_journal and session.expiry and session.will_delay):
                 self.publish_will(session)
+            for delivery in session.waiting:    # of a session that ends now, see pass_on()
+                delivery.is_ordered &= not (delivery.group and not session.expiry)
         for queue in self.take_queues():        # nobody can read the counters any more
             n_wills = sum(delivery.number > before for delivery in queue.content)
             queue.note_drops(0, min(queue.excess(), n_wills), self.counted)
