@@ -166,6 +166,7 @@ class Visitors(Balanced, checked.Client):
     """One client after the other, each with a new identifier, a last will, a filter and a retained message."""
     BRIEF_S, LASTING_S = 20, 600
     COMMANDS_PER_S, MOST_COMMANDS = 5, 100      # the latter for one visit
+    N_NEW_TOPICS = 20
 
     def __init__(self, broker, name):
         super().__init__(broker, name)
@@ -205,6 +206,9 @@ class Visitors(Balanced, checked.Client):
         client.publish(topic, self.random.choice((b"", b"x" * 500)), 1, retain=True,
                        properties={"message_expiry_interval": 20})
         self.answer(p.PUBACK)
+        # The cache in src/route/cache.c must fill during the warm-up. It stores a topic at its second message.
+        for number in range(2 * self.N_NEW_TOPICS):
+            client.publish("reading/%s/%d" % (name, number // 2))
         if expiry_s == self.BRIEF_S:
             self.leave_commands(name)
         if expiry_s == self.LASTING_S:
