@@ -292,7 +292,7 @@ get_bearer(const VmqHttpRequest *request, const char *field)
 	VmqBytes value = {0};
 
 	if (!vmq_http_next_field(request, field, &value) || value.size < strlen(scheme) ||
-	    g_ascii_strncasecmp((const char *) value.data, scheme, strlen(scheme)) != 0)
+	    !vmq_http_equals_fold((VmqBytes){value.data, strlen(scheme)}, scheme))
 		return vmq_bytes("");
 	value.data += strlen(scheme);
 	value.size -= strlen(scheme);

@@ -16,14 +16,7 @@ typedef struct {
 typedef struct {
 	const VmqCommand *command;
 	Where             where;
-	GPtrArray        *arguments; /* see schema_list_members() */
 } Members;
-
-static Members
-list_members(const VmqCommand *command, Where where)
-{
-	return (Members){command, where, schema_list_members(command, where)};
-}
 
 typedef struct {
 	VmqHost *host;
@@ -156,7 +149,7 @@ read_message(Reader *reader, const JsonItem *item, GString *out)
 		return fail(reader, "this must be an object");
 	if (reader->message_value == NULL) {
 		reader->message_members =
-			list_members(schema_find_command(reader->host, "publish"), IN_BATCH);
+			(Members){schema_find_command(reader->host, "publish"), IN_BATCH};
 		reader->message_value = g_string_new(NULL);
 	}
 	g_string_append_c(out, '{');
@@ -220,9 +213,7 @@ convert(JsonItem *item, Kind kind)
 static const VmqArgument *
 find_member(const Members *members, const char *name)
 {
-	for (unsigned i = 0; i < members->arguments->len; i++) {
-		const VmqArgument *argument = members->arguments->pdata[i];
-
+	FOR_EACH_ARGUMENT (argument, members->command, members->where) {
 		if (*argument->name == *name && g_str_equal(argument->name, name))
 			return argument;
 	}
@@ -234,9 +225,9 @@ refuse_name(Reader *reader, const Members *members, const char *name)
 {
 	g_autoptr(GString) list = g_string_new(NULL);
 
-	for (unsigned i = 0; i < members->arguments->len; i++)
-		g_string_append_printf(list, "%s%s", i > 0 ? ", " : "",
-		                       ((const VmqArgument *) members->arguments->pdata[i])->name);
+	FOR_EACH_ARGUMENT (argument, members->command, members->where) {
+		g_string_append_printf(list, "%s%s", list->len > 0 ? ", " : "", argument->name);
+	}
 	go_to(reader, reader->depth, (Step){.name = name});
 	return fail(reader, "there is no such %s; there are: %s",
 	            members->where == IN_QUERY ? "parameter with GET" : "member", list->str);
@@ -274,9 +265,8 @@ read_members(Reader *reader, const Members *members, const JsonItem *given, GStr
 		if (find_member(members, item->name) == NULL)
 			return refuse_name(reader, members, item->name);
 	}
-	for (unsigned i = 0; i < members->arguments->len; i++) {
-		const VmqArgument *argument = members->arguments->pdata[i];
-		const JsonItem    *item = json_item_find(given, argument->name);
+	FOR_EACH_ARGUMENT (argument, members->command, members->where) {
+		const JsonItem *item = json_item_find(given, argument->name);
 
 		if (item == NULL && !argument->is_required)
 			continue;
@@ -296,7 +286,7 @@ read_members(Reader *reader, const Members *members, const JsonItem *given, GStr
 GString *
 arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *given, char **why)
 {
-	Members members = list_members(command, where);
+	Members members = {command, where};
 	g_autoptr(GString) request = g_string_sized_new(511);
 	Reader reader = {.host = host};
 
@@ -311,11 +301,8 @@ arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonItem *
 
 	bool is_read = read_members(&reader, &members, given, request);
 
-	g_ptr_array_unref(members.arguments);
-	if (reader.message_value != NULL) {
-		g_ptr_array_unref(reader.message_members.arguments);
+	if (reader.message_value != NULL)
 		g_string_free(reader.message_value, TRUE);
-	}
 	if (!is_read)
 		*why = reader.why;
 	return is_read ? g_steal_pointer(&request) : NULL;

@@ -318,6 +318,13 @@ typedef struct {
 } Route;
 
 static const Route routes[] = {
+	/* The busiest one comes first. */
+	{.path = "/api/v1/",
+         .is_folder = true,
+         .is_api = true,
+         .is_json = true,
+         .answer = answer_v1},
+
 	{.path = "/", .is_public = true, .method = "OPTIONS", .answer = answer_root},
 	{.path = "/console/", .is_folder = true, .is_public = true, .answer = answer_file},
 	{.path = "/health/live", .is_public = true, .method = "OPTIONS", .answer = answer_live},
@@ -347,11 +354,6 @@ static const Route routes[] = {
          .is_json = true,
          .answer = answer_emqx},
 
-	{.path = "/api/v1/",
-         .is_folder = true,
-         .is_api = true,
-         .is_json = true,
-         .answer = answer_v1},
 	{.path = "/api/",
          .is_folder = true,
          .is_api = true,

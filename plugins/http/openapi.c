@@ -136,12 +136,11 @@ put_schema(GString *out, const Member *member)
 static bool
 put_object(GString *out, const VmqCommand *command, Where where)
 {
-	g_autoptr(GPtrArray) members = schema_list_members(command, where);
 	g_autoptr(GString) required = g_string_new(NULL);
 
 	put(out, "{'type':'object','additionalProperties':false,'properties':{");
-	for (unsigned i = 0; i < members->len; i++) {
-		Member member = schema_describe(command, members->pdata[i], where);
+	FOR_EACH_ARGUMENT (argument, command, where) {
+		Member member = schema_describe(command, argument, where);
 
 		strict_put_name(out, member.argument->name);
 		put_schema(out, &member);
@@ -158,13 +157,13 @@ put_object(GString *out, const VmqCommand *command, Where where)
 static void
 put_parameters(GString *out, const VmqCommand *command)
 {
-	g_autoptr(GPtrArray) members = schema_list_members(command, IN_QUERY);
+	unsigned n = 0;
 
 	put(out, ",'parameters':[");
-	for (unsigned i = 0; i < members->len; i++) {
-		Member member = schema_describe(command, members->pdata[i], IN_QUERY);
+	FOR_EACH_ARGUMENT (argument, command, IN_QUERY) {
+		Member member = schema_describe(command, argument, IN_QUERY);
 
-		put(out, i > 0 ? ",{" : "{");
+		put(out, n++ > 0 ? ",{" : "{");
 		put_text(out, "name", member.argument->name);
 		put_text(out, "description", member.argument->help);
 		put(out, member.argument->is_required ? ",'required':true" : "");

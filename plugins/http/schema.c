@@ -27,7 +27,8 @@ static bool
 has_argument(const VmqCommand *command, const char *name, const char *value)
 {
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
-		if (g_str_equal(at->name, name) && g_strcmp0(at->value, value) == 0)
+		if (*at->name == *name && g_str_equal(at->name, name) &&
+		    g_strcmp0(at->value, value) == 0)
 			return true;
 	return false;
 }
@@ -86,22 +87,30 @@ schema_describe(const VmqCommand *command, const VmqArgument *argument, Where wh
 	return member;
 }
 
-GPtrArray *
-schema_list_members(const VmqCommand *command, Where where)
+/* A limit would end a change in its middle, and leave out the pages of some workers. */
+static bool
+takes_limit(const VmqCommand *command, Where where)
 {
-	GPtrArray *members = g_ptr_array_sized_new(16);
-	bool       may_change = command->flags & VMQ_COMMAND_CHANGES;
+	if (command->flags & VMQ_COMMAND_CHANGES)
+		return false;
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
+		if (at->changes && where != IN_QUERY)
+			return false;
+	return !schema_is_paged(command);
+}
 
-	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
-		if (at->changes && where == IN_QUERY)
-			continue;
-		may_change |= at->changes;
-		g_ptr_array_add(members, (gpointer) at);
+const VmqArgument *
+schema_next_member(const VmqCommand *command, Where where, const VmqArgument *previous)
+{
+	if (previous == &limit)
+		return NULL;
+	if (previous != &node) {
+		for (const VmqArgument *at = previous != NULL ? previous + 1 : command->arguments;
+		     at != NULL && at->name != NULL; at++)
+			if (!at->changes || where != IN_QUERY)
+				return at;
+		if (where != IN_BATCH)
+			return &node;
 	}
-	if (where != IN_BATCH)
-		g_ptr_array_add(members, (gpointer) &node);
-	/* A limit would end a change in its middle, and leave out the pages of some workers. */
-	if (!may_change && !schema_is_paged(command))
-		g_ptr_array_add(members, (gpointer) &limit);
-	return members;
+	return takes_limit(command, where) ? &limit : NULL;
 }

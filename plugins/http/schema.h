@@ -35,8 +35,15 @@ typedef enum { IN_QUERY, IN_BODY, IN_BATCH } Where;
 /* NULL: there is no such command, or it is internal. */
 const VmqCommand *schema_find_command(VmqHost *host, const char *name);
 
-GPtrArray *schema_list_members(const VmqCommand *command, Where where); /* of const VmqArgument */
-Member     schema_describe(const VmqCommand *command, const VmqArgument *argument, Where where);
+/* Returns the member after `previous`, or the first one for NULL. NULL follows the last one. */
+const VmqArgument *schema_next_member(const VmqCommand *command, Where where,
+                                      const VmqArgument *previous);
+
+#define FOR_EACH_ARGUMENT(argument, command, where)                                  \
+	for (const VmqArgument *argument = schema_next_member(command, where, NULL); \
+	     argument != NULL; argument = schema_next_member(command, where, argument))
+
+Member schema_describe(const VmqCommand *command, const VmqArgument *argument, Where where);
 
 /* Whether each worker answers with a sorted page, as vibemq-control(7) describes. */
 bool schema_is_paged(const VmqCommand *command);

@@ -100,10 +100,10 @@ struct Exchange {
 	GDestroyNotify free_work;
 	ClientState    client;
 
-	VmqTimer *guard; /* NULL: this answer has none */
-	char     *token;
+	VmqTimer     *guard;
+	char         *token;
 	unsigned      rights;
-	ExchangeGuard is_valid;
+	ExchangeGuard is_valid; /* NULL: this answer has no guard */
 };
 
 static void
@@ -112,7 +112,8 @@ free_work(Exchange *exchange)
 	if (exchange->free_work != NULL)
 		exchange->free_work(exchange->work);
 	exchange_set_work(exchange, NULL, NULL, NULL);
-	g_clear_pointer(&exchange->guard, vmq_timer_free);
+	vmq_timer_stop(exchange->guard);
+	exchange->is_valid = NULL;
 	g_clear_pointer(&exchange->token, g_free);
 }
 
@@ -125,6 +126,7 @@ free_exchange(void *data)
 	exchange->server->n_parked -= exchange->is_parked;
 	free_work(exchange);
 	vmq_timer_free(exchange->silence);
+	vmq_timer_free(exchange->guard);
 	vmq_stream_free(exchange->stream);
 	g_free(exchange);
 }
@@ -186,18 +188,17 @@ on_guard(void *data)
 void
 exchange_set_guard(Exchange *exchange, ExchangeGuard is_valid, const char *token)
 {
-	g_assert(exchange->state == EXCHANGE_ANSWERS && exchange->guard == NULL);
+	g_assert(exchange->state == EXCHANGE_ANSWERS && exchange->is_valid == NULL);
 	exchange->is_valid = is_valid;
 	exchange->rights = 0;
 	exchange->token = g_strdup(token);
-	exchange->guard = vmq_timer_new(on_guard, exchange);
 	vmq_timer_set(exchange->guard, GUARD_MS);
 }
 
 void
 exchange_require_rights(Exchange *exchange, unsigned rights)
 {
-	g_assert(exchange->guard != NULL);
+	g_assert(exchange->is_valid != NULL);
 	exchange->rights = rights;
 }
 
@@ -219,8 +220,7 @@ exchange_park(Exchange *exchange)
 	}
 	exchange->is_parked = true;
 	exchange->server->n_parked++;
-	if (exchange->guard != NULL)
-		vmq_timer_stop(exchange->guard);
+	vmq_timer_stop(exchange->guard);
 	return true;
 }
 
@@ -229,7 +229,7 @@ exchange_unpark(Exchange *exchange)
 {
 	if (!exchange->is_parked)
 		return true;
-	if (exchange->guard != NULL && !exchange->is_valid(exchange->token, exchange->rights)) {
+	if (exchange->is_valid != NULL && !exchange->is_valid(exchange->token, exchange->rights)) {
 		close_exchange(exchange);
 		return false;
 	}
@@ -492,16 +492,18 @@ read_chunks(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GB
 	return form->len == 0 || may_have_body(exchange, request) ? BODY_COMPLETE : BODY_NO_FORM;
 }
 
-/* `rest` follows the head. *size is how many of its bytes belong to the request. */
+/* `rest` follows the head. *size is how many of its bytes belong to the request. Chunks go to *joined. */
 static Body
-read_body(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GByteArray *form,
+read_body(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GByteArray **joined,
           size_t *size)
 {
 	VmqBytes length = {0};
 	guint64  n = 0;
 
-	if (vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0}))
-		return read_chunks(exchange, request, rest, form, size);
+	if (vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0})) {
+		*joined = g_byte_array_sized_new(1);
+		return read_chunks(exchange, request, rest, *joined, size);
+	}
 	for (unsigned i = 0; vmq_http_next_field(request, "Content-Length", &length); i++) {
 		g_autofree char *text = g_strndup((const char *) length.data, length.size);
 		guint64          before = n;
@@ -515,7 +517,6 @@ read_body(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GByt
 	if (n > rest.size)
 		return BODY_PARTIAL;
 	*size = (size_t) n;
-	g_byte_array_append(form, rest.data, (guint) n);
 	return n == 0 || may_have_body(exchange, request) ? BODY_COMPLETE : BODY_NO_FORM;
 }
 
@@ -598,9 +599,9 @@ take_request(Exchange *exchange, VmqBytes bytes)
 	}
 	exchange->json_limit = exchange->server->get_json_limit(exchange->server->data, &request);
 
-	g_autoptr(GByteArray) form = g_byte_array_sized_new(1);
-	Body body = read_body(exchange, &request, (VmqBytes){bytes.data + size, bytes.size - size},
-	                      form, &body_size);
+	g_autoptr(GByteArray) joined = NULL;
+	VmqBytes rest = {bytes.data + size, bytes.size - size};
+	Body     body = read_body(exchange, &request, rest, &joined, &body_size);
 
 	if (body == BODY_PARTIAL) {
 		exchange->is_partial = true;
@@ -615,7 +616,8 @@ take_request(Exchange *exchange, VmqBytes bytes)
 		refuse_body(exchange, body);
 		return size;
 	}
-	exchange->form = (VmqBytes){form->data, form->len};
+	exchange->form = joined != NULL ? (VmqBytes){joined->data, joined->len}
+	                                : (VmqBytes){rest.data, body_size};
 	exchange->server->handler(exchange->server->data, exchange, &request);
 	exchange->form = (VmqBytes){0};
 	return size + body_size;
@@ -759,6 +761,7 @@ on_stream(VmqStream *stream, void *data)
 	exchange->server = server;
 	exchange->stream = stream;
 	exchange->silence = vmq_timer_new(on_silence, exchange);
+	exchange->guard = vmq_timer_new(on_guard, exchange);
 	vmq_stream_set_events(stream, &events, exchange);
 	if (server->tls != NULL)
 		vmq_stream_start_tls(stream, server->tls, VMQ_TLS_ACCEPT);

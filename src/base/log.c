@@ -203,6 +203,8 @@ static void
 replace_controls(char *text)
 {
 	for (; *text != '\0'; text++) {
+		if (G_LIKELY(*text >= ' ' && *text <= '~'))
+			continue;
 		if ((unsigned char) *text < 0x20 || *text == 0x7f)
 			*text = '?';
 		else if ((unsigned char) *text == 0xC2 && (unsigned char) text[1] - 0x80U < 0x20)

@@ -10,11 +10,18 @@ vmq_http_equals(VmqBytes bytes, const char *text)
 	return bytes.size == strlen(text) && memcmp(bytes.data, text, bytes.size) == 0;
 }
 
+/* Most clients spell a name as we do, and memcmp() finds that ten times as fast. */
+static bool
+begins_with_fold(const uint8_t *data, const char *text, size_t size)
+{
+	return memcmp(data, text, size) == 0 ||
+	       g_ascii_strncasecmp((const char *) data, text, size) == 0;
+}
+
 bool
 vmq_http_equals_fold(VmqBytes bytes, const char *text)
 {
-	return bytes.size == strlen(text) &&
-	       g_ascii_strncasecmp((const char *) bytes.data, text, bytes.size) == 0;
+	return bytes.size == strlen(text) && begins_with_fold(bytes.data, text, bytes.size);
 }
 
 static VmqBytes
@@ -101,8 +108,7 @@ take_host(VmqBytes *target)
 static VmqHttpResult
 parse_head(VmqBytes bytes, size_t most, VmqHttpRequest *request, size_t *size)
 {
-	const uint8_t *end =
-		bytes.size > 0 ? memmem(bytes.data, MIN(bytes.size, most), "\r\n\r\n", 4) : NULL;
+	const uint8_t *end = find((VmqBytes){bytes.data, MIN(bytes.size, most)}, "\r\n\r\n", 4);
 
 	/* What is no request is noticed as soon as its method cannot be one. */
 	const uint8_t *space = bytes.size > 0 ? memchr(bytes.data, ' ', MIN(bytes.size, 32)) : NULL;
@@ -181,8 +187,7 @@ vmq_http_next_field(const VmqHttpRequest *request, const char *name, VmqBytes *v
 	/* parse_head() has checked that each line ends with CR LF, and has no other line feed. */
 	for (const uint8_t *at = rest.data, *feed;
 	     at < end && (feed = memchr(at, '\n', (size_t) (end - at))) != NULL; at = feed + 1) {
-		if ((size_t) (feed - at) > n + 1 && at[n] == ':' &&
-		    g_ascii_strncasecmp((const char *) at, name, n) == 0) {
+		if ((size_t) (feed - at) > n + 1 && at[n] == ':' && begins_with_fold(at, name, n)) {
 			*value = trim((VmqBytes){at + n + 1, (size_t) (feed - at) - n - 2});
 			return true;
 		}
