@@ -20,7 +20,7 @@ import time
 
 from endurance import levels
 from endurance.load import RECEIPTS, USER, Load
-from lib import users
+from lib import control, users
 from lib.cluster import await_map, await_whole, start_together, stop_together
 from lib.daemon import BUILD, STAND_IN_LOST, TROUBLE, Daemon
 from lib.dead_nodes import Nodes, await_no_remains, crash
@@ -31,6 +31,7 @@ from lib.wait import wait_until
 
 RULE = "SELECT CAST(payload AS INTEGER) AS number FROM message"
 COMMANDS = "cmd/#"
+TOPICS = ["t/#", "gone/#", "state/#", "reading/#", COMMANDS, RECEIPTS]
 DATABASE = ("fsync=off", "shared_buffers=8MB", "jit=off", "max_wal_size=32MB", "log_min_messages=fatal")
 SLACK = {"memory_kib": 512, "open_files": 2, "threads": 1, "disk_kib": 1024}
 TURNS = ((2, "killed"), (3, "stopped"), (2, "stopped"), (3, "killed"))
@@ -54,7 +55,7 @@ def equip(node, certificate, postgres):
     node.settings["listeners"][0]["tls"] = certificate
     node.settings["plugins"] += [
         {"name": "auth", "users": users.write_users(node, USER),
-         "acl": users.write(node, "acl", users.roles(**{USER: ["t/#", "gone/#", "state/#", "cmd/#", RECEIPTS]}))},
+         "acl": users.write(node, "acl", users.roles(**{USER: TOPICS}))},
         {"name": "receipts", "topics": [COMMANDS]},
         {"name": "persist", "path": node.folder, "file_size": "256KiB", "clean_after": "256KiB"},
         {"name": "export", "to": [{"name": "out", "topics": ["t/+"], "postgresql": postgres.url, "select": RULE,
@@ -130,6 +131,8 @@ class Run:
     def check_nodes(self):
         for node in self.nodes.nodes:
             check_log(node)
+        lines = control.ask(self.nodes[1], "counters", counter="vibemq_publishes_denied_total")
+        assert {line["value"] for line in lines if line["type"] != "error"} == {0}, "the ACL denies a part of the load"
         # A node that was taken for dead starts its program again, with the same process id.
         least_s = self.seconds() - 2
         assert self.nodes[1].status().get("uptime_s", 0) >= least_s, "node1 has started again, which hides its leaks"
