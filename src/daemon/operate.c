@@ -27,7 +27,9 @@
 #include "session/rights/rights.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <internal/control.h>
 #include <vibemq/loop.h>
@@ -355,8 +357,8 @@ operate_stop(void)
 	file_watch_stop();
 }
 
-void
-operate_raise_file_limit(void)
+static void
+raise_file_limit(void)
 {
 	struct rlimit limit;
 
@@ -367,4 +369,23 @@ operate_raise_file_limit(void)
 		vmq_warn("broker",
 		         "cannot raise the limit of open files, which limits connections: %s",
 		         g_strerror(errno));
+}
+
+/*
+ * Linux doubles its table of descriptors when that is full. In a process with threads, it then waits
+ * 10 to 20 ms, and so does each worker that accepts a connection. This many take 128 KiB of its memory;
+ * beyond them, the waits are too rare to matter.
+ */
+#define EARLY_DESCRIPTORS 16384
+
+void
+operate_prepare_descriptors(void)
+{
+	raise_file_limit();
+
+	int last = (int) MIN(sysconf(_SC_OPEN_MAX), EARLY_DESCRIPTORS) - 1;
+	int fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, last);
+
+	if (fd >= 0)
+		close(fd);
 }

@@ -26,8 +26,8 @@ void operate_apply(const Settings *settings);
 
 void operate_stop(void);
 
-/* Each connection needs a descriptor. */
-void operate_raise_file_limit(void);
+/* Each connection needs a descriptor. Call this before the threads start. */
+void operate_prepare_descriptors(void);
 
 /* Opens the control socket. If that is only the default, a failure is a warning, as in a read-only container. */
 bool operate_listen(const Settings *settings, GError **error);

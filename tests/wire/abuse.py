@@ -189,6 +189,14 @@ def thousands_of_simultaneous_connections_are_accepted(broker):
 
 
 @test
+def the_table_of_descriptors_has_room_before_clients_connect(broker):
+    """Each time that it grows, the kernel stops the workers that accept connections."""
+    with open("/proc/%d/status" % broker.process.pid, encoding="utf-8") as file:
+        size, = (int(line.split()[1]) for line in file if line.startswith("FDSize:"))
+    assert size >= min(DESCRIPTORS, 16384), size
+
+
+@test
 @within(60)
 def half_open_connections_are_closed_after_the_keep_alive(broker):
     """Their clients are gone, but the broker has not received the end of the connection."""
