@@ -39,9 +39,9 @@ const VmqCommand *schema_find_command(VmqHost *host, const char *name);
 const VmqArgument *schema_next_member(const VmqCommand *command, Where where,
                                       const VmqArgument *previous);
 
-#define FOR_EACH_ARGUMENT(argument, command, where)                                  \
-	for (const VmqArgument *argument = schema_next_member(command, where, NULL); \
-	     argument != NULL; argument = schema_next_member(command, where, argument))
+#define FOR_EACH_ARGUMENT(argument, command, where)                                    \
+	for (const VmqArgument *(argument) = schema_next_member(command, where, NULL); \
+	     (argument) != NULL; (argument) = schema_next_member(command, where, argument))
 
 Member schema_describe(const VmqCommand *command, const VmqArgument *argument, Where where);
 
