@@ -1,5 +1,5 @@
 AC_PREREQ([2.71])
-AC_INIT([vibemq], [0.10.0], [], [vibemq])
+AC_INIT([vibemq], [0.11.0], [], [vibemq])
 AC_CONFIG_SRCDIR([src/daemon/main.c])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])

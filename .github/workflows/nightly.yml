@@ -111,7 +111,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ./dev hosts 75b572f7
+      - run: ./dev hosts bf667511
       # The last release whose data is in /var/lib/private.
       - run: VMQ_DEBS=build/deb ./dev hosts 0b1a7578 -- 'the way back' 'an upgrade leaves'
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""upgrade.py - an operator upgrades the packages of the last release under traffic, forgets steps, and goes back
+"""upgrade.py - an operator upgrades the packages of the last release under traffic, makes mistakes, and goes back
 
 `./dev hosts COMMIT` runs this. The setups are those of that release's guides. Each message must reach a persistent
 subscriber, one behind a bridge, and one of a rule's output.
@@ -23,7 +23,7 @@ from lib.wait import wait_until
 ETC, NEW = "/etc/vibemq/", "build/deb"
 CENTRAL = (OWN_ADDRESS, 1884)
 APT = ("apt install --yes --allow-downgrades -o Dpkg::Options::=--force-confold "
-       "./%s/vibemq{d,-auth,-bridge,-cluster,-export}_*.deb")
+       "./%s/vibemq{d,-auth,-bridge,-cluster,-export,-receipts}_*.deb")
 KEYS = """cd /etc/vibemq
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -keyout key.pem -out cert.pem \
     -subj /CN=localhost -addext subjectAltName=DNS:localhost
@@ -45,10 +45,12 @@ FILES = {
         topics: ["t/#"]
         republish: "alarms/#"
         select: SELECT 'alarms/' || topic AS out_topic, payload AS out_payload FROM message""",
+    "receipts": 'plugins: [{name: receipts, topics: ["t/#"]}]',
 }
-PASSWORD_FILE = "plugins: [{name: auth, users: /etc/vibemq/passwd%s}]"
-NODES = "plugins: [{name: cluster, seeds: [node1:7946, node2:7946, node3:7946]%s}]"
-SECRET = ", secret_file: /etc/vibemq/cluster.secret"
+NODES = ("plugins: [{name: cluster, seeds: [node1:7946, node2:7946, node3:7946], "
+         "secret_file: /etc/vibemq/cluster.secret}]")
+# No upgrade step of NEWS changes a configuration. An edit that was never reloaded stands in for a forgotten one.
+REFUSED_TLS = FILES["tls"].replace("tls:", 'mount_point: "", tls:')
 
 
 # ---- the setup ----
@@ -59,8 +61,8 @@ def configure(hosts, **files):
             host.write(f"{ETC}conf.d/{name}.yaml", text + "\n")
 
 
-def set_up(stack, n, script="", **files):
-    """Returns the hosts, which run the old packages with FILES and these files. `script` runs before they start."""
+def set_up(stack, n, **files):
+    """Returns the hosts, which run the old packages with FILES and these files."""
     hosts = [host_with_packages(stack, name) for name in list(ADDRESSES)[:n]]
     for host in hosts:
         host.boot()
@@ -77,7 +79,6 @@ def set_up(stack, n, script="", **files):
     stack.callback(central.kill)
     for host in hosts:
         host.run(f"""echo 'limits: {{hide_outages: true}}' >>{ETC}vibemqd.yaml
-                     {script}
                      systemctl restart --no-block vibemqd""")
     for host in hosts:
         host.await_success("systemctl is-active vibemqd")
@@ -122,11 +123,8 @@ class CentralReader(Reader):
 
 
 @contextlib.contextmanager
-def traffic(hosts, may_move=True):
+def traffic(hosts):
     """Yields a function that waits until each client has made progress. Nothing may be missing in the end."""
-    def homes(i):
-        return hosts if may_move else [hosts[i % len(hosts)]]
-
     def await_progress():
         for sensor in sensors:
             await_messages([sensor], 20)
@@ -134,8 +132,8 @@ def traffic(hosts, may_move=True):
             wait_until(lambda: all(number in one.received[topic] or one.failure for one in readers), 120,
                        lambda: f"{topic} {number}: {[(one.name, one.received[topic][-1:]) for one in readers]}")
 
-    sensors = [Sensor(homes(i), f"sensor{i}", 1) for i in range(len(hosts))]
-    readers = [Reader(homes(0), "office", 1), Reader(homes(1), "siren", 1, "alarms/#"),
+    sensors = [Sensor(hosts, f"sensor{i}", 1) for i in range(len(hosts))]
+    readers = [Reader(hosts, "office", 1), Reader(hosts, "siren", 1, "alarms/#"),
                CentralReader(None, "central", 1, "site1/#")]
     try:
         for group in readers, sensors:
@@ -170,7 +168,7 @@ def assert_runs(host, folder):
                  [ -z "$(dpkg --audit)" ]""")
 
 
-def roll(hosts, folder, await_progress, has_failover=True):
+def roll(hosts, folder, await_progress):
     """The steps of "Rolling upgrade". At a node where the upgrade has stopped, apt goes on with it."""
     for host in hosts:
         if len(hosts) > 1:
@@ -178,19 +176,19 @@ def roll(hosts, folder, await_progress, has_failover=True):
         said = host.run(APT % folder)
         assert "Warning" not in said, said
         assert_runs(host, folder)
-        if len(hosts) > 1 and has_failover:
+        if len(hosts) > 1:
             await_sound(hosts)
         await_progress()
 
 
-def upgrade_stops(host, await_progress, *remedies, options=""):
+def upgrade_stops(host, await_progress, *remedies):
     """The check in advance and the package name all remedies, and the old broker goes on serving."""
     process = main_process(host)
     for done in check_in_advance(host), host.attempt(APT % NEW):
         assert done.returncode != 0 and all(remedy in done.stdout for remedy in remedies), done.stdout
     assert 'keeps running. Fix the configuration, and run "dpkg --configure -a"' in done.stdout, done.stdout
     assert host.attempt("systemctl reload vibemqd").returncode != 0
-    host.run(f"for command in reload status clients bridges exports; do vibemqctl {options} $command; done")
+    host.run("for command in status clients bridges exports; do vibemqctl $command; done")
     await_progress()
     assert main_process(host) == process
 
@@ -201,13 +199,6 @@ def upgrade_and_go_back(hosts):
         for host in hosts:
             assert "the configuration is valid" in check_in_advance(host).stdout
         roll(hosts, NEW, await_progress)
-        for host in hosts:
-            host.run(f"apt install --yes ./{NEW}/vibemq-receipts_*.deb")
-            configure([host], receipts='plugins: [{name: receipts, topics: ["t/#"]}]')
-            host.run("systemctl restart vibemqd")
-            await_progress()
-        for host in hosts:
-            host.run("apt purge --yes vibemq-receipts")
         roll(hosts, "old", await_progress)
 
 
@@ -222,54 +213,38 @@ def one_node_is_upgraded_and_goes_back_as_news_says(stack):
 @test
 @within(900)
 def three_nodes_are_upgraded_and_go_back_as_news_says(stack):
-    hosts = set_up(stack, 3, nodes=NODES % SECRET)
+    hosts = set_up(stack, 3, nodes=NODES)
     await_sound(hosts)
     upgrade_and_go_back(hosts)
 
 
 @test
 @within(600)
-def forgotten_steps_stop_the_upgrade_of_one_node_and_a_reboot_then_loses_nothing(stack):
-    host, = hosts = set_up(stack, 1, passwords="", tls=FILES["tls"].replace("tls:", 'mount_point: "", tls:'))
+def a_refused_configuration_stops_the_upgrade_of_one_node_and_a_reboot_then_loses_nothing(stack):
+    host, = hosts = set_up(stack, 1)
+    add_user(host)
     with traffic(hosts) as await_progress:
-        upgrade_stops(host, await_progress, "remove the key", 'write "allow_anonymous: true"')
+        configure(hosts, tls=REFUSED_TLS)
+        upgrade_stops(host, await_progress, "remove the key")
         host.turn_off()
         host.boot()
         host.await_success("systemctl is-failed vibemqd; journalctl -b -u vibemqd | grep 'remove the key'")
-        configure(hosts, tls=FILES["tls"].replace("tls:", "allow_anonymous: true, tls:"))
+        configure(hosts, tls=FILES["tls"])
         host.run("dpkg --configure -a")
         assert_runs(host, NEW)
 
 
 @test
 @within(900)
-def forgotten_steps_stop_the_upgrade_at_the_first_of_three_nodes_without_a_secret(stack):
-    hosts = set_up(stack, 3, passwords=PASSWORD_FILE % ", acl: ", nodes=NODES % ", takeover_port: 0")
-    with traffic(hosts, may_move=False) as await_progress:
-        drain(hosts[0])
-        upgrade_stops(hosts[0], await_progress, "remove the key", '"takeover_port": remove', 'add "secret_file',
-                      options="--node node1")      # without a secret, commands reach no other node
-        for mode in ", secret_mode: accept", ", secret_mode: send", "":
-            configure(hosts, passwords=PASSWORD_FILE % "", nodes=NODES % (SECRET + mode))
-            for host in hosts:
-                host.run("systemctl reload vibemqd")
-            await_progress()
-        roll(hosts, NEW, await_progress, has_failover=False)
-        await_sound(hosts)
-
-
-@test
-@within(900)
 def a_node_whose_upgrade_has_stopped_takes_over_for_one_that_crashes(stack):
-    hosts = set_up(stack, 3, rf"sed -i '1s/^/\xef\xbb\xbf/' {ETC}cluster.secret",
-                   nodes=NODES % (SECRET + ", takeover_port: 0"))
+    hosts = set_up(stack, 3, nodes=NODES)
     await_sound(hosts)
     add_user(hosts[0])
     with traffic(hosts) as await_progress:
-        upgrade_stops(hosts[0], await_progress, '"takeover_port": remove', "save it as plain UTF-8 at all nodes")
-        configure(hosts, nodes=NODES % SECRET)
-        for host in hosts:
-            host.run(rf"sed -i '1s/^\xef\xbb\xbf//' {ETC}cluster.secret")
+        configure(hosts[:1], tls=REFUSED_TLS)
+        drain(hosts[0])
+        upgrade_stops(hosts[0], await_progress, "remove the key")
+        configure(hosts[:1], tls=FILES["tls"])
         hosts[0].run("vibemqctl reload --all")
         for host in hosts[1:]:      # one of them has its replica at the first node
             host.turn_off(signal.SIGKILL)

@@ -443,18 +443,14 @@ def an_upgrade_disconnects_only_the_user_whose_password_has_changed(server):
     namespace, released = server.add_namespace("passwords"), server.authority.path("released")
     os.mkdir(released)
     subprocess.run(["tar", "-xC", released], check=True,
-                   input=subprocess.check_output(["git", "-C", TOP, "archive", "75b572f7:contrib/helm"]))
+                   input=subprocess.check_output(["git", "-C", TOP, "archive", "bf667511:contrib/helm"]))
     server.helm("install", "-n", namespace, "vibemq", released + "/vibemq", values=values("first"))
-    old_pod = pod_template()
-    install(server, namespace, values("first"))
-    # The pods of 0.9.1 read the new salts, but disconnect for them only with this option. New pods replace them.
-    config = server.get(namespace, "configmap", "vibemq")["data"]["vibemqd.yaml"]
-    assert "disconnect_on_password_change" not in config and pod_template() != old_pod, config
-    new_pod = pod_template()
     with Pods(server, namespace, "vibemq", ["m1"]) as pods:
         (pod,) = pods.nodes
         ann = pod.client("ann", username="ann", password=b"first")
         bob = pod.client("bob", username="bob", password="ä: same".encode())
+        upgrade("first")        # from the chart of the last release
+        new_pod = pod_template()
         upgrade("first")
         ann.pinged()
         bob.pinged()

@@ -66,7 +66,8 @@ def retained_changes_of_an_outage_reach_both_brokers(folder, release):
     with new_site(os.path.join(folder, "new"), release) as site:
         bridged.publish(site, "a", valve=b"closed")
         (id,) = bridged.note_ids(site)
-    notes = {"$bridge/%s/%s" % (id, topic.split("/", 2)[2]): value for topic, value in stored.items()}
+    notes = {"$bridge/%s/%s" % (id, topic.split("/", 2)[2]) if bridged.has_id(topic) else topic: value
+             for topic, value in stored.items()}
     with new_site(os.path.join(folder, "restored"), release) as site:
         vibemqctl(site, "restore", backup)
         assert all_retained(site, "$bridge/#") == notes

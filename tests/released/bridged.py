@@ -46,5 +46,10 @@ def await_changes(brokers, level):
     await_states(brokers, level, valve=b"closed")
 
 
+def has_id(topic):
+    """The notes of a bridge's filters and host name are stored under its name instead."""
+    return topic.split("/")[1] not in ("filters", "host")
+
+
 def note_ids(site):
-    return {topic.split("/")[1] for topic in all_retained(site, "$bridge/#")}
+    return {topic.split("/")[1] for topic in all_retained(site, "$bridge/#") if has_id(topic)}

@@ -53,7 +53,8 @@ def the_broker_runs_with_every_option(authority, release):
 def check(authority, file):
     """Returns the error if --check-config refuses the file, and otherwise an empty text."""
     done = subprocess.run([Daemon.binary, *CHECK, "-c", file],
-                          env=dict(os.environ, VMQ_PLUGIN_DIR=Daemon.plugin_dir, STATE_DIRECTORY=authority.dir),
+                          env=dict(os.environ, VMQ_PLUGIN_DIR=Daemon.plugin_dir, STATE_DIRECTORY=authority.dir,
+                                   VIBEMQ_ALLOW_ANONYMOUS="true"),      # the image does not start without it
                           capture_output=True, text=True, timeout=60 * PATIENCE, check=False)
     assert done.returncode in (0, os.EX_CONFIG), (read(file), done.stderr)
     return done.stderr if done.returncode != 0 else ""

@@ -772,6 +772,10 @@ def write_full(folder):
         disks.fill(nodes[0].disk)
         dead_nodes.publish(nodes[1], TOO_LARGE)
         wait_until(lambda: nodes[0].logged("has given up its sessions"), 60, nodes[0].log)
+        cluster.await_map(nodes[1], lambda map: map.is_served_by(nodes[1:]))
+        # A replica that is half deleted has no dump. Two remain: those of node2 and node3, at each other.
+        wait_until(lambda: len(glob.glob(os.path.join(folder, "node[23]", "replica-*"))) == 2, 60,
+                   "the deletion of node1's replica")
         freeze_without_node1(nodes)
         nodes[0].freeze()
         (nodes[0].disk / "other").unlink()

@@ -8,4 +8,4 @@ EXTRA_DIST += tests/released/881887f tests/released/backup-1 tests/released/back
 	tests/released/d3cf355 tests/released/01b66f0 tests/released/5979615 \
 	tests/released/9e64c0f8 tests/released/0b1a7578 tests/released/a9b1fecd \
 	tests/released/b74f9bee tests/released/ca54bcd7 tests/released/75b572f7 tests/released/delayed-1 \
-	tests/released/copies-1
+	tests/released/copies-1 tests/released/bf667511

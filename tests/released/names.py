@@ -40,7 +40,8 @@ ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers":
          "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
          "history": {}, "timeline": {}, "charts": {}, "dead-letters": {}, "denials": {}, "confirm-damage": {},
          "dead-letters-show": {"of": "$export/webhook", "values": True},
-         "config": {}, "limits": {}, "top": {}, "refused": {}, "auth-status": {}}
+         "config": {}, "limits": {}, "top": {}, "refused": {}, "auth-status": {}, "delayed": {},
+         "receipts": {"client": "anna"}}
 ONLY_WITH_GIT = {"member status status.commit"}     # a build from the tarball lacks it
 # The words with which a schema refuses values, and whether a change from one value to another refuses no more.
 LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
@@ -99,6 +100,7 @@ def add_plugins(broker, other, authority):
     broker.settings["plugins"] += [
         {"name": "auth", "users": authority.path("passwd"), "allow_anonymous": True, "listeners": [asking]},
         {"name": "persist", "path": authority.path("journal"), "file_size": "64KiB"},
+        {"name": "receipts", "topics": ["command"]},
         {"name": "http", "address": "127.0.0.1:0", "token_file": authority.path("token")},
         {"name": "bridge", "remotes": [{"name": "NAME", "address": "mqtt://" + other, "topics": [{"out": "b"}]}]},
         {"name": "sparkplug"},
@@ -110,8 +112,8 @@ def running(_):
     nodes = Secured(secured=True, n=2)
     with Authority() as authority, Daemon() as other, Hook() as hook:
         add_plugins(nodes[1], "%s:%d" % other.addresses[0], authority)
-        # http and the bridge: either node may run the bridge and the export
-        nodes[2].settings["plugins"] += nodes[1].settings["plugins"][-3:-1]
+        # receipts, http and the bridge: either node may run the bridge and the export
+        nodes[2].settings["plugins"] += nodes[1].settings["plugins"][-4:-1]
         topics = ["kept", "refused"]
         hook.answer = lambda request: (422 if b'"refused"' in request.body else 200, b"")
         for node in nodes.nodes:
@@ -126,6 +128,10 @@ def running(_):
             client.published("kept", b"x", 1, retain=True)
             client.published("refused", b"x", 1)
             client.published("$SYS/denied", b"x", 0)
+            client.published("$delayed/3600/later", b"x", 1)
+            client.subscribed("command", qos=1)
+            client.publish("command", b"x", 0)
+            client.expect_publish("command", b"x")
             client.subscribed("a", "$share/group/a", qos=1)
             away = nodes[1].client("away", clean=False, properties={"session_expiry_interval": 1000})
             away.subscribed("queued", qos=1)

@@ -83,7 +83,7 @@ def read_headers(headers):
 
 def members_of(text):
     """(struct, member) of all structs, but for bit fields."""
-    bodies = re.findall(r"^typedef struct \{(.*?)^\} (\w+);", text, re.M | re.S)
+    bodies = re.findall(r"^typedef struct \{(.*?)^\} (\w+)[,;]", text, re.M | re.S)
     bodies += [(body, name) for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", text, re.M | re.S)]
     for body, struct in bodies:
         for declaration in re.sub(r"union \{|\};|VMQ_DEPRECATED_FOR\(\w+\)", "", body).split(";")[:-1]:
@@ -145,10 +145,10 @@ def no_member_has_moved_and_no_constant_has_changed(folder, release):
     assert len(printed[0]) > 150 and printed[0] == printed[1], sorted(printed[0] ^ printed[1])
 
 
-@for_releases("source.tar.xz")
-def a_plugin_that_calls_a_removed_function_is_refused_by_the_check(folder, release):
-    source = write(folder, STUB % ("old", "Old") + "VMQ_EXPORT void *use(void) { return vmq_held_new(); }")
-    built = compiled(folder, source, headers_of(release, folder))
+@test
+def a_plugin_that_calls_a_removed_function_is_refused_by_the_check(folder):
+    use = "void *vmq_held_new(void);\nVMQ_EXPORT void *use(void) { return vmq_held_new(); }"
+    built = compiled(folder, write(folder, STUB % ("old", "Old") + use), TODAY)
     expect_refusal(Daemon({"plugins": [{"name": "old", "file": built}]}), "vmq_held_new")
 
 

@@ -8,7 +8,7 @@ from lib.tap import test, within
 
 SOURCE = os.environ["VMQ_TOP_SRCDIR"]
 HERE = os.path.join(SOURCE, "tests", "released")
-LAST = "75b572f7"                           # the only release whose options, names and headers are kept
+LAST = "bf667511"                           # the only release whose options, names and headers are kept
 RECORD = os.environ.get("VMQ_RECORD")       # the release whose files are written; see README.md
 
 

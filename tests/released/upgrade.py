@@ -414,20 +414,15 @@ def backups_and_restores_work_during_the_upgrade_with_either_vibemqctl(nodes):
         install(node, BUILD)
     start_together(*nodes.nodes)
     await_whole(nodes.nodes)
-    for node in nodes[1], nodes[2]:
-        vibemqctl(with_ctl(OLD_BUILD, node), "backup", path)
-        assert backups.read(path).count(backups.FIRMWARE) == len(names)
-        restore_into(BUILD, OLD_BUILD, path, names)
-        vibemqctl(with_ctl(BUILD, node), "backup", path)
-        assert backups.read(path).count(backups.FIRMWARE) == 6 + 2
-        for tree in OLD_BUILD, BUILD:
-            restore_into(tree, BUILD, path, names)
-    error = vibemqctl(with_ctl(OLD_BUILD, nodes[1]), "restore", path, "--merge", status=1)
-    assert "nothing was restored" in error and "format 2 of a later version" in error, error
-    for node in nodes[1], nodes[2]:
+    for node, ctl_tree in itertools.product((nodes[1], nodes[2]), (OLD_BUILD, BUILD)):
+        vibemqctl(with_ctl(ctl_tree, node), "backup", path)
+        assert backups.read(path).count(backups.FIRMWARE) == len(nodes.nodes)
+        for trees in itertools.product((OLD_BUILD, BUILD), repeat=2):
+            restore_into(*trees, path, names)
+    for node, ctl_tree in itertools.product((nodes[1], nodes[2]), (OLD_BUILD, BUILD)):
         for name in names:
             vibemqctl(node, "kick", name, "--end-session")
-        vibemqctl(with_ctl(BUILD, node), "restore", path, "--client", "device*")
+        vibemqctl(with_ctl(ctl_tree, node), "restore", path, "--client", "device*")
         assert len({line["node"] for line in ask(node, "clients", client="device*")}) == 3
         backups.check_rollout(node, names)
 

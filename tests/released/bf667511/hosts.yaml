@@ -37,3 +37,4 @@ plugins:
     peer_addr: "@PEER@"
     seeds: ["@GOSSIP@"]
     join_timeout: 100ms
+    secret_mode: none  # options.yaml has the modes that need a secret

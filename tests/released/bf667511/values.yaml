@@ -29,7 +29,7 @@ cluster:
   options: {}
 
 auth:
-  # false: every client may connect, and do everything.
+  # false: every client may connect, and do everything. Each listener then gets allow_anonymous: true.
   enabled: true
   allowAnonymous: false
   # Each has a name, and a password or a passwordHash from vibemq-passwd(1). A password gets another salt
@@ -74,7 +74,7 @@ service:
 # The console, the API and the metrics, on port 9883.
 console:
   # token: it has a Service of its own, and asks for a token.
-  # loopback: only `kubectl port-forward` reaches it, and changes need a login.
+  # loopback: only `kubectl port-forward` reaches it. With auth it needs a login; without, it is read-only.
   access: token
   # A Secret with two different tokens of at least 32 characters: the key token has all rights, and the key
   # metrics only reads. Default: one is generated, and kept over upgrades.
@@ -116,6 +116,12 @@ exports:
   to: []
   # A Secret with their passwords and certificates. It is at /run/secrets/exports; changes need no restart.
   existingSecret: ""
+
+# The broker publishes what became of each message with these topic filters, such as ["cmd/#"]. None: it is off.
+receipts:
+  topics: []
+  # More options of vibemq-receipts(7), such as id_property.
+  options: {}
 
 # A pod that stops waits 3 s for the load balancers, sends its clients away within `seconds`, and then has
 # `handoverSeconds` to give its sessions to the other pods. A pod that is deleted with --force may be killed
@@ -167,8 +173,7 @@ networkPolicy:
 serviceAccount:
   annotations: {}
 
-# More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are appended.
-# Most clients need limits: {hide_outages: true} to outlast an outage; see docs/clients.md.
+# More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are added; auth stays last.
 config: {}
 
 # The pods meet the Pod Security Standard "restricted".

@@ -54,6 +54,8 @@ limits:
   drop_policy: <newest|oldest|disconnect>
   memory_limit: <auto|0|64GiB>
   max_retained_messages: 0
+  max_delayed_messages: <10000|0>
+  max_delayed_bytes: <64MiB|0>
   flapping_count: 15
   flapping_window: 1m
   flapping_ban_time: 0s
@@ -78,7 +80,7 @@ limits:
   clients:
     - {user: "a*", max_inflight: 10, max_inflight_bytes: 1MiB, max_queued_messages: 10, max_queued_bytes: 1MiB}
     - {client_id: "b*", drop_policy: <newest|oldest|disconnect>, max_publish_rate: 10, max_publish_bytes_rate: 1KiB}
-    - {client_id: backend, important: <true|false>}
+    - {client_id: archive, important: <true|false>}
   groups: [{name: "c*", durable_groups: <true|false>, strategy: <prefer_local|round_robin|by_publisher|by_topic>, max_deliveries: 10, ack_timeout: 5m}]
 listeners:
   - address: 127.0.0.1:0
@@ -100,7 +102,7 @@ listeners:
     websocket:
       path: /mqtt
       trusted_proxies: [127.0.0.0/8]
-      origins: ["https://example.org"]
+      origins: ["<https://example.org|*>"]
     tls:
       cert: "@DIR@/server.pem"
       key: "@DIR@/server.key"
@@ -142,12 +144,13 @@ plugins:
       - address: 127.0.0.2:0
         sources:
           - users: "@DIR@/passwd"
-          - jwt: {keys: "@DIR@/public.pem", user_claim: sub, acl_claim: acl, issuer: a, audience: b, clientid_claim: cid, allow_emqx_acl: <true|false>}
+          - jwt: {keys: "@DIR@/public.pem", user_claim: sub, acl_claim: acl, issuer: a, audience: b, clientid_claim: cid, allow_emqx_acl: <true|false>, allow_other_username: <true|false>}
           - jwt: {keys: "https://@CLOSED@/", ca: "@DIR@/ca.pem", refresh: 5m, min_refresh: 10s, timeout: 2s, issuer: a, audience: c}
           - jwt: {secret: "@DIR@/cluster.secret", from: <password|username>}
           - http: {url: "https://@CLOSED@/", ca: "@DIR@/ca.pem", timeout: 2s, cache: 30s, max_connections: 4}
       - {address: "127.0.0.4:0", sources: [{http: {url: "https://@CLOSED@/a", verdict_member: data.allow, verdict_value: "1"}}]}
       - {address: "127.0.0.5:0", sources: [{http: {url: "https://@CLOSED@/b", allow_204: true, ignore_body: true}}]}
+      - {address: "127.0.0.6:0", users: "@DIR@/passwd", sources: [{http: {rights_url: "https://@CLOSED@/rights"}}]}
       - address: 127.0.0.7:0
         sources:
           - http:
@@ -205,7 +208,7 @@ plugins:
               iterations: 1000
   - name: persist
     path: "@DIR@/journal"
-    sync: <always|1s>
+    sync: <always|1s|1s>
     file_size: 64KiB
     clean_after: 64KiB
     hang_timeout: 20s
@@ -294,6 +297,10 @@ plugins:
     failed_login_delay: 2s
     login_lifetime: 12h
     emqx_api: {default_roles: [open], superuser_roles: [super]}
+  - name: receipts
+    topics: ["cmd/#"]
+    id_property: id
+    max_payload_size: <1KiB|0>
   - name: sparkplug
   - name: cluster
     enabled: true
@@ -324,7 +331,6 @@ plugins:
     takeover: <true|false|false>
     takeover_after: 10s
     stop_overtime: 1s
-    takeover_port: 0
     replicas: 1
     zone: east
     catch_up_timeout: 30s
