@@ -9,6 +9,7 @@
  * A job waits although a member has room if:
  *
  *	that member may not read it                select_takers() in selection.c
+ *	it is too large for that member            let_small_skip() in selection.c
  *	its key belongs to a busy member           assign_by_key() in selection.c
  *	it or an older job of its key has failed   retries_postpone()
  *	members are returning to a backlog         ARRIVAL_MS

@@ -14,11 +14,20 @@
 
 #define LOG_INTERVAL_MS 60000
 
-/* Where connected members are in the queue. In a keyed group all stay at 0, and are busy together. */
+/* Which of a cursor's members are being served in this pass. */
+typedef enum { SERVES_ALL, SERVES_SMALL, SERVES_NONE } CursorState;
+
+/*
+ * Where connected members are in the queue. In a keyed group all stay at 0, and are busy together.
+ *
+ * While a job waits for a member with a high Maximum Packet Size, the *small* members go on behind it. They
+ * have a place of their own for as long as that is ahead of `n_skipped`.
+ */
 typedef struct {
 	const MembershipEntry *entry; /* NULL: all of them, as they may read everything */
-	uint64_t               n_skipped;
-	bool                   is_busy;
+	uint64_t               n_skipped, n_skipped_by_small;
+	uint32_t               small_below; /* small members have a lower limit than this */
+	CursorState            state;
 } Cursor;
 
 struct MemberSelection {
@@ -50,6 +59,18 @@ struct MemberSelection {
 #define FOR_EACH_CURSOR(selection_)                  \
 	for (Cursor *cursor = (selection_)->cursors; \
 	     cursor < (selection_)->cursors + (selection_)->n_cursors; cursor++)
+
+static uint64_t *
+get_place(Cursor *cursor)
+{
+	return cursor->state == SERVES_SMALL ? &cursor->n_skipped_by_small : &cursor->n_skipped;
+}
+
+static bool
+has_small_ahead(const Cursor *cursor)
+{
+	return cursor->n_skipped_by_small > cursor->n_skipped;
+}
 
 MemberSelection *
 selection_new(uint32_t group, const char *filter)
@@ -197,7 +218,8 @@ find_cursors(MemberSelection *selection, uint64_t least_kept)
 
 		if (entry->n_connected == 0)
 			continue;
-		cursors[n++] = (Cursor){entry, find_skipped(selection, entry, least_kept), false};
+		cursors[n++] =
+			(Cursor){entry, .n_skipped = find_skipped(selection, entry, least_kept)};
 		is_selective |= entry->reach != REACH_ALL;
 	}
 	if (!is_selective)
@@ -331,7 +353,7 @@ find_next_by_key(MemberSelection *selection)
 		if (place == 0 || dispatch_has_room(core.router, selection->group, owner))
 			return place;
 	}
-	return selection->cursors[0].is_busy ? SELECTION_BUSY : key_index_count(keys);
+	return selection->cursors[0].state == SERVES_NONE ? SELECTION_BUSY : key_index_count(keys);
 }
 
 /* A job that was skipped for a busy owner is older than any postponed one of its key. */
@@ -489,7 +511,7 @@ void
 selection_begin_pass(MemberSelection *selection)
 {
 	FOR_EACH_CURSOR (selection)
-		cursor->is_busy = false;
+		cursor->state = SERVES_ALL;
 	selection->is_blocked = false;
 	if (selection_is_keyed(selection))
 		key_index_begin_pass(selection->keys);
@@ -503,8 +525,8 @@ selection_next(MemberSelection *selection)
 	if (selection_is_keyed(selection))
 		return find_next_by_key(selection);
 	FOR_EACH_CURSOR (selection)
-		if (!cursor->is_busy)
-			place = MIN(place, cursor->n_skipped);
+		if (cursor->state != SERVES_NONE)
+			place = MIN(place, *get_place(cursor));
 	return place;
 }
 
@@ -525,12 +547,50 @@ select_takers(MemberSelection *selection, uint64_t place, const VmqMsg *msg, Job
 			continue;
 		if (may_read(cursor->entry, msg)) {
 			job->takers[job->n_takers++] = cursor->entry;
-			is_due |= cursor->n_skipped == place;
-		} else if (cursor->n_skipped == place) {
-			cursor->n_skipped++;
+			is_due |= *get_place(cursor) == place;
+		} else if (*get_place(cursor) == place) {
+			++*get_place(cursor);
 		}
 	}
 	return is_due;
+}
+
+/* Returns Job.below_limit. A member must not get this job while it could get an older one instead. */
+static uint32_t
+find_below_limit(const MemberSelection *selection, uint64_t place)
+{
+	uint32_t below = 0;
+
+	FOR_EACH_CURSOR (selection) {
+		if (cursor->state == SERVES_NONE || *get_place(cursor) != place)
+			continue;
+		if (cursor->state == SERVES_ALL)
+			return 0;
+		below = MAX(below, cursor->small_below);
+	}
+	return below;
+}
+
+/*
+ * Lets the members skip the job that have room, but a lower limit than it needs. Their place begins anew if
+ * they are not the small members so far, because they may be able to take what those have skipped.
+ */
+static void
+let_small_skip(MemberSelection *selection, Cursor *cursor, Job job, uint32_t needed_limit)
+{
+	uint64_t place = *get_place(cursor);
+	bool     is_small = cursor->state == SERVES_SMALL;
+
+	job.bytes = 0;
+	job.takers = &cursor->entry;
+	job.n_takers = cursor->entry != NULL;
+	job.least_limit = !is_small && has_small_ahead(cursor) ? cursor->small_below : 0;
+	job.below_limit = is_small ? MIN(needed_limit, cursor->small_below) : needed_limit;
+	if (job.least_limit >= job.below_limit ||
+	    !dispatch_has_room_for(core.router, selection->group, get_route(&job), &job))
+		return;
+	cursor->n_skipped_by_small = place + 1;
+	cursor->small_below = job.below_limit;
 }
 
 bool
@@ -543,13 +603,18 @@ selection_assign(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matche
 
 	if (postpone(selection, place, msg)) {
 		FOR_EACH_CURSOR (selection)
-			cursor->n_skipped += cursor->n_skipped == place;
+			*get_place(cursor) += *get_place(cursor) == place;
 		return false;
 	}
 	if (!select_takers(selection, place, msg, &job))
 		return false;
+	job.below_limit = find_below_limit(selection, place);
 	if (assign(selection, msg, &job, matches))
 		return true;
+	FOR_EACH_CURSOR (selection)
+		if (matches->needed_limit != 0 && cursor->state != SERVES_NONE &&
+		    *get_place(cursor) == place)
+			let_small_skip(selection, cursor, job, matches->needed_limit);
 	selection_set_busy(selection, place); /* the router wakes the queue when there is room */
 	return false;
 }
@@ -570,15 +635,23 @@ selection_set_busy(MemberSelection *selection, uint64_t place)
 		return;
 	}
 	FOR_EACH_CURSOR (selection)
-		cursor->is_busy |= cursor->n_skipped == place || selection_is_keyed(selection);
+		if (selection_is_keyed(selection))
+			cursor->state = SERVES_NONE;
+		else if (*get_place(cursor) == place)
+			cursor->state = cursor->state == SERVES_ALL && has_small_ahead(cursor)
+			                        ? SERVES_SMALL
+			                        : SERVES_NONE;
 }
 
 void
 selection_note_removal(MemberSelection *selection, uint64_t place, uint64_t n)
 {
-	FOR_EACH_CURSOR (selection)
+	FOR_EACH_CURSOR (selection) {
 		if (cursor->n_skipped > place)
 			cursor->n_skipped -= MIN(n, cursor->n_skipped - place);
+		if (cursor->n_skipped_by_small > place)
+			cursor->n_skipped_by_small -= MIN(n, cursor->n_skipped_by_small - place);
+	}
 	if (selection_is_keyed(selection))
 		key_index_remove(selection->keys, place, n);
 }
@@ -600,9 +673,8 @@ selection_count_skipped(const MemberSelection *selection)
 	if (selection_is_keyed(selection))
 		return count_skipped_by_key(selection);
 	FOR_EACH_CURSOR (selection)
-		if (cursor->n_skipped > n &&
-		    (cursor->entry == NULL || vmq_addr_is_none(cursor->entry->source)))
-			n = cursor->n_skipped;
+		if (cursor->entry == NULL || vmq_addr_is_none(cursor->entry->source))
+			n = MAX(n, MAX(cursor->n_skipped, cursor->n_skipped_by_small));
 	return n;
 }
 
@@ -636,7 +708,8 @@ selection_has_taker_behind(const MemberSelection *selection, uint64_t place, con
 		       key_index_find(selection->keys, owner) > place;
 	}
 	FOR_EACH_CURSOR (selection)
-		if (cursor->n_skipped > place &&
+		if ((cursor->n_skipped > place || (cursor->n_skipped_by_small > place &&
+		                                   msg_bytes(msg) < cursor->small_below)) &&
 		    (cursor->entry == NULL || may_read(cursor->entry, msg)))
 			return true;
 	return false;
@@ -692,7 +765,8 @@ selection_set_blocked(MemberSelection *selection, uint64_t n_skipped)
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "session",
 			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
-			"may not read. Start a member that may, or give members with different "
-			"rights different groups",
+			"may not read, or that are too large for them. Start a member that can "
+			"take these, or give members with different rights or limits different "
+			"groups",
 			selection->filter, n_skipped);
 }

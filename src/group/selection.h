@@ -4,7 +4,7 @@
  *
  * The queue takes a job only if some member may read it, connected or not. A job goes only to a member that may
  * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
- * member with the highest ones.
+ * member with the highest ones. Members also skip a job that exceeds their Maximum Packet Size, but not another member's.
  *
  * In a *keyed* group (by_publisher, by_topic) a job goes only to the owner of its key. While that has no room, the others
  * skip the job, too (key_index.h). In a cluster, any group with at most one connected member counts as keyed here.

@@ -257,6 +257,8 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 
 	reason = is_hooked(conn) ? subscribe_hooked(conn, request, work, refusal)
 	                         : subscribe_plain(conn, &request, work);
+	if (*filter == '$' && g_str_has_prefix(filter, "$share/") && !vmq_reason_is_failure(reason))
+		subacks_await_group(conn, filter);
 	if (granted != NULL && !vmq_reason_is_failure(reason))
 		g_ptr_array_add(granted, g_steal_pointer(&filter));
 	return reason;

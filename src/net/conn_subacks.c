@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * conn_subacks.c - SUBACKs that wait until other nodes know the subscriptions (the hook on_subscribed)
+ * conn_subacks.c - SUBACKs that wait until the subscriptions are in force everywhere
+ *
+ * Other nodes have to know them (the hook on_subscribed), and a new durable group needs its queue.
  *
  * SUBSCRIBE packets that follow each other wait together, as a batch. Meanwhile the client's
  * acknowledgements are read, but no other packet: a PUBLISH may be a request whose reply needs the
@@ -11,6 +13,7 @@
 #include "base/container.h"
 #include "core/common/hooks.h"
 #include "core/sink.h"
+#include "route/dispatch.h"
 
 /* Further SUBSCRIBE packets are read when these have been answered. */
 #define MAX_BATCH 1024
@@ -103,18 +106,47 @@ on_move_timer(Timer *timer)
 	answer_later((VmqTicket){batch->addr, ++batch->n_asked});
 }
 
+static void
+begin_batch(Conn *conn)
+{
+	if (conn->subacks != NULL)
+		return;
+	conn->subacks = g_new0(Subacks, 1);
+	conn->subacks->addr = slots_add(worker_slots(worker_here()), conn, &subacks_kind);
+	conn->subacks->waiting = g_array_new(FALSE, FALSE, sizeof(Subscribing));
+	g_array_set_clear_func(conn->subacks->waiting, clear_waiting);
+	conn->subacks->move_timer.func = on_move_timer;
+	conn->subacks->move_due_ms = vmq_now_ms() + MOVE_TIMEOUT_MS;
+	session_await_suback(conn->session, true);
+}
+
+static void
+on_queue_made(void *data)
+{
+	g_autofree VmqTicket *ticket = data;
+
+	answer_later(*ticket);
+}
+
+/* The session has just told the worker of the group's queue, which opens its mail in order. */
+void
+subacks_await_group(Conn *conn, const char *filter)
+{
+	if (!limits_is_group_durable(core_limits(), filter) ||
+	    dispatch_take_census(core.router, router_find_group(core.router, filter)).is_lasting)
+		return;
+	begin_batch(conn);
+
+	VmqTicket ticket = {conn->subacks->addr, ++conn->subacks->n_asked};
+
+	vmq_invoke(session_worker_for(filter), on_queue_made, g_memdup2(&ticket, sizeof(ticket)),
+	           g_free);
+}
+
 void
 subacks_await(Conn *conn, GPtrArray *filters)
 {
-	if (conn->subacks == NULL) {
-		conn->subacks = g_new0(Subacks, 1);
-		conn->subacks->addr = slots_add(worker_slots(worker_here()), conn, &subacks_kind);
-		conn->subacks->waiting = g_array_new(FALSE, FALSE, sizeof(Subscribing));
-		g_array_set_clear_func(conn->subacks->waiting, clear_waiting);
-		conn->subacks->move_timer.func = on_move_timer;
-		conn->subacks->move_due_ms = vmq_now_ms() + MOVE_TIMEOUT_MS;
-		session_await_suback(conn->session, true);
-	}
+	begin_batch(conn);
 	conn->subacks->n_asked += hooks_count_subscribed(); /* each plugin answers */
 
 	Question question = {g_steal_pointer(&filters),

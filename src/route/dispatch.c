@@ -4,25 +4,12 @@
 
 #include "base/container.h"
 #include "route/choice.h"
-#include "route/router_priv.h"
+#include "route/dispatch_priv.h"
 #include "run/worker.h"
 
 #include <internal/bounds.h>
 
 _Thread_local uint64_t router_n_steps;
-
-static Group *
-lock_group(Router *router, uint32_t number)
-{
-	brlock_read(router->lock, vmq_worker_here());
-	return g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
-}
-
-static void
-unlock(Router *router)
-{
-	brlock_read_done(router->lock, vmq_worker_here());
-}
 
 /* ---- waking those who wait for room ---- */
 
@@ -288,13 +275,6 @@ dispatch_set_max_packet(Router *router, uint32_t number, VmqAddr sink, uint32_t 
 	unlock(router);
 }
 
-static uint64_t
-count_members(const Members *members)
-{
-	return (uint64_t) members->connected.n + members->disconnected.n +
-	       members_count_elsewhere(members, true) + members_count_elsewhere(members, false);
-}
-
 static void
 update_pool(Router *router, Group *group, VmqAddr sink)
 {
@@ -421,12 +401,6 @@ address_queue(const Router *router, const Group *group)
 	return match;
 }
 
-static uint32_t
-get_owners_version(const Router *router, const Group *group)
-{
-	return group->n_changes + router->is_closing;
-}
-
 static bool
 must_queue_wait(const Group *group)
 {
@@ -477,7 +451,8 @@ find_way(const Router *router, Group *group, Choice *choice)
 			return WAY_NONE; /* the new owner of its key may have older jobs to get */
 		if (must_queue_wait(group) || !choice_make(choice))
 			return WAY_NONE;
-		if (job->n_takers == 0 && !is_keyed) /* else an earlier job may still wait */
+		/* Otherwise an earlier job may still wait. */
+		if (job->n_takers == 0 && job->below_limit == 0 && !is_keyed)
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
@@ -542,8 +517,10 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		if (job != NULL)
 			choice_avoid_too_small(choice);
 	}
-	if (way == WAY_NONE)
+	if (way == WAY_NONE) {
+		matches->needed_limit = job != NULL ? MIN(job->bytes, choice->highest_limit) : 0;
 		return;
+	}
 	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
 		group->presence.has_had_jobs = true;
 	if (choice->own_name != 0 || (job != NULL && job->node != NULL && job->qos > 0))
@@ -709,6 +686,17 @@ dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
 }
 
 bool
+dispatch_has_room_for(Router *router, uint32_t number, RouteFlags flags, const Job *job)
+{
+	Choice choice = prepare_choice(router, lock_group(router, number), flags, job);
+	bool   has_room = choice_has_room(&choice, NULL, NULL);
+
+	router_n_steps += choice.n_steps;
+	unlock(router);
+	return has_room;
+}
+
+bool
 dispatch_lacks_work(Router *router, uint32_t number, VmqAddr member)
 {
 	if (!dispatch_has_room(router, number, &(KeyOwner){KEY_OWNER_MEMBER, member}))
@@ -744,81 +732,7 @@ dispatch_list_nodes(Router *router, uint32_t number, GArray *bounds)
 	unlock(router);
 }
 
-/* ---- the membership ---- */
-
-static void
-change_membership(Router *router, uint32_t number, VmqAddr sink, const MembershipEntry *entry,
-                  VmqBytes list)
-{
-	if (entry == NULL && list.size == 0 &&
-	    dispatch_take_census(router, number).membership_version == 0)
-		return;
-	brlock_write(router->lock);
-	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
-
-	if (group != NULL) {
-		membership_set_session(&group->membership, sink, entry);
-		membership_set_list(&group->membership, sink, list);
-		dispatch_note_change(router, group, sink, NULL);
-	}
-	brlock_write_done(router->lock);
-}
-
-void
-dispatch_describe_member(Router *router, uint32_t number, VmqAddr session,
-                         const MembershipEntry *entry)
-{
-	change_membership(router, number, session, entry, (VmqBytes){0});
-}
-
-void
-dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list)
-{
-	change_membership(router, number, sink, NULL, list);
-}
-
-GPtrArray *
-dispatch_list_members(Router *router, uint32_t number, bool elsewhere)
-{
-	const Group *group = lock_group(router, number);
-	GPtrArray   *list = group != NULL
-	                            ? membership_list(&group->membership, &group->members, elsewhere)
-	                            : g_ptr_array_new();
-
-	unlock(router);
-	return list;
-}
-
 /* ---- questions ---- */
-
-GroupCensus
-dispatch_take_census(Router *router, uint32_t number)
-{
-	const Group *group = lock_group(router, number);
-	GroupCensus  census = {0};
-
-	if (group != NULL) {
-		const Members *members = &group->members;
-
-		census.has_members =
-			count_members(members) > 0 || members_find_lasting_keeper(members) != NULL;
-		census.has_connected =
-			members->connected.n + members_count_elsewhere(members, true) > 0;
-		census.has_several = group->n_connected > 1;
-		census.n_connected_here = members->connected.n;
-		census.owners_version = get_owners_version(router, group);
-		census.n_suspended = members->suspended.n;
-		census.most_members = group->most_members;
-		census.is_paused = group->is_paused;
-		census.settled_ms = group->settled_ms;
-		census.has_older = group->n_older > 0;
-		census.n_jobs = group->n_waiting;
-		census.has_jobs = group->n_waiting > 0;
-		census.membership_version = group->membership.version;
-	}
-	unlock(router);
-	return census;
-}
 
 /* What a member counts for that takes any number of messages. */
 #define UNLIMITED 1024

@@ -95,6 +95,9 @@ KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, 
  */
 bool dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner);
 
+/* After a queued job has found no member: whether one has room for this other job. Reserves nothing. */
+bool dispatch_has_room_for(Router *router, uint32_t number, RouteFlags flags, const Job *job);
+
 /* Whether a member here has room, and uses at most a quarter of its window. A change of that wakes nobody. */
 bool dispatch_lacks_work(Router *router, uint32_t number, VmqAddr member);
 
@@ -119,6 +122,7 @@ GPtrArray *dispatch_list_members(Router *router, uint32_t number, bool elsewhere
 typedef struct {
 	bool     has_members, has_connected; /* on any node */
 	bool     has_older;                  /* jobs on their way that precede those of the queue */
+	bool     is_lasting;                 /* its queue here keeps jobs without a member */
 	bool     has_several;                /* connected ones */
 	uint32_t n_suspended;                /* see router_set_suspended() */
 	uint32_t most_members;               /* at one time, since the group began */

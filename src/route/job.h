@@ -51,6 +51,9 @@ typedef struct {
 	const MembershipEntry **takers;   /* the members that may read it */
 	unsigned                n_takers; /* 0: all */
 
+	/* Unless the second is 0, only members with a Maximum Packet Size from the first to below the second count. */
+	uint32_t least_limit, below_limit;
+
 	uint32_t owners_version; /* with JOB_QUEUED in a keyed group: see GroupCensus */
 } Job;
 

@@ -8,7 +8,7 @@ libroute_la_SOURCES += src/route/hashed.c src/route/hashed.h src/route/outline.c
 libroute_la_SOURCES += src/route/router_interest.c src/route/router_priv.h
 libroute_la_SOURCES += src/route/choice.c src/route/choice.h src/route/dispatch.c src/route/dispatch.h \
 	src/route/job.h src/route/pool.c src/route/pool.h src/route/membership.c src/route/membership.h \
-	src/route/capacity.h
+	src/route/capacity.h src/route/dispatch_members.c src/route/dispatch_priv.h
 libroute_la_SOURCES += src/route/last_member.c src/route/last_member.h src/route/desertion.c src/route/desertion.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 

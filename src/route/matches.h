@@ -58,6 +58,9 @@ typedef struct {
 	unsigned  n_groups, groups_room;
 	uint32_t  last_group; /* the newest group that existed during the search, matching or not */
 	bool      need_stamp; /* dispatch_assign() has found a job that may be merged */
+
+	/* After dispatch_assign() of a queued job: if it was too large for a member, the limit that it needs; else 0. */
+	uint32_t needed_limit;
 } Matches;
 
 /* Makes it empty, and keeps its memory. */

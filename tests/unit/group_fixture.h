@@ -29,6 +29,7 @@ typedef enum { JOB_WAITS, JOB_IN_FLIGHT, JOB_DONE, JOB_LOST } JobState;
 typedef struct {
 	JobState state;
 	unsigned topic, sender;
+	uint32_t bytes;                   /* 0: it fits every member */
 	bool     was_returned, has_moved; /* then it has no place among the jobs of its key */
 	bool has_failed; /* it may be postponed, also after a segment has made a new message of it */
 } TestJob;
@@ -41,6 +42,7 @@ typedef struct {
 	MemberCapacity *capacity; /* NULL: it is the other node */
 	MemberState     state;
 	unsigned        window;
+	uint32_t        max_packet;      /* 0: no limit */
 	GQueue          in_flight;       /* of VmqMsg */
 	unsigned        may_read, known; /* sets of topics; the scheduler has to know of `known` */
 } Member;
@@ -49,6 +51,7 @@ static struct {
 	GRand   *dice;
 	unsigned seed, step;
 	bool     is_lasting, has_large_jobs;
+	bool     has_sizes; /* members and jobs have different ones */
 	bool has_expiry; /* then there are no segments, which do not name the jobs that they lose */
 	bool is_narrow;  /* no member may read everything, so many jobs are skipped */
 	bool has_untold_rights; /* at any time so far: a member may then get a job late */
@@ -73,7 +76,8 @@ static struct {
 } run;
 
 static struct {
-	unsigned skipped, postponed, sealed, moved_segments, unreadable, expired, backlogs;
+	unsigned too_large, skipped, postponed, sealed, moved_segments, unreadable, expired,
+		backlogs;
 } seen;
 
 #define FOR_EACH_MEMBER(members_) \
@@ -272,6 +276,14 @@ is_selective(void)
 	return false;
 }
 
+/* The owner of a key gets its jobs in any case. */
+static bool
+is_too_large(const TestJob *job, const Member *member)
+{
+	return member->max_packet != 0 && job->bytes > member->max_packet &&
+	       !group_strategy_is_keyed(get_strategy());
+}
+
 /* Jobs of one topic keep their order. With by_publisher those of one sender do, if rights do not part them. */
 static bool
 must_follow(const TestJob *job, const TestJob *other)
@@ -297,7 +309,7 @@ on_deliver(void *sink, VmqMsg *msg, G_GNUC_UNUSED const VmqGrant *grant)
 	EXPECT(member->may_read & 1u << job->topic);
 	EXPECT(count_room(member) > 0 || member->state == MEMBER_GONE);
 	for (unsigned i = 0; i < run.n_jobs; i++)
-		if (must_follow(job, &run.jobs[i]))
+		if (must_follow(job, &run.jobs[i]) && !is_too_large(&run.jobs[i], member))
 			expect(false, "a job has overtaken an older one of its key");
 	job->state = JOB_IN_FLIGHT;
 	note_departure(msg);
@@ -343,10 +355,12 @@ set_state(Member *member, MemberState state)
 	member->state = state;
 	if (member->capacity == NULL) {
 		router_set_node(core.router, FILTER, member->addr, members, false, "other");
+		dispatch_set_max_packet(core.router, run.group, member->addr, member->max_packet);
 	} else if (state == MEMBER_GONE) {
 		router_remove(core.router, FILTER, member->addr);
 	} else {
 		router_add(core.router, FILTER, member->addr, &(VmqGrant){.qos = 1});
+		member->capacity->max_packet = member->max_packet;
 		describe_member(member);
 		router_set_connected(core.router, FILTER, member->addr, state == MEMBER_CONNECTED);
 	}

@@ -21,10 +21,12 @@ static VmqMsg *
 make_job(bool is_large)
 {
 	TestJob          job = {JOB_WAITS, roll(N_TOPICS), roll(N_SENDERS)};
-	g_autofree char *payload = g_strdup_printf("%-*u", is_large ? 20000 : 8, run.n_jobs);
+	int              size = is_large ? 20000 : run.has_sizes ? 8 + 1000 * (int) roll(4) : 8;
+	g_autofree char *payload = g_strdup_printf("%-*u", size, run.n_jobs);
 	VmqMsg          *msg = message_of((char[]){(char) ('0' + job.topic), '\0'}, payload, 1);
 
 	EXPECT(run.n_jobs < MOST_JOBS);
+	job.bytes = (uint32_t) msg_bytes(msg);
 	run.jobs[run.n_jobs++] = job;
 	msg->sender = (uint16_t) job.sender;
 	if (run.has_expiry && roll(10) == 0)
@@ -300,7 +302,9 @@ check_nobody_is_idle_for(const VmqMsg *msg, bool is_first)
 		                            ? member == owner
 		                            : rights & 1u << job_of(msg)->topic;
 
-		if (is_taker && count_room(member) > 0)
+		if (is_taker && count_room(member) > 0 && is_too_large(job_of(msg), member))
+			seen.too_large++;
+		else if (is_taker && count_room(member) > 0)
 			expect(false, "a member has room, but a job waits for it");
 		seen.skipped += count_room(member) > 0;
 	}
@@ -359,6 +363,9 @@ static void
 begin_run(unsigned seed)
 {
 	group_fixture_begin_run(seed);
+	run.has_sizes = !run.has_large_jobs && roll(2) == 0;
+	FOR_EACH_MEMBER (run.members)
+		member->max_packet = run.has_sizes ? 900 * roll(4) : 0;
 	for (unsigned n = run.is_narrow ? 3 * N_MEMBERS : 0; n > 0; n--)
 		change_rights();
 	change_strategy();
@@ -410,7 +417,7 @@ START_TEST(each_job_goes_in_order_and_without_delay_to_a_member_that_may_read_it
 	for (unsigned i = 0; i < N_SEEDS; i++)
 		play(unit_seed() + i);
 	ck_assert(seen.skipped > 0 && seen.postponed > 0 && seen.unreadable > 0 &&
-	          seen.expired > 0);
+	          seen.expired > 0 && seen.too_large > 0);
 	ck_assert(seen.sealed > 0 && seen.moved_segments > 0 && seen.backlogs > 0);
 	group_fixture_stop();
 }

@@ -157,6 +157,26 @@ def a_pattern_matches_the_queue_of_a_group(broker):
 
 
 @test
+@config(workers=3, limits={"durable_groups": True})
+def a_durable_group_keeps_a_job_that_follows_its_first_member_at_once(broker):
+    groups = ["$share/g/jobs/%d" % n for n in range(30)]
+    for n, group in enumerate(groups):
+        member = broker.client("first%d" % n)
+        source = broker.client("source%d" % n)
+        broker.freeze()     # so that one turn finds all of it
+        member.send_at_once(p.subscribe(5, 1, (group, 1)) + p.disconnect(5))
+        broker.thaw()
+        member.expect(p.SUBACK, reasons=[1])
+        member.expect_end()
+        source.send_at_once(p.publish(5, "jobs/%d" % n, b"job", 1, 1))
+        source.expect(p.PUBACK, reason=0)
+    for n, group in enumerate(groups):
+        member = broker.client()
+        member.subscribed(group, qos=1)
+        member.expect_publish("jobs/%d" % n, b"job")
+
+
+@test
 def entries_that_cannot_be_meant_are_named_with_their_place(broker):
     for limits, is_refused, words in (
             ({"clients": [{"max_inflight": 5}]}, True, "needs user, client_id or both"),

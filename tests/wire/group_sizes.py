@@ -35,6 +35,22 @@ def a_large_job_waits_for_the_member_that_accepts_it(broker):
 
 
 @test
+def jobs_that_wait_for_a_hung_member_do_not_hold_up_smaller_members(broker):
+    source, large = broker.client(), Worker(broker, "large", window=1)
+    publish_jobs(source, [0])
+    medium = Worker(broker, "medium", window=1, max_packet=3000)
+    publish_jobs(source, [1], size=2000)
+    hold([large, medium], 1)
+    small = Worker(broker, "small", max_packet=1000)
+    for numbers, size in ([2], LARGE), ([3], 2000), (range(10, 40), 0), ([4], LARGE), ([5], 2000), (range(40, 60), 0):
+        publish_jobs(source, numbers, size=size)
+    assert finish([small], 50) == list(range(10, 60))
+    finish([medium], 3)
+    finish([large], 3)
+    assert (medium.jobs, large.jobs, count_letters(broker)) == ([1, 3, 5], [0, 2, 4], 0)
+
+
+@test
 def a_job_that_just_fits_the_highest_limit_is_sent(broker):
     size = len(p.publish(5, "jobs/a", bytes(LARGE), 1, 1))
     Worker(broker, "small", max_packet=size - 1)
