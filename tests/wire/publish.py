@@ -227,6 +227,28 @@ def a_message_that_is_resent_with_an_old_alias_is_refused_and_does_not_block_lat
 
 
 @test
+@covers("MQTT-4.3.3-10")
+def a_published_message_with_qos_2_is_not_refused_when_it_is_resent(broker):
+    subscriber, kept = broker.client("s"), {"clean": False, "properties": {"session_expiry_interval": 100}}
+    subscriber.subscribed("#", qos=0)
+    client = broker.client("p", **kept)
+    for topic, resent, properties in ("a", "", {"topic_alias": 1}), ("a/b/c", "a/b/c", None):
+        client.publish(topic, b"pulse", 2, id=5, properties=properties)
+        client.expect(p.PUBREC, id=5, reason=0)
+        client.drop()
+        broker.reload(limits={"max_topic_levels": 3 if resent == "" else 2})
+        client = broker.client("p", session_present=1, **kept)
+        client.publish(resent, b"pulse", 2, id=5, dup=True, properties=properties)
+        client.expect(p.PUBREC, id=5, reason=0)
+        client.ack(p.PUBREL, 5)
+        client.expect(p.PUBCOMP, id=5, reason=0)
+        client.published("a", b"pulse", 2, id=5)
+        subscriber.expect_publish(topic, b"pulse")
+        subscriber.expect_publish("a", b"pulse")
+    subscriber.expect_quiet()
+
+
+@test
 @covers("MQTT-3.1.2-26", "MQTT-3.1.2-27", "MQTT-3.3.2-11")
 def the_broker_respects_the_topic_alias_maximum_of_the_client(broker):
     without = broker.client("without")
