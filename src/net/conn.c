@@ -87,6 +87,8 @@ conns_close_all(VmqReason reason)
 	stop_reason = reason;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
+		if (conn->state == CONN_ACTIVE && is_outside(conn))
+			stream_read_now(conn->stream); /* it may have disconnected in order */
 		conn_set_outage(conn, OUTAGE_STOP);
 		conn_close(conn, is_outside(conn) ? reason : VMQ_REASON_SERVER_SHUTTING_DOWN,
 		           "the broker is stopping");
@@ -107,11 +109,10 @@ close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), OutageCause cause,
 	for (Conn *conn = last_conn, *prev; conn != NULL && conn != first_kept && n_closed < n;
 	     conn = prev) {
 		prev = conn->prev;
-		if (!is_wanted(conn))
+		if (!is_wanted(conn) || conn->rare->final_wait.read != NULL)
 			continue;
 		if (session_release_from_groups(conn->session)) {
-			conn_set_outage(conn, cause);
-			conn_close(conn, reason, why);
+			conn_close_after_reading(conn, cause, reason, why);
 			n_closed++;
 			continue;
 		}
@@ -483,6 +484,10 @@ check_keep_alive(Conn *conn)
 		update_progress(conn);
 	if (next_due_ms(conn) > vmq_now_ms()) {
 		conn_set_timer(conn);
+	} else if (!pause_has_any(conn->paused) && stream_has_unread(conn->stream)) {
+		/* The broker is late, not the client. */
+		worker_set_timer(worker_here(), &conn->timer,
+		                 vmq_now_ms() + FINAL_READ_INTERVAL_MS);
 	} else if (conn->rare->progress.moved_ms > get_alive_ms(conn) &&
 	           !conn_waits_in_outage(conn)) {
 		vmq_counter_add(core.counters.slow_transfers, 1);
@@ -597,6 +602,7 @@ rare_free(ConnRare *rare)
 	g_free(rare->name_token);
 	g_free(rare->for_event);
 	pause_watch_free(rare->watch);
+	final_read_free(rare->final_read);
 	g_free(rare->rate);
 	g_free(rare->refusals);
 	publish_hook_free(rare->hooked.message);
@@ -705,6 +711,10 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 
 	Session *session = g_steal_pointer(&conn->session);
 
+	if (conn->rare->is_taken_over) { /* also if the client has ended the connection since */
+		session_prepare_takeover(session, conn->rare->takeover_flags);
+		conn->normal_end |= (conn->rare->takeover_flags & VMQ_TAKEOVER_LATE) != 0;
+	}
 	worker_cancel(worker_here(), &conn->later);
 	if (conn->rare != &no_rare) {
 		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
@@ -712,7 +722,8 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_cancel(worker_here(), &conn_change_rare(conn)->ahead.task);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->taps_timer);
-		worker_stop_timer(worker_here(), &conn_change_rare(conn)->former_timer);
+		final_read_cancel(&conn_change_rare(conn)->final_wait);
+		final_read_stop(conn->rare->final_read);
 		pause_watch_stop(conn->rare->watch);
 		g_clear_pointer(&conn_change_rare(conn)->gate, gate_ticket_free);
 		g_clear_pointer(&conn_change_rare(conn)->disk_wait, disk_wait_free);
@@ -773,10 +784,52 @@ conn_close_later(Conn *conn, VmqReason reason, const char *why)
 
 	ConnRare *rare = conn_change_rare(conn);
 
+	final_read_cancel(&rare->final_wait);
 	conn->close_reason = (uint8_t) reason;
 	rare->close_why = why;
 	rare->close_later.run = on_close_later;
 	worker_at_turn_end(worker_here(), TURN_POST, &rare->close_later);
+}
+
+void
+conn_await_input(Conn *conn, Conn *former, void (*on_done)(FinalReadWait *wait, void *former))
+{
+	if (former->rare->final_read == NULL)
+		conn_change_rare(former)->final_read = final_read_new(former->stream, former);
+	final_read_await(former->rare->final_read, &conn_change_rare(conn)->final_wait, on_done);
+}
+
+void
+conn_close_unread(Conn *conn, VmqReason reason, const char *why)
+{
+	if (stream_has_unread(conn->stream))
+		vmq_counter_add(core.counters.closed_unread, 1);
+	conn_close(conn, reason, why);
+}
+
+static void
+on_input_read(G_GNUC_UNUSED FinalReadWait *wait, void *data)
+{
+	Conn *conn = data;
+
+	conn_set_outage(conn, conn->rare->close_outage);
+	conn_close_unread(conn, conn->close_reason, conn->rare->close_why);
+}
+
+void
+conn_close_after_reading(Conn *conn, OutageCause cause, VmqReason reason, const char *why)
+{
+	if (conn->rare->final_wait.read != NULL || conn->rare->close_later.run != NULL)
+		return;
+	if (!stream_has_unread(conn->stream)) {
+		conn_set_outage(conn, cause);
+		conn_close(conn, reason, why);
+		return;
+	}
+	conn->close_reason = (uint8_t) reason;
+	conn_change_rare(conn)->close_why = why;
+	conn_change_rare(conn)->close_outage = (uint8_t) cause;
+	conn_await_input(conn, conn, on_input_read);
 }
 
 Conn *

@@ -218,13 +218,15 @@ warn_of_rivals(const VmqClient *client)
 			client->id, RIVALS_TIMES, client->address);
 }
 
+#define TAKEN_OVER "its client connected again"
+
 static void
 on_evict(void *data)
 {
 	Conn *conn = data;
 
 	warn_of_rivals(&conn->client);
-	conn_close(conn, VMQ_REASON_SESSION_TAKEN_OVER, "its client connected again");
+	conn_close_unread(conn, VMQ_REASON_SESSION_TAKEN_OVER, TAKEN_OVER);
 }
 
 static void
@@ -465,6 +467,36 @@ attach_session(Conn *conn)
 		conn_events_begin(conn, request);
 }
 
+/* ---- a former connection of the same client at this node ---- */
+
+static void replace_former(Conn *conn, const Conn *already_read);
+
+static void
+on_former_read(FinalReadWait *wait, void *former)
+{
+	replace_former(container_of(wait, ConnRare, final_wait)->conn, former);
+}
+
+/*
+ * Attaches the session when the former connection has been read. Another client with this identifier may
+ * have come first, so there can be a new former connection by then.
+ */
+static void
+replace_former(Conn *conn, const Conn *already_read)
+{
+	SessionOwner     owner = get_owner(conn);
+	const VmqClient *client = session_find_client(&owner);
+	Conn *former = client != NULL ? container_of((VmqClient *) client, Conn, client) : NULL;
+
+	if (former == NULL || former == already_read || !stream_has_unread(former->stream)) {
+		attach_session(conn);
+		return;
+	}
+	conn_set_state(conn, CONN_CLAIMING);
+	worker_stop_timer(worker_here(), &conn->timer);
+	conn_await_input(conn, former, on_former_read);
+}
+
 /* ---- connections of the same client at other nodes ---- */
 
 /* The Slot.kind of a connection with a ClaimTicket. */
@@ -520,7 +552,7 @@ claim_session(Conn *conn)
 	if (!hooks_has_claim()) {
 		/* At the limit it was admitted only because it might have a session. */
 		if (!(conn->request->clean_start && deny_if_full(conn, &owner)))
-			attach_session(conn);
+			replace_former(conn, NULL);
 		return;
 	}
 	if (!check_session(conn, &owner) ||
@@ -551,7 +583,7 @@ claim_session(Conn *conn)
 	}
 	if (conn->claim->claim.client == NULL) /* no plugin has taken a ticket */
 		conn_end_claim(conn);
-	attach_session(conn);
+	replace_former(conn, NULL);
 }
 
 /* A plugin has decided, so no other one is asked. But the cluster still has to fetch the session. */
@@ -559,8 +591,8 @@ static void
 follow_allowed_claim(Conn *conn)
 {
 	if (conn->claim->n_asked == hooks_count_claim() || !hooks_has_cluster_claim()) {
-		attach_session(conn);
-	} else if (stream_is_at_end(conn->stream)) { /* see follow_former() */
+		replace_former(conn, NULL);
+	} else if (stream_is_at_end(conn->stream)) { /* see begin_claim() */
 		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
 	} else {
 		conn->claim->n_asked = hooks_count_claim() - 1;
@@ -574,7 +606,7 @@ conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, const 
 	Conn *conn = find_claiming(ticket);
 
 	if (conn == NULL || conn->state != CONN_CLAIMING ||
-	    ticket.serial + 1 != conn->claim->n_asked)
+	    ticket.serial + 1 != conn->claim->n_asked || conn->rare->final_wait.read != NULL)
 		return;
 	if (verdict == VMQ_ALLOW) {
 		follow_allowed_claim(conn);
@@ -596,16 +628,19 @@ on_take_over(void *data)
 	Conn                *conn = find_claiming(takeover->ticket);
 
 	if (conn != NULL && conn->state == CONN_CLAIMING &&
-	    takeover->ticket.serial + 1 < conn->claim->n_asked) {
+	    (takeover->ticket.serial + 1 < conn->claim->n_asked ||
+	     conn->rare->final_wait.read != NULL)) {
 		conn_deny(conn, VMQ_REASON_SERVER_BUSY, "its client has connected again");
 		return;
 	}
-	if (conn == NULL || conn->state != CONN_ACTIVE)
+	if (conn == NULL || conn->state != CONN_ACTIVE || conn->rare->is_taken_over)
 		return;
-	session_prepare_takeover(conn->session, takeover->flags);
-	conn->normal_end |= (takeover->flags & VMQ_TAKEOVER_LATE) != 0;
+	conn_change_rare(conn)->is_taken_over = true;
+	conn_change_rare(conn)->takeover_flags = (uint8_t) takeover->flags;
 	vmq_counter_add(core.counters.takeovers, 1);
-	on_evict(conn);
+	if (!stream_is_half_closed(conn->stream))
+		warn_of_rivals(&conn->client);
+	conn_close_after_reading(conn, OUTAGE_NONE, VMQ_REASON_SESSION_TAKEN_OVER, TAKEN_OVER);
 }
 
 void
@@ -617,55 +652,9 @@ vmq_ticket_take_over(VmqTicket ticket, unsigned flags)
 	vmq_invoke(ticket.conn.worker, on_take_over, takeover, g_free);
 }
 
-/* ---- a former connection that waits for the rights service ---- */
-
-/* How long a new connection waits for it at most, and how often it looks. */
-#define FORMER_MOST_MS  3000
-#define FORMER_CHECK_MS 5
-
-/* Whether its client has closed it, and nothing but the service keeps the broker from reading the rest. */
-static bool
-is_former_ending(const Conn *conn)
-{
-	SessionOwner     owner = get_owner(conn);
-	const VmqClient *client = hooks_get_service() != NULL ? session_find_client(&owner) : NULL;
-	const Conn      *former =
-                client != NULL ? container_of((VmqClient *) client, Conn, client) : NULL;
-
-	return former != NULL && pause_is_worth_awaiting(former->paused) && conn_has_left(former);
-}
-
-static void follow_former(Conn *conn);
-
-static void
-on_former_timer(Timer *timer)
-{
-	follow_former(container_of(timer, ConnRare, former_timer)->conn);
-}
-
-/* A takeover would discard the last messages of that connection, and its DISCONNECT. */
-static bool
-await_former(Conn *conn)
-{
-	if (!is_former_ending(conn))
-		return false;
-
-	ConnRare *rare = conn_change_rare(conn);
-
-	if (rare->former_due_ms == 0)
-		rare->former_due_ms = vmq_now_ms() + FORMER_MOST_MS;
-	if (vmq_now_ms() >= rare->former_due_ms)
-		return false;
-	conn_set_state(conn, CONN_CLAIMING);
-	worker_stop_timer(worker_here(), &conn->timer);
-	rare->former_timer.func = on_former_timer;
-	worker_set_timer(worker_here(), &rare->former_timer, vmq_now_ms() + FORMER_CHECK_MS);
-	return true;
-}
-
 /* On the worker of the client. */
 static void
-follow_former(Conn *conn)
+begin_claim(Conn *conn)
 {
 	/*
 	 * After a stall of this node, the client may have given up and connected to another one.
@@ -673,7 +662,7 @@ follow_former(Conn *conn)
 	 */
 	if (hooks_has_claim() && stream_is_at_end(conn->stream))
 		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
-	else if (!await_former(conn))
+	else
 		claim_session(conn);
 }
 
@@ -692,7 +681,7 @@ on_arrival(Mail *mail)
 	g_free(mail);
 	conn_list_add(conn);
 	stream_arrive(conn->stream);
-	follow_former(conn);
+	begin_claim(conn);
 }
 
 /* The broker is stopping, and the other worker has ended. */
@@ -782,7 +771,7 @@ go_to_session(Conn *conn)
 {
 	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
 	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {
-		follow_former(conn);
+		begin_claim(conn);
 		return;
 	}
 	conn_set_state(conn, CONN_MOVING);

@@ -23,6 +23,7 @@ libnet_la_SOURCES = \
 	src/net/connect.c \
 	src/net/connect_request.c src/net/connect_request.h \
 	src/net/disk_wait.c src/net/disk_wait.h \
+	src/net/final_read.c src/net/final_read.h \
 	src/net/hook_client.c \
 	src/net/inquiry.c src/net/inquiry.h \
 	src/net/inside.c \

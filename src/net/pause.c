@@ -30,7 +30,6 @@ typedef struct {
 
 	bool runs_keep_alive; /* the client itself is the cause, so it can time out */
 	bool slows;           /* pings are answered, and the client is shown as throttled */
-	bool is_awaited;      /* see pause_is_worth_awaiting() */
 } PauseRules;
 
 static const PauseRules rules[PAUSE_N_REASONS] = {
@@ -38,7 +37,7 @@ static const PauseRules rules[PAUSE_N_REASONS] = {
 	[PAUSE_RATE] = {.name = "rate", .slows = true, .gone_bytes = SIZE_MAX},
 	/* A client that has gone asks the gate again, and may have to wait again. */
 	[PAUSE_GATE] = {.name = "gate", .slows = true, .gone_bytes = SIZE_MAX},
-	[PAUSE_RIGHTS] = {.name = "rights", .slows = true, .is_awaited = true},
+	[PAUSE_RIGHTS] = {.name = "rights", .slows = true},
 	[PAUSE_DISK] = {.name = "disk_full", .slows = true},
 	[PAUSE_UNREAD] = {.name = "unread", .runs_keep_alive = true},
 	[PAUSE_MEMORY] = {.name = "memory"},
@@ -46,7 +45,7 @@ static const PauseRules rules[PAUSE_N_REASONS] = {
 	[PAUSE_HELD] = {.name = "held"},
 	[PAUSE_SUBACK] = {.name = "suback"},
 	[PAUSE_TAPS] = {.name = "taps"},
-	[PAUSE_TURN] = {.name = "turn", .is_awaited = true},
+	[PAUSE_TURN] = {.name = "turn"},
 };
 
 G_STATIC_ASSERT(PAUSE_N_REASONS <= 8 * sizeof(PauseSet));
@@ -223,15 +222,6 @@ pause_stops_keep_alive(PauseSet set)
 		if (pause_has(set, reason) && !rules[reason].runs_keep_alive)
 			return true;
 	return false;
-}
-
-bool
-pause_is_worth_awaiting(PauseSet set)
-{
-	for (PauseReason reason = 0; reason < PAUSE_N_REASONS; reason++)
-		if (pause_has(set, reason) && !rules[reason].is_awaited)
-			return false;
-	return true;
 }
 
 const char *

@@ -66,9 +66,6 @@ bool pause_end(PauseSet *set, VmqStream *stream, PauseWatch *watch, PauseReason 
 /* Returns whether the broker is the cause of a pause, so that the client must not time out. */
 bool pause_stops_keep_alive(PauseSet set);
 
-/* Returns whether all reasons end so soon that the client's next connection may wait for that. */
-bool pause_is_worth_awaiting(PauseSet set);
-
 /*
  * Returns the name of the present reason, or else of one that has slowed the client within the last
  * second, or else NULL. For PAUSE_THROTTLED this is the name of the throttle.

@@ -16,7 +16,6 @@ enum {
 	SLOWS = 2,
 	ENDS_WITH_LITTLE_LEFT = 4,
 	ENDS_WITH_MUCH_LEFT = 8,
-	AWAITED = 16,
 };
 
 static const struct {
@@ -26,9 +25,9 @@ static const struct {
 	[PAUSE_THROTTLED] = {"link", SLOWS | ENDS_WITH_LITTLE_LEFT},
 	[PAUSE_RATE] = {"rate", SLOWS | ENDS_WITH_LITTLE_LEFT | ENDS_WITH_MUCH_LEFT},
 	[PAUSE_GATE] = {"gate", SLOWS | ENDS_WITH_LITTLE_LEFT | ENDS_WITH_MUCH_LEFT},
-	[PAUSE_RIGHTS] = {"rights", SLOWS | AWAITED},
+	[PAUSE_RIGHTS] = {"rights", SLOWS},
 	[PAUSE_DISK] = {"disk_full", SLOWS},
-	[PAUSE_TURN] = {"turn", AWAITED},
+	[PAUSE_TURN] = {"turn", 0},
 	[PAUSE_UNREAD] = {"unread", TIMES_OUT},
 	[PAUSE_MEMORY] = {"memory", 0},
 	[PAUSE_JOURNAL] = {"connack", 0},
@@ -144,8 +143,6 @@ START_TEST(reading_resumes_only_after_the_last_of_two_reasons)
 			open_paused(first);
 			pause_begin(&set, stream, watch, last);
 			ck_assert(pause_stops_keep_alive(set));
-			ck_assert_int_eq(pause_is_worth_awaiting(set),
-			                 has(first, AWAITED) && has(last, AWAITED));
 			send_ping();
 			pause_end(&set, stream, watch, first);
 			pause_end(&set, stream, watch, first);
@@ -164,15 +161,14 @@ START_TEST(reading_resumes_only_after_the_last_of_two_reasons)
 }
 END_TEST
 
-START_TEST(each_reason_has_its_rules_for_keep_alive_and_for_a_new_connection)
+START_TEST(each_reason_has_its_rules_for_keep_alive)
 {
 	fixture_start(1);
 	for (PauseReason reason = 0; reason < PAUSE_N_REASONS; reason++) {
 		open_paused(reason);
 		ck_assert_int_eq(pause_stops_keep_alive(set), !has(reason, TIMES_OUT));
-		ck_assert_int_eq(pause_is_worth_awaiting(set), has(reason, AWAITED));
 		ck_assert_int_eq(pause_end(&set, stream, watch, reason), !has(reason, TIMES_OUT));
-		ck_assert(!pause_stops_keep_alive(set) && pause_is_worth_awaiting(set));
+		ck_assert(!pause_stops_keep_alive(set));
 		close_connection();
 	}
 	fixture_stop();
@@ -252,7 +248,7 @@ START_TEST(some_pauses_end_when_the_client_has_gone_unless_memory_is_short)
 END_TEST
 
 UNIT_MAIN("pause", reading_resumes_only_after_the_last_of_two_reasons,
-          each_reason_has_its_rules_for_keep_alive_and_for_a_new_connection,
+          each_reason_has_its_rules_for_keep_alive,
           only_a_slowed_client_gets_pingresp_and_only_once,
           what_has_slowed_a_client_is_shown_for_another_second,
           some_pauses_end_when_the_client_has_gone_unless_memory_is_short)

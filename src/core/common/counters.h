@@ -49,6 +49,8 @@
 	        "Times that a large packet had to wait because memory_limit was reached") \
 	COUNTER(connections_shed, "vibemq_connections_shed_total", \
 	        "Connections closed because memory_limit was reached") \
+	COUNTER(closed_unread, "vibemq_connections_closed_unread_total", \
+	        "Connections that a takeover or a drain closed with unread packets, as their client kept sending or was throttled") \
 	COUNTER(lingering_cut, "vibemq_lingering_cut_total", \
 	        "Closed connections that were cut early because too many were still closing") \
 	\

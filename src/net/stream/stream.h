@@ -106,6 +106,15 @@ bool stream_is_open(const VmqStream *stream);
 /* Whether the other side has closed or reset the connection, and at most `bytes` wait in the socket. */
 bool stream_ends_within(const VmqStream *stream, size_t bytes);
 
+/* Whether the other side has closed or reset the connection. This asks the kernel, so it needs no pause. */
+bool stream_is_half_closed(const VmqStream *stream);
+
+/* Whether input has arrived that the owner has not been offered yet, or has left because it does not read. */
+bool stream_has_unread(const VmqStream *stream);
+
+/* Reads once, unless the owner does not read. Not to be called in on_bytes() of any stream. */
+void stream_read_now(VmqStream *stream);
+
 /* For how long the other side has shown no sign of life, also while the owner does not read. 0: unknown. */
 int64_t stream_get_silence_ms(const VmqStream *stream);
 
