@@ -9,6 +9,7 @@ import socket
 import time
 
 from lib import disks, packet as p
+from lib.accounts import add, change, users
 from lib.cluster import address, await_hold, await_whole
 from lib.dead_nodes import (CLIENT_PORT, UNLIMITED, Nodes, await_known, connect, find_session, leave_session, publish,
                             take)
@@ -153,6 +154,20 @@ def a_node_whose_own_queues_have_filled_its_disk_returns_without_help(stack):
     while missing:
         missing.discard(reader.acknowledged(reader.expect(p.PUBLISH, 60)).payload)
     take(find_session(nodes[1], "meter"), b"before")
+
+
+@test
+@within(240)
+def users_and_roles_are_added_although_the_node_with_the_lowest_name_has_a_full_disk(stack):
+    nodes = stack.enter_context(contextlib.closing(Nodes(n=2, on_disk=True)))
+    for node in nodes.nodes:
+        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+    nodes[1].disk = stack.enter_context(disks.mounted(nodes[1], nodes[1].folder, "32m"))
+    stack.enter_context(nodes)
+    fill(nodes[1])
+    change(nodes[2], "role-set", role="pumps", publish="pumps/#")
+    add(nodes[2], "pump", roles="pumps")
+    assert users(nodes[2], node="node2") == ["pump"]
 
 
 run(given=lambda _: contextlib.ExitStack())

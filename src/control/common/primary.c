@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "control/common/confirm.h"
 #include "core/common/core.h"
+#include "journal/journal.h"
 
 #include <internal/json_tree.h>
 #include <internal/operators.h>
@@ -265,12 +266,20 @@ decline(VmqAnswer *answer, const char *why)
 	vmq_answer_text(answer, "outcome", "unchanged");
 }
 
+/* This node would refuse a new user or role, and could not confirm another change. */
+static bool
+is_disk_full(void)
+{
+	return journal_is_open() && (journal_is_full() || journal_is_stalled());
+}
+
 bool
 primary_check_ticket(const VmqRequest *request, VmqAnswer *answer)
 {
-	if (request->stage != VMQ_STAGE_PASSED_ON || clock_monotonic_ms() < request->ticket_ms)
+	if (request->stage != VMQ_STAGE_PASSED_ON ||
+	    (clock_monotonic_ms() < request->ticket_ms && !is_disk_full()))
 		return true;
-	decline(answer, "the request has waited for too long");
+	decline(answer, "the request has waited for too long, or the disk has become full");
 	return false;
 }
 
@@ -278,8 +287,9 @@ static VmqAnswerState
 run_ticket(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
            G_GNUC_UNUSED uint64_t *position)
 {
-	if (vmq_operators_get() == NULL || !vmq_operators_are_complete() || !confirm_is_serving()) {
-		decline(answer, "this node has no users, or does not serve");
+	if (vmq_operators_get() == NULL || !vmq_operators_are_complete() || !confirm_is_serving() ||
+	    is_disk_full()) {
+		decline(answer, "this node has no users, does not serve, or has a full disk");
 		return VMQ_ANSWER_DONE;
 	}
 	if (vmq_registry_is_behind())

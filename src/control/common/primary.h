@@ -2,7 +2,7 @@
 /*
  * primary.h - passes a change of a user or role on to the one node that makes all of them
  *
- * The *primary* is the node with the lowest name among those that are alive and serve. A command with
+ * The *primary* is the node with the lowest name among those that are alive, serve, and have room on their disk. A command with
  * VMQ_COMMAND_AT_PRIMARY takes these steps at any other node:
  *
  *	1. The asked node gets a *ticket* from the primary. The primary's earlier changes have come
@@ -46,7 +46,7 @@ void     primary_free(Primary *primary); /* accepts NULL; cancels the request */
 /* Call it after PRIMARY_FOUND. False: the request is too long for another node. */
 bool primary_pass_on(Primary *primary, const VmqRequest *request);
 
-/* At the primary: false if the request's ticket has expired. The answer then has an error. */
+/* At the primary: false if the request's ticket has expired, or the disk is full. The answer then has an error. */
 bool primary_check_ticket(const VmqRequest *request, VmqAnswer *answer);
 
 /* The internal command that gives tickets. */
