@@ -110,6 +110,8 @@ load_users(const Change *all, const VmqRequest *request, VmqAnswer *answer, GErr
 		vmq_answer_number(answer, "place", g_ascii_strtoll(*line, NULL, 10));
 		vmq_answer_text(answer, "why", fault->message);
 	}
+	if (n[LOAD_ADDED] > 0)
+		manage_warn_of_topics(all, request, answer);
 	vmq_answer_line(answer, "loaded");
 	vmq_answer_number(answer, "added", n[LOAD_ADDED]);
 	vmq_answer_number(answer, "changed", n[LOAD_CHANGED]);

@@ -172,6 +172,19 @@ has_open_listener(const Settings *settings)
 	return false;
 }
 
+void
+manage_warn_of_topics(const Change *change, const VmqRequest *request, VmqAnswer *answer)
+{
+	if (vmq_request_get(request, "roles") != NULL ||
+	    vmq_request_get(request, "all_topics") != NULL || !has_open_listener(change->settings))
+		return;
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(
+		answer, "warning",
+		"a user without roles may use every topic, as no acl is set: give it roles, "
+		"or confirm that with --all-topics (all_topics in JSON)");
+}
+
 static void
 warn_of_emptied(const Change *change, VmqAnswer *answer)
 {
@@ -252,6 +265,8 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		manage_answer_roles(answer, change->name, change->roles);
 	if (change->version != 0)
 		put_version(answer, change->version);
+	if (action->takes_all_topics)
+		manage_warn_of_topics(change, request, answer);
 	warn_of_emptied(change, answer);
 	return VMQ_ANSWER_DONE;
 }
@@ -624,7 +639,7 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 		return manage_run(&(Action){__VA_ARGS__}, state, request, answer);             \
 	}
 
-DEFINE_RUN(run_user_add, "user", true, check_add, put_user)
+DEFINE_RUN(run_user_add, "user", true, check_add, put_user, .takes_all_topics = true)
 DEFINE_RUN(run_user_passwd, "user", true, check_passwd, put_user)
 DEFINE_RUN(run_own_password, "user", true, check_version, put_own_password)
 DEFINE_RUN(run_user_console, "user", false, check_console, put_user)

@@ -47,6 +47,8 @@ typedef struct {
 
 	/* Sets `result`, or is called again. */
 	bool (*apply)(Change *change, const VmqRequest *request, GError **error);
+
+	bool takes_all_topics; /* it makes a user, see manage_warn_of_topics() */
 } Action;
 
 /* The run() of a command that changes something. With the argument "check", it only checks. */
@@ -76,6 +78,9 @@ bool manage_check_roles(const Change *change, const char *list, GError **error);
 
 /* For a new user: once a role exists, only the argument all_topics lets it use every topic. */
 bool manage_check_topics(const Change *change, const VmqRequest *request, GError **error);
+
+/* Adds a warning if the request has made users that may use every topic, and has not asked for that. */
+void manage_warn_of_topics(const Change *change, const VmqRequest *request, VmqAnswer *answer);
 
 /* Adds or changes a user. If `roles` is NULL, the user keeps its roles. */
 bool manage_put_user(Change *change, const char *roles, GError **error);

@@ -7,7 +7,7 @@ import subprocess
 
 from lib import packet as p
 from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, refusal, try_login, users
-from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.control import ask, start_vibemqctl, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.layers import certified, conversation, tls
 from lib.secure import Authority
@@ -124,10 +124,19 @@ def once_a_role_exists_a_user_gets_every_topic_only_on_purpose(broker):
         path = write(broker, "rows", "user_id,password,is_superuser\n" + rows)
         return vibemqctl(broker, "user", "import", path, *words, status=status)
 
+    def warns_of_import(*words):
+        path = write(broker, "rows", "user_id,password\nimported,%s\n" % PASSWORD)
+        with start_vibemqctl(broker, "user", "import", path, *words, stderr=subprocess.PIPE) as process:
+            return "every topic" in process.communicate()[1]
+
     add(broker, "by-acl")
     del broker.auth["acl"]
     broker.reload()
-    assert not add(broker, "early")
+    assert not add(broker, "meant", all_topics=True)
+    assert "every topic" in add(broker, "early")[0]
+    assert warns_of_import() and not warns_of_import("--replace")
+    for name in "meant", "imported":
+        change(broker, "user-remove", user=name)
     change(broker, "role-set", role="r", publish="a")
     for arguments in {}, {"all_topics": False}, {"all_topics": True, "roles": "r"}:
         assert "--all-topics" in refusal(broker, "user-add", user="new", hash=HASH, **arguments)
@@ -141,7 +150,7 @@ def once_a_role_exists_a_user_gets_every_topic_only_on_purpose(broker):
     change(broker, "user-remove", user="boss")
     assert "--all-topics" in load(["boss"], "--replace", status=1)
     change(broker, "role-remove", role="r")
-    assert not add(broker, "late")
+    assert "every topic" in add(broker, "late")[0]
 
 
 @test
