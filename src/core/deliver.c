@@ -346,14 +346,6 @@ vmq_group_set_draft_returns(uint64_t packed)
 	draft_returns = packed;
 }
 
-static _Atomic uint64_t n_returns;
-
-uint64_t
-deliver_count_returns(void)
-{
-	return n_returns;
-}
-
 bool
 deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 {
@@ -368,7 +360,7 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 		job.kind = JOB_RETURNED;
 	}
 	if (job.kind == JOB_RETURNED)
-		n_returns++;
+		returns_count(msg);
 	job.is_failing = returns_is_failing(msg, group);
 	matches_add_group(&matches, group);
 	dispatch_assign(core.router, flags, &job, &matches);

@@ -41,9 +41,6 @@ bool deliver_return(VmqMsg *msg, uint32_t group);
 
 #define DELIVER_NO_MEMBER "its group has no member left"
 
-/* How many jobs have returned to their groups, on all workers. */
-uint64_t deliver_count_returns(void);
-
 /* See vmq_group_deliver_new_if(). `wants` may be NULL. */
 void deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data);
 

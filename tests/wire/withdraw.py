@@ -4,13 +4,15 @@
 import json
 import os
 import socket
+import threading
 import types
+from concurrent.futures import ThreadPoolExecutor
 
 from lib import bursts, packet as p
 from lib.backlogs import await_no_segments, await_segments, backend, drain, leave, pile_up, segments
 from lib.cluster import free_port
 from lib.control import Operator, ask, vibemqctl, with_control
-from lib.pools import POOL, Worker, finish, hold, of_group
+from lib.pools import POOL, Worker, finish, hold, of_group, publish_jobs
 from lib.shelves import counter
 from lib.tap import config, run, test, within
 from lib.users import LASTING
@@ -323,6 +325,28 @@ def a_filter_includes_the_mount_point(broker):
     assert withdraw(broker) == {}
     line, = ask(broker, "withdraw", filter="north/#")
     assert (line["mount_point"], line["withdrawn"]) == ("north/", 1)
+
+
+@test
+@within(120)
+def jobs_of_other_topics_that_keep_returning_do_not_fail_a_withdrawal(broker):
+    def come_and_go():
+        while not is_over.is_set():
+            Worker(broker, "restless", window=1).client.socket.close()
+            publish_jobs(source, [0], size=20000)
+
+    leave(backend(broker))
+    mix(broker, range(3), lambda n: True, size=10)
+    Worker(broker, "away", expiry=1000, window=1).client.drop()
+    source, is_over = broker.client(), threading.Event()
+    publish_jobs(source, range(900), size=20000)
+    with ThreadPoolExecutor() as pool:
+        consumer = pool.submit(come_and_go)
+        try:
+            assert withdraw(broker) == {"backend": (3, 0)}
+        finally:
+            is_over.set()
+        consumer.result()
 
 
 run(given)

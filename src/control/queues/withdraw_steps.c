@@ -5,7 +5,7 @@
 #include "control/common/confirm.h"
 #include "control/common/coverage.h"
 #include "control/queues/queue.h"
-#include "core/deliver.h"
+#include "core/message/returns.h"
 #include "queue/sift.h"
 #include "session/limits/room.h"
 #include "session/storage/movers.h"
@@ -115,7 +115,7 @@ run_settle(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	answer->awaits_disk = true; /* so it is called again soon */
 	if (self->goals == NULL) {
 		self->until_ms = vmq_now_ms() + WITHDRAW_PATIENCE_S * 1000;
-		self->n_returns = deliver_count_returns() + movers_count_of_groups();
+		self->n_returns = returns_get_count() + movers_count_of_groups();
 		self->n_turns = g_atomic_rc_box_new0(unsigned);
 		self->goals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 		vmq_retire(g_atomic_rc_box_acquire(self->n_turns), on_turns_ended);
@@ -329,6 +329,8 @@ begin_sifting(Sifting *self, const VmqRequest *request, VmqAnswer *answer)
 		                 "withdraw-sift does not understand its what or its filter");
 		return false;
 	}
+	if (!self->is_dry && movers_are_watched())
+		returns_watch(self->filter); /* until the movers are no longer watched */
 	self->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
 	self->sifter = sifter_new(self->filter, self->is_dry ? NULL : &DROP_WITHDRAWN);
 	return true;

@@ -4,6 +4,8 @@
 
 #include "run/lock.h"
 
+#include <vibemq/broker.h>
+
 typedef struct {
 	uintptr_t msg;
 	uint32_t  group;
@@ -59,4 +61,60 @@ returns_set(VmqMsg *msg, uint32_t group, Returns returns)
 	g_tree_replace(entries, entry, entry);
 	lock_release(&lock);
 	msg_set_returned(msg, forget);
+}
+
+/* ---- counting returns ---- */
+
+/* With more filters, every return counts. */
+#define MOST_WATCHED 16
+
+static _Atomic uint64_t n_counted;
+
+static _Thread_local struct {
+	GPtrArray *filters; /* NULL: none */
+	bool       has_ignored;
+} watch;
+
+static bool
+is_watched(const VmqMsg *msg)
+{
+	for (guint i = 0; watch.filters != NULL && i < watch.filters->len; i++)
+		if (i == MOST_WATCHED ||
+		    vmq_filter_matches(watch.filters->pdata[i], msg_topic(msg)))
+			return true;
+	return false;
+}
+
+void
+returns_count(const VmqMsg *msg)
+{
+	if (is_watched(msg))
+		n_counted++;
+	else
+		watch.has_ignored = true;
+}
+
+void
+returns_watch(const char *filter)
+{
+	if (watch.filters == NULL)
+		watch.filters = g_ptr_array_new_with_free_func(g_free);
+	if (watch.filters->len > MOST_WATCHED ||
+	    g_ptr_array_find_with_equal_func(watch.filters, filter, g_str_equal, NULL))
+		return;
+	g_ptr_array_add(watch.filters, g_strdup(filter));
+	n_counted += watch.has_ignored;
+	watch.has_ignored = false;
+}
+
+void
+returns_unwatch_all(void)
+{
+	g_clear_pointer(&watch.filters, g_ptr_array_unref);
+}
+
+uint64_t
+returns_get_count(void)
+{
+	return n_counted;
 }

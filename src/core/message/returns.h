@@ -38,3 +38,14 @@ returns_is_failing(const VmqMsg *msg, uint32_t group)
 	return G_UNLIKELY(msg->marks & MSG_RETURNED) &&
 	       returns_get(msg, group).n >= RETURNS_FAILING;
 }
+
+/* ---- for "withdraw", which has to know whether a job that it looks for may have evaded it ---- */
+
+/* The job returns to its group. This counts only if its topic matches a filter that this worker watches. */
+void returns_count(const VmqMsg *msg);
+
+/* Adds a filter on this worker. If a return here has not counted since the last call, one counts now. */
+void returns_watch(const char *filter);
+void returns_unwatch_all(void);
+
+uint64_t returns_get_count(void); /* of all workers */

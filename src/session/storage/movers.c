@@ -3,6 +3,7 @@
 #include "session/storage/movers.h"
 
 #include "core/common/core.h"
+#include "core/message/returns.h"
 #include "core/storage/durable.h"
 #include "session/session_priv.h"
 
@@ -40,6 +41,7 @@ movers_stop_worker(void)
 	g_clear_pointer(&list.by_key, g_hash_table_unref);
 	g_clear_pointer(&list.in_order, g_ptr_array_unref);
 	list.is_overflowed = false;
+	returns_unwatch_all();
 }
 
 bool
