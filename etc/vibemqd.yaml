@@ -335,6 +335,8 @@
         #max_payload_size: 0
         #max_rate: 0
         #max_inflight: 20
+        # The largest packet that the other broker may send, as on a metered line; 0: any.
+        #max_incoming_size: 0
         # With MQTT 3.1.1: whether the protocol level of bridges is tried.
         #try_private: true
         # What is forwarded: out, in or both. The prefix is for the topics there, local_prefix for those here.

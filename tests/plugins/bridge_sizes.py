@@ -50,6 +50,23 @@ def a_limit_that_is_set_applies_to_the_bridge():
 
 
 @test
+@within(120)
+def an_announced_limit_keeps_large_messages_off_the_line_and_nothing_is_cleared_or_overwritten():
+    with paired(mosquitto(), max_incoming_size="10KiB") as pair:
+        old = {"in/a": b"old", "both/a": b"old"}
+        pair.retain(pair.far, old, 1)
+        pair.agree_on(old)
+        new = {**dict.fromkeys(old, bytes(900000)), "in/c": b"behind"}
+        for changes in new, {}:
+            with pair.outage():
+                pair.retain(pair.far, changes, 1)
+            pair.site.await_bridge(retained_synced=True)
+            assert pair.retained(pair.site) == {**old, "in/c": b"behind"}
+            assert pair.retained(pair.far) == new
+        assert pair.site.bridge()["dropped"] == 0      # it would count what it has read
+
+
+@test
 @within(180)
 def a_large_message_reaches_the_other_nodes():
     with paired_cluster() as (pair, others):

@@ -83,6 +83,9 @@ const VmqOption remote_options[] = {
 	{.key = "max_inflight", .type = VMQ_OPTION_INT, .fallback = G_STRINGIFY(MAX_INFLIGHT),
 	 .min = 1, .max = MAX_INFLIGHT, .reload = true,
 	 .help = "the most unacknowledged messages that it accepts"},
+	{.key = "max_incoming_size", .type = VMQ_OPTION_SIZE, .fallback = "0", .min = 0,
+	 .max = MQTT_MAX_REMAINING, .reload = true,
+	 .help = "the largest packet that it may send; it discards larger ones; 0: any"},
 	{.key = "topics", .type = VMQ_OPTION_SECTIONS, .section = topic_options, .required = true,
 	 .reload = true, .help = "what is forwarded"},
 	VMQ_OPTIONS_END,
@@ -245,6 +248,24 @@ read_limits(RemoteSettings *settings, const VmqConf *conf)
 	settings->limits = (RemoteLimits){(uint32_t) vmq_conf_get_int(conf, "max_packet_size"),
 	                                  (uint32_t) vmq_conf_get_int(conf, "max_payload_size"),
 	                                  (uint32_t) vmq_conf_get_int(conf, "max_rate")};
+}
+
+/* CONNACK and the other answers have to fit, too. */
+#define LEAST_INCOMING_SIZE 1024
+
+static bool
+read_incoming_size(RemoteSettings *settings, const VmqConf *conf, GError **error)
+{
+	settings->max_incoming_size = (uint32_t) vmq_conf_get_int(conf, "max_incoming_size");
+	if (settings->max_incoming_size == 0 ||
+	    (settings->max_incoming_size >= LEAST_INCOMING_SIZE && settings->protocol == MQTT_V5))
+		return true;
+	vmq_conf_set_error(conf, error, "max_incoming_size", "%s",
+	                   settings->protocol == MQTT_V5
+	                           ? "it must be at least 1KiB, or 0 for no limit"
+	                           : "MQTT 3.1.1 cannot announce a limit: remove it, or use "
+	                             "protocol_version 5.0");
+	return false;
 }
 
 static bool
@@ -443,6 +464,8 @@ remote_settings_read(const VmqConf *conf, GError **error)
 	settings->protocol = g_str_equal(vmq_conf_get_string(conf, "protocol_version"), "3.1.1")
 	                             ? MQTT_V3_1_1
 	                             : MQTT_V5;
+	if (!read_incoming_size(settings, conf, error))
+		return NULL;
 	settings->is_clean = vmq_conf_get_bool(conf, "clean_session");
 	settings->tries_private = vmq_conf_get_bool(conf, "try_private");
 	settings->route_checksum = make_route_checksum(settings, conf, "");

@@ -46,6 +46,7 @@ typedef struct {
 	char        *old_route_checksum; /* the same for the former ID of notes */
 	Service      service;        /* SERVICE_AUTO: the address does not tell */
 	RemoteLimits limits;
+	uint32_t     max_incoming_size; /* the Maximum Packet Size in CONNECT; 0: none */
 	bool         has_max_rate; /* it is set, perhaps to 0 */
 	uint8_t      max_qos, max_inflight;
 	bool         may_retain, tries_private;

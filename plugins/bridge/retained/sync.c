@@ -671,6 +671,13 @@ may_send(const Sync *sync, const char *key, const VmqMsg *here)
 	return !notes_would_stray(sync->notes, key, here) && !vmq_msg_is_withheld(here);
 }
 
+/* Whether a message that the other broker does not list may be there, and too large to be sent. */
+static bool
+may_be_hidden(const Sync *sync)
+{
+	return sync->settings->max_incoming_size != 0;
+}
+
 /* `found` is what the scan has found. A message that has replaced it goes the usual way. */
 static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
@@ -679,6 +686,8 @@ compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 	Presence wanted = sync->phase == SYNC_RESEND ? THERE_EARLIER : THERE_MISSING;
 
 	if (sync->phase == SYNC_EARLY_SEND && !notes_only_goes_out(sync->notes, key))
+		return;
+	if (msg != NULL && may_be_hidden(sync) && mirror_is_cleared_there(sync->mirror, key, msg))
 		return;
 	if (msg != NULL && questions_is_absent(sync->questions, key) &&
 	    mirror_is_cleared_there(sync->mirror, key, msg)) {
@@ -726,7 +735,7 @@ static bool
 ask_some(Sync *sync)
 {
 	guint n_found = sync->found->len,
-	      n_keys = sync->may_clear ? n_found + sync->doubts->len : 0;
+	      n_keys = sync->may_clear && !may_be_hidden(sync) ? n_found + sync->doubts->len : 0;
 
 	for (unsigned n = 0; n < KEYS_AT_ONCE && sync->next < n_keys; n++, sync->next++) {
 		g_autofree char *key =

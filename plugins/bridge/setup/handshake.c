@@ -212,7 +212,10 @@ handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *l
 		connect.username = vmq_bytes(settings->username);
 	if (connect.has_password)
 		connect.password = vmq_bytes(settings->password);
-	/* With a Maximum Packet Size, a larger message would vanish unseen, and look cleared. */
+	/* Only on request: a larger message then vanishes unseen, and cannot be told from a cleared one. */
+	if (settings->max_incoming_size != 0)
+		mqtt_property_append_u32(&properties, MQTT_PROP_MAXIMUM_PACKET_SIZE,
+		                         settings->max_incoming_size);
 	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, here->receive_maximum);
 	encode(out, &connect, &properties);
 }
