@@ -60,7 +60,7 @@ libauth_la_SOURCES = \
 	plugins/auth/service/http_rights.h \
 	plugins/auth/service/outage.c plugins/auth/service/outage.h \
 	plugins/auth/service/service.c plugins/auth/service/service.h \
-	plugins/auth/service/suspects.c plugins/auth/service/suspects.h \
+	plugins/auth/service/failure_probe.c plugins/auth/service/failure_probe.h \
 	plugins/auth/service/verdict.c plugins/auth/service/verdict.h \
 	plugins/auth/token/claims.c plugins/auth/token/claims.h \
 	plugins/auth/token/jwk.c plugins/auth/token/jwk.h \
@@ -108,9 +108,9 @@ tests_unit_test_auth_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_acl_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_acl_CFLAGS = $(AUTH_TEST_CFLAGS)
-check_PROGRAMS += tests/unit/test-auth-suspects
-tests_unit_test_auth_suspects_LDADD = $(AUTH_TEST_LIBS)
-tests_unit_test_auth_suspects_CFLAGS = $(AUTH_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-auth-failure_probe
+tests_unit_test_auth_failure_probe_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_failure_probe_CFLAGS = $(AUTH_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-auth-answers
 tests_unit_test_auth_answers_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_answers_CFLAGS = $(AUTH_TEST_CFLAGS)

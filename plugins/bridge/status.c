@@ -40,8 +40,8 @@ on_timer(void *data)
 	StatusSource *source = data;
 
 	if (source->search == NULL)
-		source->search = inquiry_new(LOCAL_ID_PREFIX, "*");
-	if (!inquiry_is_answered(source->search)) {
+		source->search = queue_stats_new(LOCAL_ID_PREFIX, "*");
+	if (!queue_stats_is_answered(source->search)) {
 		vmq_timer_set(source->timer, POLL_MS);
 		return;
 	}
@@ -50,7 +50,7 @@ on_timer(void *data)
 
 	for (guint i = 0; i < names->len; i++)
 		status_retire(names->pdata[i]);
-	g_clear_pointer(&source->search, inquiry_free);
+	g_clear_pointer(&source->search, queue_stats_free);
 	vmq_timer_set(source->timer, names->len > 0 ? SEARCH_AGAIN_MS : SEARCH_MS);
 }
 
@@ -59,7 +59,7 @@ status_search(StatusSource *source)
 {
 	if (source->timer == NULL)
 		source->timer = vmq_timer_new(on_timer, source);
-	g_clear_pointer(&source->search, inquiry_free);
+	g_clear_pointer(&source->search, queue_stats_free);
 	vmq_timer_set(source->timer, 0);
 }
 
@@ -67,17 +67,17 @@ void
 status_clear(StatusSource *source)
 {
 	g_clear_pointer(&source->timer, vmq_timer_free);
-	g_clear_pointer(&source->search, inquiry_free);
+	g_clear_pointer(&source->search, queue_stats_free);
 	g_clear_pointer(&source->orphans.name, g_free);
 }
 
 static void
-describe_orphans(StatusSource *source, const Inquiry *inquiry, VmqAnswer *answer)
+describe_orphans(StatusSource *source, const QueueStats *stats, VmqAnswer *answer)
 {
-	g_autoptr(GPtrArray) names = orphans_find(&source->orphans, inquiry);
+	g_autoptr(GPtrArray) names = orphans_find(&source->orphans, stats);
 
 	for (guint i = 0; i < names->len; i++) {
-		const QueueFigures *figures = inquiry_find(inquiry, names->pdata[i]);
+		const QueueFigures *figures = queue_stats_find(stats, names->pdata[i]);
 
 		if (figures->backlog == 0)
 			continue;
@@ -111,14 +111,14 @@ static VmqAnswerState
 run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer,
             G_GNUC_UNUSED uint64_t *position)
 {
-	StatusSource  *source = state;
-	const Inquiry *inquiry = inquiry_get_for_command(request, LOCAL_ID_PREFIX);
+	StatusSource     *source = state;
+	const QueueStats *stats = queue_stats_get_for_command(request, LOCAL_ID_PREFIX);
 
-	if (!inquiry_is_answered(inquiry))
+	if (!queue_stats_is_answered(stats))
 		return VMQ_ANSWER_LATER;
 	for (guint i = 0; i < source->remotes->len; i++) {
 		const Remote       *remote = source->remotes->pdata[i];
-		const QueueFigures *figures = inquiry_find(inquiry, remote_name(remote));
+		const QueueFigures *figures = queue_stats_find(stats, remote_name(remote));
 		Queueing            queueing = remote_get_queueing(remote);
 
 		remote_describe(remote, figures != NULL ? figures->backlog : -1, answer);
@@ -127,7 +127,7 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer,
 		startup_describe(queueing, source->has_joined, answer);
 	}
 	if (source->timer != NULL)
-		describe_orphans(source, inquiry, answer);
+		describe_orphans(source, stats, answer);
 	return VMQ_ANSWER_DONE;
 }
 

@@ -17,7 +17,7 @@ typedef struct {
 	bool             has_joined; /* until then, the cluster may still choose this node */
 	Orphans          orphans;
 	VmqTimer        *timer;  /* NULL: the bridges do not run, so nothing counts as removed */
-	Inquiry         *search; /* NULL between two searches */
+	QueueStats      *search; /* NULL between two searches */
 } StatusSource;
 
 void status_init(StatusSource *source, VmqHost *host, const GPtrArray *remotes);

@@ -57,7 +57,7 @@ is_current(void *data, const Message *message)
 	       vmq_msg_get_expiry_s(here) <= (uint64_t) message->expiry_s + 1;
 }
 
-static void pass_twin(void *traffic, const Message *message);
+static void pass_duplicate(void *traffic, const Message *message);
 
 Traffic *
 traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
@@ -79,7 +79,8 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 		traffic->gates[side] = gate_new(relay, side, on_taken, is_current, traffic);
 		traffic->subscriptions[side] = subscriptions_new(relay, side);
 	}
-	traffic->twins = (Twins){relay, traffic->subscriptions[SIDE_REMOTE], pass_twin, traffic};
+	traffic->duplicates =
+		(Duplicates){relay, traffic->subscriptions[SIDE_REMOTE], pass_duplicate, traffic};
 	traffic->sync = sync_new(host, settings, relay, traffic->gates,
 	                         traffic->subscriptions[SIDE_REMOTE]);
 	return traffic;
@@ -231,7 +232,7 @@ pass(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 }
 
 static void
-pass_twin(void *traffic, const Message *message)
+pass_duplicate(void *traffic, const Message *message)
 {
 	pass(traffic, SIDE_REMOTE, *message, vmq_now_ms());
 }
@@ -241,8 +242,8 @@ traffic_take(Traffic *traffic, SideName from, Message message, int64_t now_ms)
 {
 	sync_count(traffic->sync, from, &message);
 	if (from == SIDE_REMOTE) {
-		twins_put(&traffic->twins, &message,
-		          message.retain && sync_is_listing(traffic->sync));
+		duplicates_put(&traffic->duplicates, &message,
+		               message.retain && sync_is_listing(traffic->sync));
 		return;
 	}
 
@@ -300,7 +301,7 @@ pump_subscriptions(Traffic *traffic, int64_t now_ms)
 int
 traffic_pump(Traffic *traffic, int64_t now_ms)
 {
-	twins_pump(&traffic->twins);
+	duplicates_pump(&traffic->duplicates);
 	pump_subscriptions(traffic, now_ms);
 	for (SideName side = 0; side < N_SIDES; side++)
 		gate_pump(traffic->gates[side], now_ms);
@@ -348,7 +349,7 @@ traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms)
 
 	subscriptions_end(traffic->subscriptions[SIDE_LOCAL], false, now_ms);
 	overflow_end(&traffic->overflow);
-	twins_end(&traffic->twins);
+	duplicates_end(&traffic->duplicates);
 	has_suspect |= gate_end(traffic->gates[1 - side], blame, now_ms);
 	has_suspect |= gate_end(traffic->gates[side], BLAME_NONE, now_ms);
 	has_suspect |= sync_end(traffic->sync, is_closed_there);

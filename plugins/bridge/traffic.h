@@ -14,7 +14,7 @@
 #include "retained/notes.h"
 #include "retained/overflow.h"
 #include "retained/sync.h"
-#include "setup/twins.h"
+#include "setup/duplicates.h"
 
 typedef struct {
 	VmqHost              *host;
@@ -26,7 +26,7 @@ typedef struct {
 	Notes                *notes;
 	Letters              *letters;
 	Overflow              overflow;
-	Twins                 twins;
+	Duplicates            duplicates;
 	GHashTable           *overtaken; /* keys that went out while older messages waited there */
 	/* the session there has the filters of these settings */
 	bool                  has_subscribed;

@@ -2,6 +2,7 @@
 /* engine.c - one export: takes its messages from the feed to the sender, and acknowledges them */
 #include "engine.h"
 
+#include "bad_values.h"
 #include "feed.h"
 #include "letter.h"
 #include "outbox.h"
@@ -9,7 +10,6 @@
 #include "senders.h"
 #include "settings.h"
 #include "tally.h"
-#include "unfit.h"
 
 #include <internal/health.h>
 #include <internal/timeline.h>
@@ -39,17 +39,17 @@ struct Engine {
 	unsigned      n_held;   /* items that are not acknowledged */
 	uint64_t      held_bytes;
 	bool is_halted; /* it was when the window grew, and the target has taken nothing since */
-	TargetState target;
-	int64_t     oldest_ms; /* of the sender's last report */
-	int64_t     counts[N_COUNTS];
-	int64_t     first_run_ms; /* when this node first ran the export; 0: it never has */
-	Tally       tally;
-	char       *last_error, *last_dead_letter;
-	int64_t     error_ms, dead_letter_ms;
-	int64_t     recovered_ms; /* 0: it has not recovered from its last failure */
-	int64_t     threads_warning_end_ms;
-	VmqLogLimit failure_log, refusal_log;
-	bool        has_warned; /* and has not said since that it works */
+	TargetStatus target;
+	int64_t      oldest_ms; /* of the sender's last report */
+	int64_t      counts[N_COUNTS];
+	int64_t      first_run_ms; /* when this node first ran the export; 0: it never has */
+	Tally        tally;
+	char        *last_error, *last_dead_letter;
+	int64_t      error_ms, dead_letter_ms;
+	int64_t      recovered_ms; /* 0: it has not recovered from its last failure */
+	int64_t      threads_warning_end_ms;
+	VmqLogLimit  failure_log, refusal_log;
+	bool         has_warned; /* and has not said since that it works */
 };
 
 static void
@@ -143,7 +143,7 @@ settle(Engine *engine, Item *item)
 		count(engine, COUNT_EXPORTED);
 	}
 	if (item->refusal == NULL) {
-		unfit_report(item, engine->settings->name);
+		bad_values_report(item, engine->settings->name);
 		acknowledge(engine, item);
 		return;
 	}
@@ -174,7 +174,7 @@ lacks_room(const Engine *engine)
 }
 
 static void
-set_target(Engine *engine, TargetState target)
+set_target(Engine *engine, TargetStatus target)
 {
 	if (target == TARGET_WORKS && engine->has_warned && !lacks_room(engine)) {
 		note_recovery(engine);
@@ -500,7 +500,7 @@ engine_get_queueing(const void *engine)
 	return feed_get_queueing(((const Engine *) engine)->feed);
 }
 
-static TargetState
+static TargetStatus
 get_target(const Engine *engine)
 {
 	return lacks_room(engine) ? TARGET_FAILS : engine->target;

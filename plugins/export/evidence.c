@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* evidence.c - the successes and refusals that all threads of an export have seen */
-#include "evidence.h"
+#include "target_state.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -24,7 +24,7 @@ typedef struct {
 	uint64_t proved_at; /* the first taken after max_refusals; what waited then is believed */
 } Thread;
 
-struct Evidence {
+struct TargetState {
 	unsigned         max_refusals, n_threads;
 	_Atomic uint64_t n_begun;
 
@@ -36,46 +36,47 @@ struct Evidence {
 	Thread           threads[];
 };
 
-Evidence *
-evidence_new(unsigned n_threads, unsigned max_refusals, bool is_halted)
+TargetState *
+target_state_new(unsigned n_threads, unsigned max_refusals, bool is_halted)
 {
-	Evidence *evidence = g_atomic_rc_box_alloc0(sizeof(Evidence) + n_threads * sizeof(Thread));
+	TargetState *state =
+		g_atomic_rc_box_alloc0(sizeof(TargetState) + n_threads * sizeof(Thread));
 
-	pthread_mutex_init(&evidence->lock, NULL);
-	evidence->max_refusals = max_refusals;
-	evidence->n_threads = n_threads;
-	evidence->began_halted = is_halted;
-	return evidence;
+	pthread_mutex_init(&state->lock, NULL);
+	state->max_refusals = max_refusals;
+	state->n_threads = n_threads;
+	state->began_halted = is_halted;
+	return state;
 }
 
 static void
-evidence_clear(void *evidence)
+target_state_clear(void *state)
 {
-	pthread_mutex_destroy(&((Evidence *) evidence)->lock);
+	pthread_mutex_destroy(&((TargetState *) state)->lock);
 }
 
 void
-evidence_unref(Evidence *evidence)
+target_state_unref(TargetState *state)
 {
-	g_atomic_rc_box_release_full(evidence, evidence_clear);
+	g_atomic_rc_box_release_full(state, target_state_clear);
 }
 
 uint64_t
-evidence_begin_batch(Evidence *evidence)
+target_state_begin_batch(TargetState *state)
 {
-	return ++evidence->n_begun;
+	return ++state->n_begun;
 }
 
 uint64_t
-evidence_get_begun(const Evidence *evidence)
+target_state_get_begun(const TargetState *state)
 {
-	return evidence->n_begun;
+	return state->n_begun;
 }
 
 uint64_t
-evidence_get_taken(const Evidence *evidence)
+target_state_get_taken(const TargetState *state)
 {
-	return evidence->taken_at;
+	return state->taken_at;
 }
 
 /* In one thread, the plan itself decides which messages may pass a failing one. */
@@ -86,122 +87,120 @@ follows(Point success, Point failure, bool is_same_thread)
 }
 
 static bool
-is_halted(const Evidence *evidence)
+is_halted(const TargetState *state)
 {
 	uint64_t n = 0;
 
-	for (unsigned i = 0; i < evidence->n_threads; i++)
-		n += evidence->threads[i].refusals.n;
-	return evidence->began_halted || n > evidence->max_refusals;
+	for (unsigned i = 0; i < state->n_threads; i++)
+		n += state->threads[i].refusals.n;
+	return state->began_halted || n > state->max_refusals;
 }
 
 void
-evidence_add_success(Evidence *evidence, unsigned thread, uint64_t batch, const Item *item)
+target_state_add_success(TargetState *state, unsigned thread, uint64_t batch, const Item *item)
 {
 	const Point success = {batch, item->place};
 
-	pthread_mutex_lock(&evidence->lock);
+	pthread_mutex_lock(&state->lock);
 
-	bool was_halted = is_halted(evidence);
+	bool was_halted = is_halted(state);
 
-	for (unsigned i = 0; i < evidence->n_threads; i++) {
-		Thread *one = &evidence->threads[i];
+	for (unsigned i = 0; i < state->n_threads; i++) {
+		Thread *one = &state->threads[i];
 		bool    ends_refusals = one->refusals.n > 0 &&
 		                     (i == thread || follows(success, one->refusals.first, false));
 
-		if (!ends_refusals && !evidence->began_halted)
+		if (!ends_refusals && !state->began_halted)
 			continue;
 		if (was_halted)
 			one->proved_at = batch;
 		one->refusals = (Refusals){0};
 	}
-	if (batch > evidence->threads[thread].taken.batch)
-		evidence->threads[thread].taken = success;
-	if (batch > evidence->taken_at)
-		evidence->taken_at = batch;
-	evidence->taken_client = item_hash_client(item);
-	evidence->began_halted = false;
-	pthread_mutex_unlock(&evidence->lock);
+	if (batch > state->threads[thread].taken.batch)
+		state->threads[thread].taken = success;
+	if (batch > state->taken_at)
+		state->taken_at = batch;
+	state->taken_client = item_hash_client(item);
+	state->began_halted = false;
+	pthread_mutex_unlock(&state->lock);
 }
 
 bool
-evidence_blames(Evidence *evidence, unsigned thread, uint64_t failed_at, const Item *item)
+target_state_blames(TargetState *state, unsigned thread, uint64_t failed_at, const Item *item)
 {
 	bool blames = false;
 
-	if (failed_at >= evidence->taken_at)
+	if (failed_at >= state->taken_at)
 		return false;
-	pthread_mutex_lock(&evidence->lock);
-	for (unsigned i = 0; i < evidence->n_threads; i++)
-		blames |= follows(evidence->threads[i].taken, (Point){failed_at, item->place},
+	pthread_mutex_lock(&state->lock);
+	for (unsigned i = 0; i < state->n_threads; i++)
+		blames |= follows(state->threads[i].taken, (Point){failed_at, item->place},
 		                  i == thread);
-	pthread_mutex_unlock(&evidence->lock);
+	pthread_mutex_unlock(&state->lock);
 	return blames;
 }
 
 /* Whether all refusals are of this client, and the last success was another's. */
 static bool
-are_refusals_of(const Evidence *evidence, unsigned client)
+are_refusals_of(const TargetState *state, unsigned client)
 {
-	for (unsigned i = 0; i < evidence->n_threads; i++) {
-		const Refusals *refusals = &evidence->threads[i].refusals;
+	for (unsigned i = 0; i < state->n_threads; i++) {
+		const Refusals *refusals = &state->threads[i].refusals;
 
 		if (refusals->n > 0 && (refusals->has_other_clients || refusals->client != client))
 			return false;
 	}
-	return evidence->taken_at > 0 && client != evidence->taken_client;
+	return state->taken_at > 0 && client != state->taken_client;
 }
 
 /* Returns whether it is believed. One device that sends a long run of bad messages stops no other. */
 static bool
-count_refusal(Evidence *evidence, Refusals *refusals, const Item *item)
+count_refusal(TargetState *state, Refusals *refusals, const Item *item)
 {
 	unsigned client = item_hash_client(item);
 
 	if (refusals->n == 0)
-		*refusals = (Refusals){.first = {evidence->n_begun, item->place}, .client = client};
+		*refusals = (Refusals){.first = {state->n_begun, item->place}, .client = client};
 	refusals->n++;
 	refusals->has_other_clients |= client != refusals->client;
-	return evidence->max_refusals == 0 || !is_halted(evidence) ||
-	       are_refusals_of(evidence, client);
+	return state->max_refusals == 0 || !is_halted(state) || are_refusals_of(state, client);
 }
 
 bool
-evidence_add_refusal(Evidence *evidence, unsigned thread, uint64_t added_at, const Item *item)
+target_state_add_refusal(TargetState *state, unsigned thread, uint64_t added_at, const Item *item)
 {
-	Thread *own = &evidence->threads[thread];
+	Thread *own = &state->threads[thread];
 
-	pthread_mutex_lock(&evidence->lock);
+	pthread_mutex_lock(&state->lock);
 
-	bool is_believed =
-		added_at < own->proved_at || count_refusal(evidence, &own->refusals, item);
+	bool is_believed = added_at < own->proved_at || count_refusal(state, &own->refusals, item);
 
-	pthread_mutex_unlock(&evidence->lock);
+	pthread_mutex_unlock(&state->lock);
 	return is_believed;
 }
 
 bool
-evidence_has_refusals(Evidence *evidence, unsigned thread)
+target_state_has_refusals(TargetState *state, unsigned thread)
 {
-	pthread_mutex_lock(&evidence->lock);
+	pthread_mutex_lock(&state->lock);
 
-	bool has_some = evidence->threads[thread].refusals.n > 0;
+	bool has_some = state->threads[thread].refusals.n > 0;
 
-	pthread_mutex_unlock(&evidence->lock);
+	pthread_mutex_unlock(&state->lock);
 	return has_some;
 }
 
 void
-evidence_add_pause(Evidence *evidence, int64_t resume_ms)
+target_state_add_pause(TargetState *state, int64_t resume_ms)
 {
-	pthread_mutex_lock(&evidence->lock);
-	if (resume_ms > evidence->resume_ms)
-		evidence->resume_ms = resume_ms;
-	pthread_mutex_unlock(&evidence->lock);
+	pthread_mutex_lock(&state->lock);
+	if (resume_ms > state->resume_ms)
+		state->resume_ms = resume_ms;
+	pthread_mutex_unlock(&state->lock);
 }
 
 int64_t
-evidence_get_resume_ms(const Evidence *evidence)
+target_state_get_resume_ms(const TargetState *state)
 {
-	return evidence->resume_ms;
+	return state->resume_ms;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* export.c - the plugin export: writes messages to databases, web services and Kafka */
+#include "bad_values.h"
 #include "common/fence.h"
 #include "digests.h"
 #include "engine.h"
@@ -8,7 +9,6 @@
 #include "status.h"
 #include "tally.h"
 #include "try.h"
-#include "unfit.h"
 
 #include <curl/curl.h>
 #include <internal/certificates.h>
@@ -256,7 +256,7 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 	plugin->shared.host = host;
 	plugin->shared.engines = plugin->engines;
 	plugin->shared.ending = g_ptr_array_new();
-	unfit_register_counters();
+	bad_values_register_counters();
 	tally_register_counters();
 	counters[COUNT_EXPORTED] = vmq_counter_register(
 		"vibemq_export_messages_total", "Messages that the targets of exports have taken");

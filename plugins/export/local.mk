@@ -5,13 +5,13 @@ noinst_LTLIBRARIES += libformats.la
 libformats_la_CFLAGS = $(EXPORT_CFLAGS)
 libformats_la_LIBADD = libjson.la
 libformats_la_SOURCES = \
-	plugins/export/evidence.c plugins/export/evidence.h \
+	plugins/export/evidence.c plugins/export/target_state.h \
 	plugins/export/plan.c plugins/export/plan.h \
 	plugins/export/common/censor.c plugins/export/common/censor.h \
 	plugins/export/common/item.c plugins/export/common/item.h \
 	plugins/export/common/json.c plugins/export/common/json.h \
 	plugins/export/common/payload.c plugins/export/common/payload.h \
-	plugins/export/drivers/complaint.c plugins/export/drivers/complaint.h \
+	plugins/export/drivers/influx_errors.c plugins/export/drivers/influx_errors.h \
 	plugins/export/drivers/line.c plugins/export/drivers/line.h \
 	plugins/export/drivers/rows.c plugins/export/drivers/rows.h
 
@@ -41,7 +41,7 @@ endif
 
 plugin_LTLIBRARIES += export.la
 export_la_SOURCES = \
-	plugins/export/census.c plugins/export/census.h \
+	plugins/export/peer_check.c plugins/export/peer_check.h \
 	plugins/export/digests.c plugins/export/digests.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/export.c \
@@ -56,7 +56,7 @@ export_la_SOURCES = \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/tally.c plugins/export/tally.h \
 	plugins/export/try.c plugins/export/try.h \
-	plugins/export/unfit.c plugins/export/unfit.h \
+	plugins/export/bad_values.c plugins/export/bad_values.h \
 	plugins/export/drivers/influx.c \
 	plugins/export/drivers/republish.c \
 	plugins/export/drivers/web.c plugins/export/drivers/web.h \

@@ -71,11 +71,11 @@ struct Plan {
 	GQueue          entries, ready, waiting, deferred;
 	GHashTable     *lanes;
 	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
-	Evidence       *evidence;
+	TargetState    *target_state;
 	unsigned        thread;
 	unsigned        n_failures;          /* since the last success */
 	uint64_t        taken_at, paused_at; /* numbers of batches */
-	TargetState     target;
+	TargetStatus    target;
 	unsigned        pause_ms;
 	/* the ends of pauses: of all lanes, of failing ones */
 	int64_t         resume_ms, repeat_ms;
@@ -92,7 +92,7 @@ keeps_keys_apart(const Settings *settings)
 }
 
 Plan *
-plan_new(const Settings *settings, Evidence *evidence, unsigned thread)
+plan_new(const Settings *settings, TargetState *target_state, unsigned thread)
 {
 	Plan    *plan = g_new0(Plan, 1);
 	bool     has_lanes = keeps_keys_apart(settings);
@@ -103,7 +103,7 @@ plan_new(const Settings *settings, Evidence *evidence, unsigned thread)
 	plan->max_batch_size = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
 	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	plan->max_bytes = MAX_BATCH_BYTES;
-	plan->evidence = g_atomic_rc_box_acquire(evidence);
+	plan->target_state = g_atomic_rc_box_acquire(target_state);
 	plan->thread = thread;
 	return plan;
 }
@@ -117,7 +117,7 @@ plan_free(Plan *plan, GPtrArray *rest)
 		g_free(link->data);
 	}
 	g_hash_table_unref(plan->lanes);
-	evidence_unref(plan->evidence);
+	target_state_unref(plan->target_state);
 	g_free(plan);
 }
 
@@ -157,7 +157,7 @@ set_failures(Plan *plan, Lane *lane, unsigned n)
 	plan->n_stuck -= lane->n_failures >= LEAST_FAILURES;
 	lane->n_failures = n;
 	if (n == 1)
-		lane->failed_at = evidence_get_begun(plan->evidence);
+		lane->failed_at = target_state_get_begun(plan->target_state);
 	plan->n_stuck += lane->n_failures >= LEAST_FAILURES;
 }
 
@@ -237,7 +237,7 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	                 .in_lane.data = entry,
 	                 .item = item,
 	                 .added_ms = now_ms,
-	                 .added_at = evidence_get_begun(plan->evidence),
+	                 .added_at = target_state_get_begun(plan->target_state),
 	                 .old_ms = now_ms - MAX(age_ms, 0) + plan->settings->retry_for_ms};
 	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
 	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
@@ -308,8 +308,8 @@ fill(Plan *plan, Lane *lane, int64_t now_ms)
 	*running = (Running){
 		.lane = lane,
 		.first = link,
-		.is_to_blame = evidence_blames(plan->evidence, plan->thread,
-	                                       get_suspected_at(lane, first), first->item),
+		.is_to_blame = target_state_blames(plan->target_state, plan->thread,
+	                                           get_suspected_at(lane, first), first->item),
 	};
 	for (; link != NULL && running->batch.n < most; link = link->next) {
 		Item  *item = ((Entry *) link->data)->item;
@@ -366,14 +366,14 @@ take_lane(Plan *plan, int64_t now_ms)
 static void
 follow_other_threads(Plan *plan)
 {
-	uint64_t taken_at = evidence_get_taken(plan->evidence);
-	int64_t  resume_ms = evidence_get_resume_ms(plan->evidence);
+	uint64_t taken_at = target_state_get_taken(plan->target_state);
+	int64_t  resume_ms = target_state_get_resume_ms(plan->target_state);
 
 	plan->resume_ms = MAX(plan->resume_ms, resume_ms);
 	if (taken_at == plan->taken_at)
 		return;
 	plan->taken_at = taken_at;
-	if (evidence_has_refusals(plan->evidence, plan->thread))
+	if (target_state_has_refusals(plan->target_state, plan->thread))
 		return;
 	plan->n_failures = 0;
 	plan->repeat_ms = 0;
@@ -400,7 +400,7 @@ plan_begin(Plan *plan, int64_t now_ms)
 
 	running->batch.attempt.settings = plan->settings;
 	running->batch.items = running->items;
-	running->number = evidence_begin_batch(plan->evidence);
+	running->number = target_state_begin_batch(plan->target_state);
 	running->begun_ms = now_ms;
 	plan->n_running++;
 	return &running->batch;
@@ -429,7 +429,7 @@ pause_until(Plan *plan, int64_t *end_ms, const Running *running, int64_t now_ms)
 	unsigned pause_ms = 0;
 
 	if (running->number > plan->paused_at) {
-		plan->paused_at = evidence_get_begun(plan->evidence);
+		plan->paused_at = target_state_get_begun(plan->target_state);
 		pause_ms = lengthen(&plan->pause_ms);
 	}
 	pause_ms = MAX(pause_ms, running->batch.attempt.retry_after_ms);
@@ -491,7 +491,7 @@ remove_settled(Plan *plan, const Running *running)
 	}
 	if (taken != NULL) {
 		plan->taken_at = MAX(plan->taken_at, running->number);
-		evidence_add_success(plan->evidence, plan->thread, running->number, taken);
+		target_state_add_success(plan->target_state, plan->thread, running->number, taken);
 		plan->n_failures = plan->pause_ms = 0;
 		plan->repeat_ms = 0;
 		plan->target = TARGET_WORKS;
@@ -522,8 +522,8 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	bool   is_believed =
 		entry->item->is_resent ||
 		(is_definite && (running->is_to_blame || running->batch.attempt.is_conflict ||
-	                         evidence_add_refusal(plan->evidence, plan->thread, entry->added_at,
-	                                              entry->item)));
+	                         target_state_add_refusal(plan->target_state, plan->thread,
+	                                                  entry->added_at, entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);
@@ -569,7 +569,8 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 		plan->target = TARGET_FAILS;
 		pause_until(plan, &plan->resume_ms, running, now_ms);
 		if (batch->attempt.retry_after_ms > 0)
-			evidence_add_pause(plan->evidence, now_ms + batch->attempt.retry_after_ms);
+			target_state_add_pause(plan->target_state,
+			                       now_ms + batch->attempt.retry_after_ms);
 		outcome = OUTCOME_PAUSES;
 	} else if (lane == NULL && batch->result == SEND_TAKEN && plan->entries.length == 0) {
 		plan->target = TARGET_WORKS;
@@ -617,7 +618,7 @@ plan_count_running(const Plan *plan)
 	return plan->n_running;
 }
 
-TargetState
+TargetStatus
 plan_get_target(const Plan *plan)
 {
 	return plan->target == TARGET_WORKS && plan->n_stuck > 0 ? TARGET_FAILS : plan->target;

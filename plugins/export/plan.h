@@ -20,7 +20,7 @@
 #pragma once
 
 #include "common/driver.h"
-#include "evidence.h"
+#include "target_state.h"
 
 typedef struct Plan Plan;
 
@@ -32,9 +32,9 @@ typedef enum {
 
 /*
  * Creates an empty plan for the export's thread with this index, which decides its share of
- * `connections`. The plan acquires its own reference to the evidence.
+ * `connections`. The plan acquires its own reference to the target's state.
  */
-Plan *plan_new(const Settings *settings, Evidence *evidence, unsigned thread);
+Plan *plan_new(const Settings *settings, TargetState *target_state, unsigned thread);
 
 /*
  * Frees the plan, and appends its remaining items to `rest` in the order in which they were added.
@@ -77,8 +77,8 @@ bool plan_is_blocked(const Plan *plan, int64_t now_ms);
  */
 bool plan_wants_more(const Plan *plan, int64_t now_ms);
 
-unsigned    plan_count_running(const Plan *plan);
-TargetState plan_get_target(const Plan *plan);
+unsigned     plan_count_running(const Plan *plan);
+TargetStatus plan_get_target(const Plan *plan);
 
 /* Returns the item that has been in the plan longest, or NULL if the plan is empty. */
 const Item *plan_get_oldest(const Plan *plan);

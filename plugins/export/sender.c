@@ -44,11 +44,11 @@ struct Sender {
 
 /* It brings either items or settings. */
 typedef struct {
-	Sender   *sender;
-	Item    **items;
-	gsize     n;
-	Settings *settings;
-	Evidence *evidence; /* comes with the settings */
+	Sender      *sender;
+	Item       **items;
+	gsize        n;
+	Settings    *settings;
+	TargetState *target_state; /* comes with the settings */
 } Order;
 
 typedef struct {
@@ -177,7 +177,7 @@ static bool
 begin_batch(Sender *sender)
 {
 	const Driver *driver = sender->settings->driver;
-	TargetState   reported = plan_get_target(sender->plan);
+	TargetStatus  reported = plan_get_target(sender->plan);
 	Batch        *batch = plan_begin(sender->plan, now_ms());
 
 	if (plan_get_target(sender->plan) != reported) /* by a success in another thread */
@@ -296,7 +296,7 @@ run_rule(Sender *sender)
 }
 
 static void
-change_settings(Sender *sender, Settings *settings, Evidence *evidence)
+change_settings(Sender *sender, Settings *settings, TargetState *target_state)
 {
 	g_autoptr(GPtrArray) rest =
 		g_ptr_array_new_with_free_func(settings == NULL ? item_free : NULL);
@@ -317,7 +317,7 @@ change_settings(Sender *sender, Settings *settings, Evidence *evidence)
 	sender->settings = settings;
 	if (settings == NULL)
 		return;
-	sender->plan = plan_new(settings, evidence, sender->index);
+	sender->plan = plan_new(settings, target_state, sender->index);
 	add_items(sender, (Item **) rest->pdata, rest->len);
 }
 
@@ -330,8 +330,8 @@ carry_out(void *data)
 	if (order->n > 0)
 		add_items(sender, order->items, order->n);
 	else
-		change_settings(sender, order->settings, order->evidence);
-	g_clear_pointer(&order->evidence, evidence_unref);
+		change_settings(sender, order->settings, order->target_state);
+	g_clear_pointer(&order->target_state, target_state_unref);
 	g_free(order->items);
 	g_free(order);
 	sender->n_orders--;
@@ -399,10 +399,10 @@ sender_set_closes_idle(Sender *sender, bool closes_idle)
 }
 
 void
-sender_reload(Sender *sender, Settings *settings, Evidence *evidence, bool interrupts)
+sender_reload(Sender *sender, Settings *settings, TargetState *target_state, bool interrupts)
 {
 	Order order = {sender, .settings = g_atomic_rc_box_acquire(settings),
-	               .evidence = g_atomic_rc_box_acquire(evidence)};
+	               .target_state = g_atomic_rc_box_acquire(target_state)};
 
 	announce_order(sender, interrupts);
 	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));

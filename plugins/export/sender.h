@@ -7,7 +7,7 @@
 #pragma once
 
 #include "common/driver.h"
-#include "evidence.h"
+#include "target_state.h"
 
 typedef struct Sender Sender;
 
@@ -34,7 +34,7 @@ typedef struct {
 	char *error; /* Why sending has failed, or NULL if it has not. */
 
 	/* The state of the target. TARGET_UNTRIED means that nothing new is known. */
-	TargetState target;
+	TargetStatus target;
 
 	/* True if the target responds, but keeps failing on the messages that the sender has. */
 	bool is_blocked;
@@ -64,7 +64,7 @@ void sender_set_closes_idle(Sender *sender, bool closes_idle);
  * Gives the sender new settings. It waits for its running batches, and then reconnects and sends
  * the remaining items. With `interrupts`, the running batches are cancelled.
  */
-void sender_reload(Sender *sender, Settings *settings, Evidence *evidence, bool interrupts);
+void sender_reload(Sender *sender, Settings *settings, TargetState *target_state, bool interrupts);
 
 /*
  * Tells the thread to report its running batches, drop the other items, close the driver, and then

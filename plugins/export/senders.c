@@ -11,9 +11,9 @@ typedef struct {
 	unsigned   n_items; /* that it has not reported as settled */
 
 	/* What it has reported last. */
-	TargetState target;
-	int64_t     oldest_ms;
-	bool        is_blocked, has_stopped, lacks_connection;
+	TargetStatus target;
+	int64_t      oldest_ms;
+	bool         is_blocked, has_stopped, lacks_connection;
 } Member;
 
 struct Senders {
@@ -26,8 +26,8 @@ struct Senders {
 	Member          members[];
 };
 
-static TargetState
-choose_worse(TargetState a, TargetState b)
+static TargetStatus
+choose_worse(TargetStatus a, TargetStatus b)
 {
 	static const int ranks[] = {
 		[TARGET_WORKS] = 0, [TARGET_UNTRIED] = 1, [TARGET_FAILS] = 2, [TARGET_REFUSES] = 3};
@@ -73,13 +73,13 @@ is_interrupted(const Member *member, Interruption interruption)
 static void
 configure(Senders *senders, Settings *settings, bool is_halted, Interruption interruption)
 {
-	Evidence *evidence = evidence_new(senders->n, settings->max_refusals, is_halted);
+	TargetState *target_state = target_state_new(senders->n, settings->max_refusals, is_halted);
 
 	g_assert(settings->n_threads == senders->n);
 	senders->settings = settings;
 	for (Member *at = senders->members; at < senders->members + senders->n; at++)
-		sender_reload(at->sender, settings, evidence, is_interrupted(at, interruption));
-	evidence_unref(evidence);
+		sender_reload(at->sender, settings, target_state, is_interrupted(at, interruption));
+	target_state_unref(target_state);
 }
 
 Senders *

@@ -40,15 +40,15 @@ is_wanted(const VmqRequest *request, const char *name)
 
 /* `answer` may be NULL. Before the start and during the stop there are no engines to compare with. */
 static void
-find_orphans(Status *status, const Inquiry *inquiry, const VmqRequest *request, VmqAnswer *answer)
+find_orphans(Status *status, const QueueStats *stats, const VmqRequest *request, VmqAnswer *answer)
 {
 	if (status->timer == NULL)
 		return;
 
-	g_autoptr(GPtrArray) names = orphans_find(&status->orphans, inquiry);
+	g_autoptr(GPtrArray) names = orphans_find(&status->orphans, stats);
 
 	for (guint i = 0; answer != NULL && i < names->len; i++) {
-		const QueueFigures *figures = inquiry_find(inquiry, names->pdata[i]);
+		const QueueFigures *figures = queue_stats_find(stats, names->pdata[i]);
 
 		if (figures->backlog == 0 || !is_wanted(request, names->pdata[i]))
 			continue;
@@ -61,14 +61,14 @@ find_orphans(Status *status, const Inquiry *inquiry, const VmqRequest *request, 
 
 /* During a move, the queue is here for a moment. So it has to be found twice. */
 static void
-find_stranded(Status *status, const Inquiry *inquiry)
+find_stranded(Status *status, const QueueStats *stats)
 {
 	bool had_one = status->has_stranded;
 
 	status->has_stranded = false;
 	for (guint i = 0; i < status->engines->len; i++) {
 		const Engine       *engine = status->engines->pdata[i];
-		const QueueFigures *figures = inquiry_find(inquiry, engine_get_name(engine));
+		const QueueFigures *figures = queue_stats_find(stats, engine_get_name(engine));
 
 		if (figures == NULL || figures->backlog == 0 ||
 		    engine_get_queueing(engine) != QUEUEING_ELSEWHERE)
@@ -89,14 +89,14 @@ on_timer(void *data)
 	Status *status = data;
 
 	if (status->search == NULL) {
-		status->search = inquiry_new(VMQ_TAP_PREFIX, "*");
-		g_clear_pointer(&status->census, census_free);
+		status->search = queue_stats_new(VMQ_TAP_PREFIX, "*");
+		g_clear_pointer(&status->peer_check, peer_check_free);
 		if (status->has_joined && status->engines->len > 0)
-			status->census = census_new(status->engines);
-	} else if (inquiry_is_answered(status->search)) {
+			status->peer_check = peer_check_new(status->engines);
+	} else if (queue_stats_is_answered(status->search)) {
 		find_orphans(status, status->search, NULL, NULL);
 		find_stranded(status, status->search);
-		g_clear_pointer(&status->search, inquiry_free);
+		g_clear_pointer(&status->search, queue_stats_free);
 	}
 	vmq_timer_set(status->timer, status->search != NULL ? POLL_MS : SEARCH_MS);
 }
@@ -113,10 +113,10 @@ static VmqAnswerState
 run_exports(void *state, const VmqRequest *request, VmqAnswer *answer,
             G_GNUC_UNUSED uint64_t *position)
 {
-	Status        *status = state;
-	const Inquiry *inquiry = inquiry_get_for_command(request, VMQ_TAP_PREFIX);
+	Status           *status = state;
+	const QueueStats *stats = queue_stats_get_for_command(request, VMQ_TAP_PREFIX);
 
-	if (!inquiry_is_answered(inquiry))
+	if (!queue_stats_is_answered(stats))
 		return VMQ_ANSWER_LATER;
 	for (guint i = 0; i < status->engines->len; i++) {
 		const Engine *engine = status->engines->pdata[i];
@@ -126,10 +126,10 @@ run_exports(void *state, const VmqRequest *request, VmqAnswer *answer,
 		vmq_answer_line(answer, "export");
 		engine_describe(engine, answer);
 		startup_describe(engine_get_queueing(engine), status->has_joined, answer);
-		describe_queue(inquiry_find(inquiry, engine_get_name(engine)), answer);
+		describe_queue(queue_stats_find(stats, engine_get_name(engine)), answer);
 		engine_describe_work(engine, answer);
 	}
-	find_orphans(status, inquiry, request, answer);
+	find_orphans(status, stats, request, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -169,7 +169,7 @@ void
 status_clear(Status *status)
 {
 	g_clear_pointer(&status->timer, vmq_timer_free);
-	g_clear_pointer(&status->search, inquiry_free);
-	g_clear_pointer(&status->census, census_free);
+	g_clear_pointer(&status->search, queue_stats_free);
+	g_clear_pointer(&status->peer_check, peer_check_free);
 	g_clear_pointer(&status->orphans.name, g_free);
 }

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "census.h"
 #include "orphans.h"
+#include "peer_check.h"
 
 #include <vibemq/loop.h>
 
@@ -15,8 +15,8 @@ typedef struct {
 	const GPtrArray *engines;
 	bool             has_joined; /* True once the plugin's hook on_ready has been called. */
 	VmqTimer        *timer;
-	Census          *census;
-	Inquiry         *search; /* The running query for this node's export queues, or NULL. */
+	PeerCheck       *peer_check;
+	QueueStats      *search; /* The running query for this node's export queues, or NULL. */
 	Orphans          orphans;
 
 	/* True if the last search found messages here for an export that another node runs. */

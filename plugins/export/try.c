@@ -262,7 +262,7 @@ describe_columns(const GArray *picks, const Item *item, VmqAnswer *answer)
 					"the type %s; a table that does not keep the payload "
 					"then makes a dead letter",
 					pick->name,
-					fit == CELL_UNFIT ? "because" : "if PostgreSQL finds that",
+					fit == CELL_BAD ? "because" : "if PostgreSQL finds that",
 					pick->type));
 	}
 	for (guint i = 0; i < warnings->len; i++)

@@ -26,15 +26,15 @@ make_remedy(const OrphanKind *kind, const char *name)
 }
 
 GPtrArray *
-orphans_find(Orphans *orphans, const Inquiry *inquiry)
+orphans_find(Orphans *orphans, const QueueStats *stats)
 {
 	const OrphanKind       *kind = orphans->kind;
-	g_autofree const char **names = inquiry_list(inquiry);
+	g_autofree const char **names = queue_stats_list(stats);
 	g_autofree char        *known = g_steal_pointer(&orphans->name);
 	GPtrArray              *found = g_ptr_array_new();
 
 	for (const char **name = names; *name != NULL; name++) {
-		int64_t backlog = inquiry_find(inquiry, *name)->backlog;
+		int64_t backlog = queue_stats_find(stats, *name)->backlog;
 
 		if (is_configured(orphans, *name))
 			continue;

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "inquiry.h"
+#include "queue_stats.h"
 
 typedef struct {
 	const char *noun;   /* also the name of the plugin */
@@ -24,9 +24,9 @@ typedef struct {
 } Orphans;
 
 /*
- * Returns the names of all orphans, also of those without messages; they belong to the inquiry. Warns if one
+ * Returns the names of all orphans, also of those without messages; they belong to `stats`. Warns if one
  * with messages is new.
  */
-GPtrArray *orphans_find(Orphans *orphans, const Inquiry *inquiry);
+GPtrArray *orphans_find(Orphans *orphans, const QueueStats *stats);
 
 void orphans_check_health(const Orphans *orphans, VmqHealth *health);

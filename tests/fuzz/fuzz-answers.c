@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-answers.c - gives an export any bytes as the answer of its target */
 #include "common/censor.h"
-#include "drivers/complaint.h"
+#include "drivers/influx_errors.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -13,8 +13,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	g_autoptr(GPtrArray) faults = g_ptr_array_new_with_free_func(g_free);
 
 	g_ptr_array_set_size(faults, 2);
-	g_assert(complaint_find_field(answer, "m,t=\\ a a=1 1\nm b=\",a=\\\"\" 2\n", faults) <= 1);
-	complaint_read_list(answer, faults);
+	g_assert(influx_errors_find_field(answer, "m,t=\\ a a=1 1\nm b=\",a=\\\"\" 2\n", faults) <=
+	         1);
+	influx_errors_read_list(answer, faults);
 
 	/* If the answer repeats a payload, only usual words remain, and those have no digit. */
 	censor_collect(sent, vmq_bytes(answer->str), 1);

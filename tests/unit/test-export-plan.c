@@ -38,10 +38,10 @@ never_called(G_GNUC_UNUSED void **state, G_GNUC_UNUSED Batch *batch)
 static Plan *
 make_plan(bool is_halted)
 {
-	Evidence *evidence = evidence_new(1, sim.settings.max_refusals, is_halted);
-	Plan     *plan = plan_new(&sim.settings, evidence, 0);
+	TargetState *target_state = target_state_new(1, sim.settings.max_refusals, is_halted);
+	Plan        *plan = plan_new(&sim.settings, target_state, 0);
 
-	evidence_unref(evidence);
+	target_state_unref(target_state);
 	return plan;
 }
 
@@ -316,43 +316,51 @@ at_place(Item *item, uint64_t place)
 
 START_TEST(another_thread_blames_a_message_only_with_a_later_batch_and_a_later_message)
 {
-	Evidence *evidence = evidence_new(2, 100, false);
-	Item      failing, taken;
-	uint64_t  slow = evidence_begin_batch(evidence), failed_at = evidence_begin_batch(evidence);
+	TargetState *target_state = target_state_new(2, 100, false);
+	Item         failing, taken;
+	uint64_t     slow = target_state_begin_batch(target_state),
+		 failed_at = target_state_begin_batch(target_state);
 
 	at_place(&failing, 50);
-	evidence_add_success(evidence, 1, slow, at_place(&taken, 60));
-	ck_assert(!evidence_blames(evidence, 0, failed_at, &failing));
-	evidence_add_success(evidence, 1, evidence_begin_batch(evidence), at_place(&taken, 40));
-	ck_assert(!evidence_blames(evidence, 0, failed_at, &failing));
-	evidence_add_success(evidence, 1, evidence_begin_batch(evidence), at_place(&taken, 70));
-	ck_assert(evidence_blames(evidence, 0, failed_at, &failing));
-	evidence_unref(evidence);
+	target_state_add_success(target_state, 1, slow, at_place(&taken, 60));
+	ck_assert(!target_state_blames(target_state, 0, failed_at, &failing));
+	target_state_add_success(target_state, 1, target_state_begin_batch(target_state),
+	                         at_place(&taken, 40));
+	ck_assert(!target_state_blames(target_state, 0, failed_at, &failing));
+	target_state_add_success(target_state, 1, target_state_begin_batch(target_state),
+	                         at_place(&taken, 70));
+	ck_assert(target_state_blames(target_state, 0, failed_at, &failing));
+	target_state_unref(target_state);
 }
 END_TEST
 
 START_TEST(a_slow_or_lagging_thread_does_not_lift_max_refusals)
 {
-	Evidence *evidence = evidence_new(3, 10, false);
-	Item      item;
-	uint64_t  slow = evidence_begin_batch(evidence);
-	unsigned  n_dead = 0;
+	TargetState *target_state = target_state_new(3, 10, false);
+	Item         item;
+	uint64_t     slow = target_state_begin_batch(target_state);
+	unsigned     n_dead = 0;
 
 	for (unsigned i = 0; i < 100; i++) {
-		evidence_begin_batch(evidence);
-		n_dead += evidence_add_refusal(evidence, i % 2, 0, at_place(&item, 1000 + i));
+		target_state_begin_batch(target_state);
+		n_dead +=
+			target_state_add_refusal(target_state, i % 2, 0, at_place(&item, 1000 + i));
 		if (i == 50)
-			evidence_add_success(evidence, 2, slow, at_place(&item, 2000));
+			target_state_add_success(target_state, 2, slow, at_place(&item, 2000));
 		else if (i % 5 == 0)
-			evidence_add_success(evidence, 2, evidence_begin_batch(evidence),
-			                     at_place(&item, i));
+			target_state_add_success(target_state, 2,
+			                         target_state_begin_batch(target_state),
+			                         at_place(&item, i));
 	}
 	ck_assert_uint_eq(n_dead, 10);
-	evidence_add_success(evidence, 2, evidence_begin_batch(evidence), at_place(&item, 2001));
-	ck_assert(!evidence_has_refusals(evidence, 0) && !evidence_has_refusals(evidence, 1));
+	target_state_add_success(target_state, 2, target_state_begin_batch(target_state),
+	                         at_place(&item, 2001));
+	ck_assert(!target_state_has_refusals(target_state, 0) &&
+	          !target_state_has_refusals(target_state, 1));
 	for (unsigned i = 10; i < 100; i++)
-		ck_assert(evidence_add_refusal(evidence, i % 2, 0, at_place(&item, 1000 + i)));
-	evidence_unref(evidence);
+		ck_assert(target_state_add_refusal(target_state, i % 2, 0,
+		                                   at_place(&item, 1000 + i)));
+	target_state_unref(target_state);
 }
 END_TEST
 

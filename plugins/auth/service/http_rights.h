@@ -58,7 +58,7 @@ typedef enum {
 	RIGHTS_SUPERUSER, /* only with asks_superuser; nothing was asked about the topic */
 	RIGHTS_UNUSABLE,  /* down or slow; this was counted and logged */
 	RIGHTS_UNCLEAR,   /* the same for a body that is not understood */
-	RIGHTS_BAD_TOPIC, /* one of these two, while the service answers other questions (suspects.h) */
+	RIGHTS_BAD_TOPIC, /* one of these two, while the service answers other questions (failure_probe.h) */
 	RIGHTS_NOT_FOUND, /* as in VmqRuling */
 	RIGHTS_MAYBE_AWAY,
 } RightsAnswer;

@@ -5,8 +5,8 @@
 #include "common/wall_clock.h"
 #include "common/wipe.h"
 #include "service/approvals.h"
+#include "service/failure_probe.h"
 #include "service/outage.h"
-#include "service/suspects.h"
 
 #include <internal/digest.h>
 #include <internal/rights_service.h>
@@ -28,9 +28,9 @@ typedef struct Service {
 	VmqLogLimit       log_limit;
 
 	/* Worker 0 only. */
-	Approvals *approvals, *superusers;
-	Outage     outages[N_ASK_KINDS];
-	Suspects   suspects[N_ASK_KINDS];
+	Approvals   *approvals, *superusers;
+	Outage       outages[N_ASK_KINDS];
+	FailureProbe probe[N_ASK_KINDS];
 	bool was_unclear; /* the last failure about publishing had a body that was not understood */
 
 	char   *last_error; /* NULL: no request has failed */
@@ -70,7 +70,7 @@ struct HttpAsk {
 	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
 	RightsAnswer     failure;    /* of its own question, while it asks a control */
 	char            *user;       /* name_user() of its own question, if that is about a topic */
-	guint            key, client; /* of that question, for suspects.h */
+	guint            key, client; /* of that question, for failure_probe.h */
 	bool             is_last_control;
 	RightsAnswerFunc done;
 	void            *data;
@@ -336,8 +336,8 @@ on_control_answer(void *data, const Reply *reply)
 		return;
 	}
 	if (verdict != VERDICT_NO)
-		suspects_note_control(&service->suspects[kind], verdict == VERDICT_YES,
-		                      g_str_equal(user, ask->user) ? ask->client : 0);
+		failure_probe_note_control(&service->probe[kind], verdict == VERDICT_YES,
+		                           g_str_equal(user, ask->user) ? ask->client : 0);
 	if (verdict == VERDICT_UNCLEAR)
 		outage_note(&service->outages[kind], 0, true, vmq_now_ms());
 	finish_ask(ask, ask->failure, get_texts(ask)->no_answer);
@@ -451,8 +451,8 @@ note_topic_answer(const HttpAsk *ask, bool is_yes)
 		ask->service->last_yes = question->kind;
 		add_own_control(ask);
 	}
-	suspects_note_answer(&ask->service->suspects[question->kind], question_hash(question),
-	                     is_yes);
+	failure_probe_note_answer(&ask->service->probe[question->kind], question_hash(question),
+	                          is_yes);
 	if (!is_yes || is_same_question(&controls[0], question))
 		return;
 	question_clear(&controls[1]);
@@ -464,19 +464,19 @@ note_topic_answer(const HttpAsk *ask, bool is_yes)
 static void
 handle_topic_failure(HttpAsk *ask, RightsAnswer failure)
 {
-	Suspects    *suspects = &ask->service->suspects[ask->question.kind];
-	SuspectState state = SUSPECT_UNPROVEN;
+	FailureProbe *probe = &ask->service->probe[ask->question.kind];
+	ProbeResult   state = PROBE_UNPROVEN;
 
 	ask->failure = failure;
 	ask->key = question_hash(&ask->question);
 	ask->client = vmq_str_hash(ask->user) * 31 + vmq_str_hash(ask->question.client_id);
 	if (ask->needs_cause)
-		state = suspects_note_failure(suspects, ask->key, ask->client, vmq_now_ms());
+		state = failure_probe_note_failure(probe, ask->key, ask->client, vmq_now_ms());
 	if (ask->blocks_client)
-		note_blocking(ask, state != SUSPECT_CONVICTED);
-	if (state == SUSPECT_NEEDS_CONTROL)
+		note_blocking(ask, state != PROBE_BAD_TOPIC);
+	if (state == PROBE_NEEDS_CONTROL)
 		send_control(ask);
-	else if (state == SUSPECT_CONVICTED)
+	else if (state == PROBE_BAD_TOPIC)
 		finish_ask(ask, RIGHTS_BAD_TOPIC, get_texts(ask)->bad_topic);
 	else
 		finish_ask(ask, failure, get_texts(ask)->no_answer);
@@ -705,7 +705,7 @@ clear_service(void *data)
 	approvals_free(service->approvals);
 	approvals_free(service->superusers);
 	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
-		suspects_clear(&service->suspects[kind]);
+		failure_probe_clear(&service->probe[kind]);
 		g_clear_pointer(&service->own_controls[kind], g_hash_table_unref);
 		question_clear(&service->controls[kind][0]);
 		question_clear(&service->controls[kind][1]);

@@ -12,7 +12,7 @@
  *				called "lost" has the stamp of the last loss of that session, and
  *				"subscribed" says that it was asked for all filters.
  *	$bridge/ID/own/ahead/KEY  It went out while older messages waited there for room. The payload is "1".
- *	$bridge/filters/NAME	See leftovers.h. It has the bridge's name instead of ID, so it outlasts other changes.
+ *	$bridge/filters/NAME	See stale_filters.h. It has the bridge's name instead of ID, so it outlasts other changes.
  *	$bridge/host/NAME	The host name in the default client identifier. It outlasts them, too.
  *
  * Otherwise the payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not

@@ -17,18 +17,18 @@ take_answer(Overflow *overflow, const QueueFigures *figures)
 void
 overflow_check(Overflow *overflow, const char *name)
 {
-	if (overflow->inquiry != NULL) {
-		if (!inquiry_is_answered(overflow->inquiry))
+	if (overflow->stats != NULL) {
+		if (!queue_stats_is_answered(overflow->stats))
 			return;
-		take_answer(overflow, inquiry_find(overflow->inquiry, name));
-		inquiry_free(overflow->inquiry);
+		take_answer(overflow, queue_stats_find(overflow->stats, name));
+		queue_stats_free(overflow->stats);
 	}
-	overflow->inquiry = inquiry_new(LOCAL_ID_PREFIX, name);
+	overflow->stats = queue_stats_new(LOCAL_ID_PREFIX, name);
 }
 
 void
 overflow_end(Overflow *overflow)
 {
-	g_clear_pointer(&overflow->inquiry, inquiry_free);
+	g_clear_pointer(&overflow->stats, queue_stats_free);
 	overflow->has_dropped = false;
 }

@@ -9,13 +9,13 @@
  */
 #pragma once
 
-#include "inquiry.h"
+#include "queue_stats.h"
 
 /* Begins as zeros, and outlasts connections. After overflow_end() it holds no memory. */
 typedef struct {
-	int64_t  n_dropped; /* as it was last answered */
-	Inquiry *inquiry;   /* NULL: none is open */
-	bool     has_dropped;
+	int64_t     n_dropped; /* as it was last answered */
+	QueueStats *stats;     /* NULL: none is open */
+	bool        has_dropped;
 } Overflow;
 
 /* Now and then, with the name of the bridge. The caller clears `has_dropped`. */

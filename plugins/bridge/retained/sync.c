@@ -3,11 +3,11 @@
 #include "retained/sync.h"
 
 #include "forward/tag.h"
-#include "retained/leftovers.h"
 #include "retained/proof.h"
 #include "retained/questions.h"
 #include "retained/relist.h"
 #include "retained/search.h"
+#include "retained/stale_filters.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -53,7 +53,7 @@ struct Sync {
 	Mirror               *mirror;
 	Proof                *proof;
 	Questions            *questions;
-	Leftovers            *leftovers;
+	StaleFilters         *stale_filters;
 	Crossings            *crossings;
 	Search                search;
 	Relist                relist;
@@ -77,8 +77,8 @@ make_helpers(Sync *sync)
 {
 	g_clear_pointer(&sync->proof, proof_free);
 	g_clear_pointer(&sync->questions, questions_free);
-	g_clear_pointer(&sync->leftovers, leftovers_free);
-	sync->leftovers = leftovers_new(sync->relay, sync->remote, sync->notes);
+	g_clear_pointer(&sync->stale_filters, stale_filters_free);
+	sync->stale_filters = stale_filters_new(sync->relay, sync->remote, sync->notes);
 	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
 	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
 	                                sync->notes, sync->mirror, sync->crossings);
@@ -113,7 +113,7 @@ sync_free(Sync *sync)
 	sync_end(sync, false);
 	proof_free(sync->proof);
 	questions_free(sync->questions);
-	leftovers_free(sync->leftovers);
+	stale_filters_free(sync->stale_filters);
 	crossings_free(sync->crossings);
 	mirror_free(sync->mirror);
 	notes_free(sync->notes);
@@ -206,7 +206,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 		lose_session(sync);
 	proof_begin(sync->proof, has_session);
 	questions_begin(sync->questions, has_session, now_ms);
-	leftovers_begin(sync->leftovers, has_session);
+	stale_filters_begin(sync->stale_filters, has_session);
 	sync->retry_ms = RETRY_MIN_MS;
 	sync->may_clear = false;
 	sync->has_queue = has_session && has_filters;
@@ -226,7 +226,7 @@ sync_end(Sync *sync, bool is_closed)
 	bool has_suspect = questions_end(sync->questions, is_closed);
 
 	has_suspect |= proof_end(sync->proof, is_closed);
-	has_suspect |= leftovers_end(sync->leftovers, is_closed);
+	has_suspect |= stale_filters_end(sync->stale_filters, is_closed);
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
 	relist_end(&sync->relist, false);
@@ -838,7 +838,7 @@ sync_step(Sync *sync, int64_t now_ms)
 		sync->is_interrupted &= sync->phase != SYNC_DONE;
 	}
 	if (sync->phase >= SYNC_LIST)
-		leftovers_step(sync->leftovers);
+		stale_filters_step(sync->stale_filters);
 	if (sync->phase == SYNC_DONE && repair_crossed(sync, now_ms))
 		return POLL_MS;
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)

@@ -5,7 +5,7 @@
  * A broker may send one copy of a message for each subscription that matches. A filter is *covered* if another one
  * matches all its topics with at least its QoS; the bridge then does not need it.
  *
- * Other filters that share a topic each have a *label*, a Subscription Identifier by which twins.h tells their copies
+ * Other filters that share a topic each have a *label*, a Subscription Identifier by which duplicates.h tells their copies
  * apart. It depends on all filters, so the labels of earlier settings mean nothing.
  *
  * Pure.

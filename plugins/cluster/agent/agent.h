@@ -70,7 +70,7 @@ typedef enum {
 	HOLD_FENCED,
 
 	HOLD_CUT,      /* The node takes no clients: it cannot reach a member that others do. */
-	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (standing.h). */
+	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (isolation.h). */
 	HOLD_DISK_HUNG,
 	HOLD_DISK_FULL, /* The node has given up its journal, and waits for room. */
 	HOLD_STOPPING,

@@ -10,8 +10,8 @@
 #pragma once
 
 #include "agent/agent.h"
+#include "agent/isolation.h"
 #include "agent/plan.h"
-#include "agent/standing.h"
 #include "store/builtin.h"
 
 /* This is the state for giving up the journal when the disk stays full (agent_room.c). */
@@ -102,7 +102,7 @@ struct Agent {
 	Founding founding, logged_founding;
 	bool     are_seeds_resolved, must_found;
 
-	Standing    standing;
+	Isolation   isolation;
 	Speed       speed;
 	Room        room;
 	bool        is_disk_hung;

@@ -221,7 +221,7 @@ find_hold(Agent *agent)
 		return HOLD_DISK;
 	if (agent->map == NULL)
 		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
-	if (agent->standing.state == STANDING_ISOLATED)
+	if (agent->isolation.state == ISOLATION_ISOLATED)
 		return HOLD_ISOLATED;
 	if (own == NULL && compared != NULL && compared->comparison.successor == 0 &&
 	    compared->comparison.awaited != 0) {
@@ -316,8 +316,8 @@ agent_update_status(Agent *agent)
 			agent_stop(agent, agent->stop_within_ms, agent->roster.now_ms);
 	}
 	if (agent->map != NULL)
-		standing_update(&agent->standing, &agent->self, agent->map,
-		                agent->phase != AGENT_JOINING);
+		isolation_update(&agent->isolation, &agent->self, agent->map,
+		                 agent->phase != AGENT_JOINING);
 	check_way(agent);
 	set_hold(agent, find_hold(agent));
 	log_hold(agent);
@@ -457,7 +457,7 @@ explain_map(const Agent *agent, GString *text)
 	                              : "clients wait for a change of the cluster map: ");
 	if (agent->store_problem != NULL) {
 		g_string_append(text, agent->store_problem);
-	} else if (!standing_may_act(&agent->standing)) {
+	} else if (!isolation_may_act(&agent->isolation)) {
 		g_string_append(text, "this node hears too few members, and asks through the "
 		                      "coordinator whether the others are alive");
 	} else if (map == NULL || agent_hears_most_voters(agent, 0)) {

@@ -210,11 +210,11 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 	Agent *agent = data;
 
 	/*
-	 * A roll call (standing.h) counts as unanswered only after several reads have found the map
+	 * A roll call (isolation.h) counts as unanswered only after several reads have found the map
 	 * unchanged. Count such a read. An error restarts the count.
 	 */
 	if (error != NULL || (map != NULL && map->version == known))
-		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
+		isolation_note_store(&agent->isolation, error == NULL, agent->roster.now_ms);
 	if (error != NULL) {
 		set_problem(agent, error->message);
 		return;
@@ -504,9 +504,9 @@ agent_ask_store(Agent *agent)
 	PlanInput input = describe(agent, agent->map);
 	bool      may_swap = !should_not_swap(agent);
 	g_autoptr(Map) next =
-		may_swap ? standing_plan(&agent->standing, &agent->self, agent->map) : NULL;
+		may_swap ? isolation_plan(&agent->isolation, &agent->self, agent->map) : NULL;
 
-	if (next == NULL && may_swap && standing_may_act(&agent->standing) &&
+	if (next == NULL && may_swap && isolation_may_act(&agent->isolation) &&
 	    !agent->is_stop_prepared)
 		next = plan_next(&input);
 	if (next != NULL && agent->builtin != NULL)

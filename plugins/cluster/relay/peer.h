@@ -15,12 +15,12 @@
 #pragma once
 
 #include "relay/common/peer_names.h"
-#include "relay/fate.h"
 #include "relay/filters.h"
 #include "relay/groups/credit.h"
 #include "relay/groups/peer_groups.h"
 #include "relay/incoming/inbox.h"
 #include "relay/links/dialler.h"
+#include "relay/peer_expiry.h"
 #include "relay/retained/push.h"
 
 Peer *peer_find_or_add(Cluster *cluster, const char *key);

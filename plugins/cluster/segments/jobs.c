@@ -30,7 +30,7 @@ typedef struct {
 	uint64_t       size; /* of the file; 0 for a read */
 
 	GArray  *asked;                /* disks; NULL until the job is under way */
-	uint64_t n_membership_changes; /* of the census, when the first one was asked */
+	uint64_t n_membership_changes; /* when the first one was asked */
 	Request *requests; /* a put has a second one for each copy, behind all first ones */
 	unsigned n_requests, n_wanted, n_done;
 	int64_t  late_ms; /* the age at which a request of a put is late; 0: not known yet */
@@ -51,18 +51,18 @@ was_asked(const SegmentJob *job, const SegmentPeer *peer)
 }
 
 static bool
-is_avoided(const Census *census, const SegmentPeer *peer)
+is_avoided(const Locations *locations, const SegmentPeer *peer)
 {
-	return peer->is_slow || census->now_ms < peer->late_until_ms;
+	return peer->is_slow || locations->now_ms < peer->late_until_ms;
 }
 
 /* NULL: it has left the map. */
 static SegmentPeer *
-find_asked(const Census *census, const Request *request)
+find_asked(const Locations *locations, const Request *request)
 {
-	return request->disk == census->self->disk
-	               ? census->self
-	               : g_hash_table_lookup(census->by_disk, &request->disk);
+	return request->disk == locations->self->disk
+	               ? locations->self
+	               : g_hash_table_lookup(locations->by_disk, &request->disk);
 }
 
 /* Whether it is making, or has made, another copy than the one that this request is for. */
@@ -79,10 +79,11 @@ makes_other_copy(const SegmentJob *job, const Request *request, const SegmentPee
 }
 
 static bool
-is_new_zone(const Census *census, const SegmentJob *job, const Request *request, const char *zone)
+is_new_zone(const Locations *locations, const SegmentJob *job, const Request *request,
+            const char *zone)
 {
-	for (guint i = 0; i < census->peers->len; i++) {
-		const SegmentPeer *other = census->peers->pdata[i];
+	for (guint i = 0; i < locations->peers->len; i++) {
+		const SegmentPeer *other = locations->peers->pdata[i];
 
 		if (segment_peer_is_up(other) && segment_peer_has_disk(other) &&
 		    !other->is_stopping && strcmp(other->member->zone, zone) == 0 &&
@@ -95,12 +96,12 @@ is_new_zone(const Census *census, const SegmentJob *job, const Request *request,
 
 /* Higher is better; 0: not this one. Each criterion counts only if those before it are equal. */
 static uint64_t
-get_score(const Census *census, const SegmentJob *job, const Request *request,
+get_score(const Locations *locations, const SegmentJob *job, const Request *request,
           const SegmentPeer *peer)
 {
 	bool     has_copy = segment_peer_has_copy(peer, &job->name);
-	bool     is_self = peer == census->self;
-	bool     is_quick = !is_avoided(census, peer);
+	bool     is_self = peer == locations->self;
+	bool     is_quick = !is_avoided(locations, peer);
 	uint64_t score = 1;
 
 	if (!segment_peer_is_up(peer) || !segment_peer_has_disk(peer) || was_asked(job, peer))
@@ -116,8 +117,9 @@ get_score(const Census *census, const SegmentJob *job, const Request *request,
 		score = score << 1 | !peer->is_stopping;
 		score = score << 1 | has_copy;
 		score = score << 1 | (is_self && is_quick);
-		score = score << 1 | ((names_get(&peer->names, &job->name) & CENSUS_DAMAGED) != 0);
-		score = score << 1 | is_new_zone(census, job, request, peer->member->zone);
+		score = score << 1 |
+		        ((names_get(&peer->names, &job->name) & LOCATION_DAMAGED) != 0);
+		score = score << 1 | is_new_zone(locations, job, request, peer->member->zone);
 		score = score << 1 | is_quick;
 	}
 	return score << 32 | segment_peer_rank(peer, &job->name);
@@ -125,16 +127,16 @@ get_score(const Census *census, const SegmentJob *job, const Request *request,
 
 /* NULL: all have been asked. */
 static const SegmentPeer *
-find_best(const Census *census, const SegmentJob *job, const Request *request)
+find_best(const Locations *locations, const SegmentJob *job, const Request *request)
 {
 	const SegmentPeer *best = NULL;
 	uint64_t           best_score = 0;
 
-	for (guint i = 0; i < census->peers->len; i++) {
-		uint64_t score = get_score(census, job, request, census->peers->pdata[i]);
+	for (guint i = 0; i < locations->peers->len; i++) {
+		uint64_t score = get_score(locations, job, request, locations->peers->pdata[i]);
 
 		if (score > best_score) {
-			best = census->peers->pdata[i];
+			best = locations->peers->pdata[i];
 			best_score = score;
 		}
 	}
@@ -142,7 +144,7 @@ find_best(const Census *census, const SegmentJob *job, const Request *request)
 }
 
 static void
-ask(Census *census, SegmentJob *job, Request *request, const SegmentPeer *peer)
+ask(Locations *locations, SegmentJob *job, Request *request, const SegmentPeer *peer)
 {
 	g_array_append_val(job->asked, peer->disk);
 
@@ -150,43 +152,43 @@ ask(Census *census, SegmentJob *job, Request *request, const SegmentPeer *peer)
 	                      .offset = job->offset, .size = job->size, .name = job->name};
 
 	/* The first request of a node that stops may be for the only copy that stays. */
-	if (job->kind >= JOB_COPY && (!census->self->is_stopping || request != job->requests))
+	if (job->kind >= JOB_COPY && (!locations->self->is_stopping || request != job->requests))
 		msg.offset = SEGMENT_IF_SPARE_ROOM;
-	request_begin(request, census, peer, msg);
+	request_begin(request, locations, peer, msg);
 }
 
 static void
-ask_next(Census *census, SegmentJob *job, Request *request)
+ask_next(Locations *locations, SegmentJob *job, Request *request)
 {
-	const SegmentPeer *best = find_best(census, job, request);
+	const SegmentPeer *best = find_best(locations, job, request);
 
 	if (job->asked->len == 0)
-		job->n_membership_changes = census->n_membership_changes;
+		job->n_membership_changes = locations->n_membership_changes;
 	if (best != NULL)
-		ask(census, job, request, best);
+		ask(locations, job, request, best);
 }
 
 /* For an open request of a put. Speed is never a reason to have the copies in fewer zones. */
 static void
-ask_another_if_late(Census *census, SegmentJob *job, const Request *first, Request *second)
+ask_another_if_late(Locations *locations, SegmentJob *job, const Request *first, Request *second)
 {
-	SegmentPeer *asked = find_asked(census, first);
+	SegmentPeer *asked = find_asked(locations, first);
 
 	if (asked == NULL || asked->member == NULL)
 		return;
-	if (job->late_ms != 0 && census->now_ms - first->began_ms >= job->late_ms)
-		asked->late_until_ms = census->now_ms + AVOID_MS;
-	if (second->state != REQUEST_NONE || !is_avoided(census, asked))
+	if (job->late_ms != 0 && locations->now_ms - first->began_ms >= job->late_ms)
+		asked->late_until_ms = locations->now_ms + AVOID_MS;
+	if (second->state != REQUEST_NONE || !is_avoided(locations, asked))
 		return;
 
-	const SegmentPeer *best = find_best(census, job, first);
+	const SegmentPeer *best = find_best(locations, job, first);
 
-	if (best == NULL || is_avoided(census, best) || best->is_stopping ||
-	    is_new_zone(census, job, first, best->member->zone) <
-	            is_new_zone(census, job, first, asked->member->zone))
+	if (best == NULL || is_avoided(locations, best) || best->is_stopping ||
+	    is_new_zone(locations, job, first, best->member->zone) <
+	            is_new_zone(locations, job, first, asked->member->zone))
 		return;
-	census->ops->on_late(census->data, asked->member->name);
-	ask(census, job, second, best);
+	locations->ops->on_late(locations->data, asked->member->name);
+	ask(locations, job, second, best);
 }
 
 /* ---- the result ---- */
@@ -214,18 +216,18 @@ note_failure(SegmentJob *job, VmqSegmentResult failure, char *why)
 static unsigned
 count_required(const SegmentJobs *all)
 {
-	const Census *census = all->census;
-	unsigned      most = 1;
+	const Locations *locations = all->locations;
+	unsigned         most = 1;
 
-	for (unsigned i = 0; i < census->map->n_journals; i++) {
-		const MapJournal *journal = &census->map->journals[i];
+	for (unsigned i = 0; i < locations->map->n_journals; i++) {
+		const MapJournal *journal = &locations->map->journals[i];
 		unsigned          n = 1;
 
-		if (journal->writer_disk != census->self->disk)
+		if (journal->writer_disk != locations->self->disk)
 			continue;
 		for (unsigned k = 0; k < journal->in_sync.n; k++) {
 			const SegmentPeer *other =
-				g_hash_table_lookup(census->by_disk, &journal->in_sync.disks[k]);
+				g_hash_table_lookup(locations->by_disk, &journal->in_sync.disks[k]);
 
 			n += other != NULL && segment_peer_has_disk(other) && !other->is_stopping;
 		}
@@ -238,17 +240,17 @@ count_required(const SegmentJobs *all)
 static VmqSegmentResult
 judge(const SegmentJobs *all, SegmentJob *job)
 {
-	const Census *census = all->census;
-	unsigned      n_required = job->kind == JOB_PUT             ? count_required(all)
-	                           : job->failure != VMQ_SEGMENT_OK ? job->n_requests
-	                                                            : 1;
+	const Locations *locations = all->locations;
+	unsigned         n_required = job->kind == JOB_PUT             ? count_required(all)
+	                              : job->failure != VMQ_SEGMENT_OK ? job->n_requests
+	                                                               : 1;
 
 	if (job->n_done >= n_required)
 		return VMQ_SEGMENT_OK;
 
 	/* Queues lose messages for VMQ_SEGMENT_FULL, and the node that comes may have room. */
 	if (job->kind == JOB_PUT && job->n_done + 1 == n_required &&
-	    (census->awaited != NULL || census_has_newcomer(census)))
+	    (locations->awaited != NULL || locations_has_newcomer(locations)))
 		note_failure(job, VMQ_SEGMENT_AWAY,
 		             g_strdup("a node with a disk is restarting: wait"));
 	if (job->kind != JOB_READ) {
@@ -259,7 +261,7 @@ judge(const SegmentJobs *all, SegmentJob *job)
 		return job->failure;
 	}
 
-	const char *absent = census_find_absent(census, &job->name);
+	const char *absent = locations_find_absent(locations, &job->name);
 
 	if (absent != NULL)
 		note_failure(
@@ -270,8 +272,8 @@ judge(const SegmentJobs *all, SegmentJob *job)
 		                        absent, absent));
 
 	/* A copy may have gone to a node that had been asked already. */
-	if (job->n_membership_changes != census->n_membership_changes ||
-	    census->self->member == NULL)
+	if (job->n_membership_changes != locations->n_membership_changes ||
+	    locations->self->member == NULL)
 		note_failure(job, VMQ_SEGMENT_AWAY, g_strdup("the members are changing: wait"));
 	note_failure(job, VMQ_SEGMENT_MISSING, g_strdup("no member of the cluster has a disk"));
 	return job->failure;
@@ -280,18 +282,18 @@ judge(const SegmentJobs *all, SegmentJob *job)
 static void
 finish_copy(SegmentJobs *all, const SegmentJob *job, VmqSegmentResult result, const char *why)
 {
-	Census *census = all->census;
-	bool    was_stored = false;
+	Locations *locations = all->locations;
+	bool       was_stored = false;
 
 	for (unsigned i = 0; i < job->n_requests; i++)
 		was_stored |= job->requests[i].size > 0;
 	if (was_stored || result != VMQ_SEGMENT_OK)
-		census->ops->on_repaired(census->data, result, why);
+		locations->ops->on_repaired(locations->data, result, why);
 	names_put(&all->copying, &job->name, 0);
 	all->copying_bytes -= job->size;
 	if (job->kind == JOB_HAND_OVER && result == VMQ_SEGMENT_OK) {
 		names_put(&all->handed_over, &job->name, NAMES_ANY);
-		names_put(&census->changed, &job->name, NAMES_ANY);
+		names_put(&locations->changed, &job->name, NAMES_ANY);
 	}
 }
 
@@ -299,7 +301,7 @@ static void
 forget(SegmentJobs *all, SegmentJob *job)
 {
 	if (job->kind == JOB_PUT)
-		census_change(all->census, &job->name, 0, CENSUS_PUTS);
+		locations_change(all->locations, &job->name, 0, LOCATION_PUTS);
 	g_free(job);
 }
 
@@ -313,7 +315,7 @@ static void
 free_requests(const SegmentJobs *all, Request *requests, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++)
-		request_clear(&requests[i], all->census);
+		request_clear(&requests[i], all->locations);
 	g_free(requests);
 }
 
@@ -326,7 +328,7 @@ end_requests(SegmentJobs *all, SegmentJob *job)
 		return;
 	}
 	for (unsigned i = job->n_wanted; i < job->n_requests; i++)
-		request_clear(&job->requests[i], all->census);
+		request_clear(&job->requests[i], all->locations);
 	g_queue_push_tail(&all->overtaken, job->requests);
 }
 
@@ -345,7 +347,7 @@ finish(SegmentJobs *all, SegmentJob *job, VmqSegmentResult result)
 	g_clear_pointer(&job->bytes, g_bytes_unref);
 	g_clear_pointer(&job->asked, g_array_unref);
 	g_clear_pointer(&job->why, g_free);
-	job->settled_ms = all->census->now_ms + SETTLE_MS;
+	job->settled_ms = all->locations->now_ms + SETTLE_MS;
 	if (job->kind == JOB_PUT && job->n_done >= MAX(all->n_copies, 2))
 		g_queue_push_tail(&all->settling, job);
 	else
@@ -365,34 +367,34 @@ begin(const SegmentJobs *all, SegmentJob *job)
 
 /* A request that has ended is a success afterwards. */
 static void
-run_request(Census *census, SegmentJob *job, Request *request)
+run_request(Locations *locations, SegmentJob *job, Request *request)
 {
-	request_run(request, census);
+	request_run(request, locations);
 	if (request->state != REQUEST_ENDED)
 		return;
 	if (request->result != VMQ_SEGMENT_OK) {
 		note_failure(job, request->result, g_steal_pointer(&request->why));
-		request_clear(request, census);
+		request_clear(request, locations);
 	} else if (job->late_ms == 0) {
-		job->late_ms = MAX(LATE_MS, LATE_FACTOR * (census->now_ms - request->began_ms));
+		job->late_ms = MAX(LATE_MS, LATE_FACTOR * (locations->now_ms - request->began_ms));
 	}
 }
 
 /* Returns whether this copy, or the read, is done. It is asked for again until that is so. */
 static bool
-run_wanted(Census *census, SegmentJob *job, unsigned i)
+run_wanted(Locations *locations, SegmentJob *job, unsigned i)
 {
 	Request  none = {REQUEST_NONE}, *first = &job->requests[i];
 	Request *second = job->kind == JOB_PUT ? first + job->n_wanted : &none;
 
-	run_request(census, job, first);
-	run_request(census, job, second);
+	run_request(locations, job, first);
+	run_request(locations, job, second);
 	if (first->state == REQUEST_ENDED || second->state == REQUEST_ENDED)
 		return true;
 	if (first->state == REQUEST_NONE && second->state == REQUEST_NONE)
-		ask_next(census, job, first);
+		ask_next(locations, job, first);
 	else if (first->state == REQUEST_OPEN && job->kind == JOB_PUT)
-		ask_another_if_late(census, job, first, second);
+		ask_another_if_late(locations, job, first, second);
 	return false;
 }
 
@@ -405,7 +407,7 @@ run_job(SegmentJobs *all, SegmentJob *job)
 	if (job->asked == NULL)
 		begin(all, job);
 	for (unsigned i = 0; i < job->n_wanted; i++)
-		has_all &= run_wanted(all->census, job, i);
+		has_all &= run_wanted(all->locations, job, i);
 	job->n_done = 0;
 	for (unsigned i = 0; i < job->n_requests; i++) {
 		is_open |= job->requests[i].state == REQUEST_OPEN;
@@ -423,22 +425,22 @@ run_job(SegmentJobs *all, SegmentJob *job)
 static void
 run_overtaken(SegmentJobs *all)
 {
-	Census *census = all->census;
+	Locations *locations = all->locations;
 
 	for (guint n = all->overtaken.length; n > 0; n--) {
 		Request *requests = g_queue_pop_head(&all->overtaken);
 		bool     is_open = false;
 
 		for (Request *one = requests; one < requests + count_wanted(all); one++) {
-			request_run(one, census);
+			request_run(one, locations);
 			if (one->state != REQUEST_OPEN)
 				continue;
 
-			SegmentPeer *asked = find_asked(census, one);
+			SegmentPeer *asked = find_asked(locations, one);
 
 			is_open = true;
 			if (asked != NULL)
-				asked->late_until_ms = census->now_ms + AVOID_MS;
+				asked->late_until_ms = locations->now_ms + AVOID_MS;
 		}
 		if (is_open)
 			g_queue_push_tail(&all->overtaken, requests);
@@ -467,7 +469,7 @@ jobs_run(SegmentJobs *all)
 	run_overtaken(all);
 	for (const SegmentJob *put;
 	     (put = g_queue_peek_head(&all->settling)) != NULL &&
-	     (all->census->now_ms >= put->settled_ms || all->census->has_all_changed);)
+	     (all->locations->now_ms >= put->settled_ms || all->locations->has_all_changed);)
 		forget(all, g_queue_pop_head(&all->settling));
 }
 
@@ -475,7 +477,7 @@ static void
 add(SegmentJobs *all, SegmentJob *job)
 {
 	g_queue_push_tail(&all->queues[job->kind], g_memdup2(job, sizeof(*job)));
-	all->census->ops->wake(all->census->data);
+	all->locations->ops->wake(all->locations->data);
 }
 
 void
@@ -490,7 +492,7 @@ jobs_put(SegmentJobs *all, const VmqSegmentName *name, GBytes *file, VmqSegmentD
          void *data)
 {
 	g_hash_table_insert(all->transfers->offers, g_memdup2(name, sizeof(*name)), file);
-	census_change(all->census, name, CENSUS_PUTS, 0);
+	locations_change(all->locations, name, LOCATION_PUTS, 0);
 	add(all, &(SegmentJob){JOB_PUT, *name, 0, g_bytes_ref(file), done, data,
 	                       g_bytes_get_size(file)});
 }
@@ -499,7 +501,7 @@ uint64_t
 jobs_copy(SegmentJobs *all, SegmentJobKind kind, const VmqSegmentName *name, VmqSegmentDone done,
           void *data)
 {
-	uint64_t size = all->census->ops->get_size(all->census->data, name);
+	uint64_t size = all->locations->ops->get_size(all->locations->data, name);
 
 	g_assert(kind >= JOB_COPY && names_get(&all->copying, name) == 0);
 	names_put(&all->copying, name, NAMES_ANY);

@@ -31,7 +31,7 @@ typedef enum {
 } SegmentJobKind;
 
 typedef struct {
-	Census    *census;
+	Locations *locations;
 	Transfers *transfers;
 	unsigned   n_copies; /* Each segment should have this many copies. */
 
@@ -39,7 +39,7 @@ typedef struct {
 	GQueue queues[N_JOB_KINDS];
 
 	/*
-	 * These puts have just ended. They keep CENSUS_PUTS for a moment, so that no repair starts
+	 * These puts have just ended. They keep LOCATION_PUTS for a moment, so that no repair starts
 	 * before the other nodes have reported their new copies.
 	 */
 	GQueue settling;

@@ -3,7 +3,7 @@
 # libreplicator is pure, like libagent, which it needs. replicator.h is its interface.
 noinst_LTLIBRARIES += libreplicator.la
 libreplicator_la_SOURCES = \
-	plugins/cluster/segments/census.c plugins/cluster/segments/census.h \
+	plugins/cluster/segments/locations.c plugins/cluster/segments/locations.h \
 	plugins/cluster/segments/jobs.c plugins/cluster/segments/jobs.h \
 	plugins/cluster/segments/message.c plugins/cluster/segments/message.h \
 	plugins/cluster/segments/names.c plugins/cluster/segments/names.h \

@@ -13,7 +13,7 @@
 
 #define SEGMENT_MAX_NAMES 4096
 
-/* This is the size of one entry in a SEGMENT_NEWS: a name, and a byte of CensusBits. */
+/* This is the size of one entry in a SEGMENT_NEWS: a name, and a byte of LocationBits. */
 #define SEGMENT_NEWS_SIZE (sizeof(VmqSegmentName) + 1)
 
 #define SEGMENT_PIECE_BYTES VMQ_SEGMENT_READ_BYTES
@@ -29,7 +29,7 @@
 #define SEGMENT_TIMEOUT_MS 10000
 
 typedef enum {
-	/* NEWS reports which segments the sender has and uses. NOTED confirms it (census.h). */
+	/* NEWS reports which segments the sender has and uses. NOTED confirms it (locations.h). */
 	SEGMENT_NEWS = 1,
 	SEGMENT_NOTED,
 

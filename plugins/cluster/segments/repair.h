@@ -36,7 +36,7 @@ typedef enum {
 } Finding;
 
 typedef struct {
-	Census      *census;
+	Locations   *locations;
 	SegmentJobs *jobs;
 	Names        findings;
 
@@ -48,7 +48,7 @@ typedef struct {
 
 	NameEntry cursor; /* This is the entry of `findings` that was copied last. */
 
-	/* This is Census.n_membership_changes as of the last run, to notice a change. */
+	/* This is Locations.n_membership_changes as of the last run, to notice a change. */
 	uint64_t n_membership_changes;
 
 	int64_t copy_us; /* No copy begins before this time, which limits the rate. */

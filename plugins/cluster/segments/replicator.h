@@ -6,7 +6,7 @@
  * node's journal names it. store/map.h defines the other terms. This header is the only interface
  * to these parts:
  *
- *   census.h      tracks which node has and uses which segment
+ *   locations.h      tracks which node has and uses which segment
  *   jobs.h        stores and reads segments on any node
  *   transfers.h   serves requests for this node's disk
  *   repair.h      makes missing copies

@@ -15,18 +15,18 @@
 
 /* NULL: the member is this node, or has gone. */
 static uint64_t *
-find_window(const Request *request, const Census *census)
+find_window(const Request *request, const Locations *locations)
 {
-	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+	SegmentPeer *peer = g_hash_table_lookup(locations->by_disk, &request->disk);
 
 	return peer != NULL ? &peer->pulled_bytes[request->msg.offset == WHOLE_FILE] : NULL;
 }
 
 /* Copies ask ahead only for what the link has lately carried, or a thin one would delay hellos. */
 static uint64_t
-update_window_limit(const Request *request, const Census *census)
+update_window_limit(const Request *request, const Locations *locations)
 {
-	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+	SegmentPeer *peer = g_hash_table_lookup(locations->by_disk, &request->disk);
 
 	if (peer == NULL || request->msg.offset != WHOLE_FILE)
 		return WINDOW_BYTES;
@@ -34,25 +34,25 @@ update_window_limit(const Request *request, const Census *census)
 		peer->arrived_bytes = WINDOW_BYTES;
 	else if (peer->pulled_bytes[1] > 0)
 		peer->arrived_bytes >>=
-			MIN(census->now_ms / HALF_LIFE_MS - peer->faded_ms / HALF_LIFE_MS, 63);
-	peer->faded_ms = census->now_ms;
+			MIN(locations->now_ms / HALF_LIFE_MS - peer->faded_ms / HALF_LIFE_MS, 63);
+	peer->faded_ms = locations->now_ms;
 	return CLAMP(2 * peer->arrived_bytes, SEGMENT_PIECE_BYTES, WINDOW_BYTES);
 }
 
 /* A piece that is only waiting for a thin link must not be asked for again. */
 static int64_t
-get_patience_ms(const Request *request, const Census *census)
+get_patience_ms(const Request *request, const Locations *locations)
 {
-	const SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+	const SegmentPeer *peer = g_hash_table_lookup(locations->by_disk, &request->disk);
 
 	return CLAMP(peer != NULL ? 3 * peer->piece_ms : 0, SEGMENT_REPEAT_MS,
 	             SEGMENT_TIMEOUT_MS / 3);
 }
 
 static void
-set_window_bytes(Request *request, const Census *census, uint64_t n_bytes)
+set_window_bytes(Request *request, const Locations *locations, uint64_t n_bytes)
 {
-	uint64_t *all = find_window(request, census);
+	uint64_t *all = find_window(request, locations);
 
 	if (all != NULL)
 		*all = *all - MIN(*all, request->window_bytes) + n_bytes;
@@ -76,98 +76,99 @@ end(Request *request, const SegmentPeer *peer, VmqSegmentResult result, VmqBytes
 }
 
 void
-request_begin(Request *request, Census *census, const SegmentPeer *peer, SegmentMessage msg)
+request_begin(Request *request, Locations *locations, const SegmentPeer *peer, SegmentMessage msg)
 {
 	g_assert(request->state == REQUEST_NONE);
-	msg.id = ++census->last_id;
+	msg.id = ++locations->last_id;
 	*request = (Request){REQUEST_OPEN,
 	                     peer->process,
 	                     peer->disk,
 	                     msg,
-	                     .began_ms = census->now_ms,
-	                     .heard_ms = census->now_ms,
+	                     .began_ms = locations->now_ms,
+	                     .heard_ms = locations->now_ms,
 	                     .bytes = g_byte_array_new(),
 	                     .size = msg.size};
-	g_hash_table_insert(census->requests, &request->msg.id, request);
-	request_run(request, census);
+	g_hash_table_insert(locations->requests, &request->msg.id, request);
+	request_run(request, locations);
 }
 
 void
-request_clear(Request *request, const Census *census)
+request_clear(Request *request, const Locations *locations)
 {
-	set_window_bytes(request, census, 0);
-	g_hash_table_remove(census->requests, &request->msg.id);
+	set_window_bytes(request, locations, 0);
+	g_hash_table_remove(locations->requests, &request->msg.id);
 	g_clear_pointer(&request->bytes, g_byte_array_unref);
 	g_free(request->why);
 	*request = (Request){REQUEST_NONE};
 }
 
 static void
-ask_for_piece(Request *request, Census *census)
+ask_for_piece(Request *request, Locations *locations)
 {
 	uint64_t position = request->bytes->len + request->window_bytes;
 	uint64_t rest = request->size > position ? request->size - position : SEGMENT_PIECE_BYTES;
 
 	/* The pauses grow, as repetitions make a slow link slower. */
-	request->repeat_ms = census->now_ms + MAX(get_patience_ms(request, census),
-	                                          (census->now_ms - request->heard_ms) / 2);
+	request->repeat_ms = locations->now_ms + MAX(get_patience_ms(request, locations),
+	                                             (locations->now_ms - request->heard_ms) / 2);
 	request->msg.position = position;
-	set_window_bytes(request, census, request->window_bytes + MIN(rest, SEGMENT_PIECE_BYTES));
-	census_send(census, request->process, request->msg);
+	set_window_bytes(request, locations,
+	                 request->window_bytes + MIN(rest, SEGMENT_PIECE_BYTES));
+	locations_send(locations, request->process, request->msg);
 }
 
 /* It asks ahead only while pieces come: a node that is still reading the file answers only one pull. */
 static void
-run_pull(Request *request, Census *census)
+run_pull(Request *request, Locations *locations)
 {
-	const uint64_t *window = find_window(request, census);
-	uint64_t        limit = update_window_limit(request, census);
+	const uint64_t *window = find_window(request, locations);
+	uint64_t        limit = update_window_limit(request, locations);
 
 	if (request->window_bytes == 0) {
-		request->heard_ms = census->now_ms; /* no answer is due */
-	} else if (census->now_ms >= request->repeat_ms) {
-		set_window_bytes(request, census, 0);
-		ask_for_piece(request, census);
+		request->heard_ms = locations->now_ms; /* no answer is due */
+	} else if (locations->now_ms >= request->repeat_ms) {
+		set_window_bytes(request, locations, 0);
+		ask_for_piece(request, locations);
 	}
 
-	bool is_flowing =
-		request->bytes->len > 0 && census->now_ms - request->heard_ms < SEGMENT_REPEAT_MS;
+	bool is_flowing = request->bytes->len > 0 &&
+	                  locations->now_ms - request->heard_ms < SEGMENT_REPEAT_MS;
 
 	while ((window != NULL ? *window : request->window_bytes) < limit &&
 	       (request->window_bytes == 0 ||
 	        (is_flowing && request->bytes->len + request->window_bytes < request->size)))
-		ask_for_piece(request, census);
+		ask_for_piece(request, locations);
 }
 
 void
-request_run(Request *request, Census *census)
+request_run(Request *request, Locations *locations)
 {
 	if (request->state != REQUEST_OPEN)
 		return;
 
-	const SegmentPeer *peer = census_find(census, request->process);
+	const SegmentPeer *peer = locations_find(locations, request->process);
 
 	if (peer == NULL || !peer->is_heard ||
-	    census->now_ms - request->heard_ms >= SEGMENT_TIMEOUT_MS) {
+	    locations->now_ms - request->heard_ms >= SEGMENT_TIMEOUT_MS) {
 		end(request, peer, VMQ_SEGMENT_AWAY,
 		    vmq_bytes("it does not answer; start or reconnect it, or check its disk"));
 	} else if (request->msg.kind == SEGMENT_PULL) {
-		run_pull(request, census);
-	} else if (census->now_ms >= request->repeat_ms) {
-		request->repeat_ms = census->now_ms + SEGMENT_REPEAT_MS;
-		census_send(census, request->process, request->msg);
+		run_pull(request, locations);
+	} else if (locations->now_ms >= request->repeat_ms) {
+		request->repeat_ms = locations->now_ms + SEGMENT_REPEAT_MS;
+		locations_send(locations, request->process, request->msg);
 	}
 }
 
 static void
-take_piece(Request *request, const Census *census, const SegmentMessage *piece)
+take_piece(Request *request, const Locations *locations, const SegmentMessage *piece)
 {
 	uint64_t ahead = request->window_bytes - MIN(request->window_bytes, SEGMENT_PIECE_BYTES);
-	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
+	SegmentPeer *peer = g_hash_table_lookup(locations->by_disk, &request->disk);
 
 	if (peer != NULL) {
 		peer->arrived_bytes += piece->bytes.size;
-		peer->piece_ms = census->now_ms - request->heard_ms;
+		peer->piece_ms = locations->now_ms - request->heard_ms;
 	}
 	if (piece->position == 0) {
 		g_byte_array_set_size(request->bytes, (guint) MIN(piece->size, MAX_RESERVED_BYTES));
@@ -175,14 +176,14 @@ take_piece(Request *request, const Census *census, const SegmentMessage *piece)
 	}
 	g_byte_array_append(request->bytes, piece->bytes.data, (guint) piece->bytes.size);
 	request->size = piece->size;
-	request->repeat_ms = census->now_ms + get_patience_ms(request, census);
-	set_window_bytes(request, census, ahead);
+	request->repeat_ms = locations->now_ms + get_patience_ms(request, locations);
+	set_window_bytes(request, locations, ahead);
 }
 
 void
-request_take(const Census *census, const SegmentPeer *from, const SegmentMessage *msg)
+request_take(const Locations *locations, const SegmentPeer *from, const SegmentMessage *msg)
 {
-	Request *request = g_hash_table_lookup(census->requests, &msg->id);
+	Request *request = g_hash_table_lookup(locations->requests, &msg->id);
 
 	if (request == NULL)
 		return;
@@ -197,11 +198,11 @@ request_take(const Census *census, const SegmentPeer *from, const SegmentMessage
 		request->size = MIN(msg->size, INT32_MAX);
 		end(request, from, (VmqSegmentResult) msg->result, msg->bytes);
 	} else if (msg->kind == SEGMENT_PIECE && msg->position == request->bytes->len) {
-		take_piece(request, census, msg);
+		take_piece(request, locations, msg);
 		if (request->bytes->len == msg->size)
 			end(request, from, VMQ_SEGMENT_OK, (VmqBytes){0});
 	}
-	request->heard_ms = census->now_ms;
+	request->heard_ms = locations->now_ms;
 }
 
 GBytes *

@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "segments/census.h"
+#include "segments/locations.h"
 
 typedef enum { REQUEST_NONE, REQUEST_OPEN, REQUEST_ENDED } RequestState;
 
@@ -36,11 +36,12 @@ typedef struct {
 } Request;
 
 /* Starts the request `msg` to `peer`. For a pull, `msg.size` is the expected size, or 0. */
-void request_begin(Request *request, Census *census, const SegmentPeer *peer, SegmentMessage msg);
-void request_clear(Request *request, const Census *census);
-void request_run(Request *request, Census *census);
+void request_begin(Request *request, Locations *locations, const SegmentPeer *peer,
+                   SegmentMessage msg);
+void request_clear(Request *request, const Locations *locations);
+void request_run(Request *request, Locations *locations);
 
 /* Passes a received message to the open request that it answers. Ignores any other message. */
-void request_take(const Census *census, const SegmentPeer *from, const SegmentMessage *msg);
+void request_take(const Locations *locations, const SegmentPeer *from, const SegmentMessage *msg);
 
 GBytes *request_steal_bytes(Request *request);

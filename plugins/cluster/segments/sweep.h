@@ -17,7 +17,7 @@
 typedef enum { SWEEP_IDLE, SWEEP_WATCHING, SWEEP_REPORTING } SweepState;
 
 typedef struct {
-	Census      *census;
+	Locations   *locations;
 	const Names *findings; /* The candidates are the names with FOUND_UNUSED here (repair.h). */
 	SweepState   state;
 
@@ -47,4 +47,4 @@ void sweep_run(Sweep *sweep);
  * Returns whether a sweep could ask every journal: none is being emptied after a stop or failover,
  * this node's own is in the cluster map, and each writer answers and has reported its segments.
  */
-bool sweep_hears_all_journals(const Census *census);
+bool sweep_hears_all_journals(const Locations *locations);

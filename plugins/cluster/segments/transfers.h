@@ -13,11 +13,11 @@
  */
 #pragma once
 
-#include "segments/census.h"
+#include "segments/locations.h"
 
 typedef struct {
-	Census *census;
-	GQueue  uploads, fetches;
+	Locations *locations;
+	GQueue     uploads, fetches;
 
 	/*
 	 * These segments are being fetched. A second fetch of the same one waits, since nodes that
@@ -32,7 +32,7 @@ typedef struct {
 	GHashTable *offers;
 } Transfers;
 
-void transfers_init(Transfers *all, Census *census);
+void transfers_init(Transfers *all, Locations *locations);
 void transfers_clear(Transfers *all);
 void transfers_take(Transfers *all, const SegmentPeer *from, const SegmentMessage *msg);
 void transfers_answer(Transfers *all, uint64_t ticket, VmqSegmentResult result, GBytes *bytes,

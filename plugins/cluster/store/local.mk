@@ -17,7 +17,7 @@ libagent_la_SOURCES = \
 	plugins/cluster/agent/agent_damage.c plugins/cluster/agent/agent_hello.c \
 	plugins/cluster/agent/agent_queries.c plugins/cluster/agent/agent_report.c \
 	plugins/cluster/agent/agent_compare.c plugins/cluster/agent/agent_log.c \
-	plugins/cluster/agent/standing.c plugins/cluster/agent/standing.h \
+	plugins/cluster/agent/isolation.c plugins/cluster/agent/isolation.h \
 	plugins/cluster/agent/agent_journals.c plugins/cluster/agent/agent_priv.h \
 	plugins/cluster/agent/speed.c plugins/cluster/agent/speed.h \
 	plugins/cluster/agent/agent_room.c plugins/cluster/agent/agent_state.c \

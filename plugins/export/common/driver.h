@@ -127,7 +127,7 @@ typedef enum {
 
 	/* The target is presumed broken, after more than `max_refusals` refusals in a row. */
 	TARGET_REFUSES,
-} TargetState;
+} TargetStatus;
 
 struct Driver {
 	/* The driver's name, which is also the option that holds the target's address. */

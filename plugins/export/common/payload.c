@@ -133,7 +133,7 @@ repair(Payload *payload, VmqBytes text, PayloadDialect dialect)
 	if (n_valid > 0)
 		payload->json = payload_as_json(text_of(out));
 	payload->kind = n_guessed + n_invalid > 0 ? PAYLOAD_GUESSED : PAYLOAD_CLEANED;
-	payload->n_unfit = payload->json.size > 0 ? n_nan + n_invalid : *valid == '{';
+	payload->n_bad_values = payload->json.size > 0 ? n_nan + n_invalid : *valid == '{';
 	payload->repaired = g_string_free(out, false);
 }
 

@@ -34,7 +34,7 @@ typedef struct {
 	 * The number of values lost in the repair, such as NaN. An object beyond repair counts as
 	 * 1.
 	 */
-	unsigned n_unfit;
+	unsigned n_bad_values;
 
 	char *decoded, *repaired;
 } Payload;

@@ -6,7 +6,7 @@
  * its points have the same series and time. InfluxDB 3 takes a second for each write that stores something,
  * so halving would be slow there: its answer tells which lines are bad.
  */
-#include "drivers/complaint.h"
+#include "drivers/influx_errors.h"
 #include "drivers/line.h"
 #include "drivers/web.h"
 
@@ -16,7 +16,7 @@
 
 /* InfluxDB 3 answers 422 if a line exceeds a limit of the schema, such as 500 columns. */
 static bool
-complains_of(const Request *request, const char *words)
+error_mentions(const Request *request, const char *words)
 {
 	return (request->status == 400 || request->status == 422) &&
 	       strstr(request->answer->str, words) != NULL;
@@ -35,12 +35,13 @@ static SendResult
 refuse_bad_lines(const Request *request, const GPtrArray *sent)
 {
 	g_autoptr(GPtrArray) faults = g_ptr_array_new_with_free_func(g_free);
-	bool has_stored = complains_of(request, "partial write of line protocol");
+	bool has_stored = error_mentions(request, "partial write of line protocol");
 
 	g_ptr_array_set_size(faults, (int) sent->len);
 
-	unsigned n = has_stored ? complaint_read_list(request->answer, faults)
-	                        : complaint_find_field(request->answer, request->body->str, faults);
+	unsigned n =
+		has_stored ? influx_errors_read_list(request->answer, faults)
+			   : influx_errors_find_field(request->answer, request->body->str, faults);
 
 	if (n == 0 || n >= sent->len)
 		return SEND_REFUSED;
@@ -59,13 +60,13 @@ read_answer(const Request *request, const GPtrArray *sent)
 
 	if ((request->status / 100 == 2 && request->answer->len == 0) ||
 	    (sent->len == 0 &&
-	     (complains_of(request, " points") || complains_of(request, " empty"))))
+	     (error_mentions(request, " points") || error_mentions(request, " empty"))))
 		return SEND_TAKEN;
 
 	SendResult result = request_fail(request);
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(of_lines); i++)
-		if (complains_of(request, of_lines[i]))
+		if (error_mentions(request, of_lines[i]))
 			return sent->len > 1 ? refuse_bad_lines(request, sent) : SEND_REFUSED;
 	return result;
 }

@@ -94,9 +94,9 @@ add_field(Line *line, VmqBytes value, bool is_text)
 		g_string_append_c(name, '_');
 	line->size += name->len + value.size + strlen(",=");
 	if (strchr(name->str, '"') != NULL || !is_expressible(text_of(name))) {
-		item_note_unfit(line->item, strchr(name->str, '"') != NULL
-		                                    ? "the name of a field has a quotation mark"
-		                                    : BAD_NAME);
+		item_note_bad_value(line->item, strchr(name->str, '"') != NULL
+		                                        ? "the name of a field has a quotation mark"
+		                                        : BAD_NAME);
 		return;
 	}
 
@@ -108,7 +108,7 @@ add_field(Line *line, VmqBytes value, bool is_text)
 		g_ptr_array_add(line->fields, field);
 		g_hash_table_insert(line->by_name, field->name, field);
 	} else {
-		item_note_unfit(line->item, "two members give the same field");
+		item_note_bad_value(line->item, "two members give the same field");
 	}
 	field->value = value;
 	field->is_text = is_text;
@@ -135,8 +135,8 @@ add_scalar(Line *line, VmqBytes value)
 		if (bare.size == 0 || (bare.data[0] != '-' && !g_ascii_isdigit(bare.data[0]))) {
 			if (line->settings->time.name == NULL ||
 			    item_read_time_ns(line->item, text) == 0)
-				item_note_unfit(line->item,
-				                "a text is no field with strings: false");
+				item_note_bad_value(line->item,
+				                    "a text is no field with strings: false");
 			return;
 		}
 	}
@@ -146,7 +146,7 @@ add_scalar(Line *line, VmqBytes value)
 	if (isfinite(g_ascii_strtod(number, NULL)))
 		add_field(line, value, false);
 	else
-		item_note_unfit(line->item, "a number is too large for a float");
+		item_note_bad_value(line->item, "a number is too large for a float");
 }
 
 static void
@@ -220,7 +220,7 @@ append_line(Line *line)
 
 		if (!append_tag(line->out, pick->name,
 		                item_pick(line->item, payload, pick, line->scratch)))
-			item_note_unfit(line->item, BAD_NAME);
+			item_note_bad_value(line->item, BAD_NAME);
 		else if (pick->level == 0)
 			line->tagged[i] = value_find(payload->json, pick->path, line->scratch).data;
 	}
@@ -236,8 +236,9 @@ append_line(Line *line)
 	if (line->size > MAX_LINE_BYTES && value_has_children(payload->json))
 		return "its line would be longer than 4 MiB";
 	if (line->fields->len == 0)
-		return line->item->unfit.n > 0 ? line->item->unfit.what
-		                               : "the payload has no value that could be a field";
+		return line->item->bad_values.n > 0
+		               ? line->item->bad_values.what
+		               : "the payload has no value that could be a field";
 	for (guint i = 0; i < line->fields->len; i++) {
 		g_string_append_c(line->out, i == 0 ? ' ' : ',');
 		append_field(line, line->fields->pdata[i]);

@@ -244,7 +244,7 @@ append_row(Writer *writer, const Rows *rows, Item *item, const bool *rejected)
 		else
 			append_text(writer->out, get_text(column, item, writer->scratch));
 		if (rejected[i] || (!fits && column->source == SOURCE_PICK))
-			item_note_unfit(item, column->name);
+			item_note_bad_value(item, column->name);
 		if (!fits) {
 			append_text(writer->out, null);
 			loss = loss != NULL ? loss : column;
@@ -313,7 +313,7 @@ rows_predict(const Item *item, const Pick *pick, char **value)
 	if (g_str_equal(cell->str, "\\N"))
 		return CELL_FITS;
 	if (!fits)
-		return CELL_UNFIT;
+		return CELL_BAD;
 	*value = g_strcompress(cell->str);
 	if (form == FORM_INTEGER)
 		fits = g_ascii_string_to_signed(*value, 10, INT64_MIN, INT64_MAX, NULL, NULL);

@@ -69,7 +69,7 @@ void rows_append_hex(GString *out, VmqBytes bytes);
 
 Form rows_find_form(const char *type);
 
-typedef enum { CELL_FITS, CELL_UNFIT, CELL_UNCERTAIN /* Only the server can tell. */ } CellFit;
+typedef enum { CELL_FITS, CELL_BAD, CELL_UNCERTAIN /* Only the server can tell. */ } CellFit;
 
 /* Sets *value to a new string with what a column of the pick's type would get, or to NULL. */
 CellFit rows_predict(const Item *item, const Pick *pick, char **value);

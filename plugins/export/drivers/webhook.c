@@ -151,7 +151,7 @@ append_payload(GString *out, VmqBytes bytes)
 {
 	g_auto(Payload) payload = payload_read(bytes);
 
-	if (payload.json.size > 0 && payload.kind != PAYLOAD_GUESSED && payload.n_unfit == 0)
+	if (payload.json.size > 0 && payload.kind != PAYLOAD_GUESSED && payload.n_bad_values == 0)
 		text_append(out, payload.json);
 	else if (text_is_valid(bytes))
 		json_quote(out, bytes, 0);

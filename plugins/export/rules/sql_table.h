@@ -16,7 +16,7 @@ typedef struct {
 	bool        has_read_content; /* The query has read `payload`, `data` or `properties`. */
 	bool        has_read_data;    /* It has read `data`. */
 	bool        lacks_json;       /* It has read `data`, which was NULL. */
-	unsigned    n_unfit;          /* The values that `data` has lost (payload.h). */
+	unsigned    n_bad_values;     /* The values that `data` has lost (payload.h). */
 	bool        has_null_number, has_bad_number; /* number() got NULL; another non-number. */
 	const char *decoding_fault; /* Why a function of sql_binary.h has returned NULL. */
 } QueryNotes;

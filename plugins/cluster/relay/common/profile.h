@@ -46,7 +46,7 @@ struct Peer {
 	bool             said_goodbye; /* over its last link */
 	bool             is_restored;  /* the journal had its sink when this node was started */
 	int64_t          last_link_ms; /* when a link was last there */
-	uint64_t left_generation;      /* of its last process that left nothing behind (fate.h) */
+	uint64_t left_generation; /* of its last process that left nothing behind (peer_expiry.h) */
 
 	/* Each part calls only those before it. */
 	struct Accepted   *accepted;

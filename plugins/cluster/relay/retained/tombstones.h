@@ -4,7 +4,7 @@
  *
  * Tombstones age only up to the time at which every peer last had all of them. So they outlast the
  * absence of a peer, however long it is. A journal of the cluster map stops counting when it retires,
- * because it never returns. A peer without a map is given up after a while (fate.h), but may still
+ * because it never returns. A peer without a map is given up after a while (peer_expiry.h), but may still
  * return with its messages. So it is remembered by name for another 30 days.
  *
  * Owner:   the cluster.        Threads: control.

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * census.c - warns of nodes that lack an export of this one
+ * peer_check.c - warns of nodes that lack an export of this one
  *
  * A node without exports may answer "exports" with no line at all, so "status" tells which nodes are ready.
  */
-#include "census.h"
+#include "peer_check.h"
 
 #include "engine.h"
 
 #include <internal/survey.h>
 #include <vibemq/log.h>
 
-struct Census {
+struct PeerCheck {
 	const GPtrArray *engines;
 	Survey          *survey;
 	GHashTable      *nodes; /* the name of a ready one -> the set of its exports */
@@ -20,16 +20,16 @@ struct Census {
 static void
 on_line(JsonObject *line, void *data)
 {
-	Census     *census = data;
+	PeerCheck  *check = data;
 	const char *node = survey_get_text(line, "node"), *type = survey_get_text(line, "type");
-	GHashTable *exports = g_hash_table_lookup(census->nodes, node);
+	GHashTable *exports = g_hash_table_lookup(check->nodes, node);
 
 	if (g_str_equal(type, "status") && g_str_equal(survey_get_text(line, "code"), "ready"))
-		g_hash_table_insert(census->nodes, g_strdup(node),
+		g_hash_table_insert(check->nodes, g_strdup(node),
 		                    g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL));
 	else if (g_str_equal(type, "error") &&
 	         !g_str_equal(survey_get_text(line, "code"), "unknown_command"))
-		g_hash_table_remove(census->nodes, node);
+		g_hash_table_remove(check->nodes, node);
 	else if (exports != NULL && json_object_has_member(line, "kind"))
 		g_hash_table_add(exports, g_strdup(survey_get_text(line, "export")));
 }
@@ -37,7 +37,7 @@ on_line(JsonObject *line, void *data)
 static void
 check_node(void *node, void *exports, void *data)
 {
-	const GPtrArray *engines = ((const Census *) data)->engines;
+	const GPtrArray *engines = ((const PeerCheck *) data)->engines;
 
 	for (guint i = 0; i < engines->len; i++)
 		if (!g_hash_table_contains(exports, engine_get_name(engines->pdata[i])))
@@ -50,21 +50,21 @@ check_node(void *node, void *exports, void *data)
 static void
 on_exports(void *data)
 {
-	Census *census = data;
+	PeerCheck *check = data;
 
-	g_hash_table_foreach(census->nodes, check_node, census);
+	g_hash_table_foreach(check->nodes, check_node, check);
 }
 
 static void
 on_status(void *data)
 {
-	Census *census = data;
+	PeerCheck *check = data;
 
-	if (g_hash_table_size(census->nodes) <= 1)
+	if (g_hash_table_size(check->nodes) <= 1)
 		return;
-	survey_free(census->survey);
-	census->survey = survey_new(0, "exports", NULL);
-	survey_set_callbacks(census->survey, on_line, on_exports, census);
+	survey_free(check->survey);
+	check->survey = survey_new(0, "exports", NULL);
+	survey_set_callbacks(check->survey, on_line, on_exports, check);
 }
 
 static void
@@ -73,21 +73,21 @@ free_set(void *set)
 	g_hash_table_unref(set);
 }
 
-Census *
-census_new(const GPtrArray *engines)
+PeerCheck *
+peer_check_new(const GPtrArray *engines)
 {
-	Census *census = g_new(Census, 1);
+	PeerCheck *check = g_new(PeerCheck, 1);
 
-	*census = (Census){.engines = engines, .survey = survey_new(0, "status", NULL)};
-	census->nodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_set);
-	survey_set_callbacks(census->survey, on_line, on_status, census);
-	return census;
+	*check = (PeerCheck){.engines = engines, .survey = survey_new(0, "status", NULL)};
+	check->nodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_set);
+	survey_set_callbacks(check->survey, on_line, on_status, check);
+	return check;
 }
 
 void
-census_free(Census *census)
+peer_check_free(PeerCheck *check)
 {
-	survey_free(census->survey);
-	g_hash_table_unref(census->nodes);
-	g_free(census);
+	survey_free(check->survey);
+	g_hash_table_unref(check->nodes);
+	g_free(check);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* standing.c - decides whether a node that reaches too few others is cut off, or they are dead */
-#include "agent/standing.h"
+/* isolation.c - decides whether a node that reaches too few others is cut off, or they are dead */
+#include "agent/isolation.h"
 
 /*
  * A node that reaches too few members may still reach the coordinator. It then writes a *roll call* into the
@@ -37,65 +37,65 @@ has_open_call(const Map *map)
 }
 
 bool
-standing_may_act(const Standing *standing)
+isolation_may_act(const Isolation *isolation)
 {
-	return standing->state == STANDING_MAJORITY || standing->state == STANDING_SURVIVOR;
+	return isolation->state == ISOLATION_MAJORITY || isolation->state == ISOLATION_SURVIVOR;
 }
 
 static void
-restart_wait(Standing *standing, int64_t now_ms)
+restart_wait(Isolation *isolation, int64_t now_ms)
 {
-	standing->open_ms = now_ms;
-	standing->n_reads = 0;
+	isolation->open_ms = now_ms;
+	isolation->n_reads = 0;
 }
 
 void
-standing_note_store(Standing *standing, bool has_answered, int64_t now_ms)
+isolation_note_store(Isolation *isolation, bool has_answered, int64_t now_ms)
 {
 	if (has_answered)
-		standing->n_reads++;
+		isolation->n_reads++;
 	else
-		restart_wait(standing, now_ms);
+		restart_wait(isolation, now_ms);
 }
 
 void
-standing_update(Standing *standing, const Viewpoint *self, const Map *map, bool has_joined)
+isolation_update(Isolation *isolation, const Viewpoint *self, const Map *map, bool has_joined)
 {
 	int64_t now_ms = self->roster->now_ms, unit_ms = self->roster->ack_timeout_ms;
 
 	if (self->is_builtin || hears_enough(self, map, has_joined)) {
-		*standing = (Standing){.state = STANDING_MAJORITY};
-	} else if (standing_may_act(standing)) {
-		if (!hears(self, standing->answerer))
-			*standing = (Standing){STANDING_ASKING, .call_ms = now_ms + unit_ms};
+		*isolation = (Isolation){.state = ISOLATION_MAJORITY};
+	} else if (isolation_may_act(isolation)) {
+		if (!hears(self, isolation->answerer))
+			*isolation = (Isolation){ISOLATION_ASKING, .call_ms = now_ms + unit_ms};
 	} else if (has_open_call(map)) {
-		if (standing->call != map->call)
-			restart_wait(standing, now_ms);
-		standing->call = map->call;
-	} else if (standing->call != 0 && map->call >= standing->call) {
-		*standing = (Standing){
-			hears(self, map->answerer) ? STANDING_SURVIVOR : STANDING_ISOLATED,
+		if (isolation->call != map->call)
+			restart_wait(isolation, now_ms);
+		isolation->call = map->call;
+	} else if (isolation->call != 0 && map->call >= isolation->call) {
+		*isolation = (Isolation){
+			hears(self, map->answerer) ? ISOLATION_SURVIVOR : ISOLATION_ISOLATED,
 			.answerer = map->answerer, .call_ms = now_ms + CALL_EVERY * unit_ms};
 	}
 }
 
 Map *
-standing_plan(Standing *standing, const Viewpoint *self, const Map *map)
+isolation_plan(Isolation *isolation, const Viewpoint *self, const Map *map)
 {
-	bool may_act = standing_may_act(standing);
-	bool is_overdue =
-		standing->call == map->call && standing->n_reads >= OPEN_FOR_READS &&
-		self->roster->now_ms - standing->open_ms >= OPEN_FOR * self->roster->ack_timeout_ms;
+	bool may_act = isolation_may_act(isolation);
+	bool is_overdue = isolation->call == map->call && isolation->n_reads >= OPEN_FOR_READS &&
+	                  self->roster->now_ms - isolation->open_ms >=
+	                          OPEN_FOR * self->roster->ack_timeout_ms;
 	Map *next = NULL;
 
 	if (has_open_call(map) && (may_act || is_overdue)) {
 		next = map_edit(map);
 		next->answerer = self->process;
-	} else if (!has_open_call(map) && !may_act && self->roster->now_ms >= standing->call_ms) {
+	} else if (!has_open_call(map) && !may_act && self->roster->now_ms >= isolation->call_ms) {
 		next = map_edit(map);
-		next->call = standing->call = next->version;
+		next->call = isolation->call = next->version;
 		next->answerer = 0;
-		restart_wait(standing, self->roster->now_ms);
+		restart_wait(isolation, self->roster->now_ms);
 	}
 	return next;
 }

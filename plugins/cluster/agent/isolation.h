@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * standing.h - decides whether a node that reaches too few others is isolated, or the last survivor
+ * isolation.h - decides whether a node that reaches too few others is isolated, or the last survivor
  *
  * Such a node may be cut off from a working cluster (*isolated*), or the others may be dead (it is
  * a *survivor*). Only a survivor should change the map (store/map.h), but an external store, such
@@ -21,16 +21,16 @@
 
 typedef enum {
 	/* The node reaches more than half of the members. Once it has joined, half is enough. */
-	STANDING_MAJORITY,
+	ISOLATION_MAJORITY,
 
-	STANDING_ASKING,
-	STANDING_ISOLATED, /* A node that this one cannot reach has answered the roll call. */
-	STANDING_SURVIVOR, /* This node, or one that it hears, has answered the roll call. */
-} StandingState;
+	ISOLATION_ASKING,
+	ISOLATION_ISOLATED, /* A node that this one cannot reach has answered the roll call. */
+	ISOLATION_SURVIVOR, /* This node, or one that it hears, has answered the roll call. */
+} IsolationState;
 
 /* All fields start as 0. */
 typedef struct {
-	StandingState state;
+	IsolationState state;
 
 	/* The roll call that awaits an answer, named by the map version that began it; or 0. */
 	uint64_t call;
@@ -39,19 +39,19 @@ typedef struct {
 	int64_t  call_ms;  /* The node may start its next roll call at this time. */
 	int64_t  open_ms;  /* The wait for an answer to `call` began or restarted at this time. */
 	unsigned n_reads;  /* The number of successful reads of the store since `open_ms`. */
-} Standing;
+} Isolation;
 
 /* Updates the state from the map that this node has saved. Call it at each tick of the agent. */
-void standing_update(Standing *standing, const Viewpoint *self, const Map *map, bool has_joined);
+void isolation_update(Isolation *isolation, const Viewpoint *self, const Map *map, bool has_joined);
 
 /*
- * Call this with the outcome of a request to the store. A failure restarts the wait for an answer
+ * Records the outcome of a request to the store. A failure restarts the wait for an answer
  * to the roll call, as the others may be unable to reach the store, too.
  */
-void standing_note_store(Standing *standing, bool has_answered, int64_t now_ms);
+void isolation_note_store(Isolation *isolation, bool has_answered, int64_t now_ms);
 
 /* Returns whether the node may propose ordinary changes of the map (plan.h), such as a failover. */
-bool standing_may_act(const Standing *standing);
+bool isolation_may_act(const Isolation *isolation);
 
 /* Returns a draft of the next map with a roll call or an answer, or NULL if neither is due. */
-Map *standing_plan(Standing *standing, const Viewpoint *self, const Map *map);
+Map *isolation_plan(Isolation *isolation, const Viewpoint *self, const Map *map);

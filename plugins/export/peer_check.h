@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * census.h - warns if another node lacks an export that is configured on this node
+ * peer_check.h - warns if another node lacks an export that is configured on this node
  *
  * Messages that are published at such a node would not be exported.
  *
@@ -10,11 +10,11 @@
 
 #include <vibemq/control.h>
 
-typedef struct Census Census;
+typedef struct PeerCheck PeerCheck;
 
 /*
  * Asks all nodes for their exports, and logs the warnings when they have answered. `engines` holds
- * this node's exports, and must outlive the Census.
+ * this node's exports, and must outlive the PeerCheck.
  */
-Census *census_new(const GPtrArray *engines);
-void    census_free(Census *census);
+PeerCheck *peer_check_new(const GPtrArray *engines);
+void       peer_check_free(PeerCheck *check);

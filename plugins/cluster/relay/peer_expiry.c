@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fate.c - gives up a peer without a map that is gone */
-#include "relay/fate.h"
+/* peer_expiry.c - gives up a peer without a map that is gone */
+#include "relay/peer_expiry.h"
 
 #include "relay/filters.h"
 #include "relay/groups/peer_groups.h"
@@ -93,7 +93,7 @@ may_keep_retained(const Peer *peer)
 }
 
 void
-peer_check_fate(Peer *peer)
+peer_check_expiry(Peer *peer)
 {
 	if (peer->rules->is_awaited || peer->cluster->gossip == NULL)
 		return;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* complaint.c - finds the lines of which InfluxDB 3 complains */
-#include "drivers/complaint.h"
+/* influx_errors.c - finds the lines that InfluxDB 3 has rejected */
+#include "drivers/influx_errors.h"
 
 #include "common/json.h"
 
@@ -27,7 +27,7 @@ read_entry(VmqBytes entry, GPtrArray *faults)
 }
 
 unsigned
-complaint_read_list(const GString *answer, GPtrArray *faults)
+influx_errors_read_list(const GString *answer, GPtrArray *faults)
 {
 	g_autoptr(GString) scratch = g_string_new(NULL);
 	VmqBytes       list = value_find(payload_as_json(text_of(answer)), "data", scratch);
@@ -67,7 +67,7 @@ line_has_field(const char *at, const char *name)
 }
 
 unsigned
-complaint_find_field(const GString *answer, const char *lines, GPtrArray *faults)
+influx_errors_find_field(const GString *answer, const char *lines, GPtrArray *faults)
 {
 	g_auto(GStrv) parts = g_regex_split_simple("(invalid column type for column '([\\w.-]+)', "
 	                                           "expected [\\w:]+, got [\\w:]+field[\\w:]+)",

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * census.h - tracks which node has a copy of each segment, and which node uses it
+ * locations.h - tracks which node has a copy of each segment, and which node uses it
  *
  * A *segment* is an immutable file that holds a part of a long message queue. A node *uses* it
  * while its journal names it. store/map.h defines the other terms.
  *
  * Each node sends every other member its full list of segments once, and from then on the changes.
- * These reports are called *news*. They may be out of date, so the census alone never decides that
+ * These reports are called *news*. They may be out of date, so this table alone never decides that
  * a segment is lost or unused.
  *
  * This module does no I/O and reads no clock.
@@ -20,23 +20,23 @@
 #include "segments/names.h"
 
 typedef enum {
-	CENSUS_HAS = 1,
+	LOCATION_HAS = 1,
 
 	/*
-	 * The node's copy is damaged, and does not count. CENSUS_HAS stays set, as some of its
+	 * The node's copy is damaged, and does not count. LOCATION_HAS stays set, as some of its
 	 * blocks may be readable.
 	 */
-	CENSUS_DAMAGED = 2,
+	LOCATION_DAMAGED = 2,
 
-	CENSUS_USES = 4,
-	CENSUS_PUTS = 8, /* The node is making the first copies of this new segment. */
+	LOCATION_USES = 4,
+	LOCATION_PUTS = 8, /* The node is making the first copies of this new segment. */
 
 	/* No journal can name the segment any more, so delete it. This flag occurs only in news. */
-	CENSUS_ENDED = 16,
-} CensusBits;
+	LOCATION_ENDED = 16,
+} LocationBits;
 
 /*
- * A SegmentPeer is this node, or another member whose version supports segments. Only census.c
+ * A SegmentPeer is this node, or another member whose version supports segments. Only locations.c
  * changes it, except for `late_until_ms` and what request.c measures.
  */
 typedef struct {
@@ -52,7 +52,7 @@ typedef struct {
 	int64_t late_until_ms;
 
 	bool  is_known; /* The peer's current process has sent its full list. */
-	Names names;    /* This maps the peer's segments to their CensusBits. */
+	Names names;    /* This maps the peer's segments to their LocationBits. */
 
 	/*
 	 * This many bytes are requested from the peer, and have not arrived: [0] for reads of
@@ -74,7 +74,7 @@ typedef struct {
 	uint64_t taken_id;
 
 	/*
-	 * These segments have yet to be reported to the peer. Only CENSUS_ENDED is taken from here;
+	 * These segments have yet to be reported to the peer. Only LOCATION_ENDED is taken from here;
 	 * the other flags are looked up when the report is sent.
 	 */
 	Names untold;
@@ -116,49 +116,50 @@ typedef struct {
 	char *awaited;
 
 	int64_t awaited_until_ms;
-} Census;
+} Locations;
 
-/* These are the functions for a GHashTable whose keys are segment names. */
-guint    census_hash_name(gconstpointer name);
-gboolean census_are_names_equal(gconstpointer a, gconstpointer b);
+/* Hash and compare the keys of a GHashTable, which are segment names. */
+guint    locations_hash_name(gconstpointer name);
+gboolean locations_are_names_equal(gconstpointer a, gconstpointer b);
 
-void census_init(Census *census, uint64_t process, const ReplicatorOps *ops, void *data);
-void census_clear(Census *census);
+void locations_init(Locations *locations, uint64_t process, const ReplicatorOps *ops, void *data);
+void locations_clear(Locations *locations);
 
 /* Declares this node's own list of segments complete, after the broker's start. */
-void census_start(Census *census);
+void locations_start(Locations *locations);
 
-void census_look(Census *census, const Map *map, uint64_t own_disk);
-void census_take(Census *census, SegmentPeer *from, const SegmentMessage *msg);
-void census_run(Census *census);
+void locations_look(Locations *locations, const Map *map, uint64_t own_disk);
+void locations_take(Locations *locations, SegmentPeer *from, const SegmentMessage *msg);
+void locations_run(Locations *locations);
 
-/* Sets and clears this node's CensusBits for a segment, and queues the change for all peers. */
-void census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear);
-void census_remove_copy(Census *census, const VmqSegmentName *name);
+/* Sets and clears this node's LocationBits for a segment, and queues the change for all peers. */
+void locations_change(Locations *locations, const VmqSegmentName *name, unsigned set,
+                      unsigned clear);
+void locations_remove_copy(Locations *locations, const VmqSegmentName *name);
 
 /*
  * Marks this node's copy as damaged or as good, from the result of a read. Report a success only if
  * the whole file was read.
  */
-void census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result,
-                      const char *why);
+void locations_note_read(Locations *locations, const VmqSegmentName *name, VmqSegmentResult result,
+                         const char *why);
 
 /*
  * Returns whether some member with a disk answers and is not stopping, but has not sent its full
  * list yet.
  */
-bool census_has_newcomer(const Census *census);
+bool locations_has_newcomer(const Locations *locations);
 
 /* Returns the peer with this process ID, or NULL. */
-SegmentPeer *census_find(const Census *census, uint64_t process);
+SegmentPeer *locations_find(const Locations *locations, uint64_t process);
 
-void census_send(Census *census, uint64_t process, SegmentMessage msg);
+void locations_send(Locations *locations, uint64_t process, SegmentMessage msg);
 
 /*
  * Returns the name of an unreachable node that may have segments, or NULL if there is none. If
  * `name` is not NULL, it prefers a node that is known to have that segment.
  */
-const char *census_find_absent(const Census *census, const VmqSegmentName *name);
+const char *locations_find_absent(const Locations *locations, const VmqSegmentName *name);
 
 bool segment_peer_is_up(const SegmentPeer *peer);
 bool segment_peer_has_disk(const SegmentPeer *peer);

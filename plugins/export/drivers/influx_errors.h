@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * complaint.h - reads an error response of InfluxDB 3 to find the lines that it has rejected
+ * influx_errors.h - reads an error response of InfluxDB 3 to find the lines that it has rejected
  *
  * The caller passes `faults` with one NULL element for each line of the request. Both functions
  * store an error message there for each rejected line. They return the number of these lines, or 0
@@ -14,11 +14,11 @@
  * Reads a response of the endpoint /api/v3/write_lp, which lists the numbers of the rejected lines.
  * InfluxDB has stored the valid lines in this case.
  */
-unsigned complaint_read_list(const GString *answer, GPtrArray *faults);
+unsigned influx_errors_read_list(const GString *answer, GPtrArray *faults);
 
 /*
  * Reads a response of the other write endpoints, which store nothing and only name a field that has
  * the wrong type. All of the `lines` with that field count as rejected, because the export always
  * writes the same type under one field name.
  */
-unsigned complaint_find_field(const GString *answer, const char *lines, GPtrArray *faults);
+unsigned influx_errors_find_field(const GString *answer, const char *lines, GPtrArray *faults);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unfit.c - counts and logs the values and times that a target has not got as they were sent */
-#include "unfit.h"
+/* bad_values.c - counts and logs the values and times that a target has not got as they were sent */
+#include "bad_values.h"
 
 #include <vibemq/log.h>
 #include <vibemq/metrics.h>
@@ -10,7 +10,7 @@
 static VmqCounter values, times;
 
 void
-unfit_register_counters(void)
+bad_values_register_counters(void)
 {
 	values = vmq_counter_register("vibemq_export_unfit_values_total",
 	                              "Values that did not fit their column, tag or field.");
@@ -20,14 +20,15 @@ unfit_register_counters(void)
 }
 
 void
-unfit_report(const Item *item, const char *export_name)
+bad_values_report(const Item *item, const char *export_name)
 {
-	if (item->unfit.n + item->n_unreadable == 0 && !item->lacks_time && !item->is_time_refused)
+	if (item->bad_values.n + item->n_unreadable == 0 && !item->lacks_time &&
+	    !item->is_time_refused)
 		return;
 
 	g_autofree char *topic = g_strndup((const char *) item->topic.data, item->topic.size);
 
-	vmq_counter_add(values, item->unfit.n + item->n_unreadable);
+	vmq_counter_add(values, item->bad_values.n + item->n_unreadable);
 	vmq_counter_add(times, item->lacks_time || item->is_time_refused);
 	if (item->n_unreadable > 0)
 		vmq_warn_limited(
@@ -35,12 +36,12 @@ unfit_report(const Item *item, const char *export_name)
 			"%s: the query cannot read all of a payload (NaN, infinity or invalid "
 			"JSON); check what the device sends: id=%s topic=%s",
 			export_name, item->id, topic);
-	if (item->unfit.n > 0)
+	if (item->bad_values.n > 0)
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "export",
 			"%s: a value does not fit the target (%s), which has the rest of the "
 			"message; check what the device sends: id=%s topic=%s",
-			export_name, item->unfit.what, item->id, topic);
+			export_name, item->bad_values.what, item->id, topic);
 	if (item->lacks_time)
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "export",
