@@ -68,7 +68,7 @@
 #watch_interval: 5s
 
 # The socket for vibemqctl (restart), and who may use it, as for chmod. With systemd, there is one at
-# /run/vibemq/control.sock by default; otherwise there is none.
+# /run/vibemq/control.sock by default. A broker that is started by hand has /tmp/vibemq-UID/control.sock.
 #control:
 #  path:
 #  mode: 0660

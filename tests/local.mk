@@ -403,6 +403,7 @@ dist_check_SCRIPTS += tests/wire/connect.py
 dist_check_SCRIPTS += tests/wire/consumer_health.py
 dist_check_SCRIPTS += tests/wire/control.py
 dist_check_SCRIPTS += tests/wire/control_characters.py
+dist_check_SCRIPTS += tests/wire/control_in_terminal.py
 dist_check_SCRIPTS += tests/wire/crashes.py
 dist_check_SCRIPTS += tests/wire/damage.py
 dist_check_SCRIPTS += tests/wire/database_rows.py

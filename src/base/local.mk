@@ -11,7 +11,7 @@ libbase_la_SOURCES = src/base/aligned.h src/base/blocks.c src/base/blocks.h \
 	src/base/loopback.c include/internal/loopback.h \
 	src/base/log.c src/base/log.h src/base/log_record.h src/base/metrics.c src/base/metrics.h \
 	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h \
-	src/base/numbers.h src/base/rate.h $(READER_FILES)
+	src/base/numbers.h src/base/rate.h src/base/user_socket.c include/internal/user_socket.h $(READER_FILES)
 libbase_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libbase_la_LIBADD = $(GLIB_LIBS) $(JSON_LIBS)
 

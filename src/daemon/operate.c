@@ -28,6 +28,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <internal/user_socket.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -306,11 +307,30 @@ operate_start(const Operations *operations)
 	vmq_commands_add(NULL, commands, NULL);
 }
 
+static void
+listen_for_user(mode_t mode)
+{
+	g_autoptr(GError) failure = NULL;
+	g_autofree char *path = user_socket_get_path(true, &failure);
+
+	if (path != NULL && control_listen(path, mode, &failure))
+		vmq_info("broker", "the socket for vibemqctl is %s", path);
+	else
+		vmq_warn("broker",
+		         "vibemqctl cannot reach this broker: %s; to give it a socket, set "
+		         "control.path, and pass that path to vibemqctl with -s",
+		         failure->message);
+}
+
 bool
 operate_listen(const Settings *settings, GError **error)
 {
 	g_autoptr(GError) failure = NULL;
 
+	if (settings->has_user_socket) {
+		listen_for_user(settings->control_mode);
+		return true;
+	}
 	if (settings->control_path == NULL ||
 	    control_listen(settings->control_path, settings->control_mode, &failure))
 		return true;

@@ -135,7 +135,8 @@ static const VmqOption log_options[] = {
 
 static const VmqOption control_options[] = {
 	{.key = "path", .type = VMQ_OPTION_STRING,
-	 .help = "the socket for vibemqctl; default: control.sock in the folder that systemd made"},
+	 .help = "the socket for vibemqctl; default: control.sock in the folder that systemd made, "
+	         "or in one of this user"},
 	{.key = "mode", .type = VMQ_OPTION_STRING, .fallback = "0660",
 	 .help = "who may use it, as for chmod"},
 	VMQ_OPTIONS_END,
@@ -659,7 +660,7 @@ read_listener(const VmqConf *from, SettingsListener *listener, GError **error)
 	       read_id_prefix(from, to, error);
 }
 
-/* Without a path there is a socket if systemd has made a folder for it. */
+/* Without a path, the socket is in the folder that systemd has made, or else in one of the user. */
 static bool
 read_control(const VmqConf *conf, Settings *settings, GError **error)
 {
@@ -668,6 +669,7 @@ read_control(const VmqConf *conf, Settings *settings, GError **error)
 	g_autofree char *fallback = NULL;
 
 	settings->control = path != NULL ? conf : NULL;
+	settings->has_user_socket = path == NULL && folder == NULL;
 	if (path == NULL && folder != NULL && *folder == '/' && strchr(folder, ':') == NULL) {
 		fallback = g_build_filename(folder, "control.sock", NULL);
 		path = g_intern_string(fallback);
@@ -810,8 +812,10 @@ settings_keep_until_restart(const Settings *running, Settings *next, GPtrArray *
 	note_if(running->workers != next->workers, "workers", changed);
 	next->workers = running->workers;
 	note_if(g_strcmp0(running->control_path, next->control_path) != 0 ||
+	                running->has_user_socket != next->has_user_socket ||
 	                running->control_mode != next->control_mode,
 	        "control", changed);
 	next->control_path = running->control_path;
+	next->has_user_socket = running->has_user_socket;
 	next->control_mode = running->control_mode;
 }

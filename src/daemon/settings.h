@@ -66,6 +66,7 @@ typedef struct {
 	const char *status_file; /* NULL: none */
 	const char *control_path; /* of the socket for vibemqctl; NULL: none */
 	uint16_t    control_mode; /* who may connect to it */
+	bool        has_user_socket; /* instead of control_path; see <internal/user_socket.h> */
 	uint32_t    max_retained_messages;
 	bool        is_traffic_default; /* limits.max_traffic_bytes is not written */
 	SETTINGS(FIELD_TIME, FIELD_SWITCH)

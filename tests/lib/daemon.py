@@ -29,6 +29,9 @@ ASAN_BOUNDS = ":quarantine_size_mb=8:max_uar_stack_size_log=16"
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)
 
+# Without this variable, a broker that has no control path would take the socket of the user who runs the tests.
+os.environ["RUNTIME_DIRECTORY"] = ""
+
 
 @functools.cache
 def is_sanitized():

@@ -493,7 +493,7 @@ def systemd_makes_a_folder_for_the_socket(broker):
     try:
         broker.start()
     finally:
-        del os.environ["RUNTIME_DIRECTORY"]
+        os.environ["RUNTIME_DIRECTORY"] = ""
     assert "ready" in vibemqctl(broker, "status")
 
 
@@ -505,7 +505,7 @@ def the_broker_starts_without_a_default_socket_that_cannot_be_made(broker):
     try:
         broker.start()
     finally:
-        del os.environ["RUNTIME_DIRECTORY"]
+        os.environ["RUNTIME_DIRECTORY"] = ""
     broker.client("c").pinged()
     assert broker.logged("vibemqctl cannot reach this broker: cannot listen on"), broker.log()
 

@@ -11,6 +11,7 @@ vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/c
 vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl/line.h
 vibemqctl_SOURCES += src/tools/ctl/help.c src/tools/ctl/help.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
+vibemqctl_SOURCES += src/base/user_socket.c
 vibemqctl_SOURCES += src/tools/ctl/reload.c src/tools/ctl/reload.h
 vibemqctl_SOURCES += src/tools/ctl/changes.c src/tools/ctl/changes.h src/tools/ctl/lists.c src/tools/ctl/lists.h \
 	src/tools/ctl/terminal.c src/tools/ctl/terminal.h
