@@ -58,7 +58,8 @@ def a_bad_line_is_named_and_nothing_changes(broker):
     assert "header" in generate(broker, "Username\ngood", status=1)[1]
     assert "no users" in generate(broker, "\n", status=1)[1]
     assert "no hashes" in generate(broker, "good", "--algorithm", "md5", status=2)[1]
-    assert generate(broker, "good", "--dry-run") == ("", "Would import: 1 added, 0 changed, 0 unchanged\n")
+    assert generate(broker, "good", "--dry-run", "--all-topics") == (
+        "", "Would import: 1 added, 0 changed, 0 unchanged\n")
     assert users(broker) == ["old"] and try_login(broker, "old") == LET_IN
 
 
