@@ -24,6 +24,7 @@ PKG_INSTALLDIR
 PKG_CHECK_MODULES([GLIB], [glib-2.0 >= 2.68 gio-2.0 gmodule-2.0])
 PKG_CHECK_MODULES([YAML], [yaml-0.1])
 PKG_CHECK_MODULES([ZSTD], [libzstd])
+PKG_CHECK_MODULES([ISAL], [libisal])
 PKG_CHECK_MODULES([JSON], [json-glib-1.0])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([SSL], [libssl >= 3.0])

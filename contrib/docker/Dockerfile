@@ -9,8 +9,8 @@ FROM debian:bookworm-slim AS build
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         autoconf automake gcc libargon2-dev libc6-dev libcrypt-dev libcurl4-openssl-dev libglib2.0-dev \
-        libjson-glib-dev libpq-dev librdkafka-dev libsqlite3-dev libssl-dev libtool libyaml-dev libzstd-dev \
-        make pkg-config \
+        libisal-dev libjson-glib-dev libpq-dev librdkafka-dev libsqlite3-dev libssl-dev libtool libyaml-dev \
+        libzstd-dev make pkg-config \
  && rm -rf /var/lib/apt/lists/*
 
 COPY . /src
@@ -29,8 +29,8 @@ FROM debian:bookworm-slim AS runtime
 
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        ca-certificates libargon2-1 libcrypt1 libcurl4 libglib2.0-0 libjson-glib-1.0-0 libpq5 librdkafka1 \
-        libsqlite3-0 libssl3 libyaml-0-2 libzstd1 \
+        ca-certificates libargon2-1 libcrypt1 libcurl4 libglib2.0-0 libisal2 libjson-glib-1.0-0 libpq5 \
+        librdkafka1 libsqlite3-0 libssl3 libyaml-0-2 libzstd1 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
  && groupadd --gid 1883 vibemq \
  && useradd --uid 1883 --gid vibemq --no-create-home --home-dir /nonexistent \

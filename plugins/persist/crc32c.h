@@ -10,6 +10,3 @@
 
 /* `crc` is 0, or the checksum of the bytes before `data`. */
 uint32_t crc32c(uint32_t crc, const void *data, size_t size);
-
-/* The same without the instruction. */
-uint32_t crc32c_portable(uint32_t crc, const void *data, size_t size);

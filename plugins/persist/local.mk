@@ -9,8 +9,8 @@ libwal_la_SOURCES = \
 	plugins/persist/end_note.c plugins/persist/end_note.h \
 	plugins/persist/growth.c plugins/persist/recovery.c plugins/persist/space.c \
 	plugins/persist/wal.c plugins/persist/wal.h plugins/persist/wal_priv.h
-libwal_la_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE
-libwal_la_LIBADD = $(GLIB_LIBS)
+libwal_la_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ISAL_CFLAGS)
+libwal_la_LIBADD = $(GLIB_LIBS) $(ISAL_LIBS)
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += persist.la

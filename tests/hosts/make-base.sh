@@ -4,7 +4,7 @@
 set -eu
 
 packages=systemd-sysv,dbus,openssl,mosquitto-clients,libglib2.0-0,libjson-glib-1.0-0,libyaml-0-2,libargon2-1
-packages=$packages,libcurl4,libpq5,librdkafka1,libsqlite3-0,ca-certificates
+packages=$packages,libcurl4,libisal2,libpq5,librdkafka1,libsqlite3-0,ca-certificates
 
 rm -rf "$1.new"
 mkdir -p "$1.new"

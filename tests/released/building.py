@@ -24,7 +24,7 @@ PKG_CONFIG = """#!/bin/sh
 for word; do
     case ${word%% *} in
     -* | [0-9]*) ;;
-    glib-2.0 | yaml-0.1 | libzstd | json-glib-1.0 | libcrypto | libssl | libcurl | libcrypt | libargon2) ;;
+    glib-2.0 | yaml-0.1 | libzstd | libisal | json-glib-1.0 | libcrypto | libssl | libcurl | libcrypt | libargon2) ;;
     *) exit 1 ;;
     esac
 done

@@ -13,14 +13,28 @@ START_TEST(known_checksums_are_right)
 }
 END_TEST
 
-START_TEST(the_portable_function_gives_the_same_for_each_length_in_one_or_two_parts)
+static uint32_t
+compute_bit_by_bit(const uint8_t *data, size_t size)
 {
-	uint8_t data[100];
+	uint32_t crc = UINT32_MAX;
+
+	for (size_t i = 0; i < size; i++) {
+		crc ^= data[i];
+		for (unsigned bit = 0; bit < 8; bit++)
+			crc = crc >> 1 ^ (crc & 1 ? 0x82f63b78 : 0);
+	}
+	return ~crc;
+}
+
+/* The library has different code for short, long and unaligned data. */
+START_TEST(each_length_has_the_checksum_of_the_definition_in_one_or_two_parts)
+{
+	uint8_t data[4200];
 
 	for (unsigned i = 0; i < sizeof(data); i++)
 		data[i] = (uint8_t) (i * i + 7);
 	for (unsigned size = 0; size <= sizeof(data); size++) {
-		uint32_t crc = crc32c_portable(0, data, size);
+		uint32_t crc = compute_bit_by_bit(data, size);
 
 		ck_assert_uint_eq(crc32c(0, data, size), crc);
 		ck_assert_uint_eq(
@@ -30,4 +44,4 @@ START_TEST(the_portable_function_gives_the_same_for_each_length_in_one_or_two_pa
 END_TEST
 
 UNIT_MAIN("crc32c", known_checksums_are_right,
-          the_portable_function_gives_the_same_for_each_length_in_one_or_two_parts)
+          each_length_has_the_checksum_of_the_definition_in_one_or_two_parts)
