@@ -54,7 +54,7 @@ describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 	GString                 *text = g_string_new(NULL);
 
 	g_string_printf(text, "%d %d", policy->allow_anonymous, policy->asks_anonymous);
-	if (policy->is_either) /* only then, as 0.9.1 computes the same digest */
+	if (policy->is_either) /* only then, as a digest must not change between releases */
 		g_string_append(text, " either");
 	for (unsigned i = 0; i < policy->sources->len; i++)
 		g_string_append_printf(text, " %d", ((Source *) policy->sources->pdata[i])->kind);
@@ -114,7 +114,7 @@ join_policies(GPtrArray *texts, const VmqConf *conf)
 	return common != NULL || others->len > 0 ? g_strconcat(of_others, common, NULL) : NULL;
 }
 
-/* The digest of files is also a member of "status". vibemqctl 0.9.1 takes a node without it for one without auth. */
+/* The digest of files is also a member of "status". */
 static void
 add_files_digest(const VmqDigestKind *kind, GPtrArray *texts, const VmqConf *conf)
 {

@@ -6,7 +6,7 @@
  * come up, soon after each change, and once a minute, and send each other the parts that differ. So an
  * entry also reaches a node that was away, or that only a third node can reach.
  *
- * All of it needs encrypted links, and a peer with the capability "registry".
+ * All of it needs encrypted links.
  *
  * Owner:   the cluster.        Threads: control.
  */

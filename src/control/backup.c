@@ -108,7 +108,7 @@ typedef struct {
 	unsigned        n_keys;      /* that have been answered */
 	char          **keys;
 	Snapshot       *snapshot; /* of which parts are left */
-	SnapshotTable  *table;    /* of the request, for all workers; NULL: nothing is shared */
+	SnapshotTable  *table;    /* of the request, for all workers */
 
 	/* Retained messages: all; those that plugins keep below $; those that bridges here have fetched. */
 	int64_t n_retained, n_internal, n_bridged;
@@ -280,7 +280,6 @@ static const struct {
 	bool        needs_watch;
 } readers[] = {
 	{"settings", read_setting, false},  {"retained", read_retained, false},
-	{"sessions", read_session, true},   {"movers", read_mover, true},
 	{"sessions-2", read_session, true}, {"movers-2", read_mover, true},
 	{"keys", read_key, false},
 };
@@ -364,8 +363,7 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 
 	if (reading->keys == NULL)
 		reading->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
-	if (g_str_has_suffix(vmq_request_get(request, "what"), "-2"))
-		reading->table = need_table((VmqRequest *) request);
+	reading->table = need_table((VmqRequest *) request);
 	reading->n_steps = 0;
 	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
 	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
@@ -376,9 +374,8 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 			g_clear_pointer(&reading->snapshot, snapshot_free);
 		else if (step != SNAPSHOT_MORE)
 			break;
-		if (reading->table != NULL)
-			reading->n_steps += (unsigned) (snapshot_table_take_work(reading->table) /
-			                                HASHED_BYTES_PER_STEP);
+		reading->n_steps += (unsigned) (snapshot_table_take_work(reading->table) /
+		                                HASHED_BYTES_PER_STEP);
 	}
 	if (step == SNAPSHOT_FAILED) {
 		vmq_answer_error(answer, "%s", snapshot_get_failure(reading->snapshot));

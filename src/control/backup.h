@@ -9,17 +9,14 @@
  * "backup-read" answers with lines of the type "data". Together they hold backup entries
  * (journal/backup.h) in base64. The argument `what` selects the content:
  *
- *   settings   The users, roles and bans.
- *   retained   The retained messages.
- *   sessions   The sessions that have not moved since "backup-watch" began. Each other session
- *              is only named, in a line of the type "mover".
- *   movers     The sessions that the argument `keys` names. One that is still moving, or has
- *              left this node, is again only named in a line "mover".
- *   keys       No entries, but a summary of what the node holds: a line "session" with the key
- *              of each session, and a line "retained" with counts of the retained messages.
- *
- * Only "sessions-2" and "movers-2" answer with the shared entries of format 2. An argument of its own
- * would be refused by a node of 0.9.1 that passes the request on.
+ *   settings     The users, roles and bans.
+ *   retained     The retained messages.
+ *   sessions-2   The sessions that have not moved since "backup-watch" began, in format 2. Each
+ *                other session is only named, in a line of the type "mover".
+ *   movers-2     The sessions that the argument `keys` names. One that is still moving, or has
+ *                left this node, is again only named in a line "mover".
+ *   keys         No entries, but a summary of what the node holds: a line "session" with the key
+ *                of each session, and a line "retained" with counts of the retained messages.
  *
  * "backup-done" records the present time as that of the last complete backup, for all nodes.
  *

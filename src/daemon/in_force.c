@@ -572,7 +572,7 @@ add_listener_digest(void)
 	vmq_digest_add(&listener_kind, NULL, text);
 }
 
-/* A node without such plugins says "none", which tells it from an older node without this digest. */
+/* A node without such plugins says "none", because a node that lacks the digest is not compared. */
 static void
 add_hook_digest(void)
 {

@@ -181,27 +181,18 @@ backup_cut_reference(VmqBytes *rest, Record *reference)
 }
 
 void
-backup_expand(Buf *out, const BackupEntry *part, VmqBytes shared)
+backup_expand(Buf *out, const BackupEntry *part)
 {
-	VmqBytes    rest = backup_get_records(part);
-	Record      record;
-	BackupEntry entry;
+	VmqBytes rest = backup_get_records(part);
+	Record   record;
 
 	buf_append_u8(out, part->content.data[0]);
 	for (const uint8_t *start = rest.data; rest.size > 0 && record_decode(&rest, &record);
 	     start = rest.data) {
-		if (is_reference(&record)) {
-			Record   message = {.type = RECORD_MESSAGE, .topic = vmq_bytes("-")};
-			VmqBytes clock = {0};
-
-			if (backup_cut(&shared, &entry)) {
-				clock = backup_read_shared(&entry);
-				record_decode(&clock, &message);
-			}
-			message.message = record.message;
-			record_encode(out, &message);
-			buf_append_bytes(out, clock);
-		}
+		if (is_reference(&record))
+			record_encode(out, &(Record){.type = RECORD_MESSAGE,
+			                             .message = record.message,
+			                             .topic = vmq_bytes("-")});
 		buf_append(out, start, (size_t) (rest.data - start));
 	}
 }

@@ -23,8 +23,6 @@
 #define BACKUP_MAGIC   "vibemq backup\n"
 #define BACKUP_VERSION 2
 
-#define BACKUP_VERSION_OF_SHARED 2
-
 #define BACKUP_HEAD_BYTES     5                   /* of an entry */
 #define BACKUP_MAX_BYTES      (512 * 1024 * 1024) /* of its content: twice the largest packet */
 #define BACKUP_CHECKSUM_BYTES 32
@@ -97,11 +95,8 @@ VmqBytes backup_get_records(const BackupEntry *entry);
 /* Takes records from `rest` up to the next reference. False: there is none. */
 bool backup_cut_reference(VmqBytes *rest, Record *reference);
 
-/*
- * Appends the unit of a part, with a MESSAGE record before each reference. `shared` has the entry of
- * each reference, in their order. If it is empty, the messages are placeholders.
- */
-void backup_expand(Buf *out, const BackupEntry *part, VmqBytes shared);
+/* Appends the unit of a part, with a placeholder MESSAGE record before each reference. */
+void backup_expand(Buf *out, const BackupEntry *part);
 
 /* A short name for a session, the same on all nodes. Client identifiers may have 64 KiB. */
 typedef struct {

@@ -383,7 +383,7 @@ def hello(trailer=b""):
 
 
 TCP_PROBES = (
-    b"", b"\r\n\r\n", b"GET / HTTP/1.0\r\n\r\n", b"\0" * 100, hello(), hello(b"MX\x01\x01" + wire.bstr("1 subs2 sums")),
+    b"", b"\r\n\r\n", b"GET / HTTP/1.0\r\n\r\n", b"\0" * 100, hello(), hello(b"MX\x01\x01" + wire.bstr("1")),
     p.connect(5, "probe"), client_hello(ssl.TLSVersion.TLSv1_2), client_hello(ssl.TLSVersion.TLSv1_3),
 )
 STRANGER = ("stranger", 1, ("192.0.2.1", 7946))

@@ -226,7 +226,7 @@ static void
 back_up_sessions(unsigned n)
 {
 	start_with_sessions(n);
-	measure_backup("sessions", n);
+	measure_backup("sessions-2", n);
 }
 
 static void
@@ -234,7 +234,7 @@ restore_sessions(unsigned n)
 {
 	start_with_sessions(n);
 
-	g_autoptr(GByteArray) entries = read_backup("sessions");
+	g_autoptr(GByteArray) entries = read_backup("sessions-2");
 	g_autofree char *data = g_base64_encode(entries->data, entries->len);
 	g_autofree char *request = g_strdup_printf("{'command':'restore-write','data':'%s'}", data);
 

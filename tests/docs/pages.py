@@ -77,8 +77,9 @@ def the_architecture_has_a_row_for_each_subfolder_of_a_divided_folder():
 
 @test
 def only_the_page_on_stored_formats_names_a_release_before_the_last():
-    release = re.compile(r"(?<![\d.])0\.[1-9]\.0(?![.]?\d)")
-    assert release.search("up to 0.9.0.") and not release.search("0.9.1, 0.10.0, 10.1.0.3 or 0.1.0.0")
+    release = re.compile(r"(?<![\d.])0\.(?:[1-9]\.0|9\.1)(?![.]?\d)")
+    assert release.search("up to 0.9.0.") and release.search("0.9.1")
+    assert not release.search("0.10.0, 10.1.0.3 or 0.1.0.0")
     texts = {str(path.relative_to(TOP)): path.read_text(encoding="utf-8", errors="replace")
              for folder in ("docs", "man", "etc", "include", "src", "plugins")
              for path in (TOP / folder).rglob("*") if path.is_file() and path.suffix != ".png"}

@@ -12,13 +12,13 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void
-load_part(const BackupEntry *part, VmqBytes shared)
+load_part(const BackupEntry *part)
 {
 	Image       *image = image_new();
 	Buf          unit = {0};
 	BackupCounts before = {0}, after = {0};
 
-	backup_expand(&unit, part, shared);
+	backup_expand(&unit, part);
 	g_assert_null(backup_check(part, &before));
 	g_assert_null(backup_check(&(BackupEntry){part->kind, buf_bytes(&unit)}, &after));
 	g_assert_cmpmem(&before, sizeof(before), &after, sizeof(after));
@@ -60,8 +60,7 @@ on_entry(const BackupEntry *entry, uint64_t offset, const GArray *places, void *
 
 		g_assert_true(archive_read_shared(file, places, &shared, error));
 		compare_digests(entry, buf_bytes(&shared));
-		load_part(entry, buf_bytes(&shared));
-		load_part(entry, (VmqBytes){0});
+		load_part(entry);
 		buf_free(&shared);
 	}
 	return true;

@@ -11,8 +11,7 @@ PUSHED = 210        # the type of a frame that a vibemqd node sends behind its f
 FIRST_ADDED = 210   # VibeMQ knows no type from here on
 
 # The capabilities of every vibemqd node, and the same with the formats of its journal.
-WORDS = ("1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions registry echo presence "
-         "room events spread slices asks bounds")
+WORDS = "1"
 CAPS = WORDS + " reads=4 writes=2"
 
 

@@ -390,7 +390,7 @@ enter(Node *node)
 	MapJournal *own = NULL;
 
 	member->disk = node->disk;
-	member->process = member->segments_process = node->process;
+	member->process = node->process;
 	member->has_disk = member->has_segments = true;
 	for (unsigned i = 0; i < map->n_journals; i++)
 		if (map->journals[i].writer_disk == node->disk &&

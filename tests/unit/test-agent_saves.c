@@ -187,7 +187,7 @@ add_node(Map *draft, const char *name, uint64_t disk, uint64_t process)
 
 	member->has_disk = true;
 	member->disk = journal->writer_disk = disk;
-	member->process = member->segments_process = journal->writer = process;
+	member->process = journal->writer = process;
 	journal->in_sync = (MapCopies){1, {disk}};
 }
 

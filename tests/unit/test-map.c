@@ -317,14 +317,12 @@ START_TEST(what_a_member_says_about_segments_is_read_as_it_was_written)
 {
 	g_autoptr(Map) map = make_draft(2);
 
-	map->members[1].segments_process = map->members[1].process;
 	map->members[1].has_segments = true;
 	ck_assert(map_seal(map, NULL));
 
 	g_autoptr(Map) read = map_decode(wire_view(map->encoded), NULL);
 
 	ck_assert(map_has_segments(read) && read->members[1].unknown == NULL);
-	ck_assert_uint_eq(read->members[1].segments_process, read->members[1].process);
 }
 END_TEST
 

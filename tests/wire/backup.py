@@ -200,15 +200,14 @@ def messages_that_differ_in_more_than_their_payload_are_not_taken_for_one(broker
 
 
 @test
-def a_node_sends_shared_entries_only_if_it_is_asked_for_them(broker):
+def a_node_names_its_format_and_sends_a_shared_message_once(broker):
     backups.roll_out([broker], 3)
     with contextlib.closing(Operator(broker)) as watcher:
         watcher.send("backup-watch")
         assert watcher.line()["format"] == 2
-        for what, n_copies, has_shared in ("sessions", 3, False), ("sessions-2", 1, True):
-            data = b"".join(base64.b64decode(line["data"]) for line in ask(broker, "backup-read", what=what))
-            assert data.count(FIRMWARE) == n_copies
-            assert (SHARED in dict(entries(START + data + bytes(END_BYTES)))) == has_shared
+        data = b"".join(base64.b64decode(line["data"]) for line in ask(broker, "backup-read", what="sessions-2"))
+        assert data.count(FIRMWARE) == 1
+        assert SHARED in dict(entries(START + data + bytes(END_BYTES)))
 
 
 @test
@@ -512,7 +511,7 @@ def a_terminal_shows_a_bar_and_gets_no_backup(broker):
 @test
 def the_steps_refuse_what_they_do_not_understand(broker):
     for command, arguments, why in [
-            ("backup-read", {"what": "all"}, "there is no"), ("backup-read", {"what": "sessions"}, "try again"),
+            ("backup-read", {"what": "all"}, "there is no"), ("backup-read", {"what": "sessions-2"}, "try again"),
             ("restore-write", {"data": "AAAA"}, "cut off"), ("restore-write", {"data": "YwAAAAA="}, "unknown kind"),
             ("restore-write", {"data": "AAAA", "batch": "b", "size": 2}, "within its batch"),
             ("restore-write", {"data": "AAAA", "batch": "b", "size": 9, "offset": 3}, "piece is missing")]:

@@ -255,15 +255,15 @@ def a_secret_that_cannot_be_used_is_refused(broker):
 
 
 @test
-def the_check_finds_a_secret_from_which_the_last_release_takes_another_key(broker):
+def the_check_reads_a_secret_in_any_encoding_and_finds_a_short_key(broker):
     key = "0123456789abcdef" * 2
     config = LISTENER + CLUSTER + "secret_file: HERE/key\n    gossip_addr: 127.0.0.1:0\n    peer_addr: 127.0.0.1:0\n"
-    for text, encoding, is_plain in ((key + "\r\n", "utf-8", True), (key, "utf-8-sig", False), (key, "utf-16", False),
-                                     (key + "\r" + key.upper() + "\r", "utf-8", False)):
-        with open(os.path.join(broker.folder.name, "key"), "wb") as file:
-            file.write(text.encode(encoding))
-        status, _ = broker.run(config, "--check-config")
-        assert (status == 0) == is_plain != ("save it as plain UTF-8 at all nodes" in broker.output), broker.output
+    for form, encoding in ("%s\r\n", "utf-8"), ("%s", "utf-8-sig"), ("%s", "utf-16"), (key.upper() + "\r%s\r", "utf-8"):
+        for last_key in key, key[:-1]:
+            with open(os.path.join(broker.folder.name, "key"), "wb") as file:
+                file.write((form % last_key).encode(encoding))
+            status, _ = broker.run(config, "--check-config")
+            assert (status == 0) == (last_key == key), broker.output
 
 
 @test

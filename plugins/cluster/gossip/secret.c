@@ -51,21 +51,6 @@ derive_key(VmqBytes line, SecretKey *key)
 	secret_derive(line, no_salt, "vibemq link", key->link, sizeof(key->link));
 }
 
-/* Whether reading the file as text has changed no more than CR LF into LF. */
-static bool
-is_plain(VmqBytes file, VmqBytes text)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < file.size; i++) {
-		if (n < text.size && file.data[i] == text.data[n])
-			n++;
-		else if (file.data[i] != '\r')
-			return false;
-	}
-	return n == text.size;
-}
-
 bool
 secret_parse(VmqBytes file, const char *path, Secret *secret, GError **error)
 {
@@ -75,7 +60,6 @@ secret_parse(VmqBytes file, const char *path, Secret *secret, GError **error)
 	*secret = (Secret){0};
 	if (text == NULL)
 		return false;
-	secret->is_plain = is_plain(file, vmq_text_get(text));
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
 		VmqBytes key = {(const uint8_t *) line.text, line.size};
 

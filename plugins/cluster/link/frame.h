@@ -224,7 +224,7 @@ typedef enum {
 typedef enum {
 	TRAILER_REPEATED = 1, /* a retained message that was published earlier */
 	TRAILER_WILL = 2,     /* as VmqDraft.is_will */
-	TRAILER_ASKS = 4,     /* for an acknowledgement: see CLUSTER_CAP_ASKS */
+	TRAILER_ASKS = 4,     /* for an acknowledgement: see PROTOCOL.md, 7.5 */
 	TRAILER_BLOCKED = 8,  /* of a BOUND frame: as VmqNodeBound.is_blocked */
 	TRAILER_BEHIND = 16,  /* of a ROOM frame: as FrameRoom.is_behind */
 } TrailerFlags;

@@ -17,7 +17,6 @@ directory_set_own(Cluster *cluster, uint64_t journal, uint64_t disk, const char 
 	g_strlcpy(cluster->key, directory_make_key(journal, name), sizeof(cluster->key));
 	vmq_retained_set_origin(cluster->key);
 	cluster_add_capability(cluster, caps);
-	cluster_add_capability(cluster, CLUSTER_MAP_CAPS);
 }
 
 static const DirectoryEntry *

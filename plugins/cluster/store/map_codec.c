@@ -36,8 +36,7 @@ enum {
 	MEMBER_VOTES,
 	MEMBER_LEAVING,
 	MEMBER_HAS_SEGMENTS,
-	N_MEMBER_TAGS,
-	MEMBER_SEGMENTS_PROCESS = 142,
+	N_MEMBER_TAGS, /* Never use 142: stored maps have it, with another meaning. */
 };
 
 enum {
@@ -203,7 +202,6 @@ put_member(Out *out, const MapMember *member)
 	put_number(out, MEMBER_VOTES, member->votes);
 	put_number(out, MEMBER_LEAVING, member->is_leaving);
 	put_number(out, MEMBER_HAS_SEGMENTS, member->has_segments);
-	put_number(out, MEMBER_SEGMENTS_PROCESS, member->segments_process);
 	put_raw(out, wire_view(member->unknown));
 	end_field(out, begin);
 }
@@ -291,20 +289,16 @@ map_seal(Map *draft, GError **error)
 
 /* ---- reading ---- */
 
-typedef enum { IN_TOP, IN_MEMBER, IN_JOURNAL } Place;
-
 static bool
-is_known_option(Place place, unsigned tag)
+is_top_option(unsigned tag)
 {
-	if (place != IN_TOP)
-		return place == IN_MEMBER && tag == MEMBER_SEGMENTS_PROCESS;
 	return (tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE) || tag == TOP_CALL ||
 	       tag == TOP_ANSWERER || tag == TOP_TIEBREAKER || tag == TOP_SKIPPED;
 }
 
 /* The next field with a known tag; false at the end. Others go to `unknown`. */
 static bool
-next_field(Reader *in, unsigned n_tags, Place place, unsigned *tag, VmqBytes *value,
+next_field(Reader *in, unsigned n_tags, bool is_top, unsigned *tag, VmqBytes *value,
            GByteArray **unknown)
 {
 	while (in->rest.size > 0) {
@@ -314,7 +308,7 @@ next_field(Reader *in, unsigned n_tags, Place place, unsigned *tag, VmqBytes *va
 		*value = reader_take(in, reader_take_le(in, 2));
 		if (in->why != NULL)
 			break;
-		if (*tag > 0 && (*tag < n_tags || is_known_option(place, *tag)))
+		if (*tag > 0 && (*tag < n_tags || (is_top && is_top_option(*tag))))
 			return true;
 		if (*tag < FIRST_OPTIONAL) {
 			reader_refuse(in, is_later);
@@ -327,17 +321,15 @@ next_field(Reader *in, unsigned n_tags, Place place, unsigned *tag, VmqBytes *va
 	return false;
 }
 
-/* The fields of a member or a journal, by their tags; the known option at 0. Returns the others, or NULL. */
+/* The fields of a member or a journal, by their tags. Returns the others, or NULL. */
 static GBytes *
-take_fields(Reader *outer, VmqBytes record, Place place, VmqBytes *values, unsigned n_tags)
+take_fields(Reader *outer, VmqBytes record, VmqBytes *values, unsigned n_tags)
 {
 	Reader      in = {.rest = record};
 	GByteArray *unknown = NULL;
 	VmqBytes    value;
 
-	for (unsigned tag; next_field(&in, n_tags, place, &tag, &value, &unknown);) {
-		if (tag >= n_tags)
-			tag = 0;
+	for (unsigned tag; next_field(&in, n_tags, false, &tag, &value, &unknown);) {
 		if (values[tag].data != NULL)
 			reader_refuse(&in, "a field occurs twice");
 		values[tag] = value;
@@ -371,7 +363,7 @@ static void
 take_member(Reader *in, VmqBytes record, Map *map)
 {
 	VmqBytes   values[N_MEMBER_TAGS] = {{0}};
-	GBytes    *unknown = take_fields(in, record, IN_MEMBER, values, N_MEMBER_TAGS);
+	GBytes    *unknown = take_fields(in, record, values, N_MEMBER_TAGS);
 	char       name[MAP_MAX_NAME + 1], zone[MAP_MAX_NAME + 1];
 	MapMember *member = map_add_member(map, to_name(values[MEMBER_NAME], name),
 	                                   to_name(values[MEMBER_ZONE], zone));
@@ -383,7 +375,6 @@ take_member(Reader *in, VmqBytes record, Map *map)
 	member->votes = to_number(in, values[MEMBER_VOTES]) != 0;
 	member->is_leaving = to_number(in, values[MEMBER_LEAVING]) != 0;
 	member->has_segments = to_number(in, values[MEMBER_HAS_SEGMENTS]) != 0;
-	member->segments_process = to_number(in, values[0]);
 	if (map->n_members > MAP_MAX_MEMBERS)
 		reader_refuse(in, is_large);
 }
@@ -392,7 +383,7 @@ static void
 take_journal(Reader *in, VmqBytes record, Map *map)
 {
 	VmqBytes    values[N_JOURNAL_TAGS] = {{0}};
-	GBytes     *unknown = take_fields(in, record, IN_JOURNAL, values, N_JOURNAL_TAGS);
+	GBytes     *unknown = take_fields(in, record, values, N_JOURNAL_TAGS);
 	char        origin[MAP_MAX_NAME + 1];
 	MapJournal *journal = map_add_journal(map, to_number(in, values[JOURNAL_ID]),
 	                                      to_name(values[JOURNAL_ORIGIN], origin));
@@ -473,7 +464,7 @@ take_map(VmqBytes bytes, Map *map)
 	reader_take(&in, MAGIC_BYTES);
 	if (reader_take_le(&in, 1) != FORMAT)
 		reader_refuse(&in, is_later);
-	for (unsigned tag; next_field(&in, TOP_OVERRULED + 1, IN_TOP, &tag, &value, &unknown);) {
+	for (unsigned tag; next_field(&in, TOP_OVERRULED + 1, true, &tag, &value, &unknown);) {
 		if (tag == TOP_CLUSTER)
 			map->cluster = to_number(&in, value);
 		else if (tag == TOP_VERSION)

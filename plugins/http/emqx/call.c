@@ -174,7 +174,6 @@ call_add_number(Call *call, const char *argument, guint64 value)
 void
 call_begin(Call *call, const char *command)
 {
-	call->on_unknown = NULL;
 	g_string_assign(call->request, "{");
 	call_add(call, "command", command);
 }
@@ -206,10 +205,6 @@ on_command_end(void *data)
 
 	if (error == NULL) {
 		call->on_done(call);
-		return;
-	}
-	if (call->on_unknown != NULL && has(error, VMQ_ERROR_CODE, "unknown_command")) {
-		call->on_unknown(call);
 		return;
 	}
 

@@ -58,7 +58,6 @@ struct Call {
 	JsonObject  *first_line, *error;
 	CallLineFunc on_line;
 	CallFunc     on_done;
-	CallFunc     on_unknown; /* replaces the error if a node lacks the command; may be NULL */
 };
 
 Call *call_new(Exchange *exchange, EmqxSettings *settings);

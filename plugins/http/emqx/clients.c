@@ -166,18 +166,6 @@ continue_search(Call *call)
 	call_run(call, on_client, continue_search);
 }
 
-/* A node of 0.9.1 cannot choose its first clients, so all nodes are asked for all of theirs. */
-static void
-search_again(Call *call)
-{
-	Matches *matches = call->state;
-
-	g_sequence_free(matches->items);
-	matches->items = g_sequence_new(g_free);
-	matches->count = matches->n_searches = 0;
-	continue_search(call);
-}
-
 /* Any worker may have all clients up to the end of the page. It only counts its further ones. */
 static void
 search_first(Call *call)
@@ -196,7 +184,6 @@ search_first(Call *call)
 	call_add(call, "away", query->conn_state == CONN_DISCONNECTED ? "true" : NULL);
 	((Matches *) call->state)->n_searches++;
 	call->flags |= VMQ_ASK_INTERNAL;
-	call->on_unknown = search_again;
 	call_run(call, on_client, continue_search);
 }
 

@@ -171,8 +171,7 @@ run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 			answer, "the dead letters stay, because %s, and try again",
 			tap_owns(vmq_bytes(owner)) ? "no node runs this export: configure it"
 			: g_str_has_prefix(owner, BRIDGE_PREFIX)
-				? "no node runs this bridge with outgoing topics: configure it, or "
-				  "upgrade its node"
+				? "no node runs this bridge with outgoing topics: configure it"
 				: "this group has no member: start one");
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
 		return VMQ_ANSWER_DONE;

@@ -102,7 +102,7 @@ is_valid(const Index *index)
 	return queued != NULL && queued->msg == last->stored;
 }
 
-/* Only a node of version 0.9.1 writes these queues to segments. */
+/* Only old stored data has segments of these queues (docs/internals/stored-formats.md). */
 static bool
 is_usable(const Session *session)
 {

@@ -165,8 +165,7 @@ find_digest(SnapshotTable *table, VmqMsg *msg, ReadResult source)
 static bool
 may_be_shared(const Snapshot *snapshot, const Delivery *delivery, ReadResult source)
 {
-	if (snapshot->table == NULL || delivery->msg == NULL || delivery->is_shared ||
-	    !intern_accepts(delivery->msg))
+	if (delivery->msg == NULL || delivery->is_shared || !intern_accepts(delivery->msg))
 		return false;
 	return source == READ_FROM_SEGMENT ? snapshot->shares_segments
 	                                   : g_atomic_int_get(&delivery->msg->refs) > 2;
@@ -285,10 +284,8 @@ snapshot_new(const Session *session, SnapshotTable *table)
 		hold(snapshot, &flight->delivery, flight->packet_id);
 	snapshot->queue = queue_reader_new(&session->queue, UINT64_MAX);
 	snapshot->table = table;
-	if (table != NULL) {
-		begin_session(table);
-		snapshot->shares_segments = queue_measure_broadcasts(&queue, &n_steps) > 0;
-	}
+	begin_session(table);
+	snapshot->shares_segments = queue_measure_broadcasts(&queue, &n_steps) > 0;
 	return snapshot;
 }
 
@@ -522,7 +519,7 @@ snapshot_load(const BackupEntry *part, GHashTable *shared)
 	Buf                 unit = {0};
 
 	if (shared != NULL)
-		backup_expand(&unit, part, (VmqBytes){0});
+		backup_expand(&unit, part);
 
 	Image *image = stored_read(shared != NULL ? buf_bytes(&unit) : part->content, FROM_BACKUP,
 	                           &stored);

@@ -35,7 +35,6 @@ void           snapshot_table_free(void *table);
 /* Returns the bytes that were hashed since the last call: work that the size of the parts does not show. */
 size_t snapshot_table_take_work(SnapshotTable *table);
 
-/* If `table` is NULL, no message is shared. */
 Snapshot *snapshot_new(const Session *session, SnapshotTable *table);
 void      snapshot_free(Snapshot *snapshot); /* accepts NULL */
 

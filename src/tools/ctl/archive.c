@@ -140,9 +140,10 @@ archive_create(const char *path, GError **error)
 }
 
 bool
-archive_begin(ArchiveWriter *writer, uint32_t version, GError **error)
+archive_begin(ArchiveWriter *writer, GError **error)
 {
-	version = GUINT32_TO_BE(version);
+	uint32_t version = GUINT32_TO_BE(BACKUP_VERSION);
+
 	return archive_write(writer, vmq_bytes(BACKUP_MAGIC), error) &&
 	       archive_write(writer, (VmqBytes){(const uint8_t *) &version, sizeof(version)},
 	                     error);

@@ -22,7 +22,7 @@ typedef struct ArchiveWriter ArchiveWriter;
  * has one writer at a time, as signals that end it remove the temporary file.
  */
 ArchiveWriter *archive_create(const char *path, GError **error);
-bool           archive_begin(ArchiveWriter *writer, uint32_t version, GError **error);
+bool           archive_begin(ArchiveWriter *writer, GError **error);
 bool           archive_write(ArchiveWriter *writer, VmqBytes entries, GError **error);
 bool           archive_commit(ArchiveWriter *writer, GError **error);
 void           archive_close(ArchiveWriter *writer); /* accepts NULL */

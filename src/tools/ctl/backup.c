@@ -40,9 +40,8 @@ typedef struct {
 	ArchiveWriter *writer;
 	ArchiveSummary summary;
 
-	GHashTable *sharing; /* a set of the names of the nodes that can write shared entries */
-	const char *what;    /* is being read */
-	Buf         unread;  /* the beginning of an entry */
+	const char *what;   /* is being read */
+	Buf         unread; /* the beginning of an entry */
 	uint64_t    n_seen, n_expected;
 
 	GHashTable *saved;    /* a set of the keys of sessions that are in the file */
@@ -81,12 +80,9 @@ begin_watch(Backup *backup, const char *socket, GError **error)
 			return nodes_fail(error, "a node has gone; try again");
 		if (!nodes_check_line(&backup->nodes, line, error))
 			return false;
-		if (!line_is(line, "watching") ||
-		    !nodes_count(&backup->nodes, line_text(line, "node")))
-			continue;
-		if (line_number(line, "format") >= BACKUP_VERSION_OF_SHARED)
-			g_hash_table_add(backup->sharing, g_strdup(line_text(line, "node")));
-		n++;
+		if (line_is(line, "watching") &&
+		    nodes_count(&backup->nodes, line_text(line, "node")))
+			n++;
 	}
 	return true;
 }
@@ -242,9 +238,8 @@ on_line(JsonObject *line, void *data, GError **error)
 static bool
 read_node(Backup *backup, const char *node, const char *what, const char *keys, GError **error)
 {
-	JsonObject *request = nodes_request("backup-read", node);
-	bool        shares = (g_str_equal(what, "sessions") || g_str_equal(what, "movers")) &&
-	              g_hash_table_contains(backup->sharing, node);
+	JsonObject      *request = nodes_request("backup-read", node);
+	bool             shares = g_str_equal(what, "sessions") || g_str_equal(what, "movers");
 	g_autofree char *asked = g_strconcat(what, shares ? "-2" : "", NULL);
 
 	json_object_set_string_member(request, "what", asked);
@@ -366,13 +361,10 @@ read_everything(Backup *backup, GError **error)
 	       has_same_nodes(nodes, error);
 }
 
-/* A backup of nodes that are not upgraded yet stays readable for their own vibemqctl. */
 static bool
 begin_file(Backup *backup, GError **error)
 {
-	if (archive_begin(backup->writer,
-	                  g_hash_table_size(backup->sharing) > 0 ? BACKUP_VERSION_OF_SHARED : 1,
-	                  error))
+	if (archive_begin(backup->writer, error))
 		return true;
 	g_prefix_error(error, "%s: ", backup->path);
 	return false;
@@ -452,7 +444,6 @@ backup_run(const BackupOptions *options, char **words)
 	Backup backup = {
 		.nodes = {.only = options->node, .without = without},
 		.path = path,
-		.sharing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL),
 		.saved = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL),
 		.movers = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
 	};
@@ -474,7 +465,6 @@ backup_run(const BackupOptions *options, char **words)
 	connection_close(backup.nodes.connection);
 	nodes_clear(&backup.nodes);
 	buf_free(&backup.unread);
-	g_hash_table_unref(backup.sharing);
 	g_hash_table_unref(backup.saved);
 	g_hash_table_unref(backup.movers);
 	return status;

@@ -87,7 +87,6 @@ typedef struct {
 	BackupKind  kind;       /* of the entries there */
 	GHashTable *skipped;    /* a set of the clients whose sessions were left out */
 	uint64_t    n_kept;     /* users, roles and bans that a merge has not restored */
-	GHashTable *sharing;    /* a set of the nodes that read shared entries, interned */
 	bool        is_missing; /* a node has not loaded a batch, as it lacks a shared message */
 	bool        is_only_in_memory;
 	bool        has_publishers; /* whose queues are left for RESTORE_LOADING_PUBLISHERS */
@@ -213,8 +212,6 @@ on_target(JsonObject *line, void *data, GError **error)
 		return false;
 	restore->stamp = MAX(restore->stamp, stamp);
 	restore->is_only_in_memory &= !line_switch(line, "has_journal");
-	if (line_number(line, "format") >= BACKUP_VERSION_OF_SHARED)
-		g_hash_table_add(restore->sharing, (char *) g_intern_string(node));
 	if (line_switch(line, "has_listeners"))
 		g_array_append_val(restore->homes, ((Batch){.node = g_intern_string(node)}));
 	return true;
@@ -389,23 +386,6 @@ add_entry(Restore *restore, Batch *batch, const BackupEntry *entry, GError **err
 	return true;
 }
 
-/* A node of 0.9.1 gets a copy of each shared message in its place. */
-static bool
-add_expanded(Restore *restore, Batch *batch, const BackupEntry *part, const GArray *places,
-             GError **error)
-{
-	Buf  shared = {0}, unit = {0};
-	bool is_good = archive_read_shared(restore->file, places, &shared, error);
-
-	if (is_good)
-		backup_expand(&unit, part, buf_bytes(&shared));
-	is_good = is_good &&
-	          add_entry(restore, batch, &(BackupEntry){part->kind, buf_bytes(&unit)}, error);
-	buf_free(&shared);
-	buf_free(&unit);
-	return is_good;
-}
-
 /* The places of a batch are sorted. Returns the index at which this one belongs; -1: it is there. */
 static int
 find_gap(const GArray *places, ArchivePlace place)
@@ -434,8 +414,6 @@ add_part(Restore *restore, Batch *batch, const BackupEntry *part, const GArray *
 
 	if (places->len == 0)
 		return add_entry(restore, batch, part, error);
-	if (!g_hash_table_contains(restore->sharing, batch->node))
-		return add_expanded(restore, batch, part, places, error);
 	for (unsigned i = 0; i < places->len; i++) {
 		ArchivePlace place = g_array_index(places, ArchivePlace, i);
 
@@ -621,7 +599,6 @@ restore_file(Restore *restore, const BackupOptions *options)
 	g_array_set_clear_func(restore->homes, clear_batch);
 	restore->existing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	restore->skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-	restore->sharing = g_hash_table_new(NULL, NULL);
 	signal(SIGPIPE, SIG_IGN); /* there is an error for that */
 
 	bool is_loaded = load(restore, options->socket, &error);
@@ -642,7 +619,6 @@ restore_file(Restore *restore, const BackupOptions *options)
 	g_array_unref(restore->homes);
 	g_hash_table_unref(restore->existing);
 	g_hash_table_unref(restore->skipped);
-	g_hash_table_unref(restore->sharing);
 	return is_whole ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

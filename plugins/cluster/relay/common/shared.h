@@ -47,14 +47,8 @@ typedef struct Takeover   Takeover;
 typedef struct Tombstones Tombstones;
 typedef struct Udp        Udp;
 
-/*
- * The capabilities that every vibemqd node has (PROTOCOL.md, 7.2), and those that every node with a map
- * adds. This version tests none of them, but nodes of 0.9.1 do.
- */
-#define CLUSTER_CAPS                                                                            \
-	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room events spread slices asks bounds"
-#define CLUSTER_MAP_CAPS "forwards heartbeat loans"
+/* The version with which the capabilities begin. A VibeMQ node sends none (PROTOCOL.md, 7.2). */
+#define CLUSTER_CAPS "1"
 
 /* With a journal: this node and the sessions of its clients survive a restart. */
 #define CLUSTER_CAP_JOURNAL "journal"

@@ -769,7 +769,6 @@ peer_get_spool(const Peer *peer)
 typedef struct {
 	uint64_t sent_process, received_process, received_number, has_journal, first_number,
 		journal;
-	uint64_t reads_queues; /* always 1: without it, 0.9.1 keeps no spool on disk */
 } Note;
 
 void
@@ -780,8 +779,7 @@ outbox_write_note(const Outbox *outbox, bool is_optional)
 	             .received_number = GUINT64_TO_LE(outbox->received->number),
 	             .has_journal = GUINT64_TO_LE(outbox->peer->rules->survives),
 	             .first_number = GUINT64_TO_LE(outbox->first_number),
-	             .journal = GUINT64_TO_LE(outbox->peer->entry.journal),
-	             .reads_queues = GUINT64_TO_LE(1)};
+	             .journal = GUINT64_TO_LE(outbox->peer->entry.journal)};
 
 	if (outbox->is_kept)
 		vmq_sink_note(outbox->sink, (VmqBytes){(const uint8_t *) &note, sizeof(note)},
