@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include <json-glib/json-glib.h>
+#include <internal/json_line.h>
 #include <vibemq/control.h>
 
 typedef struct Survey Survey;
@@ -35,7 +35,3 @@ GPtrArray *survey_get_lines(const Survey *survey);
  */
 void survey_set_callbacks(Survey *survey, void (*on_line)(JsonObject *line, void *data),
                           void (*on_end)(void *data), void *data);
-
-/* These functions return the member `key` of a line, or "" and 0 if the line lacks it. */
-const char *survey_get_text(JsonObject *line, const char *key);
-int64_t     survey_get_number(JsonObject *line, const char *key);

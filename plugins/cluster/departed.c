@@ -23,7 +23,7 @@ static struct {
 static void
 on_line(JsonObject *line, G_GNUC_UNUSED void *unused)
 {
-	const char *name = survey_get_text(line, "member");
+	const char *name = line_text(line, "member");
 
 	if (known.version == 0 && *name != '\0')
 		g_hash_table_add(known.names, g_strdup(name));

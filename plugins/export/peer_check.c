@@ -21,17 +21,16 @@ static void
 on_line(JsonObject *line, void *data)
 {
 	PeerCheck  *check = data;
-	const char *node = survey_get_text(line, "node"), *type = survey_get_text(line, "type");
+	const char *node = line_text(line, "node"), *type = line_text(line, "type");
 	GHashTable *exports = g_hash_table_lookup(check->nodes, node);
 
-	if (g_str_equal(type, "status") && g_str_equal(survey_get_text(line, "code"), "ready"))
+	if (g_str_equal(type, "status") && line_has(line, "code", "ready"))
 		g_hash_table_insert(check->nodes, g_strdup(node),
 		                    g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL));
-	else if (g_str_equal(type, "error") &&
-	         !g_str_equal(survey_get_text(line, "code"), "unknown_command"))
+	else if (g_str_equal(type, "error") && !line_has(line, "code", "unknown_command"))
 		g_hash_table_remove(check->nodes, node);
 	else if (exports != NULL && json_object_has_member(line, "kind"))
-		g_hash_table_add(exports, g_strdup(survey_get_text(line, "export")));
+		g_hash_table_add(exports, g_strdup(line_text(line, "export")));
 }
 
 static void

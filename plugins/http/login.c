@@ -7,6 +7,7 @@
 #include "strict.h"
 
 #include <gio/gio.h>
+#include <internal/json_line.h>
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
@@ -483,7 +484,7 @@ on_password_set(G_GNUC_UNUSED VmqAsk *ask, VmqBytes lines, bool is_last, void *d
 		g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(*at), NULL);
 		JsonObject *line = json_node_get_object(node);
 		const char *type = json_object_get_string_member(line, "type");
-		const char *value = json_object_get_string_member_with_default(line, type, "");
+		const char *value = line_text(line, type);
 
 		if (g_str_equal(type, "warning")) {
 			strict_quote(g_string_append(warnings, warnings->len > 0 ? "," : ""),

@@ -4,6 +4,8 @@
 
 #include "strict.h"
 
+#include <internal/json_line.h>
+
 struct Merge {
 	GTree   *items; /* key -> its lines, with commas between them; at most `count` keys */
 	unsigned count;
@@ -67,16 +69,16 @@ merge_take(Merge *merge, VmqBytes line)
 		return false;
 
 	JsonObject *item = json_node_get_object(node);
-	const char *key = json_object_get_string_member_with_default(item, "key", NULL);
+	const char *key = line_optional(item, "key");
 
 	if (key != NULL) {
 		add_item(merge, key, line);
 		return true;
 	}
-	if (g_strcmp0(json_object_get_string_member_with_default(item, "type", NULL), "page") != 0)
+	if (!line_is(item, "page"))
 		return false;
-	merge->total += (uint64_t) json_object_get_int_member_with_default(item, "total", 0);
-	merge->has_more |= json_object_get_int_member_with_default(item, "more", 0) > 0;
+	merge->total += (uint64_t) line_number(item, "total");
+	merge->has_more |= line_number(item, "more") > 0;
 	return true;
 }
 

@@ -19,7 +19,7 @@ on_line(JsonObject *line, void *data)
 {
 	QueueStats *stats = data;
 
-	if (!g_str_equal(survey_get_text(line, "mount_point"), INSIDE))
+	if (!line_has(line, "mount_point", INSIDE))
 		return;
 
 	QueueFigures figures = {

@@ -31,10 +31,9 @@ static void
 on_line(JsonObject *line, void *data)
 {
 	Startup    *startup = data;
-	const char *name =
-		json_object_get_string_member_with_default(line, startup->kind->noun, NULL);
+	const char *name = line_optional(line, startup->kind->noun);
 
-	if (name != NULL && json_object_get_boolean_member_with_default(line, "queueing", false))
+	if (name != NULL && line_switch(line, "queueing"))
 		g_hash_table_add(startup->queueing, g_strdup(name));
 	else if (json_object_has_member(line, "queueing"))
 		startup->claimed_ms = vmq_now_ms();

@@ -178,17 +178,11 @@ call_begin(Call *call, const char *command)
 	call_add(call, "command", command);
 }
 
-static bool
-has(JsonObject *line, const char *member, const char *value)
-{
-	return g_str_equal(survey_get_text(line, member), value);
-}
-
 static void
 on_command_line(JsonObject *line, void *data)
 {
 	Call        *call = data;
-	JsonObject **kept = has(line, "type", "error") ? &call->error : &call->first_line;
+	JsonObject **kept = line_is(line, "error") ? &call->error : &call->first_line;
 
 	if (*kept == NULL)
 		*kept = json_object_ref(line);
@@ -208,19 +202,19 @@ on_command_end(void *data)
 		return;
 	}
 
-	const char      *why = survey_get_text(error, "error");
+	const char      *why = line_text(error, "error");
 	g_autofree char *at_node = g_strdup_printf("%s: %s", call_get_node(error), why);
 
 	if (json_object_has_member(error, "outcome") ||
-	    has(error, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE))
+	    line_has(error, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE))
 		call_refuse(call, FAIL_UNAVAILABLE, at_node);
-	else if (has(error, VMQ_ERROR_CODE, "unknown_command"))
+	else if (line_has(error, VMQ_ERROR_CODE, "unknown_command"))
 		call_refuse(call, FAIL_BAD_REQUEST, "users and rules need the auth plugin");
-	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND))
+	else if (line_has(error, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND))
 		call_refuse(call, FAIL_NOT_FOUND, why);
-	else if (has(error, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT))
+	else if (line_has(error, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT))
 		call_refuse(call, FAIL_EXISTS, why);
-	else if (has(error, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN))
+	else if (line_has(error, VMQ_ERROR_CODE, EMQX_ERROR_FORBIDDEN))
 		call_refuse(call, FAIL_FORBIDDEN, why);
 	else
 		call_refuse(call, FAIL_BAD_REQUEST, why);

@@ -27,17 +27,11 @@ free_matches(void *data)
 	g_free(matches);
 }
 
-static const char *
-get_optional(JsonObject *line, const char *member)
-{
-	return json_object_get_string_member_with_default(line, member, NULL);
-}
-
 /* Returns the client's IP address, to be freed; NULL: it is offline, or at a Unix socket. */
 static char *
 read_ip(JsonObject *line)
 {
-	const char *address = survey_get_text(line, "address"), *colon = strrchr(address, ':');
+	const char *address = line_text(line, "address"), *colon = strrchr(address, ':');
 
 	if (colon == NULL)
 		return NULL;
@@ -64,19 +58,18 @@ print_client(JsonObject *line, const char *ip, bool is_connected)
 {
 	GString *out = g_string_new("{");
 	g_autoptr(GDateTime) time = g_date_time_new_from_unix_utc(
-		g_get_real_time() / G_USEC_PER_SEC - survey_get_number(line, "connected_for_s"));
+		g_get_real_time() / G_USEC_PER_SEC - line_number(line, "connected_for_s"));
 	g_autofree char *since =
 		is_connected && time != NULL ? g_date_time_format(time, "%FT%T.000+00:00") : NULL;
 
-	put_text(out, "clientid", survey_get_text(line, "client"));
+	put_text(out, "clientid", line_text(line, "client"));
 	/* A quote sorts before null, so a connection comes before a leftover session of its client. */
 	put_text(out, "connected_at", since);
-	put_text(out, "username", get_optional(line, "user"));
+	put_text(out, "username", line_optional(line, "user"));
 	put_text(out, "node", call_get_node(line));
 	put_text(out, "ip_address", ip);
 	g_string_append_printf(out, ",\"port\":%s,\"connected\":%s}",
-	                       ip != NULL ? strrchr(survey_get_text(line, "address"), ':') + 1
-	                                  : "null",
+	                       ip != NULL ? strrchr(line_text(line, "address"), ':') + 1 : "null",
 	                       is_connected ? "true" : "false");
 	return g_string_free(out, FALSE);
 }
@@ -97,19 +90,19 @@ compare_items(const void *a, const void *b, G_GNUC_UNUSED void *unused)
 static void
 on_client(Call *call, JsonObject *line)
 {
-	Matches     *matches = call->state;
-	const Query *query = &call->query;
-	const char  *mount = survey_get_text(line, "mount_point");
-	bool is_connected = json_object_get_boolean_member_with_default(line, "connected", false);
+	Matches         *matches = call->state;
+	const Query     *query = &call->query;
+	const char      *mount = line_text(line, "mount_point");
+	bool             is_connected = line_switch(line, "connected");
 	g_autofree char *ip = read_ip(line);
 
-	if (g_str_equal(survey_get_text(line, "type"), "page"))
-		matches->count += (guint64) survey_get_number(line, "more");
+	if (line_is(line, "page"))
+		matches->count += (guint64) line_number(line, "more");
 	/* Only the sessions of exports, bridges, groups and dead letters have such a mount point. */
-	if (*mount == '$' || !g_str_equal(survey_get_text(line, "type"), "client"))
+	if (*mount == '$' || !line_is(line, "client"))
 		return;
-	if (!is_among(query->client_ids, get_optional(line, "client")) ||
-	    !is_among(query->usernames, get_optional(line, "user")) ||
+	if (!is_among(query->client_ids, line_optional(line, "client")) ||
+	    !is_among(query->usernames, line_optional(line, "user")) ||
 	    query->conn_state == (is_connected ? CONN_DISCONNECTED : CONN_CONNECTED) ||
 	    (query->ip_address != NULL && g_strcmp0(query->ip_address, ip) != 0))
 		return;
@@ -127,7 +120,7 @@ on_client(Call *call, JsonObject *line)
 static void
 on_status(Call *call)
 {
-	if (g_str_equal(survey_get_text(call->first_line, "health"), "not serving"))
+	if (line_has(call->first_line, "health", "not serving"))
 		call_fail(call, FAIL_UNAVAILABLE, "this node does not serve: try another one");
 	else
 		((Matches *) call->state)->on_done(call);

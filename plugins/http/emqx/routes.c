@@ -59,8 +59,8 @@ post_login(Call *call)
 	if (body == NULL)
 		return;
 
-	const Holder *holder = find_named(call->access, survey_get_text(body, "username"),
-	                                  survey_get_text(body, "password"));
+	const Holder *holder =
+		find_named(call->access, line_text(body, "username"), line_text(body, "password"));
 	g_autoptr(GString) json = g_string_new("{\"token\":");
 
 	if (holder == NULL) {
@@ -77,8 +77,8 @@ post_login(Call *call)
 static void
 on_status(Call *call)
 {
-	bool is_serving = g_str_equal(survey_get_text(call->first_line, "state"), "ready") &&
-	                  !g_str_equal(survey_get_text(call->first_line, "health"), "not serving");
+	bool is_serving = line_has(call->first_line, "state", "ready") &&
+	                  !line_has(call->first_line, "health", "not serving");
 	const char *node = call_get_node(call->first_line);
 	g_autoptr(GString) body = g_string_new("{\"node_name\":");
 

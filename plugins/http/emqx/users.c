@@ -32,7 +32,7 @@ static bool
 is_superuser(const Call *call, JsonObject *user)
 {
 	g_auto(GStrv) needed = g_strsplit(call->settings->superuser_roles, ",", -1);
-	g_auto(GStrv) roles = g_strsplit(survey_get_text(user, "roles"), ",", -1);
+	g_auto(GStrv) roles = g_strsplit(line_text(user, "roles"), ",", -1);
 
 	for (char **role = needed; *role != NULL; role++)
 		if (!g_strv_contains((const char *const *) roles, *role))
@@ -45,12 +45,12 @@ on_user(Call *call, JsonObject *line)
 {
 	UserPage *page = call->state;
 
-	if (g_str_equal(survey_get_text(line, "type"), "page"))
-		page->count = (guint64) survey_get_number(line, "total");
-	if (!g_str_equal(survey_get_text(line, "type"), "user"))
+	if (line_is(line, "page"))
+		page->count = (guint64) line_number(line, "total");
+	if (!line_is(line, "user"))
 		return;
 	g_string_append_printf(page->json, "%s{\"user_id\":", page->json->len > 0 ? "," : "");
-	strict_quote(page->json, survey_get_text(line, "user"));
+	strict_quote(page->json, line_text(line, "user"));
 	g_string_append_printf(page->json, ",\"is_superuser\":%s}",
 	                       is_superuser(call, line) ? "true" : "false");
 }
@@ -119,7 +119,7 @@ static void
 store_user(Call *call, JsonObject *body)
 {
 	const char *roles = call->settings->superuser_roles;
-	bool promotes = json_object_get_boolean_member_with_default(body, "is_superuser", false);
+	bool        promotes = line_switch(body, "is_superuser");
 
 	if (promotes && *roles == '\0') {
 		call_fail(call, FAIL_BAD_REQUEST,
@@ -167,10 +167,9 @@ users_delete(Call *call)
 static void
 on_role(Call *call, JsonObject *line)
 {
-	if (g_str_equal(survey_get_text(line, "type"), "role"))
-		call->state = rules_describe(call->name, survey_get_text(line, "publish"),
-		                             survey_get_text(line, "subscribe"),
-		                             survey_get_text(line, "deny"));
+	if (line_is(line, "role"))
+		call->state = rules_describe(call->name, line_text(line, "publish"),
+		                             line_text(line, "subscribe"), line_text(line, "deny"));
 }
 
 static void

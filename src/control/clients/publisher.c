@@ -187,18 +187,6 @@ struct PublisherAsk {
 	Publisher publisher;
 };
 
-static const char *
-get_text(JsonObject *line, const char *key)
-{
-	return json_object_get_string_member_with_default(line, key, NULL);
-}
-
-static bool
-get_switch(JsonObject *line, const char *key)
-{
-	return json_object_get_boolean_member_with_default(line, key, FALSE);
-}
-
 /* Of several sessions, one with a connection counts. */
 static void
 take_publisher(Publisher *publisher, PublisherState state, JsonObject *line)
@@ -208,19 +196,19 @@ take_publisher(Publisher *publisher, PublisherState state, JsonObject *line)
 	g_clear_pointer(&publisher->line, json_object_unref);
 	publisher->line = json_object_ref(line);
 	publisher->state = state;
-	publisher->node = get_text(line, "node");
-	publisher->mount = get_text(line, "mount_point");
-	publisher->user = get_text(line, "session_user");
-	publisher->hold = get_text(line, "hold_text");
-	publisher->prediction = (Prediction){.refusal = get_text(line, "why"),
-	                                     .restriction = get_text(line, "restriction"),
-	                                     .login_refusal = get_text(line, "login_refused"),
-	                                     .unchecked = get_text(line, "unchecked"),
-	                                     .refused_qos = get_text(line, "refused_qos"),
-	                                     .unasked_qos = get_text(line, "unasked_qos"),
-	                                     .needs_service = get_switch(line, "service_decides"),
-	                                     .may_be_mounted = get_switch(line, "may_be_mounted"),
-	                                     .may_be_banned = get_switch(line, "may_be_banned")};
+	publisher->node = line_optional(line, "node");
+	publisher->mount = line_optional(line, "mount_point");
+	publisher->user = line_optional(line, "session_user");
+	publisher->hold = line_optional(line, "hold_text");
+	publisher->prediction = (Prediction){.refusal = line_optional(line, "why"),
+	                                     .restriction = line_optional(line, "restriction"),
+	                                     .login_refusal = line_optional(line, "login_refused"),
+	                                     .unchecked = line_optional(line, "unchecked"),
+	                                     .refused_qos = line_optional(line, "refused_qos"),
+	                                     .unasked_qos = line_optional(line, "unasked_qos"),
+	                                     .needs_service = line_switch(line, "service_decides"),
+	                                     .may_be_mounted = line_switch(line, "may_be_mounted"),
+	                                     .may_be_banned = line_switch(line, "may_be_banned")};
 	g_hash_table_remove_all(publisher->groups);
 }
 
@@ -230,8 +218,7 @@ on_line_of_names(JsonObject *line, void *data)
 {
 	Publisher *publisher = data;
 
-	if (g_strcmp0(get_text(line, "type"), "publisher") != 0 ||
-	    strchr(survey_get_text(line, "node"), '~') != NULL)
+	if (!line_is(line, "publisher") || strchr(line_text(line, "node"), '~') != NULL)
 		return;
 	json_object_remove_member(line, "node");
 	take_publisher(publisher, PUBLISHER_NAMED, line);
@@ -240,22 +227,23 @@ on_line_of_names(JsonObject *line, void *data)
 			(Prediction){.unchecked = "which node it uses, as their listeners, users, "
 		                                  "rights or limits differ",
 		                     .may_be_mounted = publisher->prediction.may_be_mounted ||
-		                                       get_switch(line, "may_be_mounted")};
+		                                       line_switch(line, "may_be_mounted")};
 }
 
 static void
 on_line(JsonObject *line, void *data)
 {
 	Publisher  *publisher = data;
-	const char *name = get_text(line, "node"), *error = get_text(line, "error");
+	const char *name = line_optional(line, "node"), *error = line_optional(line, "error");
 
-	if (g_strcmp0(get_text(line, "type"), "publisher") == 0) {
+	if (line_is(line, "publisher")) {
 		publisher->n_found++;
 		take_publisher(publisher,
-		               get_switch(line, "connected") ? PUBLISHER_CONNECTED : PUBLISHER_AWAY,
+		               line_switch(line, "connected") ? PUBLISHER_CONNECTED
+		                                              : PUBLISHER_AWAY,
 		               line);
-	} else if (get_text(line, "group") != NULL && g_strcmp0(name, publisher->node) == 0) {
-		g_hash_table_add(publisher->groups, g_strdup(get_text(line, "group")));
+	} else if (line_optional(line, "group") != NULL && g_strcmp0(name, publisher->node) == 0) {
+		g_hash_table_add(publisher->groups, g_strdup(line_optional(line, "group")));
 	} else if (error != NULL && publisher->trouble == NULL) {
 		publisher->trouble = g_strdup_printf("%s: %s", name != NULL ? name : "-", error);
 	}

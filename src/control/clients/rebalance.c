@@ -113,8 +113,8 @@ put_progress(Rebalance *rebalance, const GPtrArray *loads, BalanceState state, V
 
 	for (unsigned i = 0; i < loads->len; i++)
 		g_string_append_printf(spread, "%s%s %" G_GINT64_FORMAT, i > 0 ? ", " : "",
-		                       survey_get_text(loads->pdata[i], "node"),
-		                       survey_get_number(loads->pdata[i], "clients"));
+		                       line_text(loads->pdata[i], "node"),
+		                       line_number(loads->pdata[i], "clients"));
 	vmq_answer_line(answer, "rebalance");
 	vmq_answer_number(answer, "at_ms", clock_wall_ms());
 	vmq_answer_text(answer, "spread", spread->str);
@@ -142,7 +142,7 @@ take_loads(Rebalance *rebalance, const GPtrArray *loads, VmqAnswer *answer)
 	g_autofree int64_t *clients = g_new(int64_t, loads->len);
 
 	for (unsigned i = 0; i < loads->len; i++)
-		clients[i] = survey_get_number(loads->pdata[i], "clients");
+		clients[i] = line_number(loads->pdata[i], "clients");
 	if (rebalance->n_nodes == 0)
 		balance_begin(&rebalance->balance, clients, loads->len, vmq_now_ms());
 	rebalance->n_nodes = loads->len;
@@ -163,8 +163,8 @@ take_loads(Rebalance *rebalance, const GPtrArray *loads, VmqAnswer *answer)
 	if (step.n > 0)
 		set_phase(rebalance, SHEDDING,
 		          survey_new(VMQ_ASK_INTERNAL | VMQ_ASK_MAY_CHANGE, "rebalance-shed",
-		                     "node", survey_get_text(loads->pdata[step.node], "node"),
-		                     "count", count, "turn", turn, NULL));
+		                     "node", line_text(loads->pdata[step.node], "node"), "count",
+		                     count, "turn", turn, NULL));
 	return step.state != BALANCE_GOES_ON;
 }
 
@@ -172,8 +172,8 @@ take_loads(Rebalance *rebalance, const GPtrArray *loads, VmqAnswer *answer)
 static bool
 take_error(Rebalance *rebalance, JsonObject *line, VmqAnswer *answer)
 {
-	g_autofree char *text = g_strjoin(": ", survey_get_text(line, "node"),
-	                                  survey_get_text(line, "error"), NULL);
+	g_autofree char *text =
+		g_strjoin(": ", line_text(line, "node"), line_text(line, "error"), NULL);
 
 	if (vmq_now_ms() - rebalance->balance.helped_ms >= rebalance->balance.patience_ms) {
 		vmq_answer_error(answer, "stopped after %" G_GINT64_FORMAT " disconnections: %s",
@@ -191,8 +191,8 @@ take_error(Rebalance *rebalance, JsonObject *line, VmqAnswer *answer)
 static int
 by_node(gconstpointer a, gconstpointer b)
 {
-	return strcmp(survey_get_text(*(JsonObject *const *) a, "node"),
-	              survey_get_text(*(JsonObject *const *) b, "node"));
+	return strcmp(line_text(*(JsonObject *const *) a, "node"),
+	              line_text(*(JsonObject *const *) b, "node"));
 }
 
 /* Returns whether the command has ended. */
@@ -205,7 +205,7 @@ take_survey(Rebalance *rebalance, VmqAnswer *answer)
 	set_phase(rebalance, PAUSING, NULL);
 	g_ptr_array_sort(lines, by_node);
 	for (unsigned i = 0; i < lines->len; i++) {
-		int64_t n = has_shed ? survey_get_number(lines->pdata[i], "clients") : 0;
+		int64_t n = has_shed ? line_number(lines->pdata[i], "clients") : 0;
 
 		if (json_object_has_member(lines->pdata[i], "error"))
 			return take_error(rebalance, lines->pdata[i], answer);

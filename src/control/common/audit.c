@@ -6,6 +6,7 @@
 #include "run/worker.h"
 
 #include <internal/control.h>
+#include <internal/json_line.h>
 #include <internal/json_tree.h>
 #include <internal/timeline.h>
 #include <vibemq/log.h>
@@ -280,14 +281,14 @@ describe_error(VmqBytes line)
 		return error;
 
 	JsonObject *object = json_node_get_object(json);
-	const char *node = json_object_get_string_member_with_default(object, "node", NULL);
+	const char *node = line_optional(object, "node");
 
 	if (node != NULL) {
 		g_string_append(error, " at");
 		add_text(error, node);
 	}
 	g_string_append_c(error, ':');
-	add_text(error, json_object_get_string_member_with_default(object, "error", ""));
+	add_text(error, line_text(object, "error"));
 	return error;
 }
 

@@ -8,6 +8,7 @@
 #include "core/common/core.h"
 #include "journal/journal.h"
 
+#include <internal/json_line.h>
 #include <internal/json_tree.h>
 #include <internal/operators.h>
 #include <vibemq/log.h>
@@ -130,22 +131,15 @@ report(Primary *primary, PrimaryEvent event)
 	primary->on_event(primary->data, event, vmq_bytes(primary->lines->str));
 }
 
-static bool
-has(JsonObject *line, const char *member, const char *value)
-{
-	return g_strcmp0(json_object_get_string_member_with_default(line, member, NULL), value) ==
-	       0;
-}
-
 static void
 on_ticket(Primary *primary, JsonObject *line)
 {
-	if (has(line, "type", "ticket")) {
+	if (line_is(line, "ticket")) {
 		primary->step = STEP_HAS_TICKET;
-		primary->ticket = json_object_get_int_member_with_default(line, "until_ms", 0);
+		primary->ticket = line_number(line, "until_ms");
 		primary->expired_ms = clock_monotonic_ms() + TICKET_MS;
 		report(primary, PRIMARY_FOUND);
-	} else if (!has(line, "outcome", "unchanged") || !ask_next_for_ticket(primary)) {
+	} else if (!line_has(line, "outcome", "unchanged") || !ask_next_for_ticket(primary)) {
 		report(primary, PRIMARY_NONE);
 	}
 }
@@ -155,7 +149,8 @@ on_answer(Primary *primary, JsonObject *line)
 {
 	if (json_object_has_member(line, VMQ_ERROR_UNANSWERED))
 		primary->step = STEP_AWAITS_EXPIRY;
-	else if (has(line, "outcome", "unchanged") || has(line, VMQ_ERROR_CODE, "unknown_command"))
+	else if (line_has(line, "outcome", "unchanged") ||
+	         line_has(line, VMQ_ERROR_CODE, "unknown_command"))
 		report(primary, PRIMARY_NONE);
 	else
 		report(primary, PRIMARY_ANSWERED);

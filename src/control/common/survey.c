@@ -93,17 +93,3 @@ survey_get_lines(const Survey *survey)
 {
 	return survey->ask == NULL ? survey->lines : NULL;
 }
-
-const char *
-survey_get_text(JsonObject *line, const char *key)
-{
-	const char *text = json_object_get_string_member_with_default(line, key, NULL);
-
-	return text != NULL ? text : "";
-}
-
-int64_t
-survey_get_number(JsonObject *line, const char *key)
-{
-	return json_object_get_int_member_with_default(line, key, 0);
-}

@@ -68,7 +68,7 @@ put_folders(VmqAnswer *answer)
 
 		vmq_answer_line(answer, "aside");
 		vmq_answer_text(answer, "folder", at->data);
-		vmq_answer_number(answer, "size_bytes", survey_get_number(aside.folders, at->data));
+		vmq_answer_number(answer, "size_bytes", line_number(aside.folders, at->data));
 		/* Segments belong to the copies beside them. Without one, their origin is unknown. */
 		if (sscanf(strrchr(at->data, '/'), "/aside-%*[^-]-%16s", journal) == 1)
 			is_harmless &= damage_is_harmless(journal);
@@ -105,9 +105,9 @@ aside_warn(VmqAnswer *answer, const GPtrArray *lines, bool is_deletable)
 	for (unsigned i = 0; i < lines->len; i++)
 		is_deletable &= json_object_has_member(lines->pdata[i], "folder");
 	for (unsigned i = 0; i < lines->len; i++) {
-		const char      *node = survey_get_text(lines->pdata[i], "node");
-		const char      *folder = survey_get_text(lines->pdata[i], "folder");
-		int64_t          n_bytes = survey_get_number(lines->pdata[i], "size_bytes");
+		const char      *node = line_text(lines->pdata[i], "node");
+		const char      *folder = line_text(lines->pdata[i], "folder");
+		int64_t          n_bytes = line_number(lines->pdata[i], "size_bytes");
 		g_autofree char *size = g_format_size((guint64) n_bytes);
 
 		if (*folder == '\0')

@@ -65,7 +65,7 @@ new_table(void)
 static void
 insert(GTree *table, JsonObject *digest)
 {
-	g_tree_insert(table, g_strdup(survey_get_text(digest, "setting")), json_object_ref(digest));
+	g_tree_insert(table, g_strdup(line_text(digest, "setting")), json_object_ref(digest));
 }
 
 /* Returns NULL if the table lacks the setting. */
@@ -74,7 +74,7 @@ get_value(GTree *table, const char *setting)
 {
 	JsonObject *digest = g_tree_lookup(table, setting);
 
-	return digest != NULL ? survey_get_text(digest, "value") : NULL;
+	return digest != NULL ? line_text(digest, "value") : NULL;
 }
 
 /* ---- the digests of this node ---- */
@@ -147,7 +147,7 @@ vmq_digests_remove(const VmqDigestKind *kind)
 
 	drift.own = new_table();
 	FOR_EACH_ENTRY (at, old)
-		if (!g_str_equal(survey_get_text(g_tree_node_value(at), "kind"), kind->key))
+		if (!g_str_equal(line_text(g_tree_node_value(at), "kind"), kind->key))
 			insert(drift.own, g_tree_node_value(at));
 }
 
@@ -191,8 +191,8 @@ run_here(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		vmq_answer_line(answer, "digest");
 		for (size_t i = 0; i < G_N_ELEMENTS(texts); i++)
 			vmq_answer_text(answer, texts[i],
-			                survey_get_text(g_tree_node_value(at), texts[i]));
-		vmq_answer_number(answer, "rule", survey_get_number(g_tree_node_value(at), "rule"));
+			                line_text(g_tree_node_value(at), texts[i]));
+		vmq_answer_number(answer, "rule", line_number(g_tree_node_value(at), "rule"));
 	}
 	return VMQ_ANSWER_DONE;
 }
@@ -211,10 +211,9 @@ describe_values(GTree *nodes, JsonObject *digest)
 	const char *variant = "one variant";
 
 	FOR_EACH_ENTRY (at, nodes) {
-		const char *value =
-			get_value(g_tree_node_value(at), survey_get_text(digest, "setting"));
+		const char *value = get_value(g_tree_node_value(at), line_text(digest, "setting"));
 
-		if (value == NULL && survey_get_number(digest, "rule") == VMQ_DIGEST_OPTIONAL)
+		if (value == NULL && line_number(digest, "rule") == VMQ_DIGEST_OPTIONAL)
 			continue;
 		value = value != NULL ? value : "missing";
 
@@ -238,7 +237,7 @@ describe_values(GTree *nodes, JsonObject *digest)
 static void
 compare_setting(GTree *nodes, JsonObject *digest, int64_t now_ms)
 {
-	const char      *setting = survey_get_text(digest, "setting");
+	const char      *setting = line_text(digest, "setting");
 	g_autofree char *values = describe_values(nodes, digest);
 	Difference      *difference = g_tree_lookup(drift.differences, setting);
 
@@ -250,15 +249,15 @@ compare_setting(GTree *nodes, JsonObject *digest, int64_t now_ms)
 		g_tree_insert(drift.differences, g_strdup(setting), difference);
 	}
 	difference->last_ms = now_ms;
-	difference->is_essential = survey_get_number(digest, "rule") == VMQ_DIGEST_ESSENTIAL;
+	difference->is_essential = line_number(digest, "rule") == VMQ_DIGEST_ESSENTIAL;
 	if (now_ms - difference->first_ms < GRACE_MS)
 		return;
 
 	g_autofree char *before = difference->reason;
 
-	difference->reason = g_strdup_printf("the nodes differ in %s (%s), so %s",
-	                                     survey_get_text(digest, "title"), values,
-	                                     survey_get_text(digest, "consequence"));
+	difference->reason =
+		g_strdup_printf("the nodes differ in %s (%s), so %s", line_text(digest, "title"),
+	                        values, line_text(digest, "consequence"));
 	if (g_strcmp0(before, difference->reason) != 0)
 		vmq_warn("broker", "%s: " REMEDY, difference->reason);
 }
@@ -299,8 +298,7 @@ on_answers(G_GNUC_UNUSED void *unused)
 
 	for (unsigned i = 0; i < lines->len; i++) {
 		JsonObject *line = lines->pdata[i];
-		const char *node = survey_get_text(line, "node"),
-			   *type = survey_get_text(line, "type");
+		const char *node = line_text(line, "node"), *type = line_text(line, "type");
 
 		if (g_str_equal(type, "same")) {
 			g_tree_insert(nodes, g_strdup(node), g_tree_ref(drift.polled));
@@ -312,8 +310,7 @@ on_answers(G_GNUC_UNUSED void *unused)
 			insert(g_tree_lookup(nodes, node), line);
 			insert(all, line);
 		} else {
-			has_failed |=
-				!g_str_equal(survey_get_text(line, "code"), "unknown_command");
+			has_failed |= !line_has(line, "code", "unknown_command");
 		}
 	}
 	FOR_EACH_ENTRY (at, drift.polled)

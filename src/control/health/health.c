@@ -606,15 +606,15 @@ health_put_down(const VmqRequest *request, VmqAnswer *answer)
 static void
 take_other_verdict(VmqHealth *health, JsonObject *line)
 {
-	const char *node = survey_get_text(line, "node"), *reason = survey_get_text(line, "reason");
+	const char *node = line_text(line, "node"), *reason = line_text(line, "reason");
 
 	if (*reason == '\0' || g_str_equal(node, core.node_id))
 		return;
 	for (unsigned i = 0; i < health->problems->len; i++)
 		if (g_str_equal(g_array_index(health->problems, Problem, i).reason, reason))
 			return;
-	vmq_health_report(health, VMQ_DEGRADED, survey_get_text(line, "cause"),
-	                  survey_get_text(line, "remedy"), "%s reports: %s", node, reason);
+	vmq_health_report(health, VMQ_DEGRADED, line_text(line, "cause"), line_text(line, "remedy"),
+	                  "%s reports: %s", node, reason);
 }
 
 static gboolean
@@ -623,14 +623,13 @@ is_same_warning(gconstpointer a, gconstpointer b)
 	const char *key =
 		json_object_has_member((JsonObject *) a, "setting") ? "setting" : "warning";
 
-	return g_str_equal(survey_get_text((JsonObject *) a, key),
-	                   survey_get_text((JsonObject *) b, key));
+	return g_str_equal(line_text((JsonObject *) a, key), line_text((JsonObject *) b, key));
 }
 
 static void
 take_other_line(VmqHealth *health, JsonObject *line)
 {
-	const char *type = survey_get_text(line, "type");
+	const char *type = line_text(line, "type");
 
 	if (g_str_equal(type, "problem"))
 		take_other_verdict(health, line);
@@ -644,7 +643,7 @@ warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 {
 	if (json_object_has_member(line, "error"))
 		answer_warn(answer, "%s has not reported its health status: %s",
-		            survey_get_text(line, "node"), survey_get_text(line, "error"));
+		            line_text(line, "node"), line_text(line, "error"));
 }
 
 static void
@@ -657,12 +656,12 @@ put_problems(VmqAnswer *answer, const VmqHealth *health)
 	for (unsigned i = 0; i < health->warnings->len; i++) {
 		JsonObject *warning = health->warnings->pdata[i];
 
-		answer_warn(answer, "%s", survey_get_text(warning, "warning"));
-		vmq_answer_text(answer, "code", survey_get_text(warning, "code"));
+		answer_warn(answer, "%s", line_text(warning, "warning"));
+		vmq_answer_text(answer, "code", line_text(warning, "code"));
 		if (!json_object_has_member(warning, "setting"))
 			continue;
-		vmq_answer_text(answer, "setting", survey_get_text(warning, "setting"));
-		vmq_answer_number(answer, "lasted_s", survey_get_number(warning, "lasted_s"));
+		vmq_answer_text(answer, "setting", line_text(warning, "setting"));
+		vmq_answer_number(answer, "lasted_s", line_number(warning, "lasted_s"));
 	}
 }
 
@@ -742,7 +741,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 	/* The worst problem of each node comes before the further ones. */
 	for (unsigned i = 0; i < lines->len; i++)
-		if (g_str_equal(survey_get_text(lines->pdata[i], "type"), "health"))
+		if (line_is(lines->pdata[i], "health"))
 			take_other_verdict(&health, lines->pdata[i]);
 	for (unsigned i = 0; i < lines->len; i++)
 		take_other_line(&health, lines->pdata[i]);

@@ -183,11 +183,11 @@ on_sample_of_node(JsonObject *line, void *data)
 {
 	Sample *sample = data;
 
-	if (!g_str_equal(survey_get_text(line, "type"), "sample"))
+	if (!line_is(line, "sample"))
 		return;
 	sample->n_nodes++;
 	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++) {
-		int64_t value = CLAMP(survey_get_number(line, values[i].member), 0, INT32_MAX);
+		int64_t value = CLAMP(line_number(line, values[i].member), 0, INT32_MAX);
 
 		sample->of_cluster[i] += value;
 		if (values[i].figure == FIGURE_CLIENT_MS)

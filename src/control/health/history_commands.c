@@ -69,13 +69,13 @@ read_duration(const VmqRequest *request, const char *name, int64_t *ms, VmqAnswe
 static char *
 keep_text(const Query *query, JsonObject *line, const char *key)
 {
-	return g_string_chunk_insert_const(query->texts, survey_get_text(line, key));
+	return g_string_chunk_insert_const(query->texts, line_text(line, key));
 }
 
 static int64_t
 get_number(JsonObject *line, const char *key)
 {
-	return CLAMP(survey_get_number(line, key), 0, PAST_MAX_NUMBER);
+	return CLAMP(line_number(line, key), 0, PAST_MAX_NUMBER);
 }
 
 /* The node has read its clock between the question and its first line. Any other time is skew. */
@@ -124,7 +124,7 @@ static void
 on_line(JsonObject *line, void *data)
 {
 	Query      *query = data;
-	const char *type = survey_get_text(line, "type");
+	const char *type = line_text(line, "type");
 
 	if (g_str_equal(type, "event"))
 		take_event(query, line, false);

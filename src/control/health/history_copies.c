@@ -39,7 +39,7 @@ is_copied(const TimelineEvent *event)
 static void
 on_answer(JsonObject *line, G_GNUC_UNUSED void *unused)
 {
-	if (g_str_equal(survey_get_text(line, "type"), "copied"))
+	if (line_is(line, "copied"))
 		copies.tried = copies.confirmed = copies.sent;
 }
 

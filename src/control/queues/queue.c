@@ -134,9 +134,9 @@ queue_count_tenants(VmqRequest *request, const char *client)
 	for (guint i = 0; lines != NULL && i < lines->len; i++) {
 		const char *mount = json_object_has_member(lines->pdata[i], "inside")
 		                            ? INSIDE_MOUNT
-		                            : survey_get_text(lines->pdata[i], "mount_point");
+		                            : line_text(lines->pdata[i], "mount_point");
 
-		if (!g_str_equal(survey_get_text(lines->pdata[i], "type"), "publisher"))
+		if (!line_is(lines->pdata[i], "publisher"))
 			continue;
 		if (seen != NULL && !g_str_equal(seen, mount))
 			return TENANTS_SEVERAL;

@@ -201,12 +201,6 @@ typedef struct {
 	int64_t pause_ends_ms;
 } Merge;
 
-static bool
-has_type(JsonObject *line, const char *type)
-{
-	return g_str_equal(survey_get_text(line, "type"), type);
-}
-
 static void
 look(Merge *merge, const VmqRequest *request, Step step)
 {
@@ -222,8 +216,8 @@ static bool
 lacks_rates(const GPtrArray *lines)
 {
 	for (unsigned i = 0; i < lines->len; i++)
-		if (has_type(lines->pdata[i], "queue") &&
-		    survey_get_number(lines->pdata[i], "messages") > 0 &&
+		if (line_is(lines->pdata[i], "queue") &&
+		    line_number(lines->pdata[i], "messages") > 0 &&
 		    !json_object_has_member(lines->pdata[i], "in_per_s"))
 			return true;
 	return false;
@@ -235,16 +229,15 @@ sort(Merge *merge, const GPtrArray *lines)
 	merge->step = SORTED;
 	for (unsigned i = 0; i < lines->len; i++) {
 		JsonObject *line = lines->pdata[i];
-		Waiting     queue = {
-			    .n = (uint64_t) survey_get_number(line, "messages"),
-			    .n_in_flight = (uint64_t) survey_get_number(line, "in_flight"),
-			    .bytes = (uint64_t) survey_get_number(line, "size_bytes"),
-			    .oldest_s = survey_get_number(line, "oldest_s"),
-			    .percent = survey_get_number(line, "percent_full"),
-			    .obstacle = json_object_get_string_member_with_default(line, "why", NULL)};
+		Waiting     queue = {.n = (uint64_t) line_number(line, "messages"),
+		                     .n_in_flight = (uint64_t) line_number(line, "in_flight"),
+		                     .bytes = (uint64_t) line_number(line, "size_bytes"),
+		                     .oldest_s = line_number(line, "oldest_s"),
+		                     .percent = line_number(line, "percent_full"),
+		                     .obstacle = line_optional(line, "why")};
 
-		if (has_type(line, "queue") &&
-		    rank(merge->paging, merge->order, &queue, survey_get_text(line, "queue")))
+		if (line_is(line, "queue") &&
+		    rank(merge->paging, merge->order, &queue, line_text(line, "queue")))
 			paging_add(merge->paging, g_memdup2(&i, sizeof(i)));
 	}
 }
@@ -272,8 +265,8 @@ put_totals(VmqAnswer *answer, const GPtrArray *lines)
 		uint64_t sum = 0;
 
 		for (unsigned i = 0; i < lines->len; i++)
-			if (has_type(lines->pdata[i], "all_queues"))
-				sum += (uint64_t) survey_get_number(lines->pdata[i], keys[k]);
+			if (line_is(lines->pdata[i], "all_queues"))
+				sum += (uint64_t) line_number(lines->pdata[i], keys[k]);
 		json_object_set_int_member(totals, keys[k], (int64_t) sum);
 	}
 	pass_on(answer, totals);
@@ -289,10 +282,10 @@ put_sorted(Merge *merge, const GPtrArray *lines, VmqAnswer *answer)
 	}
 	put_totals(answer, lines);
 	for (unsigned i = 0; i < lines->len; i++)
-		if (has_type(lines->pdata[i], "error"))
+		if (line_is(lines->pdata[i], "error"))
 			answer_warn(answer, "the queues of %s are missing: %s",
-			            survey_get_text(lines->pdata[i], "node"),
-			            survey_get_text(lines->pdata[i], "error"));
+			            line_text(lines->pdata[i], "node"),
+			            line_text(lines->pdata[i], "error"));
 	return VMQ_ANSWER_DONE;
 }
 

@@ -110,7 +110,7 @@ resend_find_room(const Survey *answered)
 	const GPtrArray *lines = survey_get_lines(answered);
 
 	for (guint i = 0; i < lines->len; i++)
-		if (g_str_equal(survey_get_text(lines->pdata[i], "type"), "room"))
+		if (line_is(lines->pdata[i], "room"))
 			return lines->pdata[i];
 	return NULL;
 }
@@ -225,9 +225,9 @@ on_timer(G_GNUC_UNUSED void *unused)
 
 	JsonObject *room = resend_find_room(resends.survey);
 
-	resend->n = room != NULL ? survey_get_number(room, "messages") : 0;
-	resend->bytes = room != NULL ? survey_get_number(room, "bytes") : 0;
-	resend->first_bytes = room != NULL ? survey_get_number(room, "first_bytes") : 0;
+	resend->n = room != NULL ? line_number(room, "messages") : 0;
+	resend->bytes = room != NULL ? line_number(room, "bytes") : 0;
+	resend->first_bytes = room != NULL ? line_number(room, "first_bytes") : 0;
 	g_clear_pointer(&resends.survey, survey_free);
 	vmq_invoke(resend->queue.worker, visit, g_queue_pop_head(&resends.waiting), g_free);
 }

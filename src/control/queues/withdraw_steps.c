@@ -96,10 +96,10 @@ has_pinged(Settling *self, VmqAnswer *answer)
 	if (errors == NULL)
 		return false;
 	if (errors->len > 0) {
-		answer->node = survey_get_text(errors->pdata[0], "node");
-		vmq_answer_error(answer, "%s", survey_get_text(errors->pdata[0], "error"));
+		answer->node = line_text(errors->pdata[0], "node");
+		vmq_answer_error(answer, "%s", line_text(errors->pdata[0], "error"));
 		vmq_answer_text(answer, VMQ_ERROR_CODE,
-		                survey_get_text(errors->pdata[0], VMQ_ERROR_CODE));
+		                line_text(errors->pdata[0], VMQ_ERROR_CODE));
 		answer->node = own;
 	}
 	g_clear_pointer(&self->ping, survey_free);

@@ -2,8 +2,9 @@
 /* exports.c - shows the answers of "exports" and "export try" */
 #include "tools/ctl/exports.h"
 
-#include "tools/ctl/line.h"
 #include "tools/ctl/nodes.h"
+
+#include <internal/json_line.h>
 
 /* Of the lines of one export, that with the lowest rank supplies the node, state and errors. */
 static int

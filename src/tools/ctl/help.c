@@ -7,9 +7,9 @@
  */
 #include "tools/ctl/help.h"
 
-#include "tools/ctl/line.h"
 #include "tools/ctl/password.h"
 
+#include <internal/json_line.h>
 #include <internal/text.h>
 
 #define USAGE_COLUMNS 80

@@ -2,7 +2,7 @@
 /* history.c - the timeline for people */
 #include "tools/ctl/history.h"
 
-#include "tools/ctl/line.h"
+#include <internal/json_line.h>
 
 /* More nodes are only counted. */
 #define MAX_NAMES 3

@@ -6,10 +6,10 @@
 #include "password/hash.h"
 #include "password/salted.h"
 #include "tools/ctl/arguments.h"
-#include "tools/ctl/line.h"
 #include "tools/ctl/user_rows.h"
 
 #include <errno.h>
+#include <internal/json_line.h>
 #include <internal/text.h>
 #include <signal.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@ vibemqctl_SOURCES = src/tools/ctl/connection.c src/tools/ctl/connection.h src/to
 vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/ctl/arguments.c src/tools/ctl/arguments.h \
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
 	src/tools/ctl/report.h src/tools/ctl/restore.c
-vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h src/tools/ctl/line.h
+vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h
 vibemqctl_SOURCES += src/tools/ctl/help.c src/tools/ctl/help.h
 vibemqctl_SOURCES += src/tools/ctl/history.c src/tools/ctl/history.h
 vibemqctl_SOURCES += src/base/user_socket.c

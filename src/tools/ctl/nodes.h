@@ -9,7 +9,8 @@
 #pragma once
 
 #include "tools/ctl/connection.h"
-#include "tools/ctl/line.h"
+
+#include <internal/json_line.h>
 
 /* How long a node may be silent, or a backup wait for something. */
 #define NODES_PATIENCE_S 120

@@ -2,9 +2,9 @@
 /* password.c - asks for the password that a command needs */
 #include "tools/ctl/password.h"
 
-#include "tools/ctl/line.h"
 #include "tools/passwd/prompt.h"
 
+#include <internal/json_line.h>
 #include <string.h>
 
 bool

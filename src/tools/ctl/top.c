@@ -2,9 +2,9 @@
 /* top.c - shows again and again how busy the brokers and their clients are */
 #include "tools/ctl/top.h"
 
-#include "tools/ctl/line.h"
 #include "tools/ctl/table.h"
 
+#include <internal/json_line.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
