@@ -13,8 +13,8 @@
 #include "control/common/confirm.h"
 #include "control/common/coverage.h"
 #include "control/common/primary.h"
+#include "control/common/rejoin.h"
 #include "core/common/core.h"
-#include "core/common/registry.h"
 #include "core/memory/memory.h"
 #include "journal/journal.h"
 
@@ -29,9 +29,6 @@
 /* The same for one that changes something, and waits for a disk: scripts give many of these. */
 #define CHANGE_LATER_MS 3
 
-/* How often a message stream asks the nodes that have joined, or whose answer has ended. */
-#define REJOIN_MS 1000
-
 /* The answer of a durable command is one part if it is smaller than this. */
 #define HELD_BYTES (32 * 1024)
 
@@ -41,8 +38,7 @@ typedef struct {
 	bool    waits;   /* for vmq_ask_next() */
 	bool    is_done; /* its last part has come */
 
-	/* It is asked for a stream that is running already, and has not answered yet. */
-	bool is_joining;
+	RejoinNode *node; /* NULL: it is asked only once */
 } Source;
 
 /* What the command does on this node; see confirm.h. */
@@ -64,17 +60,8 @@ struct VmqAsk {
 	 */
 	GByteArray *held;
 
-	/* Only a message stream has these. It outlasts the restarts of other nodes. */
-	GHashTable *source_of_node;
-	VmqTimer   *rejoin;
-	char       *json;
-	unsigned    flags;
-
-	/* Only a command with VMQ_COMMAND_AT_PRIMARY has these. */
-	Primary *primary;          /* NULL: no other node was a candidate */
-	int64_t  current_until_ms; /* the end of its wait for missed changes; 0: none has begun */
-	bool     has_changed;      /* the registry, at this node */
-	bool     is_repeated;      /* the primary may have made the change, too */
+	Rejoin  *rejoin;  /* only for a message stream of all nodes */
+	Primary *primary; /* only with VMQ_COMMAND_AT_PRIMARY */
 
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
@@ -187,11 +174,10 @@ destroy(VmqAsk *ask)
 	end_worker(ask);
 	answer_clear(&ask->answer);
 	coverage_free(ask->coverage);
+	primary_free(ask->primary);
 	request_clear(&ask->request);
 	g_ptr_array_unref(ask->sources);
 	g_clear_pointer(&ask->held, g_byte_array_unref);
-	g_clear_pointer(&ask->source_of_node, g_hash_table_unref);
-	g_free(ask->json);
 	g_free(ask);
 }
 
@@ -250,29 +236,18 @@ get_pause_ms(const VmqAsk *ask)
 }
 
 static void
-run_again(VmqAsk *ask, VmqStage stage, Step step)
-{
-	end_worker(ask);
-	g_string_truncate(ask->answer.text, 0);
-	ask->request.stage = stage;
-	ask->step = step;
-	start_part(ask);
-}
-
-/* This node need not be able to store a change that the primary makes. */
-static void
 on_primary(void *data, PrimaryEvent event, VmqBytes lines)
 {
 	VmqAsk *ask = data;
-	bool    changes = ask->request.changes && vmq_request_get(&ask->request, "check") == NULL;
 
-	ask->is_repeated = event == PRIMARY_LOST;
-	if (event == PRIMARY_ANSWERED)
+	if (event == PRIMARY_ANSWERED) {
 		deliver(ask->sources->pdata[0], lines, true);
-	else if (event == PRIMARY_FOUND)
-		run_again(ask, changes ? VMQ_STAGE_CHECKS : VMQ_STAGE_WHOLE, STEP_RUNS);
-	else
-		run_again(ask, VMQ_STAGE_WHOLE, STEP_AWAITS_SERVICE);
+		return;
+	}
+	end_worker(ask);
+	g_string_truncate(ask->answer.text, 0);
+	ask->step = event == PRIMARY_FOUND ? STEP_RUNS : STEP_AWAITS_SERVICE;
+	start_part(ask);
 }
 
 static bool
@@ -300,8 +275,7 @@ on_part(void *data)
 		return;
 	}
 	if (ask->request.stage == VMQ_STAGE_CHECKS && is_last && !ask->answer.has_error) {
-		if (!primary_pass_on(ask->primary, &ask->request))
-			run_again(ask, VMQ_STAGE_WHOLE, STEP_AWAITS_SERVICE);
+		primary_pass_on(ask->primary);
 		return;
 	}
 	if (ask->state == VMQ_ANSWER_DONE && !is_last) {
@@ -318,47 +292,6 @@ on_part(void *data)
 	}
 }
 
-/*
- * A node that was paused or cut off first waits for the changes that it has missed. By then it also
- * knows whether the caller has given up.
- */
-static bool
-awaits_changes(VmqAsk *ask)
-{
-	if (!vmq_registry_is_behind())
-		return false;
-	if (ask->current_until_ms == 0)
-		ask->current_until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS;
-	return vmq_now_ms() < ask->current_until_ms;
-}
-
-/* A command with VMQ_COMMAND_AT_PRIMARY, in the calls up to the one that makes its change. */
-static VmqAnswerState
-run_until_change(VmqAsk *ask)
-{
-	const Command *command = ask->request.command;
-	uint64_t       n_changes = registry_count_changes();
-
-	if (awaits_changes(ask))
-		return VMQ_ANSWER_LATER;
-	if (!primary_check_ticket(&ask->request, &ask->answer))
-		return VMQ_ANSWER_DONE;
-
-	VmqAnswerState state =
-		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
-
-	ask->has_changed = registry_count_changes() != n_changes;
-	/* The request has passed its checks before, so it may now fail on its own result. */
-	if (ask->is_repeated && !ask->has_changed && ask->answer.has_error) {
-		g_string_truncate(ask->answer.text, 0);
-		ask->answer.is_line_open = false;
-		vmq_answer_error(&ask->answer, "another node has probably made the change, but has "
-		                               "not answered: check the user or role");
-		vmq_answer_text(&ask->answer, "outcome", "unknown");
-	}
-	return state;
-}
-
 static void
 run_command(VmqAsk *ask)
 {
@@ -366,8 +299,8 @@ run_command(VmqAsk *ask)
 	uint64_t       n_written = journal_bytes();
 
 	g_string_truncate(ask->answer.text, 0);
-	if (command->command->flags & VMQ_COMMAND_AT_PRIMARY && !ask->has_changed)
-		ask->state = run_until_change(ask);
+	if (ask->primary != NULL)
+		ask->state = primary_run(ask->primary, &ask->answer, &ask->position);
 	else
 		ask->state = command->command->run(command->state, &ask->request, &ask->answer,
 		                                   &ask->position);
@@ -413,10 +346,7 @@ on_other_lines(VmqAsk *unused, VmqBytes lines, bool is_last, void *data)
 	Source *source = data;
 
 	(void) unused;
-	if (source->is_joining && is_last) /* or the same error would come each second */
-		lines = (VmqBytes){0};
-	source->is_joining = false;
-	deliver(source, lines, is_last);
+	deliver(source, rejoin_take(source->node, lines, is_last), is_last);
 }
 
 static Source *
@@ -428,6 +358,35 @@ add_source(VmqAsk *ask)
 	g_ptr_array_add(ask->sources, source);
 	ask->n_left++;
 	return source;
+}
+
+static void
+ask_node(VmqAsk *ask, const char *node, VmqBytes request, unsigned flags)
+{
+	Source *source = add_source(ask);
+
+	coverage_note_asked(ask->coverage, node);
+	source->node = rejoin_note_asked(ask->rejoin, node);
+	source->asked = others.ops->ask(others.state, node, request, flags, on_other_lines, source);
+}
+
+/* A stream may run for ever, so it forgets the other nodes' answers that have ended. */
+static void
+ask_again(void *data, const char *node, VmqBytes request, unsigned flags)
+{
+	VmqAsk *ask = data;
+
+	if (ask->n_left == 0)
+		return;
+	for (unsigned i = ask->sources->len - 1; i > 0; i--) {
+		Source *source = ask->sources->pdata[i];
+
+		if (source->is_done) {
+			g_queue_remove(&ask->waiting, source);
+			g_ptr_array_remove_index(ask->sources, i);
+		}
+	}
+	ask_node(ask, node, request, flags);
 }
 
 typedef struct {
@@ -442,28 +401,8 @@ ask_other(const char *node, void *data)
 {
 	const Others *what = data;
 
-	if (what->only != NULL && !g_str_equal(what->only, node))
-		return;
-
-	VmqAsk *ask = what->ask;
-	Source *source =
-		ask->source_of_node != NULL ? g_hash_table_lookup(ask->source_of_node, node) : NULL;
-
-	if (source == NULL) {
-		source = add_source(ask);
-		if (ask->source_of_node != NULL)
-			g_hash_table_insert(ask->source_of_node, g_strdup(node), source);
-	} else if (source->is_done) {
-		others.ops->free(source->asked);
-		*source = (Source){.ask = ask};
-		ask->n_left++;
-	} else {
-		return;
-	}
-	coverage_note_asked(ask->coverage, node);
-	source->is_joining = ask->held == NULL;
-	source->asked = others.ops->ask(others.state, node, what->request, what->flags,
-	                                on_other_lines, source);
+	if (what->only == NULL || g_str_equal(what->only, node))
+		ask_node(what->ask, node, what->request, what->flags);
 }
 
 /* ---- all nodes ---- */
@@ -520,15 +459,6 @@ runs_here(const VmqRequest *request, unsigned flags)
 	return flags & VMQ_ASK_ONLY_HERE || request->node == NULL || is_this_node(request->node);
 }
 
-/* The node that a request names takes the place of the asked one. */
-static bool
-needs_primary(const VmqRequest *request, unsigned flags)
-{
-	return request->command->command->flags & VMQ_COMMAND_AT_PRIMARY &&
-	       request->stage == VMQ_STAGE_WHOLE && registry_is_open() &&
-	       (!(flags & VMQ_ASK_ONLY_HERE) || request->node != NULL);
-}
-
 static bool
 goes_to_others(const VmqRequest *request, unsigned flags)
 {
@@ -563,29 +493,6 @@ vmq_ask_streams_payloads(const VmqAsk *ask)
 
 	return command != NULL && command->command->flags & VMQ_COMMAND_STREAMS_VALUES &&
 	       vmq_request_get(&ask->request, VMQ_ARGUMENT_VALUES) != NULL;
-}
-
-static void
-on_rejoin(void *data)
-{
-	VmqAsk *ask = data;
-
-	if (ask->n_left == 0)
-		return;
-	ask_others(ask, vmq_bytes(ask->json), ask->flags);
-	vmq_timer_set(ask->rejoin, REJOIN_MS);
-}
-
-static void
-plan_rejoin(VmqAsk *ask, VmqBytes json, unsigned flags)
-{
-	if (!vmq_ask_streams_payloads(ask))
-		return;
-	ask->source_of_node = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-	ask->json = g_strndup((const char *) json.data, json.size);
-	ask->flags = flags;
-	ask->rejoin = vmq_timer_new(on_rejoin, ask);
-	vmq_timer_set(ask->rejoin, REJOIN_MS);
 }
 
 static void
@@ -631,13 +538,15 @@ start(VmqAsk *ask, const char *who, VmqBytes request, unsigned flags)
 	if (is_valid && runs_here(&ask->request, flags)) {
 		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
 		add_source(ask);
-		plan_rejoin(ask, request, flags);
+		if (vmq_ask_streams_payloads(ask) && ask->request.node == NULL &&
+		    !(flags & VMQ_ASK_ONLY_HERE))
+			ask->rejoin = rejoin_new(&others, request, flags | VMQ_ASK_ONLY_HERE,
+			                         ask_again, ask);
 		if (!(flags & VMQ_ASK_ONLY_HERE))
 			ask->coverage = coverage_new(&ask->request);
 		ask_others(ask, request, flags);
-		if (needs_primary(&ask->request, flags))
-			ask->primary = primary_find(&others, on_primary, ask);
-		if (ask->primary == NULL)
+		ask->primary = primary_new(&ask->request, &others, on_primary, ask);
+		if (ask->primary == NULL || !primary_find(ask->primary, flags))
 			start_part(ask);
 		return ask;
 	}
@@ -711,8 +620,8 @@ vmq_ask_free(VmqAsk *ask)
 		return;
 	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
-	g_clear_pointer(&ask->rejoin, vmq_timer_free);
-	g_clear_pointer(&ask->primary, primary_free);
+	g_clear_pointer(&ask->rejoin, rejoin_free);
+	primary_cancel(ask->primary);
 	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
 	ask->is_freed = true;

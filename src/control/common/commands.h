@@ -16,6 +16,12 @@ typedef struct {
 	const char       *plugin; /* the third-party plugin that has added it; NULL: it is ours */
 } Command;
 
+/* The values of vmq_set_other_nodes(). `ops` is NULL while no plugin connects nodes. */
+typedef struct {
+	const VmqOtherNodes *ops;
+	void                *state;
+} OtherNodes;
+
 /* Names the third-party plugin that adds the next commands; NULL: none. The name is not copied. */
 void commands_set_plugin(const char *name);
 

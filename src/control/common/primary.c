@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "control/common/confirm.h"
 #include "core/common/core.h"
+#include "core/common/registry.h"
 #include "journal/journal.h"
 
 #include <internal/json_line.h>
@@ -31,6 +32,7 @@
 typedef enum { STEP_SEARCHES, STEP_HAS_TICKET, STEP_AWAITS_ANSWER, STEP_AWAITS_EXPIRY } Step;
 
 struct Primary {
+	VmqRequest       *request;
 	const OtherNodes *others;
 	PrimaryFunc       on_event;
 	void             *data;
@@ -41,6 +43,11 @@ struct Primary {
 	VmqTimer         *timer;
 	int64_t           ticket;
 	int64_t           expired_ms; /* the ticket has expired by then, on this node's clock */
+
+	/* For running the command at this node. */
+	int64_t current_until_ms; /* the end of its wait for missed changes; 0: none has begun */
+	bool    has_changed;      /* the registry */
+	bool    is_repeated;      /* the primary may have made the change, too */
 };
 
 /* ---- at the asked node ---- */
@@ -123,9 +130,15 @@ ask_next_for_ticket(Primary *primary)
 	return true;
 }
 
+/* This node need not be able to store a change that the primary makes, so it only checks that. */
 static void
 report(Primary *primary, PrimaryEvent event)
 {
+	VmqRequest *request = primary->request;
+	bool        changes = request->changes && vmq_request_get(request, "check") == NULL;
+
+	request->stage = event == PRIMARY_FOUND && changes ? VMQ_STAGE_CHECKS : VMQ_STAGE_WHOLE;
+	primary->is_repeated = event == PRIMARY_LOST;
 	end_request(primary);
 	vmq_timer_stop(primary->timer);
 	primary->on_event(primary->data, event, vmq_bytes(primary->lines->str));
@@ -207,15 +220,38 @@ on_timer(void *data)
 }
 
 Primary *
-primary_find(const OtherNodes *others, PrimaryFunc on_event, void *data)
+primary_new(VmqRequest *request, const OtherNodes *others, PrimaryFunc on_event, void *data)
 {
+	if (!(request->command->command->flags & VMQ_COMMAND_AT_PRIMARY))
+		return NULL;
+
 	Primary *primary = g_new(Primary, 1);
 
-	*primary = (Primary){others, on_event, data, .lines = g_string_new(NULL),
+	*primary = (Primary){request,
+	                     others,
+	                     on_event,
+	                     data,
+	                     .lines = g_string_new(NULL),
 	                     .timer = vmq_timer_new(on_timer, primary)};
-	if (!ask_next_for_ticket(primary))
-		g_clear_pointer(&primary, primary_free);
 	return primary;
+}
+
+/* The node that a request names takes the place of the asked one. */
+bool
+primary_find(Primary *primary, unsigned flags)
+{
+	return primary->request->stage == VMQ_STAGE_WHOLE && registry_is_open() &&
+	       (!(flags & VMQ_ASK_ONLY_HERE) || primary->request->node != NULL) &&
+	       ask_next_for_ticket(primary);
+}
+
+void
+primary_cancel(Primary *primary)
+{
+	if (primary == NULL)
+		return;
+	end_request(primary);
+	g_clear_pointer(&primary->timer, vmq_timer_free);
 }
 
 void
@@ -223,16 +259,16 @@ primary_free(Primary *primary)
 {
 	if (primary == NULL)
 		return;
-	end_request(primary);
-	vmq_timer_free(primary->timer);
+	primary_cancel(primary);
 	g_string_free(primary->lines, TRUE);
 	g_free(primary->node);
 	g_free(primary);
 }
 
-bool
-primary_pass_on(Primary *primary, const VmqRequest *request)
+void
+primary_pass_on(Primary *primary)
 {
+	const VmqRequest *request = primary->request;
 	g_autoptr(GString) json = g_string_new(NULL);
 
 	g_assert(primary->step == STEP_HAS_TICKET);
@@ -244,15 +280,16 @@ primary_pass_on(Primary *primary, const VmqRequest *request)
 		json_quote(json, vmq_bytes(request->values[i].text), 0);
 	}
 	g_string_append_c(json, '}');
-	if (json->len > REQUEST_BYTES || primary->others->ops == NULL)
-		return false;
+	if (json->len > REQUEST_BYTES || primary->others->ops == NULL) {
+		report(primary, PRIMARY_NONE);
+		return;
+	}
 	primary->step = STEP_AWAITS_ANSWER;
 	send_request(primary, json->str, VMQ_ASK_MAY_CHANGE | VMQ_ASK_IS_CHANGE);
 	vmq_timer_set(primary->timer, (unsigned) MAX(primary->expired_ms - vmq_now_ms(), 0));
-	return true;
 }
 
-/* ---- at the primary ---- */
+/* ---- at the node that runs the command ---- */
 
 static void
 decline(VmqAnswer *answer, const char *why)
@@ -268,14 +305,49 @@ is_disk_full(void)
 	return journal_is_open() && (journal_is_full() || journal_is_stalled());
 }
 
-bool
-primary_check_ticket(const VmqRequest *request, VmqAnswer *answer)
+/*
+ * A node that was paused or cut off first waits for the changes that it has missed. By then it also
+ * knows whether the caller has given up.
+ */
+static bool
+awaits_changes(Primary *primary)
 {
-	if (request->stage != VMQ_STAGE_PASSED_ON ||
-	    (clock_monotonic_ms() < request->ticket_ms && !is_disk_full()))
-		return true;
-	decline(answer, "the request has waited for too long, or the disk has become full");
-	return false;
+	if (!vmq_registry_is_behind())
+		return false;
+	if (primary->current_until_ms == 0)
+		primary->current_until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS;
+	return vmq_now_ms() < primary->current_until_ms;
+}
+
+VmqAnswerState
+primary_run(Primary *primary, VmqAnswer *answer, uint64_t *position)
+{
+	const VmqRequest *request = primary->request;
+	const Command    *command = request->command;
+	uint64_t          n_changes = registry_count_changes();
+
+	if (primary->has_changed)
+		return command->command->run(command->state, request, answer, position);
+	if (awaits_changes(primary))
+		return VMQ_ANSWER_LATER;
+	if (request->stage == VMQ_STAGE_PASSED_ON &&
+	    (clock_monotonic_ms() >= request->ticket_ms || is_disk_full())) {
+		decline(answer, "the request has waited for too long, or the disk has become full");
+		return VMQ_ANSWER_DONE;
+	}
+
+	VmqAnswerState state = command->command->run(command->state, request, answer, position);
+
+	primary->has_changed = registry_count_changes() != n_changes;
+	/* The request has passed its checks before, so it may now fail on its own result. */
+	if (primary->is_repeated && !primary->has_changed && answer->has_error) {
+		g_string_truncate(answer->text, 0);
+		answer->is_line_open = false;
+		vmq_answer_error(answer, "another node has probably made the change, but has "
+		                         "not answered: check the user or role");
+		vmq_answer_text(answer, "outcome", "unknown");
+	}
+	return state;
 }
 
 static VmqAnswerState

@@ -21,12 +21,6 @@
 
 #include "control/common/commands.h"
 
-/* The values of vmq_set_other_nodes(). `ops` is NULL while no plugin connects nodes. */
-typedef struct {
-	const VmqOtherNodes *ops;
-	void                *state;
-} OtherNodes;
-
 typedef enum {
 	PRIMARY_FOUND,    /* another node has given a ticket */
 	PRIMARY_ANSWERED, /* the lines are its whole answer to primary_pass_on() */
@@ -36,18 +30,28 @@ typedef enum {
 
 typedef struct Primary Primary;
 
-/* It may free the Primary. */
+/* Unless it has an answer, the command runs again at this node. It may free the Primary. */
 typedef void (*PrimaryFunc)(void *data, PrimaryEvent event, VmqBytes lines);
 
-/* Looks for the primary. NULL: no other node can be it. `others` is not copied. */
-Primary *primary_find(const OtherNodes *others, PrimaryFunc on_event, void *data);
-void     primary_free(Primary *primary); /* accepts NULL; cancels the request */
+/*
+ * Returns NULL if the command does not have VMQ_COMMAND_AT_PRIMARY. The arguments are not copied, and
+ * the Primary sets the stage of the request.
+ */
+Primary *primary_new(VmqRequest *request, const OtherNodes *others, PrimaryFunc on_event,
+                     void *data);
+void     primary_free(Primary *primary); /* accepts NULL */
 
-/* Call it after PRIMARY_FOUND. False: the request is too long for another node. */
-bool primary_pass_on(Primary *primary, const VmqRequest *request);
+/* Ends its request to another node and its events, so that only primary_run() is left. Accepts NULL. */
+void primary_cancel(Primary *primary);
 
-/* At the primary: false if the request's ticket has expired, or the disk is full. The answer then has an error. */
-bool primary_check_ticket(const VmqRequest *request, VmqAnswer *answer);
+/* Looks for the primary. False: no event follows, as this node runs the command. `flags` are VmqAskFlags. */
+bool primary_find(Primary *primary, unsigned flags);
+
+/* Calls the command's run(), at any node. Before the change, it checks that this node may make it. */
+VmqAnswerState primary_run(Primary *primary, VmqAnswer *answer, uint64_t *position);
+
+/* Passes on a request that has passed VMQ_STAGE_CHECKS. The event may come before it returns. */
+void primary_pass_on(Primary *primary);
 
 /* The internal command that gives tickets. */
 extern const VmqCommand primary_commands[];
