@@ -358,6 +358,7 @@ dist_check_SCRIPTS += tests/rules/shipped-config.sh
 dist_check_SCRIPTS += tests/runner/itself.py
 dist_check_SCRIPTS += tests/runner/selection.py
 dist_check_SCRIPTS += tests/sim/acknowledgements.py
+dist_check_SCRIPTS += tests/sim/commands.py
 dist_check_SCRIPTS += tests/sim/compactions.py
 dist_check_SCRIPTS += tests/sim/deliveries.py
 dist_check_SCRIPTS += tests/sim/drift.py

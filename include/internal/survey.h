@@ -3,7 +3,8 @@
  * survey.h - runs a command on the nodes of the cluster, and parses the JSON lines of their answers
  *
  * The answers arrive later. The caller polls survey_get_lines(), or sets callbacks. A node that
- * cannot answer contributes a line of the type "error".
+ * cannot answer contributes a line of the type "error". A command that starts a survey in its run()
+ * returns VMQ_ANSWER_LATER, and is called again as soon as the survey has ended.
  *
  * Plugins link their own copy (libsurvey.la).
  *

@@ -17,6 +17,8 @@
 
 /* The command and its job each have a reference. */
 typedef struct {
+	const VmqRequest *request; /* It is gone if the trial is cancelled. */
+
 	Settings   *settings;
 	char       *select; /* NULL: there is no query. */
 	Item       *item;
@@ -56,9 +58,13 @@ trial_cancel(void *trial)
 }
 
 static void
-trial_finish(void *trial)
+trial_finish(void *data)
 {
-	((Trial *) trial)->is_done = true;
+	Trial *trial = data;
+
+	trial->is_done = true;
+	if (!trial->is_cancelled)
+		vmq_request_wake(trial->request);
 	g_rc_box_release_full(trial, trial_clear);
 }
 
@@ -432,6 +438,7 @@ run_try(void *state, const VmqRequest *request, VmqAnswer *answer, G_GNUC_UNUSED
 	if (trial == NULL) {
 		if ((*slot = trial = trial_new(trials, request, answer)) == NULL)
 			return VMQ_ANSWER_DONE;
+		trial->request = request;
 		if (trials->serial == NULL)
 			trials->serial = vmq_serial_new_named("export-try");
 		vmq_serial_add(trials->serial, trial_run, trial_finish, g_rc_box_acquire(trial));

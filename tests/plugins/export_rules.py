@@ -185,7 +185,7 @@ def a_query_that_exceeds_its_limits_harms_no_other_export(hook):
         while broker.line()["dead_letters"] < 8:
             broker.send(*[b"x" * 500000] * 5, topic="good")
             n += 5
-        broker.await_line("good", exported=n, dead_letters=0)
+            broker.await_line("good", exported=n, dead_letters=0)
         broker.await_line("slow", dead_letters=1)
         broker.await_line("huge", dead_letters=1)
         for name, reason in (("out", "has exceeded"), ("huge", "of memory"), ("slow", "of CPU time")):

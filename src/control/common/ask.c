@@ -23,7 +23,7 @@
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
-/* How long a command that has nothing new waits until it is called again. */
+/* How long a command that has nothing new waits until it is called again, unless it is woken. */
 #define LATER_MS 100
 
 /* The same for one that changes something, and waits for a disk: scripts give many of these. */
@@ -63,6 +63,9 @@ struct VmqAsk {
 	Rejoin  *rejoin;  /* only for a message stream of all nodes */
 	Primary *primary; /* only with VMQ_COMMAND_AT_PRIMARY */
 
+	VmqAsk *parent; /* the command whose run() has started this one; NULL: none, or it is freed */
+	GSList *children; /* the commands whose parent this is */
+
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
 	VmqAnswerState state;
@@ -72,11 +75,16 @@ struct VmqAsk {
 	uint64_t       position;
 	VmqTimer      *later;
 	int64_t        wake_ms;    /* the end of the sleep that run() has asked for; 0: none */
+	bool           is_asleep;  /* run() has returned VMQ_ANSWER_LATER, and `later` is set */
+	bool           is_woken;   /* since this part began, so run() may have missed the event */
 	bool           is_running; /* on the worker */
 	bool           is_freed;   /* meanwhile */
 };
 
 static OtherNodes others;
+
+/* The command whose run() this thread is in. */
+static _Thread_local VmqAsk *running;
 
 void
 vmq_set_other_nodes(VmqHost *host, const VmqOtherNodes *nodes, void *state)
@@ -118,6 +126,8 @@ pass_on(VmqAsk *ask, VmqBytes lines, bool has_ended)
 	}
 	if (has_ended)
 		audit_end(g_steal_pointer(&ask->audit), ask->n_left == 0);
+	if (has_ended && ask->parent != NULL)
+		vmq_request_wake(&ask->parent->request);
 	if (lines.size > 0 || has_ended)
 		ask->on_lines(ask, lines, has_ended, ask->data);
 }
@@ -168,9 +178,22 @@ end_worker(VmqAsk *ask)
 	request_end_state(&ask->request);
 }
 
+/* Either may outlive the other. */
+static void
+unlink_family(VmqAsk *ask)
+{
+	if (ask->parent != NULL)
+		ask->parent->children = g_slist_remove(ask->parent->children, ask);
+	ask->parent = NULL;
+	for (const GSList *child = ask->children; child != NULL; child = child->next)
+		((VmqAsk *) child->data)->parent = NULL;
+	g_clear_slist(&ask->children, NULL);
+}
+
 static void
 destroy(VmqAsk *ask)
 {
+	unlink_family(ask); /* a last run() may have followed vmq_ask_free() */
 	end_worker(ask);
 	answer_clear(&ask->answer);
 	coverage_free(ask->coverage);
@@ -201,6 +224,7 @@ start_part(void *data)
 	VmqAsk *ask = data;
 
 	ask->wake_ms = 0;
+	ask->is_asleep = ask->is_woken = false;
 	ask->is_running = true;
 	vmq_invoke(ask->worker, run_part, ask, on_dropped);
 }
@@ -213,15 +237,12 @@ ask_sleep(const VmqRequest *request, int64_t until_ms)
 }
 
 void
-ask_wake(const VmqRequest *request)
+vmq_request_wake(const VmqRequest *request)
 {
 	VmqAsk *ask = container_of((VmqRequest *) request, VmqAsk, request);
 
-	if (ask->wake_ms == 0)
-		return;
-	if (ask->is_running) { /* on_part() has not set the timer yet */
-		ask->wake_ms = vmq_now_ms();
-	} else {
+	ask->is_woken = true;
+	if (ask->is_asleep) {
 		vmq_timer_stop(ask->later);
 		start_part(ask);
 	}
@@ -285,7 +306,10 @@ on_part(void *data)
 	if (lines.size > 0 || is_last) {
 		deliver(ask->sources->pdata[0], lines, is_last);
 	} else if (ask->state == VMQ_ANSWER_LATER) {
+		ask->is_asleep = true;
 		vmq_timer_set(ask->later, get_pause_ms(ask));
+		if (ask->is_woken)
+			vmq_request_wake(&ask->request);
 		pass_on(ask, lines, false); /* a trace may be silent for ever */
 	} else {
 		start_part(ask);
@@ -299,11 +323,13 @@ run_command(VmqAsk *ask)
 	uint64_t       n_written = journal_bytes();
 
 	g_string_truncate(ask->answer.text, 0);
+	running = ask;
 	if (ask->primary != NULL)
 		ask->state = primary_run(ask->primary, &ask->answer, &ask->position);
 	else
 		ask->state = command->command->run(command->state, &ask->request, &ask->answer,
 		                                   &ask->position);
+	running = NULL;
 	if (ask->state == VMQ_ANSWER_DONE && !ask->answer.has_error && was_last_worker(ask))
 		request_warn_of_artifacts(&ask->request, &ask->answer);
 
@@ -515,6 +541,9 @@ create(size_t request_size, VmqLinesFunc on_lines, void *data)
 	ask->sources = g_ptr_array_new_with_free_func(free_source);
 	ask->later = vmq_timer_new(start_part, ask);
 	ask->held = g_byte_array_new();
+	ask->parent = running;
+	if (running != NULL)
+		running->children = g_slist_prepend(running->children, ask);
 	answer_begin(&ask->answer, core.node_id);
 	memory_keep_blocks(request_size);
 	return ask;
@@ -618,12 +647,14 @@ vmq_ask_free(VmqAsk *ask)
 {
 	if (ask == NULL)
 		return;
+	unlink_family(ask);
 	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
 	g_clear_pointer(&ask->rejoin, rejoin_free);
 	primary_cancel(ask->primary);
 	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
+	ask->is_asleep = false;
 	ask->is_freed = true;
 	if (!ask->is_running)
 		destroy(ask);

@@ -9,9 +9,6 @@ const VmqRequest *ask_get_request(const VmqAsk *ask);
 
 /*
  * For run() to return, in a call that has added no line. The next call comes at the monotonic time
- * `until_ms`, or after ask_wake(). Both functions are only for commands that run on the control thread.
+ * `until_ms`, or after vmq_request_wake(). It is only for commands that run on the control thread.
  */
 VmqAnswerState ask_sleep(const VmqRequest *request, int64_t until_ms);
-
-/* Ends that sleep in a later turn. It does nothing if run() is to be called anyway. */
-void ask_wake(const VmqRequest *request);

@@ -723,7 +723,6 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 	const GPtrArray *aside = survey_get_lines(others->aside);
 
-	answer->awaits_disk = is_local;
 	if (aside == NULL)
 		return VMQ_ANSWER_LATER;
 	if (is_local) {

@@ -171,7 +171,7 @@ is_reply(const Call *call, const VmqMsg *msg)
 static void
 wake(void *call)
 {
-	ask_wake(((const Call *) call)->request);
+	vmq_request_wake(((const Call *) call)->request);
 }
 
 static void

@@ -310,7 +310,8 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 		return VMQ_ANSWER_DONE;
 	}
-	if (result == READ_WAITS)
+	answer->awaits_disk = result == READ_WAITS;
+	if (answer->awaits_disk)
 		return VMQ_ANSWER_LATER;
 	clear_show(show);
 	return VMQ_ANSWER_MORE;

@@ -9,6 +9,7 @@
 #include "control/queues/queues.h"
 
 #include "base/quote.h"
+#include "control/common/ask.h"
 #include "control/common/commands.h"
 #include "control/common/paging.h"
 #include "control/queues/queue.h"
@@ -319,7 +320,9 @@ run_queues(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 		merge->step = PAUSE;
 		merge->pause_ends_ms = vmq_now_ms() + METER_LEAST_MS;
 	}
-	if (lines == NULL || merge->step == PAUSE)
+	if (merge->step == PAUSE)
+		return ask_sleep(request, merge->pause_ends_ms + 1);
+	if (lines == NULL)
 		return VMQ_ANSWER_LATER;
 	if (merge->step != SORTED)
 		sort(merge, lines);
