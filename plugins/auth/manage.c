@@ -14,9 +14,6 @@
 
 #include <stdatomic.h>
 
-/* The most entries that are looked at for one part. */
-#define LOOK_AT_ONCE 2000
-
 static const char *const lists_of_roles[MANAGE_ROLE_LISTS] = {"publish", "subscribe", "deny"};
 
 #define refuse(error_, ...) manage_refuse(G_FILE_ERROR_INVAL, error_, __VA_ARGS__)
@@ -232,6 +229,7 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 	Change *change = *slot;
 
 	change->settings = atomic_load((_Atomic(Settings *) *) state);
+	change->answer = answer;
 	change->stage = vmq_request_get_stage(request);
 	change->name = vmq_request_get(request, action->what);
 	change->console = vmq_request_get(request, "rights");
@@ -602,7 +600,7 @@ manage_check_unused(Change *change, const VmqEntry *except, GError **error)
 	if (role == NULL)
 		return manage_refuse(G_FILE_ERROR_NOENT, error,
 		                     "there is no such role; \"role list\" lists them");
-	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
+	do {
 		const VmqEntry *user = vmq_registry_next(ACCOUNTS_USER, after);
 		const Account  *account = user != NULL ? user->object : NULL;
 
@@ -615,7 +613,8 @@ manage_check_unused(Change *change, const VmqEntry *except, GError **error)
 				"the user \"%s\" has this role: \"user roles\" changes that",
 				user->key + strlen(ACCOUNTS_USER));
 		after = user->key;
-	}
+		vmq_answer_charge(change->answer, 1);
+	} while (!vmq_answer_is_full(change->answer));
 	change->after = g_strdup(after);
 	return true;
 }
@@ -710,7 +709,7 @@ list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer
 		*slot != NULL ? g_steal_pointer(slot) : g_strconcat(what, "/", after, NULL);
 
 	after = last;
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		const VmqEntry *entry = vmq_registry_next(prefix, after);
 
 		if (entry == NULL)

@@ -26,6 +26,7 @@ typedef struct {
 	Step            step;
 	VmqStage        stage;
 	const Settings *settings; /* valid in this turn */
+	VmqAnswer      *answer;   /* the same */
 	const char     *name;     /* of the user or role; belongs to the request */
 	char           *password, *hash;
 	char *old_hash; /* from STEP_APPLY on: another or the same hash of this password, or NULL */

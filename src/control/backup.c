@@ -22,10 +22,10 @@
 /* The most data in a line, and so in a part of the answer. */
 #define LINE_BYTES (48 * 1024)
 
-/* The most sessions, or nodes of the tree of topics, that one part visits: about a millisecond. */
-#define STEPS_AT_ONCE 1000
+/* The steps for a session, or a node of the tree of topics. */
+#define STEPS_PER_VISIT 2
 
-#define HASHED_BYTES_PER_STEP 256
+#define HASHED_BYTES_PER_STEP 128
 
 static VmqAnswerState
 run_watch(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
@@ -98,7 +98,6 @@ run_done(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 typedef struct {
 	Buf      unsent;
 	bool     has_all; /* nothing is added to `unsent` any more */
-	unsigned n_steps; /* in this part */
 	uint64_t n_seen;  /* messages or sessions since the last line, for the progress bar */
 
 	char           *after; /* the key of the last setting */
@@ -146,7 +145,7 @@ is_worth_keeping(const VmqMsg *msg)
 #define TOPICS_AT_ONCE 50
 
 static bool
-visit_retained(Reading *reading, void (*visit)(Reading *reading, VmqMsg *msg))
+visit_retained(Reading *reading, VmqAnswer *answer, void (*visit)(Reading *reading, VmqMsg *msg))
 {
 	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
 
@@ -157,7 +156,7 @@ visit_retained(Reading *reading, void (*visit)(Reading *reading, VmqMsg *msg))
 
 	unsigned n = retained_cursor_go_on(core.retained, reading->cursor, TOPICS_AT_ONCE, found);
 
-	reading->n_steps += n;
+	vmq_answer_charge(answer, (size_t) n * STEPS_PER_VISIT);
 	for (unsigned i = 0; i < found->len; i++)
 		if (is_worth_keeping(found->pdata[i]))
 			visit(reading, found->pdata[i]);
@@ -178,9 +177,9 @@ put_retained(Reading *reading, VmqMsg *msg)
 }
 
 static bool
-read_retained(Reading *reading, G_GNUC_UNUSED VmqAnswer *answer)
+read_retained(Reading *reading, VmqAnswer *answer)
 {
-	return visit_retained(reading, put_retained);
+	return visit_retained(reading, answer, put_retained);
 }
 
 static void
@@ -264,7 +263,7 @@ read_key(Reading *reading, VmqAnswer *answer)
 		vmq_answer_switch(answer, "own", snapshot_is_own(session));
 		vmq_answer_switch(answer, "connected", snapshot_is_connected(session));
 	}
-	if (session != NULL || visit_retained(reading, count_retained))
+	if (session != NULL || visit_retained(reading, answer, count_retained))
 		return true;
 	if (reading->n_retained > 0) {
 		vmq_answer_line(answer, "retained");
@@ -364,9 +363,8 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 	if (reading->keys == NULL)
 		reading->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
 	reading->table = need_table((VmqRequest *) request);
-	reading->n_steps = 0;
-	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
-	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
+	while (!reading->has_all && buf_size(&reading->unsent) < LINE_BYTES &&
+	       !vmq_answer_is_full(answer)) {
 		if (reading->snapshot == NULL)
 			reading->has_all = !read(reading, answer);
 		else if ((step = snapshot_put_part(reading->snapshot, &reading->unsent)) ==
@@ -374,8 +372,9 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer,
 			g_clear_pointer(&reading->snapshot, snapshot_free);
 		else if (step != SNAPSHOT_MORE)
 			break;
-		reading->n_steps += (unsigned) (snapshot_table_take_work(reading->table) /
-		                                HASHED_BYTES_PER_STEP);
+		vmq_answer_charge(answer,
+		                  STEPS_PER_VISIT + snapshot_table_take_work(reading->table) /
+		                                            HASHED_BYTES_PER_STEP);
 	}
 	if (step == SNAPSHOT_FAILED) {
 		vmq_answer_error(answer, "%s", snapshot_get_failure(reading->snapshot));

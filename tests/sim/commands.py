@@ -79,4 +79,4 @@ def a_caller_may_leave_while_a_nested_command_waits_for_a_frozen_node(world):
     check(node, 20, NESTING)
 
 
-run(given=lambda _: World(1))
+run(lambda _: World(1))

@@ -33,7 +33,7 @@ go_on(void)
 {
 	const VmqCommand *command = request.command->command;
 
-	g_string_truncate(answer.text, 0);
+	answer_begin_part(&answer);
 
 	VmqAnswerState state = command->run(NULL, &request, &answer, &position);
 

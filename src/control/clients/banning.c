@@ -11,9 +11,6 @@
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
 
-/* The most entries that are looked at for one part. */
-#define LOOK_AT_ONCE 2000
-
 #define MAX_REASON 500
 #define MAX_FOR_MS (INT64_C(36500) * 24 * 3600 * 1000)
 
@@ -242,7 +239,7 @@ run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	g_autofree char *last = *slot != NULL ? g_steal_pointer(slot) : find_start(request);
 	const char      *after = last;
 
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		const VmqEntry *entry = vmq_registry_next(BANS_PREFIX, after);
 		const Ban      *ban = bans_get(entry);
 

@@ -25,12 +25,6 @@
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
-/*
- * The most sessions and subscriptions that are looked at for one part, as few of them may be asked for: about
- * a millisecond.
- */
-#define LOOK_AT_ONCE 2000
-
 /* A long filter counts as one more for each of so many bytes. */
 #define LOOK_BYTES 32
 
@@ -144,7 +138,7 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 		vmq_answer_error(answer, "queued: \"%s\" is not a number of messages", queued);
 		return VMQ_ANSWER_DONE;
 	}
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		const Session *session = next_like(pattern, position);
 
 		if (session == NULL)
@@ -175,7 +169,6 @@ typedef struct {
 	uint64_t position; /* of the session, as for sessions_next() */
 	VmqAddr  session;  /* the one that was there */
 	char    *filter;   /* its last subscription that was looked at; NULL: none */
-	unsigned n_left;   /* to be looked at in this part */
 } Progress;
 
 static void
@@ -187,10 +180,7 @@ clear_progress(void *data)
 static Progress *
 go_on(const VmqRequest *request)
 {
-	Progress *progress = vmq_request_get_state(request, sizeof(Progress), clear_progress);
-
-	progress->n_left = LOOK_AT_ONCE;
-	return progress;
+	return vmq_request_get_state(request, sizeof(Progress), clear_progress);
 }
 
 static void
@@ -238,13 +228,12 @@ put_subscriptions(VmqAnswer *answer, const Session *session, const VmqRequest *r
 	const char      *client_id = session_inspect(session).owner.client_id;
 	SubscribeRequest subscription;
 
-	for (; progress->n_left > 0 && !vmq_answer_is_full(answer); progress->n_left--) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		if (!session_next_filter(session, progress->filter, &subscription))
 			return true;
 		g_free(progress->filter);
 		progress->filter = g_strdup(subscription.filter);
-		progress->n_left -=
-			MIN(progress->n_left - 1, strlen(subscription.filter) / LOOK_BYTES);
+		vmq_answer_charge(answer, strlen(subscription.filter) / LOOK_BYTES);
 		if (is_asked_for(request, subscription.filter))
 			put_subscription(answer, client_id, &subscription);
 	}
@@ -264,7 +253,7 @@ run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer,
 		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
 		return VMQ_ANSWER_DONE;
 	}
-	for (; progress->n_left > 0 && !vmq_answer_is_full(answer); progress->n_left--) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		uint64_t       next = progress->position;
 		const Session *session = next_like(client, &next);
 
@@ -458,7 +447,7 @@ end_abandoned(const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 			MAX_PATTERN);
 		return VMQ_ANSWER_DONE;
 	}
-	for (size_t i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		Session *session = sessions_next(position);
 
 		if (session == NULL)
@@ -466,11 +455,11 @@ end_abandoned(const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 
 		SessionInfo info = session_inspect(session);
 
-		i += strlen(info.owner.client_id) / LOOK_BYTES;
+		vmq_answer_charge(answer, strlen(info.owner.client_id) / LOOK_BYTES);
 		if (is_abandoned(&info, away_ms) && is_owned_as_asked(&info, request) &&
 		    is_like(info.owner.client_id, pattern)) {
 			kick(answer, session, true);
-			i += LOOKS_PER_KICK + info.n_queued + info.n_filters;
+			vmq_answer_charge(answer, LOOKS_PER_KICK + info.n_queued + info.n_filters);
 		}
 	}
 	return VMQ_ANSWER_MORE;
@@ -522,7 +511,7 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 			return VMQ_ANSWER_DONE;
 		}
 	}
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		Session *session = client == NULL   ? sessions_next(position)
 		                   : may_be_letters ? queue_next_named(client, position)
 		                                    : sessions_next_of(client, position);
@@ -536,7 +525,7 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		    (client == NULL && info.client == NULL && !ends))
 			continue;
 		kick(answer, session, ends);
-		i += LOOKS_PER_KICK;
+		vmq_answer_charge(answer, LOOKS_PER_KICK);
 	}
 	return VMQ_ANSWER_MORE;
 }

@@ -11,8 +11,8 @@
 #include <internal/control.h>
 #include <vibemq/loop.h>
 
-/* The most sessions that are looked at for one part: about a millisecond. */
-#define LOOK_AT_ONCE 2000
+/* The steps for a connection that has ended recently. */
+#define STEPS_PER_RECENT 4
 
 /* A client with long names counts as one more for each of so many bytes. */
 #define LOOK_BYTES 64
@@ -300,21 +300,22 @@ run_find(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 
 	if (search->paging == NULL && !begin_search(search, request, answer))
 		return VMQ_ANSWER_DONE;
-	for (size_t n = 0; n < LOOK_AT_ONCE && !search->has_seen_all;) {
+	while (!search->has_seen_all && !vmq_answer_is_full(answer)) {
 		const Session *session = sessions_next(&search->position);
 
 		search->has_seen_all = session == NULL;
 		if (session != NULL)
-			n += look_at(search, session, text);
+			vmq_answer_charge(answer, look_at(search, session, text));
 	}
 	if (!search->has_seen_all)
 		return VMQ_ANSWER_MORE;
-	for (size_t n = 0; n < LOOK_AT_ONCE / 4 && !search->has_seen_recent; n++) {
+	while (!search->has_seen_recent && !vmq_answer_is_full(answer)) {
 		const RecentEnd *end = recent_next(&search->cursor);
 
 		search->has_seen_recent = end == NULL;
 		if (end != NULL)
 			look_at_recent(search, end, text);
+		vmq_answer_charge(answer, STEPS_PER_RECENT);
 	}
 	return search->has_seen_recent ? put_page(search, answer) : VMQ_ANSWER_MORE;
 }

@@ -18,9 +18,8 @@
 #include <internal/control.h>
 #include <vibemq/hash.h>
 
-/* The most sessions that are looked at for one part. A long name counts once for each LOOK_BYTES. */
-#define LOOK_AT_ONCE 2000
-#define LOOK_BYTES   64
+/* A long name counts as one more step for each of so many bytes. */
+#define LOOK_BYTES 64
 
 /* Writing the line of a client costs as much as looking at so many. */
 #define LOOKS_PER_LINE 10
@@ -187,12 +186,12 @@ run_first(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 
 	if (selection->items == NULL && !read_arguments(selection, request, answer))
 		return VMQ_ANSWER_DONE;
-	for (size_t n = 0; n < LOOK_AT_ONCE && !selection->has_seen_all;) {
+	while (!selection->has_seen_all && !vmq_answer_is_full(answer)) {
 		const Session *session = sessions_next(position);
 
 		selection->has_seen_all = session == NULL;
 		if (session != NULL)
-			n += look_at(selection, session);
+			vmq_answer_charge(answer, look_at(selection, session));
 	}
 	return selection->has_seen_all ? put_items(selection, answer) : VMQ_ANSWER_MORE;
 }

@@ -84,8 +84,8 @@ put_absent(const VmqRequest *request, VmqAnswer *answer, const char *user)
 	publisher_put_remarks(answer, &prediction);
 }
 
-/* The most groups that are looked at for one part. */
-#define GROUPS_AT_ONCE 1000
+/* The steps for looking at a group. */
+#define STEPS_PER_GROUP 2
 
 typedef struct {
 	uint64_t position; /* of sessions_next_of() */
@@ -96,8 +96,8 @@ typedef struct {
 static void
 put_groups(VmqAnswer *answer, Matches *matches)
 {
-	for (unsigned i = 0;
-	     i < GROUPS_AT_ONCE && matches->n_groups > 0 && !vmq_answer_is_full(answer); i++) {
+	for (; matches->n_groups > 0 && !vmq_answer_is_full(answer);
+	     vmq_answer_charge(answer, STEPS_PER_GROUP)) {
 		g_autofree char *group =
 			router_name_group(core.router, matches->groups[--matches->n_groups]);
 		uint32_t n =

@@ -10,9 +10,6 @@
 #include <internal/control.h>
 #include <vibemq/loop.h>
 
-/* The most sessions that are looked at for one part: about a millisecond. */
-#define LOOK_AT_ONCE 2000
-
 /* ---- this node ---- */
 
 /* A rate is measured over at least this time: several operators may look at once. */
@@ -96,7 +93,7 @@ run_top(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *po
 	(void) unused;
 	if ((*position)++ == 0 && vmq_worker_here() == 0)
 		put_rates(answer);
-	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		Session *session = sessions_next(&top->position);
 
 		if (session == NULL) {

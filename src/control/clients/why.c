@@ -37,8 +37,8 @@
 
 #include <string.h>
 
-/* The most subscriptions that are compared for one part: about a millisecond. */
-#define COMPARE_AT_ONCE 100
+/* The steps for comparing a subscription with the topic. */
+#define STEPS_PER_FILTER 20
 
 /* In place of a QoS: the operator has named none. */
 #define ANY_QOS 3
@@ -423,7 +423,7 @@ check_filters(Question *question, VmqAnswer *answer, const Session *session)
 	SessionInfo      info = session_inspect(session);
 	SubscribeRequest subscription;
 
-	for (unsigned i = 0; i < COMPARE_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, STEPS_PER_FILTER)) {
 		if (!session_next_filter(session, question->filter, &subscription))
 			return true;
 		g_free(question->filter);

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 
+#include <internal/control.h>
 #include <stdarg.h>
 
 /* A part should not be much larger than this. */
@@ -13,6 +14,13 @@ void
 answer_begin(VmqAnswer *answer, const char *node)
 {
 	*answer = (VmqAnswer){.text = g_string_sized_new(255), .node = node};
+}
+
+void
+answer_begin_part(VmqAnswer *answer)
+{
+	g_string_truncate(answer->text, 0);
+	answer->n_steps = 0;
 }
 
 VmqBytes
@@ -48,7 +56,13 @@ answer_find_error(VmqBytes lines)
 bool
 vmq_answer_is_full(const VmqAnswer *answer)
 {
-	return answer->text->len >= PART_BYTES;
+	return answer->text->len >= PART_BYTES || answer->n_steps >= ANSWER_STEPS;
+}
+
+void
+vmq_answer_charge(VmqAnswer *answer, size_t n_steps)
+{
+	answer->n_steps += n_steps;
 }
 
 /* ---- JSON ---- */

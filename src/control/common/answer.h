@@ -10,17 +10,24 @@
 
 #include <vibemq/control.h>
 
+/* The work for one part, in the steps of vmq_answer_charge(): about a millisecond. */
+#define ANSWER_STEPS 2000
+
 struct VmqAnswer {
 	GString    *text;
 	const char *node; /* a member of each line; NULL: this node has no name */
 	const char *array; /* of the request; errors begin with it and `index`. May be NULL */
 	unsigned    index;
+	uint64_t    n_steps; /* that were charged to this part */
 	bool        is_line_open;
 	bool        has_error;
 	bool        awaits_disk; /* so VMQ_ANSWER_LATER means a short time */
 };
 
 void answer_begin(VmqAnswer *answer, const char *node);
+
+/* Forgets the lines and the steps of the previous part. */
+void answer_begin_part(VmqAnswer *answer);
 
 /* Ends the last line. The text belongs to the answer. */
 VmqBytes answer_end(VmqAnswer *answer);

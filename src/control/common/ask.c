@@ -322,7 +322,7 @@ run_command(VmqAsk *ask)
 	const Command *command = ask->request.command;
 	uint64_t       n_written = journal_bytes();
 
-	g_string_truncate(ask->answer.text, 0);
+	answer_begin_part(&ask->answer);
 	running = ask;
 	if (ask->primary != NULL)
 		ask->state = primary_run(ask->primary, &ask->answer, &ask->position);

@@ -12,8 +12,8 @@
 #include <vibemq/broker.h>
 #include <vibemq/loop.h>
 
-/* The most messages that are looked at for one part. */
-#define LOOK_AT_ONCE 1000
+/* The steps for looking at a message. */
+#define STEPS_PER_MESSAGE 2
 
 /* ---- choosing messages ---- */
 
@@ -126,7 +126,7 @@ run_list(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		return VMQ_ANSWER_DONE;
 	if (state == SCHEDULE_LOADING)
 		return VMQ_ANSWER_MORE;
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, STEPS_PER_MESSAGE)) {
 		const Scheduled *found = schedule_find(*next);
 		Delayed          message;
 
@@ -189,13 +189,13 @@ begin_cancel(Cancelling *self, const VmqRequest *request, VmqAnswer *answer)
 }
 
 static void
-cancel_some(Cancelling *self, const VmqRequest *request)
+cancel_some(Cancelling *self, const VmqRequest *request, VmqAnswer *answer)
 {
 	bool      has_id = vmq_request_get(request, "id") != NULL;
 	DelayedId id = self->next;
 	g_autoptr(GPtrArray) chosen = g_ptr_array_new();
 
-	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, STEPS_PER_MESSAGE)) {
 		Scheduled *found = schedule_find(self->next);
 		Delayed    message;
 
@@ -257,7 +257,7 @@ run_cancel(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 	get_result(request)->is_incomplete |= state == SCHEDULE_INCOMPLETE;
 	if (state != SCHEDULE_LOADING)
-		cancel_some(self, request);
+		cancel_some(self, request, answer);
 	return VMQ_ANSWER_MORE;
 }
 

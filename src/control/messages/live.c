@@ -18,9 +18,6 @@
 /* How long the workers record after the last request. */
 #define RECORD_MS 60000
 
-/* The most topics that are looked at for one part: about a millisecond. */
-#define LOOK_AT_ONCE 2000
-
 /* A long topic counts as one more for each of so many bytes. */
 #define LOOK_BYTES 64
 
@@ -48,7 +45,7 @@ find_node(const Traffic *traffic, const char *topic)
 /* ---- choosing a page ---- */
 
 static void
-look_at_children(Walk *walk, const Traffic *traffic, const char *branch)
+look_at_children(Walk *walk, VmqAnswer *answer, const Traffic *traffic, const char *branch)
 {
 	const TreeNode *parent = find_node(traffic, branch);
 	TreeLevel       level = {.hash = walk->hash};
@@ -57,7 +54,8 @@ look_at_children(Walk *walk, const Traffic *traffic, const char *branch)
 	if (is_first)
 		walk->level = g_byte_array_sized_new(1);
 	level.text = (VmqBytes){walk->level->data, walk->level->len};
-	for (size_t n = 0; n < LOOK_AT_ONCE; n += 1 + level.text.size / LOOK_BYTES) {
+	for (; !vmq_answer_is_full(answer);
+	     vmq_answer_charge(answer, 1 + level.text.size / LOOK_BYTES)) {
 		const TreeNode *child =
 			parent != NULL ? tree_child_after(parent, is_first ? NULL : &level) : NULL;
 
@@ -77,11 +75,12 @@ look_at_children(Walk *walk, const Traffic *traffic, const char *branch)
 }
 
 static void
-search(Walk *walk, const Traffic *traffic, const char *branch, const char *text)
+search(Walk *walk, VmqAnswer *answer, const Traffic *traffic, const char *branch, const char *text)
 {
 	g_autofree char *prefix = branch != NULL ? g_strconcat(branch, "/", NULL) : g_strdup("");
 
-	for (size_t n = 0; n < LOOK_AT_ONCE && walk->next < traffic->topics->len; n++) {
+	for (; walk->next < traffic->topics->len && !vmq_answer_is_full(answer);
+	     vmq_answer_charge(answer, 1)) {
 		const TrafficTopic *topic = traffic->topics->pdata[walk->next++];
 
 		if (topic->n_messages == 0)
@@ -89,7 +88,7 @@ search(Walk *walk, const Traffic *traffic, const char *branch, const char *text)
 
 		g_autofree char *name = tree_text(topic->node);
 
-		n += strlen(name) / LOOK_BYTES;
+		vmq_answer_charge(answer, strlen(name) / LOOK_BYTES);
 		if (!g_str_has_prefix(name, prefix) || !paging_matches(name, text))
 			continue;
 		paging_key_text(walk->paging, vmq_bytes(name + strlen(prefix)));
@@ -204,9 +203,9 @@ run_traffic(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *an
 	if (walk->paging == NULL)
 		return VMQ_ANSWER_DONE;
 	if (!walk->has_seen_all && text != NULL)
-		search(walk, traffic, branch, text);
+		search(walk, answer, traffic, branch, text);
 	else if (!walk->has_seen_all)
-		look_at_children(walk, traffic, branch);
+		look_at_children(walk, answer, traffic, branch);
 	return walk->has_seen_all ? put_page(request, answer, traffic, walk->paging)
 	                          : VMQ_ANSWER_MORE;
 }

@@ -3,6 +3,7 @@
 #include "control/messages/messages.h"
 
 #include "base/clock.h"
+#include "control/common/answer.h"
 #include "control/common/value.h"
 #include "core/common/core.h"
 #include "core/publish.h"
@@ -11,9 +12,6 @@
 
 #include <internal/control.h>
 #include <vibemq/loop.h>
-
-/* The most nodes of the tree of topics that one part visits: about a millisecond. */
-#define STEPS_AT_ONCE 5000
 
 static VmqReason
 clear(const VmqMsg *msg)
@@ -73,7 +71,7 @@ run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer,
 
 	if (*cursor == NULL)
 		*cursor = retained_cursor_new(filter != NULL ? filter : "#", RETAINED_ALL);
-	if (retained_cursor_go_on(core.retained, *cursor, STEPS_AT_ONCE, found) == 0)
+	if (retained_cursor_go_on(core.retained, *cursor, ANSWER_STEPS, found) == 0)
 		return VMQ_ANSWER_DONE;
 	for (unsigned i = 0; i < found->len; i++) {
 		VmqReason reason = clears ? clear(found->pdata[i]) : VMQ_REASON_SUCCESS;

@@ -7,15 +7,13 @@
  */
 #include "control/messages/topics.h"
 
+#include "control/common/answer.h"
 #include "control/messages/messages.h"
 #include "core/common/core.h"
 #include "core/storage/retained.h"
 
 #include <internal/control.h>
 #include <vibemq/loop.h>
-
-/* The most nodes of the tree that one part visits: about a millisecond. */
-#define STEPS_AT_ONCE 2000
 
 typedef struct {
 	uint64_t n_topics; /* with a retained message: this one, and those below it */
@@ -100,7 +98,7 @@ walk_on(Walk *walk, const char *text)
 {
 	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
 
-	if (retained_cursor_go_on(core.retained, walk->cursor, STEPS_AT_ONCE, found) == 0) {
+	if (retained_cursor_go_on(core.retained, walk->cursor, ANSWER_STEPS, found) == 0) {
 		end_child(walk, text);
 		g_clear_pointer(&walk->cursor, retained_cursor_free);
 	}

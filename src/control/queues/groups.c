@@ -18,10 +18,10 @@
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
-/* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
-#define LOOK_AT_ONCE   1000
-#define LOOK_BYTES     32
-#define LOOK_IN_FLIGHT 32
+/* The steps for a member or a group. So many bytes of a filter, or messages in flight, count as one more. */
+#define STEPS_PER_LOOK 2
+#define LOOK_BYTES     16
+#define LOOK_IN_FLIGHT 16
 
 /* Lines of each type from one worker without --all. Metrics and the console ask again and again. */
 #define LINES_MOST 500
@@ -119,9 +119,10 @@ add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 static bool
 put_letters(VmqAnswer *answer, Progress *progress, const char *pattern, unsigned most)
 {
-	for (unsigned i = 0; progress->told != NULL && progress->n_groups <= most; i++) {
-		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
+	while (progress->told != NULL && progress->n_groups <= most) {
+		if (vmq_answer_is_full(answer))
 			return false;
+		vmq_answer_charge(answer, STEPS_PER_LOOK);
 
 		DeadLetterSum letters = dead_letters_sum_next(progress->last_owner);
 
@@ -160,9 +161,10 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 		progress->last_owner = g_strdup("");
 	if (progress->told == NULL && vmq_worker_here() == 0)
 		progress->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	for (size_t i = 0; progress->n_groups <= most && !progress->has_seen_members; i++) {
-		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
+	while (progress->n_groups <= most && !progress->has_seen_members) {
+		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
+		vmq_answer_charge(answer, STEPS_PER_LOOK);
 		if (!shares_next(&progress->member))
 			break;
 		if (progress->member.group != sum->number) {
@@ -172,14 +174,14 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 			sum->filter = router_name_group(core.router, sum->number);
 			if (sum->filter == NULL)
 				continue;
-			i += strlen(sum->filter) / LOOK_BYTES;
+			vmq_answer_charge(answer, strlen(sum->filter) / LOOK_BYTES);
 			if (!is_wanted(vmq_request_get(request, "group"), sum->filter) ||
 			    ++progress->n_groups > most)
 				g_clear_pointer(&sum->filter, g_free);
 		}
 		if (sum->filter == NULL)
 			continue;
-		i += add_jobs(sum, progress->member.session);
+		vmq_answer_charge(answer, add_jobs(sum, progress->member.session));
 		add_member(answer, progress, most);
 	}
 	put_sum(answer, sum, progress->told);
@@ -244,7 +246,7 @@ groups_end(const char *name, VmqAnswer *answer, uint64_t *position)
 		                 "that \"groups\" lists, or only empty it with \"queue purge\"");
 		return VMQ_ANSWER_DONE;
 	}
-	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, STEPS_PER_LOOK)) {
 		Session *session = sessions_next_with_groups(position);
 
 		if (session == NULL)

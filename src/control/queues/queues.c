@@ -21,9 +21,8 @@
 #include <internal/survey.h>
 #include <vibemq/loop.h>
 
-/* The most sessions that are looked at for one part. A long name counts once for each LOOK_BYTES. */
-#define LOOK_AT_ONCE 2000
-#define LOOK_BYTES   64
+/* A long name counts as one more step for each of so many bytes. */
+#define LOOK_BYTES 64
 
 /* ---- arguments ---- */
 
@@ -180,12 +179,12 @@ run_here(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		walk->paging = read_arguments(request, answer, &walk->order);
 	if (walk->paging == NULL)
 		return VMQ_ANSWER_DONE;
-	for (size_t n = 0; n < LOOK_AT_ONCE && !walk->has_seen_all;) {
+	while (!walk->has_seen_all && !vmq_answer_is_full(answer)) {
 		const Session *session = sessions_next_with_groups(&walk->position);
 
 		walk->has_seen_all = session == NULL;
 		if (session != NULL)
-			n += look_at(walk, session, pattern);
+			vmq_answer_charge(answer, look_at(walk, session, pattern));
 	}
 	return walk->has_seen_all ? put_page(walk, answer) : VMQ_ANSWER_MORE;
 }

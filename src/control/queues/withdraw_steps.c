@@ -14,9 +14,6 @@
 #include <internal/survey.h>
 #include <vibemq/loop.h>
 
-/* One part of an answer handles about so many sessions and messages. That takes a few milliseconds. */
-#define WORK_AT_ONCE 2000
-
 /* So many queues of a worker may wait for the disk at the same time. */
 #define QUEUES_AT_ONCE 64
 
@@ -264,17 +261,17 @@ end_visit(const Sifting *self, const Visit *visit, Session *session, bool is_sif
  * same step as the last part of the queue.
  */
 static SiftResult
-go_on(const Sifting *self, const Visit *visit, VmqAnswer *answer, uint64_t *work)
+go_on(const Sifting *self, const Visit *visit, VmqAnswer *answer)
 {
 	Session *session = session_find_at(visit->addr);
 	bool     is_here = session != NULL && (self->is_dry || !movers_is_moving(session));
 
 	if (is_here) {
-		SiftResult result = sift_step(visit->sift, &session->queue, work);
+		SiftResult result = sift_step(visit->sift, &session->queue, &answer->n_steps);
 
 		if (result != SIFT_DONE)
 			return result;
-		*work += session->window.n + burst_get_deferred(session).n;
+		vmq_answer_charge(answer, session->window.n + burst_get_deferred(session).n);
 	} else if (session != NULL) {
 		movers_note(session);
 	}
@@ -290,7 +287,7 @@ visit_sessions(Sifting *self, VmqAnswer *answer)
 {
 	unsigned n_waiting = 0; /* so many visits at the back wait for a disk */
 
-	for (uint64_t work = 0; work < WORK_AT_ONCE && !vmq_answer_is_full(answer); work++) {
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
 		Visit *visit;
 
 		if (n_waiting < self->visits.length)
@@ -302,7 +299,7 @@ visit_sessions(Sifting *self, VmqAnswer *answer)
 		if (visit == NULL)
 			continue;
 
-		SiftResult result = go_on(self, visit, answer, &work);
+		SiftResult result = go_on(self, visit, answer);
 
 		if (result == SIFT_DONE)
 			free_visit(visit);
