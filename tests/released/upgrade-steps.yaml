@@ -10,3 +10,5 @@
 # A test fails for an edit without which the configuration is valid, and for a listed item that has not changed.
 
 Stop all nodes if they are older than 0.10.0:
+
+Install ISA-L before you build from source:
