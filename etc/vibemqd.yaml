@@ -190,7 +190,7 @@
   # 0: a quarter of memory_limit, or 256MiB if there is none.
 #  queue_memory: 0
   # Messages to $delayed/SECONDS/TOPIC that wait at this node, up to 1000000. 0: $delayed/ is an ordinary topic level.
-#  max_delayed_messages: 10000
+#  max_delayed_messages: 1000000
   # Their size in memory, up to 16GiB. 0: no limit.
 #  max_delayed_bytes: 64MiB
   # The bytes of messages that one worker has sent to another and that are not processed yet. Above this

@@ -207,7 +207,8 @@ typedef enum {
 	RECORD_SINK = 256, /* SESSION: no client, but a sink of a plugin; `client_id` is its name */
 	RECORD_LEFT =
 		512, /* SESSION: it has moved to another node; `listener` is the name of the move */
-	RECORD_MOVED = 1024, /* PROGRESS: that began at another node; `message` is a stamp */
+	/* PROGRESS: that began at another node, and `message` is a stamp; SESSION: `was_moved` */
+	RECORD_MOVED = 1024,
 	RECORD_MERGED =
 		2048, /* SESSION: it was merged with one from another node; SEGMENT: of that */
 	RECORD_DECIDED = 4096, /* RECEIVER: a session that is arriving has taken the message */

@@ -109,6 +109,9 @@ typedef struct {
 
 	struct Errand *errand; /* see errand.h */
 
+	/* Another node has accepted these delayed messages: see delayed/quota.h. */
+	bool was_moved;
+
 	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
 
 	struct Tentative *tentative; /* see tentative_list.h; NULL without HOLD_TENTATIVE */

@@ -7,7 +7,7 @@ from lib import cluster
 from lib.clock import set_clock, with_clock
 from lib.control import ask
 from lib.dead_nodes import Nodes, with_and_without_disks
-from lib.delayed import LATER, await_waiting, counter, reader, send_many, take, topics, vibemqctl, waiting
+from lib.delayed import LATER, await_waiting, count_accepted, counter, reader, send_many, take, topics, vibemqctl, waiting
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -60,6 +60,24 @@ def they_stay_in_a_cluster_that_shrinks_to_one_node(nodes):
         assert not node.logged("delayed messages are lost")
     await_waiting(nodes[3], len(NAMES))
     expect_all([nodes[3]], NAMES)
+
+
+@test
+@within(180)
+@config(on_disk=True)
+def what_a_move_has_brought_does_not_count_against_a_sender_even_after_a_restart(nodes):
+    for node in nodes.nodes:
+        node.reload(limits={**node.settings.get("limits", {}), "max_delayed_messages": 100})
+    for node in nodes[1], nodes[2]:
+        assert count_accepted(node.client("shop", username="shop")) == 90
+    for node in nodes[1], nodes[2]:
+        node.stop()
+    await_at([nodes[3]], 180)
+    send_many(nodes[3].client("shop", username="shop"), [LATER + "a"] * 40)
+    nodes[3].stop()
+    nodes[3].start()
+    await_at([nodes[3]], 220)
+    assert count_accepted(nodes[3].client("shop", username="shop")) == 50
 
 
 @test

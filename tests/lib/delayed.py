@@ -40,6 +40,14 @@ def code_for(client, topic, payload=b"", **how):
     return client.expect(p.PUBACK, id=client.publish(topic, payload, 1, **how)).reason
 
 
+def count_accepted(client, payload=b""):
+    n = 0
+    while (code := code_for(client, LATER + "a", payload)) == 0:
+        n += 1
+    assert code == QUOTA_EXCEEDED
+    return n
+
+
 def send_many(client, names, payload=b""):
     for start in range(0, len(names), 50):
         for id in [client.publish(name, payload, 1) for name in names[start:start + 50]]:

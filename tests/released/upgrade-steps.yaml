@@ -12,3 +12,6 @@
 Stop all nodes if they are older than 0.10.0:
 
 Install ISA-L before you build from source:
+Expect a warning about max_delayed_messages during the upgrade:
+  defaults-digests.json: [limits.max_delayed_messages]
+  hosts-digests.json: [limits.max_delayed_messages]

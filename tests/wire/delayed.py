@@ -18,8 +18,8 @@ from lib.clock import set_clock, with_clock
 from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon, is_sanitized
-from lib.delayed import (LATER, NOT_AUTHORIZED, QUOTA_EXCEEDED, TOPIC_INVALID, await_waiting, code_for, counter, reader,
-                         send_many, take, topics, vibemqctl, waiting)
+from lib.delayed import (LATER, NOT_AUTHORIZED, QUOTA_EXCEEDED, TOPIC_INVALID, await_waiting, code_for,
+                         count_accepted, counter, reader, send_many, take, topics, vibemqctl, waiting)
 from lib.exports import Exporter, Hook
 from lib.hooked import calls, hooked, with_service
 from lib.issuer import make_token
@@ -313,12 +313,10 @@ def an_export_and_check_retain_source_know_the_publisher():
 # ---- limits ----
 
 
-def count_accepted(client, payload=b""):
-    n = 0
-    while (code := code_for(client, LATER + "a", payload)) == 0:
-        n += 1
-    assert code == QUOTA_EXCEEDED
-    return n
+@test
+@config(persists=False)
+def by_default_one_sender_can_delay_many_small_messages(broker):
+    send_many(broker.client("shop", username="shop"), [LATER + "cmd/%d" % i for i in range(12000)])
 
 
 @test
@@ -570,7 +568,6 @@ def a_restore_loads_the_messages_after_their_subscribers(broker):
 @test
 @config(limits={"max_delayed_messages": 300})
 def a_sender_that_is_beyond_the_limit_leaves_the_reserve_to_others(broker):
-    """The messages of two nodes can meet at one."""
     assert count_accepted(broker.client("a", username="greedy")) == 270
     broker.reload(limits={"max_delayed_messages": 200})
     assert count_accepted(broker.client("a", username="greedy")) == 0

@@ -99,7 +99,7 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "bytes queued for all clients; 0: no limit") \
 	NUMBER(uint64_t, queue_memory, SIZE, "0", 0, 1024 * GIB, \
 	       "memory for queues that can go to disk; 0: a quarter of memory_limit, or 256MiB") \
-	NUMBER(uint32_t, max_delayed_messages, INT, "10000", 0, 1000000, \
+	NUMBER(uint32_t, max_delayed_messages, INT, "1000000", 0, 1000000, \
 	       "delayed messages that wait at this node; 0: $delayed/ is an ordinary topic level") \
 	NUMBER(uint64_t, max_delayed_bytes, SIZE, "64MiB", 0, 16 * GIB, \
 	       "memory for delayed messages; 0: no limit") \

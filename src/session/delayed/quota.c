@@ -20,6 +20,8 @@ typedef struct {
 static struct {
 	Lock        lock;
 	Usage       total;
+	Usage       share;         /* a hundredth of each limit */
+	Usage       within_shares; /* the sum of what each sender has, up to `share` */
 	GHashTable *senders; /* name_sender() -> Usage; NULL while there is none */
 	VmqCounter  n_gauge, bytes_gauge;
 } quota = {.lock = LOCK_INIT};
@@ -45,10 +47,16 @@ name_sender(const Delayed *message)
 
 typedef enum { FITS, EXCEEDS_SHARE, EXCEEDS_LIMIT } Fit;
 
+static uint64_t
+get_share(uint64_t limit)
+{
+	return MAX(limit / SHARE_DIVISOR, 1);
+}
+
 static bool
 is_small_share(uint64_t limit, uint64_t own)
 {
-	return limit == 0 || own <= MAX(limit / SHARE_DIVISOR, 1);
+	return limit == 0 || own <= get_share(limit);
 }
 
 /* `total` and `own` include the new message. */
@@ -66,24 +74,45 @@ find_fit(uint64_t limit, uint64_t total, uint64_t own, bool is_anonymous)
 	return is_small_share(limit, own) ? FITS : EXCEEDS_SHARE;
 }
 
+/* Adds or subtracts the part of a sender's usage that is within its share. Needs the lock. */
+static void
+count_within_share(const Usage *usage, int sign)
+{
+	quota.within_shares.n += sign * MIN(usage->n, quota.share.n);
+	quota.within_shares.bytes += sign * MIN(usage->bytes, quota.share.bytes);
+}
+
+/* Sums up `within_shares` again if a reload has changed a limit. Needs the lock. */
+static void
+follow_limits(const Limits *limits)
+{
+	Usage          share = {(int64_t) get_share(limits->max_delayed_messages),
+	                        (int64_t) get_share(limits->max_delayed_bytes)};
+	GHashTableIter iter;
+	Usage         *usage;
+
+	if (share.n == quota.share.n && share.bytes == quota.share.bytes)
+		return;
+	quota.share = share;
+	quota.within_shares = (Usage){0};
+	if (quota.senders == NULL)
+		return;
+	g_hash_table_iter_init(&iter, quota.senders);
+	while (g_hash_table_iter_next(&iter, NULL, (void **) &usage))
+		count_within_share(usage, 1);
+}
+
 /*
- * A move can bring more than the limit. Then the reserve is still there for the first hundredth of each sender.
- * Needs the lock.
+ * After a reload, more than the limit can wait. Then the reserve is still there for the first hundredth of each
+ * sender. Needs the lock.
  */
 static bool
 is_reserve_left(uint64_t limit, bool of_bytes, uint64_t more, bool is_anonymous)
 {
-	uint64_t       reserve = limit / RESERVE_DIVISOR / (is_anonymous ? 2 : 1), used = more;
-	GHashTableIter iter;
-	Usage         *usage;
+	uint64_t used = (uint64_t) (of_bytes ? quota.within_shares.bytes : quota.within_shares.n);
 
-	if (quota.senders == NULL)
-		return false;
-	g_hash_table_iter_init(&iter, quota.senders);
-	while (used <= reserve && g_hash_table_iter_next(&iter, NULL, (void **) &usage))
-		used += MIN((uint64_t) (of_bytes ? usage->bytes : usage->n),
-		            MAX(limit / SHARE_DIVISOR, 1));
-	return used <= reserve;
+	return quota.senders != NULL &&
+	       used + more <= limit / RESERVE_DIVISOR / (is_anonymous ? 2 : 1);
 }
 
 /* Needs the lock. */
@@ -128,6 +157,7 @@ delayed_quota_check(const Delayed *message, size_t bytes)
 	bool             is_anonymous = message->has_client && message->username.size == 0;
 
 	lock_take(&quota.lock);
+	follow_limits(limits);
 
 	const Usage *found =
 		quota.senders != NULL ? g_hash_table_lookup(quota.senders, sender) : NULL;
@@ -150,13 +180,16 @@ add(Usage *usage, size_t bytes, int sign)
 }
 
 void
-delayed_quota_count(const Delayed *message, size_t bytes, int sign)
+delayed_quota_count(const Delayed *message, size_t bytes, bool was_moved, int sign)
 {
-	g_autofree char *sender = name_sender(message);
-
 	queue_exempt_from_totals(sign, sign * (int64_t) bytes);
 	vmq_counter_add(quota.n_gauge, sign);
 	vmq_counter_add(quota.bytes_gauge, sign * (int64_t) bytes);
+	if (was_moved)
+		return;
+
+	g_autofree char *sender = name_sender(message);
+
 	lock_take(&quota.lock);
 	if (quota.senders == NULL)
 		quota.senders = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
@@ -167,7 +200,9 @@ delayed_quota_count(const Delayed *message, size_t bytes, int sign)
 		own = g_new0(Usage, 1);
 		g_hash_table_insert(quota.senders, g_strdup(sender), own);
 	}
+	count_within_share(own, -1);
 	add(own, bytes, sign);
+	count_within_share(own, 1);
 	add(&quota.total, bytes, sign);
 	if (own->n == 0)
 		g_hash_table_remove(quota.senders, sender);

@@ -7,6 +7,9 @@
  * of it. A client without a user name can become another sender at will, so such clients get only
  * the first half of that reserve. While memory gets short, all that is left counts as reserved.
  *
+ * Only the messages that this node has accepted count for its limits. Those that a move has brought
+ * were within the limits of another node, and never move back, so they would lock their sender out.
+ *
  * Threads: any worker. Workers that check at the same time can each exceed a limit by one message.
  */
 #pragma once
@@ -22,4 +25,4 @@ const char *delayed_quota_check(const Delayed *message, size_t bytes);
  * Counts a queued message that begins to wait if `sign` is 1, or that stops waiting if it is -1.
  * Meanwhile it does not count for the limits of all queues together.
  */
-void delayed_quota_count(const Delayed *message, size_t bytes, int sign);
+void delayed_quota_count(const Delayed *message, size_t bytes, bool was_moved, int sign);

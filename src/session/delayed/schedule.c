@@ -49,7 +49,7 @@ free_message(void *data)
 	Delayed    delayed;
 
 	delayed_unpack(message->stored, &delayed);
-	delayed_quota_count(&delayed, msg_bytes(message->stored), -1);
+	delayed_quota_count(&delayed, msg_bytes(message->stored), message->session->rare->was_moved, -1);
 	g_tree_remove(by_id, &message->id);
 	vmq_msg_unref(message->stored);
 	g_free(message);
@@ -76,7 +76,7 @@ append(Index *index, VmqMsg *stored)
 	*message = (Scheduled){delayed.id, vmq_msg_ref(stored), index->session,
 	                       g_sequence_append(index->messages, message)};
 	g_tree_insert(by_id, &message->id, message);
-	delayed_quota_count(&delayed, msg_bytes(stored), 1);
+	delayed_quota_count(&delayed, msg_bytes(stored), index->session->rare->was_moved, 1);
 	return true;
 }
 
@@ -165,9 +165,12 @@ schedule_remove_session(const Session *session)
 Session *
 schedule_find_session(void)
 {
-	for (const GSList *link = indexes; link != NULL; link = link->next)
-		if (is_usable(((Index *) link->data)->session))
-			return ((Index *) link->data)->session;
+	for (const GSList *link = indexes; link != NULL; link = link->next) {
+		Session *session = ((Index *) link->data)->session;
+
+		if (is_usable(session) && !session->rare->was_moved)
+			return session;
+	}
 	return NULL;
 }
 

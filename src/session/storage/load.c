@@ -55,6 +55,9 @@ load_session(const Record *settings, const ImageRecord *will, Origin origin)
 	/* A client that was connected at a crash has left now. */
 	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) steady_now_ms();
 	group_queue_load_former(session, settings);
+	if (session->kind == SESSION_DELAYED)
+		session_change_rare(session)->was_moved =
+			origin == FROM_MOVE || settings->flags & RECORD_MOVED;
 	if (is_foreign) {
 		session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 	} else {

@@ -48,6 +48,8 @@ session_describe(const Session *session)
 	                                     .message = session->cleaned,
 	                                     .time_ms = session->outlet != NULL ? 0 : session->left_ms};
 
+	if (session->rare->was_moved)
+		record.flags |= RECORD_MOVED;
 	if (announcement != NULL && session->rare->late_will == NULL) {
 		record.topic = vmq_bytes(announcement->topic);
 		record.payload = vmq_bytes(announcement->members);
