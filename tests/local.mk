@@ -354,6 +354,7 @@ dist_check_SCRIPTS += tests/released/shared_copies.py
 dist_check_SCRIPTS += tests/rules/calls.sh
 dist_check_SCRIPTS += tests/rules/conformance.py
 dist_check_SCRIPTS += tests/rules/layers.sh
+dist_check_SCRIPTS += tests/rules/refusals.py
 dist_check_SCRIPTS += tests/rules/shipped-config.sh
 dist_check_SCRIPTS += tests/runner/itself.py
 dist_check_SCRIPTS += tests/runner/selection.py

@@ -140,6 +140,9 @@ refuse_for_quota(const Conn *conn, const char *filter, Subscribing *work)
 
 		limit = is_disk ? "the disk is full" : "limits.memory_limit";
 		work->outage = (uint8_t) (is_disk ? conn_blame_disk(conn) : OUTAGE_MEMORY);
+		vmq_counter_add(is_disk ? core.counters.journal_refused
+		                        : core.counters.subscribes_refused_memory,
+		                1);
 	}
 	return refuse_filter(conn, VMQ_REASON_QUOTA_EXCEEDED, limit, &work->why);
 }

@@ -107,6 +107,7 @@ def viewers_are_limited_and_one_that_leaves_makes_room(broker):
     viewer = Viewer(broker)
     assert "limits.max_viewers" in ask(broker, "trace", topic="#", values=True)[0]["error"]
     assert counter(broker, "refused") == 1 and broker.logged("limits.max_viewers is reached")
+    assert ask(broker, "health")[0]["cause"] == "no_room"
     viewer.close()
     wait_until(lambda: ask(broker, "trace", topic="#", values=True, limit=1)[0]["type"] == "stream", 10, "room")
     assert "not a topic filter" in ask(broker, "trace", topic="a#", values=True)[0]["error"]

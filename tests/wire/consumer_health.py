@@ -11,6 +11,7 @@ from lib.backlogs import backend, leave
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.delayed import count_accepted
 from lib.history import await_events
 from lib.pools import POOL, Mortal, Worker, count, finish, hold, of_group, publish_jobs
 from lib.tap import config, run, test, within
@@ -177,6 +178,29 @@ def a_session_that_was_refused_counts_even_if_there_is_memory_again(broker):
     vibemqctl(broker, "--json", "refused", status=1)
     set_limits(broker, memory_limit=0)
     await_problem(broker, r"^reason +the node has lately refused new sessions \(limits.memory_limit", "VibemqNoRoom")
+    await_recovery(broker)
+
+
+@test
+@within(120)
+@config(max_delayed_messages=1)
+def a_refused_delayed_message_shows_in_the_status_and_the_timeline(broker):
+    assert count_accepted(broker.client("shop")) == 1
+    await_problem(broker, r"^reason +the node has lately refused delayed messages \(limits.max_delayed", "VibemqNoRoom")
+    wait_until(lambda: "lately refused delayed messages" in vibemqctl(broker, "timeline"), 60)
+    await_recovery(broker)
+
+
+@test
+@within(120)
+def a_subscription_that_was_refused_counts_even_if_there_is_memory_again(broker):
+    client = broker.client("device")
+    set_limits(broker, memory_limit="4MiB")
+    await_problem(broker, "memory_limit is reached")
+    client.subscribe("a")
+    wait_until(lambda: ask(broker, "counters", counter="*subscribes_refused_memory*")[0]["value"] == 1, 60)
+    set_limits(broker, memory_limit=0)
+    await_problem(broker, r"^reason +the node has lately refused subscriptions \(limits.memory_limit", "VibemqNoRoom")
     await_recovery(broker)
 
 

@@ -83,7 +83,10 @@ static const struct {
 	[FINDING_CLIENT_FULL] = {"queue_filling", FULL_REMEDY},
 };
 
-/* Limits of the node, not those of one client or address. A full disk has its own cause. */
+/*
+ * Limits of the node, not those of one client or address. A full disk has its own cause.
+ * tests/rules/refusals.py compares this table with all counters.
+ */
 static struct {
 	const VmqCounter *counter;
 	const char       *what;
@@ -98,6 +101,12 @@ static struct {
          "refused retained messages (limits.max_retained_messages or memory_limit)", 0},
 	{&core.counters.entries_refused,
          "refused users, roles or bans (limits.max_registry_entries)", 0},
+	{&core.counters.subscribes_refused_memory, "refused subscriptions (limits.memory_limit)", 0},
+	{&core.counters.delayed_refused,
+         "refused delayed messages (limits.max_delayed_bytes, max_delayed_messages or "
+         "memory_limit)",
+         0},
+	{&core.counters.viewers_refused, "refused viewers of messages (limits.max_viewers)", 0},
 };
 
 typedef struct {

@@ -91,6 +91,10 @@
 	        "Topic filters that the hook on_subscribe of a plugin has refused") \
 	COUNTER(subscribes_refused, "vibemq_subscribes_refused_total", \
 	        "Subscriptions refused because of a limit") \
+	COUNTER(subscribes_refused_memory, "vibemq_subscribes_refused_memory_total", \
+	        "Subscriptions refused because of memory_limit") \
+	COUNTER(delayed_refused, "vibemq_delayed_refused_total", \
+	        "Delayed messages that were refused for lack of room") \
 	COUNTER(publishes_denied, "vibemq_publishes_denied_total", \
 	        "PUBLISH packets discarded because the client may not publish there") \
 	COUNTER(subscribes_denied, "vibemq_subscribes_denied_total", \

@@ -33,7 +33,7 @@
 #define LOG_MS 10000
 
 static struct {
-	VmqCounter accepted, refused, published, cancelled, lost;
+	VmqCounter accepted, published, cancelled, lost;
 } counters;
 
 static DelayedBanFunc check_bans;
@@ -50,7 +50,11 @@ find_refusal(const VmqMsg *stored)
 	if (!dispatch_is_open(core.router))
 		return "the broker is stopping";
 	delayed_unpack(stored, &message);
-	return delayed_quota_check(&message, msg_bytes(stored));
+
+	const char *why = delayed_quota_check(&message, msg_bytes(stored));
+
+	vmq_counter_add(core.counters.delayed_refused, why != NULL);
+	return why;
 }
 
 static const char *
@@ -69,7 +73,6 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 	const char *why = find_refusal(stored);
 
 	if (why != NULL) {
-		vmq_counter_add(counters.refused, 1);
 		vmq_warn_limited(LOG_MS, "delayed",
 		                 "a delayed message of client=%s was refused, because %s; "
 		                 "\"vibemqctl delayed\" lists those that wait",
@@ -352,9 +355,6 @@ delayed_start(DelayedBanFunc find_ban)
 	delayed_quota_start();
 	counters.accepted = vmq_counter_register("vibemq_delayed_accepted_total",
 	                                         "Delayed messages that were accepted");
-	counters.refused =
-		vmq_counter_register("vibemq_delayed_refused_total",
-	                             "Delayed messages that were refused for lack of room");
 	counters.published = vmq_counter_register("vibemq_delayed_published_total",
 	                                          "Delayed messages that were published");
 	counters.cancelled =

@@ -30,7 +30,7 @@ typedef struct {
 
 /*
  * Keeps an authorized message until `due_ms`, in milliseconds since 1970. `operator_name` is who has
- * sent it with a command, or NULL. A refusal is counted and logged.
+ * sent it with a command, or NULL. A refusal is logged, and counted if it is for lack of room.
  */
 DelayedResult delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name);
 
