@@ -70,7 +70,7 @@ VMQ_EXPORT uint16_t vmq_msg_get_sender(const VmqMsg *msg);
 /*
  * This node gives its sessions away, so no group gets a new queue. Empty queues of the calling worker
  * end. Unless queues `can_move`, the others end too, and members get their messages. Those of
- * limits.durable_groups stay.
+ * limits.durable_groups stay, and so do those of groups without members.
  */
 VMQ_EXPORT void vmq_keepers_close(bool can_move);
 

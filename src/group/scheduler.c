@@ -466,6 +466,12 @@ scheduler_give_backlog(GroupScheduler *self, LastMember member)
 	matches_free(&matches);
 }
 
+void
+scheduler_remove_first(GroupScheduler *self)
+{
+	remove_job(self, 0);
+}
+
 /* ---- questions ---- */
 
 Ordering *

@@ -107,6 +107,9 @@ typedef struct {
 /* Gives it the oldest jobs that fit, unless the queue has segments. */
 void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 
+/* Removes the first job, which the caller has kept elsewhere. It must be in memory. */
+void scheduler_remove_first(GroupScheduler *self);
+
 /* ---- questions ---- */
 
 /* Returns NULL unless the group is merged (vmq_group_is_merged()), and this is a cluster. Accepts NULL. */

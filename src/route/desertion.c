@@ -70,3 +70,26 @@ desertion_report(Router *router)
 	if (group != NULL && func != NULL && !router->is_closed)
 		func(group, unreported.member_ms);
 }
+
+void
+desertion_note_end(Router *router, const Group *group)
+{
+	EndedGroup *place = &router->ended[router->n_ended++ % N_ENDED_GROUPS];
+
+	g_free(place->text);
+	*place = (EndedGroup){group->number, g_strdup(group->text)};
+}
+
+char *
+desertions_name_ended_group(Router *router, uint32_t number)
+{
+	char *text = NULL;
+
+	brlock_read(router->lock, vmq_worker_here());
+	if (!g_hash_table_contains(router->groups, GUINT_TO_POINTER(number)))
+		for (unsigned i = 0; text == NULL && i < N_ENDED_GROUPS; i++)
+			if (router->ended[i].number == number)
+				text = g_strdup(router->ended[i].text);
+	brlock_read_done(router->lock, vmq_worker_here());
+	return text;
+}

@@ -18,3 +18,9 @@
 typedef void (*DesertionFunc)(const char *group, uint64_t member_ms);
 
 void desertions_watch(Router *router, DesertionFunc func); /* NULL: no more */
+
+/*
+ * A member that has unsubscribed can still hold jobs of a group that has ended since. Returns the name of such a
+ * group, which the caller frees. NULL: it still exists, or too many others have ended after it.
+ */
+char *desertions_name_ended_group(Router *router, uint32_t number);

@@ -383,8 +383,8 @@ waits_here(const Router *router, const Group *group, const Choice *choice)
 	if (!choice->elsewhere)
 		return false;
 	if (members->nodes.n == 0) /* the group queue outlives the last member for a while */
-		return router->keeps_members &&
-		       (choice->job->kind == JOB_RETURNED || group->n_waiting > 0);
+		return choice->job->kind == JOB_RETURNED ||
+		       (router->keeps_members && group->n_waiting > 0);
 	return router->keeps_members || choice->job->kind == JOB_RETURNED || group->n_waiting > 0 ||
 	       members_count_elsewhere(members, true) > 0;
 }

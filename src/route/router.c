@@ -70,6 +70,7 @@ remove_group(Router *router, Filter *filter, Group *group)
 	g_hash_table_remove(router->groups_by_name, group->text);
 	if (router->all.n > 0)
 		pasts_add(&router->pasts, group->text, group->number, ++router->last_group);
+	desertion_note_end(router, group);
 	group_free(group);
 }
 
@@ -688,6 +689,8 @@ router_free(Router *router)
 	g_hash_table_unref(router->capacities);
 	g_hash_table_unref(router->pool_members);
 	g_array_unref(router->hashed);
+	for (unsigned i = 0; i < N_ENDED_GROUPS; i++)
+		g_free(router->ended[i].text);
 	grants_free(&router->retained);
 	grants_free(&router->all);
 	pasts_clear(&router->pasts);

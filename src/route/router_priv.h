@@ -76,6 +76,14 @@ typedef struct {
 	Match   grant;
 } HashedGrants;
 
+/* The latest groups that have ended: see desertions_name_ended_group(). */
+#define N_ENDED_GROUPS 128
+
+typedef struct {
+	uint32_t number;
+	char    *text; /* NULL: the place is free */
+} EndedGroup;
+
 struct Router {
 	Brlock     *lock;
 	TreeNode   *root;
@@ -98,6 +106,9 @@ struct Router {
 	/* For last_member.c: the requests since the last client that could go at once. 0: none. */
 	_Atomic int64_t first_kept_ms, last_kept_ms;
 
+	EndedGroup ended[N_ENDED_GROUPS]; /* a ring */
+	unsigned   n_ended;
+
 	_Atomic uint32_t generation;
 	_Atomic uint32_t last_group; /* the number that was used last */
 };
@@ -114,3 +125,6 @@ void desertion_note_change(Router *router, Group *group, VmqAddr sink);
 
 /* After the write lock is released. */
 void desertion_report(Router *router);
+
+/* With the write lock, before the group is freed. */
+void desertion_note_end(Router *router, const Group *group);

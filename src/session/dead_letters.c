@@ -18,10 +18,14 @@
 #include <internal/dead_letters.h>
 #include <vibemq/log.h>
 
-#define TIME_DIGITS  12
-#define ID_DIGITS    20
-#define LABEL_DIGITS 24
-#define REASON_BYTES 2000
+#define TIME_DIGITS   12
+#define ID_DIGITS     20
+#define LABEL_DIGITS  24
+#define EXPIRY_DIGITS 8
+#define REASON_BYTES  2000
+
+#define ENDED_MARK        'g'
+#define MOST_ENDED_QUEUES 100
 
 #define REVIEW_MS      1000
 #define EXPIRE_AT_ONCE 1000
@@ -45,6 +49,7 @@ typedef struct {
 static struct {
 	Brlock    *lock;
 	GTree     *entries; /* a set, ordered by owner and name */
+	unsigned   n_ended; /* of these, the ones for which is_of_ended_group() holds */
 	VmqCounter waiting, expired, dropped;
 	Session *(*add)(const SessionOwner *owner);
 	void (*end)(Session *session);
@@ -73,6 +78,12 @@ dead_letters_start(Session *(*add)(const SessionOwner *owner), void (*end)(Sessi
 	                                   "Dead letters that were deleted after their time");
 	all.dropped = vmq_counter_register("vibemq_dead_letters_dropped_total",
 	                                   "Dead letters that were lost before their time");
+}
+
+static bool
+is_of_ended_group(const char *name)
+{
+	return name[strlen(DEAD_LETTERS_PREFIX)] == ENDED_MARK;
 }
 
 /* NULL: it is another kind of session, or has not been adopted. */
@@ -110,6 +121,7 @@ add_up(const char *owner, DeadLetterSum *sum)
 		if (expires_ms != 0 && (sum->expires_ms == 0 || expires_ms < sum->expires_ms))
 			sum->expires_ms = expires_ms;
 		sum->expires_soon |= expires_ms != 0 && vmq_now_ms() >= at->warns_ms;
+		sum->has_ended_jobs |= is_of_ended_group(at->name) && at->n > at->n_due;
 		sum->n += at->n;
 		sum->n_due += at->n_due;
 	}
@@ -154,6 +166,19 @@ vmq_dead_letters_count(const char *owner)
 	add_up(owner, &sum);
 	brlock_read_done(all.lock, vmq_worker_here());
 	return sum.n;
+}
+
+bool
+dead_letters_admit_ended_group(const char *group)
+{
+	brlock_read(all.lock, vmq_worker_here());
+
+	bool is_admitted = all.n_ended < MOST_ENDED_QUEUES;
+
+	for (const Entry *at = find_next(group, ""); at != NULL; at = find_next(group, at->name))
+		is_admitted |= is_of_ended_group(at->name);
+	brlock_read_done(all.lock, vmq_worker_here());
+	return is_admitted && DEAD_LETTERS_OWNER_AT + strlen(group) < MQTT_MAX_STRING;
 }
 
 /* ---- one queue ---- */
@@ -242,6 +267,7 @@ dead_letters_adopt(Session *session)
 	                 .review.func = on_review, .used_ms = vmq_now_ms()};
 	brlock_write(all.lock);
 	g_tree_insert(all.entries, entry, entry);
+	all.n_ended += is_of_ended_group(entry->name);
 	brlock_write_done(all.lock);
 	recount(entry);
 	worker_set_timer(worker_here(), &entry->review, vmq_now_ms() + 1);
@@ -256,6 +282,7 @@ dead_letters_forget(const Session *session)
 		return;
 	brlock_write(all.lock);
 	g_tree_remove(all.entries, entry);
+	all.n_ended -= is_of_ended_group(entry->name);
 	brlock_write_done(all.lock);
 	vmq_counter_add(all.waiting, -(int64_t) entry->n);
 	worker_stop_timer(worker_here(), &entry->review);
@@ -307,14 +334,16 @@ dead_letters_get_due(const Session *session)
 }
 
 static Session *
-make_queue(const char *owner)
+make_queue(const char *owner, bool has_ended)
 {
 	g_autoptr(GString) name = g_string_new(NULL);
 
-	do
+	do {
 		g_string_printf(name, DEAD_LETTERS_PREFIX "%08x%08x/%s", g_random_int(),
 		                g_random_int(), owner);
-	while (session_worker_for(name->str) != vmq_worker_here());
+		if (has_ended)
+			name->str[strlen(DEAD_LETTERS_PREFIX)] = ENDED_MARK;
+	} while (session_worker_for(name->str) != vmq_worker_here());
 
 	Session *session =
 		all.add(&(SessionOwner){name->str, g_intern_static_string(INSIDE_MOUNT), NULL});
@@ -339,15 +368,17 @@ append_reason(Buf *properties, const char *name, const char *reason)
 }
 
 static VmqMsg *
-make_message(const VmqDeadLetter *letter)
+make_message(const VmqDeadLetter *letter, uint32_t outlasts_s)
 {
-	char     label[LABEL_DIGITS + 1];
+	char     label[LABEL_DIGITS + EXPIRY_DIGITS + 1];
 	Buf      properties = {0}, scratch = {0};
 	VmqDraft draft = {letter->topic, letter->payload, .qos = MAX(letter->qos, 1),
 	                  .expiry_s = letter->expiry_s != 0 ? letter->expiry_s : VMQ_NO_EXPIRY};
 
 	g_snprintf(label, sizeof(label), "%012" G_GINT64_MODIFIER "x%08x%04x",
 	           (guint64) clock_wall_ms(), g_random_int(), letter->sender);
+	if (outlasts_s != VMQ_NO_EXPIRY)
+		g_snprintf(label + LABEL_DIGITS, EXPIRY_DIGITS + 1, "%08x", outlasts_s);
 	append_reason(&properties, label,
 	              letter->censored != NULL ? letter->censored : letter->reason);
 	append_reason(&properties, "", letter->censored != NULL ? letter->reason : "");
@@ -361,27 +392,88 @@ make_message(const VmqDeadLetter *letter)
 	return msg;
 }
 
+/* Returns the queue that takes this letter, or NULL if it cannot be stored now. */
+static Session *
+open_queue(const char *owner, const VmqMsg *msg, bool has_ended)
+{
+	Session *session = dead_letters_next(owner, "");
+
+	if (!dispatch_is_open(core.router) || msg_bytes(msg) > MQTT_MAX_REMAINING ||
+	    DEAD_LETTERS_OWNER_AT + strlen(owner) >= MQTT_MAX_STRING ||
+	    (journal_is_open() && !journal_has_room(msg_bytes(msg), false)))
+		return NULL;
+	while (session != NULL && (session->move != NULL || session->note != NULL ||
+	                           is_of_ended_group(session->id) != has_ended))
+		session = dead_letters_next(owner, session->id);
+
+	VmqConsumer consumer = consumer_of_service(owner);
+
+	vmq_losses_note(VMQ_LOSS_DEAD_LETTER, &consumer, 1, "\"vibemqctl dead-letters\" tells why");
+	return session != NULL ? session : make_queue(owner, has_ended);
+}
+
 bool
 vmq_dead_letters_keep(const VmqDeadLetter *letter)
 {
-	g_autoptr(VmqMsg) msg = make_message(letter);
-	Session *session = dead_letters_next(letter->owner, "");
+	g_autoptr(VmqMsg) msg = make_message(letter, VMQ_NO_EXPIRY);
+	Session *session = open_queue(letter->owner, msg, false);
 
-	if (!dispatch_is_open(core.router) || msg_bytes(msg) > MQTT_MAX_REMAINING ||
-	    DEAD_LETTERS_OWNER_AT + strlen(letter->owner) >= MQTT_MAX_STRING ||
-	    (journal_is_open() && !journal_has_room(msg_bytes(msg), false)))
-		return false;
-	while (session != NULL && (session->move != NULL || session->note != NULL))
-		session = dead_letters_next(letter->owner, session->id);
 	if (session == NULL)
-		session = make_queue(letter->owner);
+		return false;
 
-	Delivery    delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
-	VmqConsumer owner = consumer_of_service(letter->owner);
+	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
 
-	vmq_losses_note(VMQ_LOSS_DEAD_LETTER, &owner, 1, "\"vibemqctl dead-letters\" tells why");
 	if (room_make(session, &delivery))
 		queue_add(&session->queue, delivery, QUEUE_BACK);
+	recount(find(session));
+	return true;
+}
+
+/*
+ * Drops an earlier letter for a new one of this size, or several if they are much smaller. It does that only while
+ * the queue exceeds its quota without the letters in `kept`.
+ */
+static void
+displace_earlier(Session *session, QueueSize kept, uint64_t bytes)
+{
+	QueueSize  most = room_get_capacity(session);
+	DropReason limit = {"the quota for dead letters", core.counters.dropped_queue_full};
+
+	for (uint64_t freed = 0; 2 * freed < bytes;) {
+		QueueSize used = queue_size(&session->queue);
+
+		if ((most.n == 0 || used.n <= most.n + kept.n) &&
+		    (most.bytes == 0 || used.bytes <= most.bytes + kept.bytes))
+			return;
+		freed += MAX(queue_drop(&session->queue, QUEUE_OLDEST, limit).bytes, 1);
+	}
+}
+
+bool
+dead_letters_keep_job(const char *group, const VmqMsg *job, QueueSize *kept)
+{
+	uint32_t      left_s = MAX(msg_expiry_s(job, vmq_now_ms()), 1);
+	VmqDeadLetter letter = {.owner = group,
+	                        .topic = msg_topic(job),
+	                        .properties = msg_properties(job),
+	                        .payload = msg_payload(job),
+	                        .qos = job->qos,
+	                        .sender = job->sender,
+	                        .reason = "its group has ended",
+	                        .expiry_s = MIN(left_s, VMQ_DEAD_LETTER_EXPIRY_S)};
+	g_autoptr(VmqMsg) msg = make_message(
+		&letter, left_s != VMQ_NO_EXPIRY ? left_s - letter.expiry_s : VMQ_NO_EXPIRY);
+	Session *session = open_queue(group, msg, true);
+
+	if (session == NULL)
+		return false;
+
+	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
+
+	displace_earlier(session, *kept, delivery_bytes(&delivery));
+	kept->n++;
+	kept->bytes += delivery_bytes(&delivery);
+	queue_add(&session->queue, delivery, QUEUE_BACK);
 	recount(find(session));
 	return true;
 }
@@ -401,7 +493,8 @@ DeadLetter
 dead_letter_read(const VmqMsg *msg)
 {
 	VmqBytes     rest = msg_properties(msg), none = vmq_bytes("");
-	DeadLetter   letter = {none, msg_topic(msg), none, none, .properties = rest};
+	DeadLetter   letter = {none, msg_topic(msg),     none,
+	                       none, .properties = rest, .outlasts_s = VMQ_NO_EXPIRY};
 	MqttProperty first, second;
 
 	if (!mqtt_property_next(&rest, &first) || first.name.size < LABEL_DIGITS ||
@@ -410,6 +503,9 @@ dead_letter_read(const VmqMsg *msg)
 	letter.id = (VmqBytes){first.name.data, ID_DIGITS};
 	letter.time_ms = read_hex(first.name, 0, TIME_DIGITS);
 	letter.sender = (uint16_t) read_hex(first.name, ID_DIGITS, LABEL_DIGITS);
+	if (first.name.size >= LABEL_DIGITS + EXPIRY_DIGITS)
+		letter.outlasts_s =
+			(uint32_t) read_hex(first.name, LABEL_DIGITS, LABEL_DIGITS + EXPIRY_DIGITS);
 	letter.censored = first.value;
 	letter.reason = second.value.size > 0 ? second.value : first.value;
 	letter.properties = rest;

@@ -637,6 +637,9 @@ void     group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, W
 void     group_queue_set_lasting(Session *session, bool lasts); /* group_queue_update() follows */
 void     group_queue_describe_former(const Session *session);   /* they have changed */
 
+/* The broker stops. If this is a group queue with jobs, all of them enter the journal. */
+void group_queue_save(Session *session);
+
 /* ---- group_news.c ---- */
 
 /* A member is connected now. Its worker. */
@@ -683,12 +686,9 @@ member_update(Session *session)
 void member_give_back(Session *session);
 void member_give_back_all(Session *session); /* at once, and also those in flight with QoS 1 */
 
-/*
- * Queued messages of shared groups go to other members, or come back if there is none.
- * Returns the number of those that nobody gets.
- */
-unsigned session_redispatch_queue(Session *session);
-void     session_redispatch(Session *session); /* those in flight, too */
+/* Queued messages of shared groups go to other members, or come back if there is none. */
+void session_redispatch_queue(Session *session);
+void session_redispatch(Session *session); /* those in flight, too */
 
 /* The groups of its messages outlast its subscriptions until the result is freed. It may be NULL. */
 GHashTable *member_hold_groups(const Session *session);

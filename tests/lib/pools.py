@@ -146,3 +146,17 @@ def of_group(node, what, /, **how):
 
 def count(node, what):
     return next(line["value"] for line in ask(node, "counters") if line["counter"] == "vibemq_group_%s_total" % what)
+
+
+def count_letters(node, group=POOL):
+    """The dead letters on all nodes."""
+    return sum(line["letters"] for line in ask(node, "dead-letters") if line.get("of") == group)
+
+
+def await_letters(node, n, seconds=60):
+    wait_until(lambda: count_letters(node) == n, seconds, lambda: "%d in %s" % (n, ask(node, "dead-letters")))
+
+
+def resend(node):
+    lines = ask(node, "dead-letters-resend", of=POOL)
+    assert all(line["type"] != "error" for line in lines), lines

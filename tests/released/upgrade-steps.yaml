@@ -15,3 +15,4 @@ Install ISA-L before you build from source:
 Expect a warning about max_delayed_messages during the upgrade:
   defaults-digests.json: [limits.max_delayed_messages]
   hosts-digests.json: [limits.max_delayed_messages]
+Expect dead letters from shared subscriptions that end:

@@ -295,7 +295,7 @@ def the_last_member_still_receives_its_messages_after_an_unsubscribe(broker, ver
 @test
 @covers("MQTT-4.8.2-5")
 @config(**plugins(section("counts", "counts"), limits={"max_inflight": 4}, log={"level": "debug"}))
-def the_messages_of_the_last_member_are_dropped_and_counted_when_its_session_ends(broker):
+def the_messages_of_the_last_member_are_dropped_or_become_dead_letters_when_its_session_ends(broker):
     last, publisher = member(broker, "last"), broker.client("p")
     last.subscribed("plain", qos=1)
     publisher.published("plain", b"x", 1)               # of a plain subscription: it is not counted
@@ -304,13 +304,14 @@ def the_messages_of_the_last_member_are_dropped_and_counted_when_its_session_end
     for i in range(3):
         last.expect_publish("a", b"%d" % i)
     last.disconnect(0, {"session_expiry_interval": 0})
-    wait_until(lambda: broker.logged("3 messages for group=.* are lost, as its last member has gone"), 5, broker.log)
+    wait_until(lambda: broker.logged("the last member of group=.* has gone, so its jobs become dead letters"), 5, broker.log)
     late = broker.client("late")
     late.subscribed(FILTER, qos=2)
     late.expect_quiet()
-    assert broker.logged("session of client=last ended: 3 messages of its shared groups are lost"), broker.log()
+    assert broker.logged("session of client=last ended: 1 messages of its shared groups are lost"), broker.log()
     late.drop()
-    assert counted(broker)["vibemq_dropped_with_member_total"] == 6
+    counts = counted(broker)      # only the one that was sent with QoS 2 is lost
+    assert (counts["vibemq_dropped_with_member_total"], counts["vibemq_group_dead_letters_total"]) == (1, 5)
 
 
 # ---- durable groups

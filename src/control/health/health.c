@@ -17,6 +17,7 @@
 #include "net/stream/acceptor.h"
 #include "net/tls/certificates.h"
 #include "queue/stuck.h"
+#include "route/dispatch.h"
 #include "segment/shelf.h"
 #include "segment/space.h"
 #include "segment/store.h"
@@ -403,6 +404,23 @@ check_queues(VmqHealth *health)
 	                  "%s%s waits for a segment that cannot be read", who, others);
 }
 
+/* Returns whether it has reported the group. One that stays away only has the warning before its letters expire. */
+static bool
+check_returned_group(VmqHealth *health, const char *group)
+{
+	if (!dispatch_take_census(core.router, router_find_group(core.router, group)).has_members)
+		return false;
+
+	g_autofree char *who = consumer_describe(consumer_of_service(group));
+	g_autofree char *quoted = g_shell_quote(group);
+	g_autofree char *remedy =
+		g_strdup_printf("run `vibemqctl dead-letters resend %s`, or discard them", quoted);
+
+	vmq_health_report(health, VMQ_DEGRADED, "dead_letters", remedy,
+	                  "%s has a member again, but its earlier jobs are dead letters", who);
+	return true;
+}
+
 static void
 check_dead_letters(VmqHealth *health)
 {
@@ -415,6 +433,7 @@ check_dead_letters(VmqHealth *health)
 			return;
 		g_free(last);
 		last = sum.owner;
+		n += sum.has_ended_jobs && check_returned_group(health, last);
 		if (!sum.expires_soon)
 			continue;
 

@@ -130,6 +130,15 @@ dup_as_resent(VmqBytes properties)
 	return copy;
 }
 
+/* Only a job whose group has ended keeps its expiry. */
+static uint32_t
+get_expiry_s(const VmqMsg *kept)
+{
+	uint64_t outlasts_s = dead_letter_read(kept).outlasts_s;
+
+	return (uint32_t) MIN(msg_expiry_s(kept, vmq_now_ms()) + outlasts_s, VMQ_NO_EXPIRY);
+}
+
 /* Returns whether the message has a receiver. */
 static bool
 send_letter(const char *owner, const VmqMsg *kept)
@@ -144,7 +153,7 @@ send_letter(const char *owner, const VmqMsg *kept)
 	VmqDraft draft = {.topic = msg_topic(kept),
 	                  .payload = msg_payload(kept),
 	                  .properties = letter.properties,
-	                  .expiry_s = VMQ_NO_EXPIRY,
+	                  .expiry_s = get_expiry_s(kept),
 	                  .qos = kept->qos,
 	                  .stamp = is_job ? clock_stamp_new() : 0,
 	                  .group = is_job ? owner : NULL,
@@ -174,6 +183,13 @@ send_batch(Resend *resend, Session *session)
 	     n < MIN(resend->n, MAX_BATCH_LETTERS) && bytes < MAX_BATCH_BYTES &&
 	     resend->n_due > 0 && (first = queue_peek(&session->queue, 0)) != NULL;
 	     n++) {
+		if (msg_is_expired(first->msg, vmq_now_ms()) &&
+		    dead_letter_read(first->msg).outlasts_s == 0) {
+			queue_drop_at(&session->queue, 0, DROP_EXPIRED);
+			resend->n_due--;
+			resend->sent_ms = vmq_now_ms();
+			continue;
+		}
 		bytes += (int64_t) delivery_bytes(first);
 		if (bytes > (n == 0 ? resend->first_bytes : resend->bytes) ||
 		    (journal_is_open() && !journal_has_room((uint64_t) bytes, true)) ||

@@ -133,7 +133,8 @@
 	COUNTER(order_waived, "vibemq_group_order_waived_total", \
 	        "Times that a shared group stopped waiting for the older jobs of other nodes") \
 	COUNTER(jobs_given_up, "vibemq_group_dead_letters_total", \
-	        "Jobs of shared groups that became dead letters, after max_deliveries or for their size") \
+	        "Jobs of shared groups that became dead letters: after max_deliveries, for their size, " \
+	        "or as their group has ended") \
 	COUNTER(ack_timeouts, "vibemq_group_ack_timeouts_total", \
 	        "Members that were disconnected after the ack_timeout of their shared group") \
 	COUNTER(dropped_with_segment, "vibemq_dropped_with_segment_total", \
