@@ -184,6 +184,7 @@ dist_check_SCRIPTS += tests/cluster/queue_commands.py
 dist_check_SCRIPTS += tests/cluster/readiness.py
 dist_check_SCRIPTS += tests/cluster/real_power_cut.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py
+dist_check_SCRIPTS += tests/cluster/receipts_pace.py
 dist_check_SCRIPTS += tests/cluster/refused_users.py
 dist_check_SCRIPTS += tests/cluster/reserve.py
 dist_check_SCRIPTS += tests/cluster/returns.py

@@ -36,6 +36,23 @@ typedef enum {
 /* Always takes the same queue. Adds about 1 to `*work` for each message that it has handled. */
 SiftResult sift_step(Sift *sift, Queue *queue, uint64_t *work);
 
+/*
+ * For queues that only have to report their messages, and remember at most `cache_bytes` of those that plugins watch.
+ * Use it only with sift_discard_shared().
+ */
+Sifter *sifter_new_for_outcomes(uint64_t cache_bytes);
+void    sifter_forget_files(Sifter *sifter); /* for when plugins watch further topics */
+
+/*
+ * If the first segment is a file that other queues have, too, this removes messages from its beginning, and passes at
+ * most `most` watched ones to QueueOps.on_outcome. That counts no loss. The queue must have segments, and nothing before them.
+ *
+ *	SIFT_WAITS   call again in a later turn
+ *	SIFT_MORE    the whole segment is gone
+ *	SIFT_DONE    the caller has to read the segment itself, as it is not shared, or is damaged
+ */
+SiftResult sift_discard_shared(Sift *sift, Queue *queue, uint32_t most);
+
 uint64_t sift_count(const Sift *sift); /* the messages that have matched so far */
 
 /* Says why a segment was left as it is, or returns NULL. The rest of the queue is sifted anyway. */

@@ -240,4 +240,83 @@ def many_queues_that_share_their_segments_each_report_them(broker):
     assert sorted(receipt["clientid"] for receipt in book.receipts) == sorted(names * n)
 
 
+def bytes_read(broker):
+    with open("/proc/%d/io" % broker.process.pid, encoding="ascii") as file:
+        return int(file.readline().split()[1])
+
+
+def check_one_read(broker, topic, n_receipts):
+    """Sixty sessions end, which share 8 MB on disk, and have a message of their own before and behind that."""
+    broker.stop()
+    broker.settings["workers"] = 2
+    broker.settings["plugins"][0]["max_payload_size"] = 0
+    broker.start()
+    names, source = ["device%d" % i for i in range(60)], broker.client(timeout=60)
+    for name in names:
+        leave(backend(broker, name, filters=[topic, "jobs/" + name]))
+        source.published("jobs/" + name, b"", 1)
+    for _ in range(40):
+        source.published(topic, random.randbytes(200000), 1)
+    for name in names:
+        source.published("jobs/" + name, b"", 1)
+    wait_until(lambda: files(broker), 60, "a segment")
+    broker.await_idle()
+    book, before = Book(broker), bytes_read(broker)
+    for name in names:
+        broker.client(name)
+    await_empty_shelf(broker)
+    wait_until(lambda: book.read() or len(book.receipts) >= n_receipts * len(names), 120, book.count)
+    assert sorted(receipt["clientid"] for receipt in book.receipts) == sorted(names * n_receipts)
+    assert bytes_read(broker) - before < 6 * 8000000
+
+
+@test
+@within(200)
+def sessions_that_end_read_a_shared_file_once_if_nobody_watches_it(broker):
+    check_one_read(broker, "image", 2)
+
+
+@test
+@within(200)
+def sessions_that_end_read_a_shared_file_once_and_each_reports_its_messages(broker):
+    check_one_read(broker, "jobs/image", 42)
+
+
+@test
+@within(200)
+def a_shared_file_with_many_small_messages_is_reported_in_steps(broker):
+    names = ["device%d" % i for i in range(5)]
+    for name in names:
+        leave(backend(broker, name))
+    pile_up(broker, range(4000), size=600)
+    wait_until(lambda: files(broker), 60, "a segment")
+    book = Book(broker)
+    for name in names:
+        broker.client(name)
+    book.awaits("session_ended", list(range(4000)) * len(names))
+
+
+@test
+@within(200)
+def one_long_queue_expires_in_steps_also_behind_a_message_that_stays(broker):
+    leave(backend(broker))
+    book = Book(broker)
+    publish_jobs(broker.client(), [0])
+    publish_jobs(broker.client(), range(1, 1800), properties={"message_expiry_interval": 2})
+    book.awaits("expired", range(1, 1800))
+
+
+@test
+@within(200)
+@config(max_burst_bytes="8MiB")
+def expiry_does_not_wait_for_an_unrelated_client_that_lags(broker):
+    leave(backend(broker))
+    book, viewer, camera = Book(broker), broker.client("viewer"), broker.client("camera")
+    viewer.subscribed("camera")
+    for _ in range(200):
+        camera.published("camera", bytes(100000))
+    publish_jobs(camera, [0], properties={"message_expiry_interval": 1})
+    book.awaits("expired", [0])
+
+
 run(given)

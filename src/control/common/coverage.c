@@ -157,8 +157,8 @@ coverage_take(Coverage *coverage, VmqBytes lines, bool is_end)
 	return is_end ? append_errors(coverage, lines) : lines;
 }
 
-bool
-coverage_has_relayed(GHashTable *goals)
+uint64_t
+coverage_count_unrelayed(GHashTable *goals)
 {
-	return view.ops == NULL || view.ops->has_relayed(view.state, goals);
+	return view.ops != NULL ? view.ops->count_unrelayed(view.state, goals) : 0;
 }

@@ -30,8 +30,5 @@ void coverage_note_asked(Coverage *coverage, const char *node);
  */
 VmqBytes coverage_take(Coverage *coverage, VmqBytes lines, bool is_end);
 
-/*
- * Whether the other nodes have acknowledged the messages that waited for them at the first call. See
- * VmqClusterView.has_relayed().
- */
-bool coverage_has_relayed(GHashTable *goals);
+/* See VmqClusterView.count_unrelayed(). It is 0 without a cluster. */
+uint64_t coverage_count_unrelayed(GHashTable *goals);

@@ -11,6 +11,7 @@
 #include "session/inspect.h"
 #include "session/limits/consumer.h"
 #include "session/limits/waiting.h"
+#include "session/outcomes/expiry.h"
 
 #include <vibemq/loop.h>
 
@@ -170,8 +171,14 @@ on_step(void *data)
 	Session *session;
 
 	while ((session = sessions_next_with_groups(&sweep->position)) != NULL) {
-		n += 1 + waiting_drop_expired(session); /* each may get a receipt */
-		look_at(sweep, session);
+		Expired expired = waiting_drop_expired(session);
+
+		n += 1 + expired.n;
+		/* Expired messages would make the consumer seem late, or nearly full. */
+		if (expired.is_postponed)
+			expiry_catch_up();
+		else
+			look_at(sweep, session);
 		if (n >= LOOK_AT_ONCE) {
 			vmq_invoke(worker, on_step, sweep, free_sweep);
 			return;

@@ -53,9 +53,10 @@ typedef enum {
 typedef struct {
 	SettleState state;
 	int64_t     until_ms;
-	uint64_t    n_returns; /* at the start */
-	unsigned   *n_turns;   /* that all workers have ended since; a reference-counted box */
-	GHashTable *goals;     /* see coverage_has_relayed() */
+	uint64_t    n_returns;   /* at the start */
+	unsigned   *n_turns;     /* that all workers have ended since; a reference-counted box */
+	GHashTable *goals;       /* see coverage_count_unrelayed() */
+	uint64_t    n_unrelayed; /* its lowest result */
 	Survey     *ping;
 } Settling;
 
@@ -103,6 +104,19 @@ has_pinged(Settling *self, VmqAnswer *answer)
 	return !answer->has_error;
 }
 
+/* The receipts of a withdrawal can take minutes on a slow link, so the command waits while the spools shrink. */
+static bool
+has_relayed(Settling *self)
+{
+	uint64_t n = coverage_count_unrelayed(self->goals);
+
+	if (n < self->n_unrelayed) {
+		self->n_unrelayed = n;
+		self->until_ms = vmq_now_ms() + WITHDRAW_PATIENCE_S * 1000;
+	}
+	return n == 0;
+}
+
 static VmqAnswerState
 run_settle(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            G_GNUC_UNUSED uint64_t *position)
@@ -112,6 +126,7 @@ run_settle(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	answer->awaits_disk = true; /* so it is called again soon */
 	if (self->goals == NULL) {
 		self->until_ms = vmq_now_ms() + WITHDRAW_PATIENCE_S * 1000;
+		self->n_unrelayed = UINT64_MAX;
 		self->n_returns = returns_get_count() + movers_count_of_groups();
 		self->n_turns = g_atomic_rc_box_new0(unsigned);
 		self->goals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -120,11 +135,11 @@ run_settle(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	if (self->state == SETTLE_FINDS_NODES && has_pinged(self, answer))
 		self->state = SETTLE_AWAITS_SPOOLS;
 	if (self->state == SETTLE_AWAITS_SPOOLS && *self->n_turns == TURNS_TO_SETTLE &&
-	    coverage_has_relayed(self->goals))
+	    has_relayed(self))
 		self->state = SETTLE_AWAITS_LINKS;
 	if (self->state == SETTLE_AWAITS_SPOOLS && vmq_now_ms() >= self->until_ms)
 		vmq_answer_error(answer,
-		                 "its messages for other nodes have been under way for %d seconds; "
+		                 "its messages for other nodes have not advanced for %d seconds; "
 		                 "try again when \"vibemqctl peers\" shows fewer",
 		                 WITHDRAW_PATIENCE_S);
 	if (self->state != SETTLE_AWAITS_LINKS || !has_pinged(self, answer))

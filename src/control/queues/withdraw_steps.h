@@ -25,7 +25,7 @@
 
 #include <vibemq/control.h>
 
-/* How long "withdraw" waits for messages between nodes, for sessions that move, or for jobs. */
+/* How long "withdraw" waits for progress of messages between nodes, for sessions that move, or for jobs. */
 #define WITHDRAW_PATIENCE_S 10
 
 extern const VmqCommand withdraw_step_commands[];

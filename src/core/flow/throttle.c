@@ -80,6 +80,14 @@ throttle_holds_commands(void)
 	return n_holding_commands > 0;
 }
 
+static _Thread_local int n_holding_outcomes; /* throttles */
+
+bool
+throttle_holds_outcomes(void)
+{
+	return n_holding_outcomes > 0;
+}
+
 /* Addresses have no padding. g_int64_hash() may use only half of their bytes. */
 G_STATIC_ASSERT(sizeof(VmqAddr) == sizeof(gint64));
 
@@ -157,6 +165,8 @@ apply(const Change *change)
 {
 	if (vmq_addr_equal(change->publisher, THROTTLE_COMMANDS)) {
 		n_holding_commands += change->is_throttled ? 1 : -1;
+	} else if (throttle_is_of_outcomes(change->publisher)) {
+		n_holding_outcomes += change->is_throttled ? 1 : -1;
 	} else if (change->is_throttled) {
 		add_name(change->publisher, change->name);
 		throttle_client(change->publisher, true);

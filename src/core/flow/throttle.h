@@ -22,6 +22,20 @@ const char *throttle_find_name(VmqAddr publisher);
 bool throttle_holds_commands(void); /* control */
 
 /*
+ * The publisher of what plugins publish in on_outcome, such as receipts. No sink has this address. Each worker has
+ * its own, as a published message gets the number of its worker.
+ */
+#define THROTTLE_OUTCOMES ((VmqAddr){.generation = 1, .slot = UINT32_MAX - 1})
+
+static inline bool
+throttle_is_of_outcomes(VmqAddr publisher)
+{
+	return publisher.slot == THROTTLE_OUTCOMES.slot && !vmq_addr_is_none(publisher);
+}
+
+bool throttle_holds_outcomes(void); /* those of this worker */
+
+/*
  * A *budget* is the backlog that delays nobody much (run/delay_budget.h). It lowers the threshold, but only for
  * busy publishers. A throttle with VMQ_BOUND_TIME finds its own; this is for a backlog that several share. 0: none.
  */

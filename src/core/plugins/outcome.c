@@ -3,6 +3,7 @@
 #include "core/plugins/outcome.h"
 
 #include "core/common/hooks.h"
+#include "core/flow/throttle.h"
 #include "core/message/message.h"
 #include "run/worker.h"
 
@@ -65,7 +66,8 @@ vmq_outcomes_watch(G_GNUC_UNUSED VmqHost *host, const char *filter)
 bool
 outcomes_want(const VmqMsg *msg)
 {
-	if (vmq_addr_is_none(msg->publisher) && msg->publisher.slot == OUTCOME_PUBLISHER.slot)
+	/* What a hook has published has no outcome, as that could repeat for ever. */
+	if (throttle_is_of_outcomes(msg->publisher))
 		return false;
 	for (char **filter = outcome_filters; filter != NULL && *filter != NULL; filter++)
 		if (vmq_filter_matches(*filter, msg_topic(msg)))
@@ -127,6 +129,12 @@ bool
 outcomes_are_settling(void)
 {
 	return mine.is_settling;
+}
+
+unsigned
+outcomes_count_pending(void)
+{
+	return mine.pending != NULL ? mine.pending->len : 0;
 }
 
 static Pending *

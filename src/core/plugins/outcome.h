@@ -11,9 +11,6 @@
 #include <stdatomic.h>
 #include <vibemq/outcome.h>
 
-/* The publisher of what a plugin publishes in on_outcome. It has no outcome, which could repeat for ever. */
-#define OUTCOME_PUBLISHER ((VmqAddr){.slot = UINT32_C(1) << 31})
-
 /* NULL: no plugin watches any topic. */
 extern char **_Atomic outcome_filters;
 
@@ -25,6 +22,9 @@ outcomes_are_on(void)
 
 bool outcomes_want(const VmqMsg *msg);
 bool outcomes_are_settling(void); /* a hook is running */
+
+/* How many wait for the end of this turn. */
+unsigned outcomes_count_pending(void);
 
 /* These copy their argument. An outcome is left out if nobody watches its message. */
 void outcomes_add(const VmqOutcome *outcome);

@@ -3,6 +3,7 @@
 #include "session/burst/burst_memory.h"
 
 #include "core/common/core.h"
+#include "core/flow/throttle.h"
 #include "core/memory/reserve.h"
 #include "run/lock.h"
 
@@ -17,6 +18,7 @@
 #define OVERHEAD_BYTES 64
 
 static _Atomic uint64_t used, n_queued, queued_bytes;
+static _Atomic uint64_t n_of_outcomes; /* of `n_queued`, those that are receipts or the like */
 static Lock             lock = LOCK_INIT;
 static GHashTable      *holders; /* a large message -> their number; NULL: there is none */
 
@@ -91,6 +93,14 @@ burst_memory_count_queued(int sign, const Delivery *delivery)
 {
 	n_queued += (uint64_t) sign;
 	queued_bytes += (uint64_t) sign * delivery_bytes(delivery);
+	if (throttle_is_of_outcomes(delivery->msg->publisher))
+		n_of_outcomes += (uint64_t) sign;
+}
+
+bool
+burst_memory_is_short_for_outcomes(void)
+{
+	return n_of_outcomes > 0 && used > burst_memory_get_limit() / 2;
 }
 
 QueueTotals

@@ -18,12 +18,8 @@
 uint64_t burst_memory_get_limit(void);
 uint64_t burst_memory_get_used(void);
 
-/* Subscribers are far behind, so what the broker can publish at any time had better wait. */
-static inline bool
-burst_memory_is_half_used(void)
-{
-	return burst_memory_get_used() > burst_memory_get_limit() / 2;
-}
+/* Whether half of the memory is in use, while a reader of receipts needs some because its queue is full. */
+bool burst_memory_is_short_for_outcomes(void);
 
 /* What the delivery takes if no other subscriber waits for its message. */
 uint64_t burst_memory_weigh(const Delivery *delivery);

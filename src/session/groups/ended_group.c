@@ -10,6 +10,7 @@
 #include "route/dispatch.h"
 #include "segment/store.h"
 #include "session/dead_letters.h"
+#include "session/outcomes/pace.h"
 #include "session/outcomes/report.h"
 
 #include <vibemq/log.h>
@@ -76,7 +77,8 @@ ended_group_keep_some(Session *session, QueueSize *kept)
 	/* The queue is about to go to another node, or into the journal. */
 	if (!dispatch_is_open(core.router) || segments_get_mode() == VMQ_SEGMENTS_PASS)
 		return RETRY_MS;
-	if (cache_has_backlog() || (kept->n > 0 && !journal_is_safe(session->unit)))
+	if (cache_has_backlog() || (!core.is_stopping && outcomes_must_wait()) ||
+	    (kept->n > 0 && !journal_is_safe(session->unit)))
 		return journal_is_stalled() ? RETRY_MS : STEP_MS;
 	for (unsigned n = 0; n < JOBS_AT_ONCE && kept->bytes - bytes_before < BYTES_AT_ONCE &&
 	                     (job = queue_peek(queue, 0)) != NULL;

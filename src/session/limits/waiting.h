@@ -66,5 +66,13 @@ const QueueRates *waiting_measure(Session *session);
 /* Empties the queue, and counts that. False: the session is moving, and nothing was done. */
 bool waiting_purge(Session *session);
 
-/* Drops the expired messages that would make the health check call the consumer late or nearly full. */
-uint64_t waiting_drop_expired(Session *session); /* returns their number */
+typedef struct {
+	uint64_t n;
+	bool is_postponed; /* the rest has to wait, as each one has an outcome: see outcomes_must_wait() */
+} Expired;
+
+/*
+ * Drops the expired messages whose outcomes a plugin waits for, or that would make the health check call the
+ * consumer late or nearly full.
+ */
+Expired waiting_drop_expired(Session *session);

@@ -4,14 +4,18 @@
  *
  * The queue of remains reads its segments as any queue does. They count as merged, so each message has to match a
  * subscription. Remains have none: session_fit_delivery() reports the message, and it never enters the journal.
+ *
+ * A file that several queues share is read once for all remains of a worker instead (queue/sift.h).
  */
 #include "session/outcomes/remains.h"
 
+#include "core/memory/memory.h"
 #include "core/plugins/outcome.h"
 #include "journal/journal.h"
+#include "queue/sift.h"
 #include "queue/totals.h"
-#include "session/burst/burst_memory.h"
 #include "session/errand.h"
+#include "session/outcomes/pace.h"
 
 /*
  * So many remains of a worker read at a time. The others keep their place in the file, so that a queue which drops
@@ -19,19 +23,31 @@
  */
 #define N_READING 16
 
-#define READ_AT_ONCE 1000 /* messages in memory, which come from a backup */
+/* All workers together keep watched messages of shared files in about this part of the memory. */
+#define CACHE_DIVISOR 8
+
 #define GATHER_MS    200
-#define JOURNAL_MS   2
+#define STEP_MS      2
+#define THROTTLED_MS 10
 #define RETRY_MS     1000
 
 typedef struct {
 	Errand    errand;
 	GList     link;     /* in `line` while its `data` is set */
 	QueueSize excluded; /* from the totals of all queues */
+	Sift     *sift;     /* NULL until it has read for the first time */
 } Remains;
 
 /* Those of this worker that have something to read, in the order of their turns. */
 static _Thread_local GQueue line;
+
+/* What this worker knows of shared files. It lasts as long as any remains have a sift. */
+static _Thread_local struct {
+	Sifter  *sifter;
+	unsigned n_sifts;
+	unsigned
+		n_filters; /* that plugins watched when it last forgot its files; there are never fewer */
+} shared;
 
 /* ---- the name ---- */
 
@@ -122,6 +138,35 @@ has_turn(Remains *self)
 	return link == &self->link;
 }
 
+/* Returns the milliseconds until the next step. */
+static int64_t
+read_first_segment(Remains *self)
+{
+	Queue   *queue = &self->errand.session->queue;
+	unsigned n_filters = g_strv_length(outcome_filters);
+
+	if (self->sift == NULL) {
+		if (shared.n_sifts++ == 0)
+			shared.sifter = sifter_new_for_outcomes(memory_get_size() / CACHE_DIVISOR /
+			                                        vmq_workers());
+		self->sift = sift_new(shared.sifter);
+	}
+	if (n_filters != shared.n_filters)
+		sifter_forget_files(shared.sifter);
+	shared.n_filters = n_filters;
+
+	SiftResult result = sift_discard_shared(self->sift, queue, OUTCOMES_AT_ONCE);
+
+	if (result == SIFT_DONE) {
+		queue_fetch(queue);
+		return RETRY_MS;
+	}
+	/* The others get to the same file before the next one displaces it from the cache. */
+	if (result == SIFT_MORE)
+		leave_line(self);
+	return STEP_MS;
+}
+
 /* The queue wakes the errand when it has read a block. */
 static int64_t
 work(Errand *errand)
@@ -140,15 +185,16 @@ work(Errand *errand)
 	if (!has_turn(self))
 		return INT64_MAX;
 	/* A journal that is only full is no reason to wait, as these files may be what fills its disk. */
-	if (journal_is_stalled() || burst_memory_is_half_used())
+	if (journal_is_stalled())
 		return RETRY_MS;
+	if (outcomes_must_wait())
+		return THROTTLED_MS;
 	if (!journal_is_safe(session->unit))
-		return JOURNAL_MS;
-	if (queue_peek(queue, 0) == NULL) {
-		queue_fetch(queue);
-		return RETRY_MS;
-	}
-	for (unsigned i = 0; i < READ_AT_ONCE && queue_peek(queue, 0) != NULL; i++) {
+		return STEP_MS;
+	if (queue_peek(queue, 0) == NULL)
+		return read_first_segment(self);
+	/* Messages in memory come from a backup. */
+	for (unsigned i = 0; i < OUTCOMES_AT_ONCE && queue_peek(queue, 0) != NULL; i++) {
 		Delivery delivery = queue_remove(queue, 0);
 
 		remains_report(session, delivery.msg, 0);
@@ -160,8 +206,15 @@ work(Errand *errand)
 static void
 forget(Errand *errand)
 {
-	leave_line((Remains *) errand);
-	exclude_from_totals((Remains *) errand, (QueueSize){0});
+	Remains *self = (Remains *) errand;
+
+	leave_line(self);
+	exclude_from_totals(self, (QueueSize){0});
+	if (self->sift == NULL)
+		return;
+	sift_free(self->sift);
+	if (--shared.n_sifts == 0)
+		g_clear_pointer(&shared.sifter, sifter_free);
 }
 
 void
