@@ -101,7 +101,8 @@ static struct {
          "refused retained messages (limits.max_retained_messages or memory_limit)", 0},
 	{&core.counters.entries_refused,
          "refused users, roles or bans (limits.max_registry_entries)", 0},
-	{&core.counters.subscribes_refused_memory, "refused subscriptions (limits.memory_limit)", 0},
+	{&core.counters.subscribes_refused_memory, "refused subscriptions (limits.memory_limit)",
+         0},
 	{&core.counters.delayed_refused,
          "refused delayed messages (limits.max_delayed_bytes, max_delayed_messages or "
          "memory_limit)",

@@ -22,7 +22,7 @@ static struct {
 	Usage       total;
 	Usage       share;         /* a hundredth of each limit */
 	Usage       within_shares; /* the sum of what each sender has, up to `share` */
-	GHashTable *senders; /* name_sender() -> Usage; NULL while there is none */
+	GHashTable *senders;       /* name_sender() -> Usage; NULL while there is none */
 	VmqCounter  n_gauge, bytes_gauge;
 } quota = {.lock = LOCK_INIT};
 

@@ -49,7 +49,8 @@ free_message(void *data)
 	Delayed    delayed;
 
 	delayed_unpack(message->stored, &delayed);
-	delayed_quota_count(&delayed, msg_bytes(message->stored), message->session->rare->was_moved, -1);
+	delayed_quota_count(&delayed, msg_bytes(message->stored), message->session->rare->was_moved,
+	                    -1);
 	g_tree_remove(by_id, &message->id);
 	vmq_msg_unref(message->stored);
 	g_free(message);
