@@ -69,6 +69,9 @@ compare(gconstpointer a, gconstpointer b)
 void
 dead_letters_start(Session *(*add)(const SessionOwner *owner), void (*end)(Session *session))
 {
+	/* A process can start a broker several times. */
+	brlock_free(all.lock);
+	g_clear_pointer(&all.entries, g_tree_unref);
 	all.lock = brlock_new(vmq_workers());
 	all.entries = g_tree_new(compare);
 	all.add = add;
@@ -445,7 +448,7 @@ displace_earlier(Session *session, QueueSize kept, uint64_t bytes)
 		if ((most.n == 0 || used.n <= most.n + kept.n) &&
 		    (most.bytes == 0 || used.bytes <= most.bytes + kept.bytes))
 			return;
-		freed += MAX(queue_drop(&session->queue, QUEUE_OLDEST, limit).bytes, 1);
+		freed += queue_drop(&session->queue, QUEUE_OLDEST, limit).bytes;
 	}
 }
 

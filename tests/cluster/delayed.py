@@ -7,7 +7,8 @@ from lib import cluster
 from lib.clock import set_clock, with_clock
 from lib.control import ask
 from lib.dead_nodes import Nodes, with_and_without_disks
-from lib.delayed import LATER, await_waiting, count_accepted, counter, reader, send_many, take, topics, vibemqctl, waiting
+from lib.delayed import (LATER, await_waiting, count_accepted, counter, reader, send_many, take, topics, vibemqctl,
+                         waiting)
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 

@@ -4,6 +4,7 @@
 import time
 
 from lib.backlogs import await_segments, backend, leave
+from lib.cluster import await_whole
 from lib.control import Operator, ask
 from lib.dead_nodes import Nodes, await_known
 from lib.outcomes import PLUGIN, Book
@@ -16,15 +17,16 @@ PATIENCE_S = 10     # of a withdrawal
 
 
 def given(one):
-    nodes = Nodes(n=2, behind_proxy=(2,), copy=False, ack_timeout="1m", stuck_timeout="1m", **one.config)
-    for node in nodes.nodes:
+    """The zones keep the replica of the first node away from the second."""
+    nodes = Nodes(behind_proxy=(2,), ack_timeout="1m", stuck_timeout="1m", **one.config)
+    for node, zone in zip(nodes.nodes, "aab"):
+        node.options["zone"] = zone
         node.settings["plugins"].append(dict(PLUGIN))
     return nodes
 
 
 def counter(node, pattern):
-    lines = ask(node, "counters", counter="vibemq_" + pattern)
-    return sum(line["value"] for line in lines if line["node"] == node.name)
+    return ask(node, "counters", counter="vibemq_" + pattern, node=node.name)[0]["value"]
 
 
 def prepare(nodes):
@@ -36,8 +38,7 @@ def prepare(nodes):
     return book, [link for link in nodes.proxies[2].connections if not link.ended]
 
 
-def check_pause(nodes, outcome, cause):
-    book, links = prepare(nodes)
+def check_pause(nodes, book, links, outcome, cause):
     for link in links:
         link.stop()
     cause()
@@ -57,24 +58,29 @@ def send_commands(nodes, **how):
 
 @test
 @within(300)
+@config(n=2, copy=False)
 def expiry_pauses_while_the_link_is_full(nodes):
-    check_pause(nodes, "expired", lambda: send_commands(nodes, properties={"message_expiry_interval": 3}))
+    check_pause(nodes, *prepare(nodes), "expired",
+                lambda: send_commands(nodes, properties={"message_expiry_interval": 3}))
 
 
 @test
 @within(300)
-@config(on_disk=True, settings={"limits": {"queue_memory": "256KiB"}})
+@config(on_disk=True, takeover_after="1m", settings={"limits": {"queue_memory": "256KiB"}})
 def so_do_the_receipts_for_the_segments_of_ended_sessions(nodes):
     def end_sessions():
-        send_commands(nodes)
-        await_segments(nodes[1], 1)
         for i in range(N_DEVICES):
             nodes[1].client("device%d" % i)
-    check_pause(nodes, "session_ended", end_sessions)
+    await_whole(nodes.nodes)
+    book, links = prepare(nodes)
+    send_commands(nodes)
+    await_segments(nodes[1], 1)
+    check_pause(nodes, book, links, "session_ended", end_sessions)
 
 
 @test
 @within(300)
+@config(n=2, copy=False)
 def a_withdrawal_does_not_pause_and_waits_as_long_as_the_spool_shrinks(nodes):
     book, links = prepare(nodes)
     send_commands(nodes, topic="jobs/first")

@@ -6,6 +6,7 @@
 #include "core/storage/retained.h"
 #include "core/sys.h"
 #include "mqtt/packet.h"
+#include "session/dead_letters.h"
 #include "session/session.h"
 
 static const Login login = {.client_id = "client"}, other_login = {.client_id = "other"};
@@ -327,6 +328,7 @@ start_pools(void)
 	limits.max_inflight = 1;
 	core_set_limits(&limits);
 	sessions_start_groups();
+	dead_letters_start(session_add, session_end);
 }
 
 static void

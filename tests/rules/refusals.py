@@ -66,7 +66,7 @@ def excused():
 @test
 def each_counter_of_refusals_is_in_the_table_or_has_a_reason_not_to_be():
     missing = suspects() - in_table() - excused()
-    assert not missing, "add these to `refusals` in src/control/health/findings.c, or to this file: %s" % sorted(missing)
+    assert not missing, "add these to the table in src/control/health/findings.c, or here: %s" % sorted(missing)
 
 
 @test

@@ -13,6 +13,7 @@
 #include "core/publish.h"
 #include "messages.h"
 #include "route/cache.h"
+#include "session/dead_letters.h"
 #include "session/session.h"
 #include "turn.h"
 
@@ -37,6 +38,7 @@ fixture_start(unsigned n_workers)
 	throttle_client = session_set_throttled;
 	sessions_start_groups();
 	workers_start(n_workers);
+	dead_letters_start(session_add, session_end);
 }
 
 static inline void

@@ -5,6 +5,8 @@
 #include "session/session.h"
 #include "unit.h"
 
+#include <internal/dead_letters.h>
+
 #define FILTER "$share/g/a"
 
 static FakeOutlet leaving, other;
@@ -108,7 +110,7 @@ START_TEST(qos_2_messages_that_were_sent_are_lost_and_counted)
 }
 END_TEST
 
-START_TEST(messages_of_the_last_member_are_lost_and_counted)
+START_TEST(messages_of_the_last_member_become_dead_letters_unless_sent_with_qos_2)
 {
 	setup(2);
 	fixture_publish("a", "1", 1);
@@ -116,7 +118,8 @@ START_TEST(messages_of_the_last_member_are_lost_and_counted)
 	fixture_publish("a", "3", 1);
 	fixture_publish("a", "4", 2);
 	end_session();
-	ck_assert_int_eq(lost(), 4);
+	TURN_UNTIL(vmq_dead_letters_count(FILTER) == 3);
+	ck_assert_int_eq(lost(), 1);
 	connect_other(2);
 	fake_outlet_expect(&other, "");
 	teardown();
@@ -161,6 +164,6 @@ END_TEST
 UNIT_MAIN("redispatch", another_member_gets_unacknowledged_and_queued_messages_in_order,
           another_member_gets_them_with_its_own_qos,
           qos_2_messages_that_were_sent_are_lost_and_counted,
-          messages_of_the_last_member_are_lost_and_counted,
+          messages_of_the_last_member_become_dead_letters_unless_sent_with_qos_2,
           messages_of_plain_subscriptions_are_not_redispatched,
           expired_messages_are_not_redispatched)

@@ -18,7 +18,7 @@ from lib.clock import set_clock, with_clock
 from lib.cluster import free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon, is_sanitized
-from lib.delayed import (LATER, NOT_AUTHORIZED, QUOTA_EXCEEDED, TOPIC_INVALID, await_waiting, code_for,
+from lib.delayed import (LATER, NOT_AUTHORIZED, TOPIC_INVALID, await_waiting, code_for,
                          count_accepted, counter, reader, send_many, take, topics, vibemqctl, waiting)
 from lib.exports import Exporter, Hook
 from lib.hooked import calls, hooked, with_service

@@ -304,7 +304,7 @@ def the_messages_of_the_last_member_are_dropped_or_become_dead_letters_when_its_
     for i in range(3):
         last.expect_publish("a", b"%d" % i)
     last.disconnect(0, {"session_expiry_interval": 0})
-    wait_until(lambda: broker.logged("the last member of group=.* has gone, so its jobs become dead letters"), 5, broker.log)
+    wait_until(lambda: broker.logged("group=.* has gone, so its jobs become dead letters"), 5, broker.log)
     late = broker.client("late")
     late.subscribed(FILTER, qos=2)
     late.expect_quiet()

@@ -43,7 +43,7 @@ ended_group_keep_job(const Session *holder, const char *group, const Delivery *j
 	if (kept->n == 1)
 		vmq_warn_limited(1000, "session",
 		                 "the last member of group=%s has gone, so its jobs become dead "
-		                 "letters; \"vibemqctl dead-letters resend\" sends them again",
+		                 "letters; \"vibemqctl dead-letters resend NAME\" sends them again",
 		                 group);
 	vmq_counter_add(core.counters.jobs_given_up, 1);
 	outcome_report(holder, job,
@@ -90,7 +90,7 @@ ended_group_keep_some(Session *session, QueueSize *kept)
 			                 "the jobs of the ended group=%s cannot become dead "
 			                 "letters, because the disk "
 			                 "is full. Free some space, or delete them with "
-			                 "\"vibemqctl queue purge\"",
+			                 "\"vibemqctl queue purge NAME\"",
 			                 session->id);
 		return RETRY_MS;
 	}
