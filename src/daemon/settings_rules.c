@@ -189,6 +189,8 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 	limits->is_inflight_default = true;
 	limits->is_inflight_bytes_default = true;
 	limits->is_packet_default = !vmq_conf_has(section, "max_packet_size");
+	limits->is_delayed_default = !vmq_conf_has(section, "max_delayed_messages") &&
+	                             !vmq_conf_has(section, "max_delayed_bytes");
 	limits->is_unsent_default = !vmq_conf_has(section, "max_unsent_bytes");
 	read_values(section, true, &limits->of_others);
 	if (!read_list(section, "clients", add_client_rule, limits, error) ||

@@ -356,6 +356,20 @@ def a_greedy_sender_is_refused_before_memory_runs_out():
 
 
 @test
+@within(120)
+@config(own=True)
+def by_default_many_small_messages_leave_most_of_the_memory_to_others():
+    if is_sanitized():
+        skip("sanitizers, which use much of the resident memory")
+    with new_broker(limits={"memory_limit": "48MiB"}) as broker:
+        greedy = broker.client("greedy")
+        send_many(greedy, [LATER + "a"] * 20000)
+        assert count_accepted(greedy) < 20000
+        assert broker.logged("client=greedy was refused, because the rest of limits.max_delayed_bytes")
+        assert code_for(broker.client("modest"), LATER + "a") == 0
+
+
+@test
 @config(limits={"max_delayed_messages": 1})
 def a_client_of_mqtt_3_is_disconnected_at_the_limit(broker):
     shop = broker.client("shop", 4)

@@ -181,6 +181,7 @@ typedef struct {
 	bool     has_publish_rate; /* for any client */
 	bool     is_unsent_default; /* max_unsent_bytes was not set */
 	bool     is_packet_default; /* max_packet_size was not set */
+	bool     is_delayed_default; /* neither max_delayed_messages nor max_delayed_bytes was */
 	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
 
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)

@@ -45,6 +45,21 @@ name_sender(const Delayed *message)
 	                       name.size > 0 ? (const char *) name.data : "");
 }
 
+/*
+ * By default, many messages get only a part of the memory, because nothing can shed them and their index
+ * doubles their size. Fewer may be large, and stop only when memory is pressed.
+ */
+#define MANY_MESSAGES  9000
+#define MEMORY_DIVISOR 8
+
+static uint64_t
+get_max_bytes(const Limits *limits, int64_t n_waiting)
+{
+	return limits->is_delayed_default && n_waiting >= MANY_MESSAGES
+	               ? MIN(limits->max_delayed_bytes, memory_get_size() / MEMORY_DIVISOR)
+	               : limits->max_delayed_bytes;
+}
+
 typedef enum { FITS, EXCEEDS_SHARE, EXCEEDS_LIMIT } Fit;
 
 static uint64_t
@@ -87,7 +102,7 @@ static void
 follow_limits(const Limits *limits)
 {
 	Usage          share = {(int64_t) get_share(limits->max_delayed_messages),
-	                        (int64_t) get_share(limits->max_delayed_bytes)};
+	                        (int64_t) get_share(get_max_bytes(limits, MANY_MESSAGES))};
 	GHashTableIter iter;
 	Usage         *usage;
 
@@ -163,7 +178,8 @@ delayed_quota_check(const Delayed *message, size_t bytes)
 		quota.senders != NULL ? g_hash_table_lookup(quota.senders, sender) : NULL;
 	Usage own = found != NULL ? *found : (Usage){0};
 	Fit   of_number = check_limit(limits->max_delayed_messages, false, own, 1, is_anonymous);
-	Fit   of_size = check_limit(limits->max_delayed_bytes, true, own, bytes, is_anonymous);
+	Fit   of_size =
+		check_limit(get_max_bytes(limits, quota.total.n), true, own, bytes, is_anonymous);
 
 	lock_release(&quota.lock);
 	if (!has_memory(limits, own, bytes))
