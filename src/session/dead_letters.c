@@ -12,6 +12,7 @@
 #include "route/dispatch.h"
 #include "run/brlock.h"
 #include "run/worker.h"
+#include "session/limits/budget.h"
 #include "session/limits/consumer.h"
 #include "session/limits/room.h"
 
@@ -187,6 +188,16 @@ dead_letters_admit_ended_group(const char *group)
 /* ---- one queue ---- */
 
 static void
+set_count(Entry *entry, uint64_t n)
+{
+	uint64_t change = n - atomic_exchange(&entry->n, n);
+
+	vmq_counter_add(all.waiting, (int64_t) change);
+	if (is_of_ended_group(entry->name))
+		budget_count_ended_jobs((int64_t) change);
+}
+
+static void
 note_first(Entry *entry, const VmqMsg *msg)
 {
 	int64_t made_ms = vmq_now_ms() - (clock_wall_ms() - dead_letter_read(msg).time_ms);
@@ -205,7 +216,7 @@ recount(Entry *entry)
 		note_first(entry, first->msg);
 	else if (n == 0)
 		entry->expires_ms = 0;
-	vmq_counter_add(all.waiting, (int64_t) (n - atomic_exchange(&entry->n, n)));
+	set_count(entry, n);
 }
 
 /* A segment knows only when its last letter expires, which can be days after the first. */
@@ -272,6 +283,7 @@ dead_letters_adopt(Session *session)
 	g_tree_insert(all.entries, entry, entry);
 	all.n_ended += is_of_ended_group(entry->name);
 	brlock_write_done(all.lock);
+	session_change_rare(session)->has_ended_jobs = is_of_ended_group(entry->name);
 	recount(entry);
 	worker_set_timer(worker_here(), &entry->review, vmq_now_ms() + 1);
 }
@@ -287,7 +299,7 @@ dead_letters_forget(const Session *session)
 	g_tree_remove(all.entries, entry);
 	all.n_ended -= is_of_ended_group(entry->name);
 	brlock_write_done(all.lock);
-	vmq_counter_add(all.waiting, -(int64_t) entry->n);
+	set_count(entry, 0);
 	worker_stop_timer(worker_here(), &entry->review);
 	g_clear_pointer(&entry->reader, queue_reader_free);
 }

@@ -112,6 +112,8 @@ typedef struct {
 	/* Another node has accepted these delayed messages: see delayed/quota.h. */
 	bool was_moved;
 
+	bool has_ended_jobs; /* its dead letters are those of an ended group: see limits/budget.h */
+
 	struct Burst *burst; /* private to burst.c; NULL: the session is within its limits */
 
 	struct Tentative *tentative; /* see tentative_list.h; NULL without HOLD_TENTATIVE */

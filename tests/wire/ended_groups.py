@@ -8,7 +8,7 @@ from lib import daemon, packet as p
 from lib.backlogs import await_segments, leave
 from lib.control import ask, vibemqctl, with_control
 from lib.pools import POOL, Worker, await_letters, count, count_letters, finish, hold, publish_jobs, resend
-from lib.tap import config, run, test, within
+from lib.tap import config, run, skip, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_output
 from lib.wait import wait_until
 
@@ -200,6 +200,36 @@ def an_operator_who_ends_a_group_deletes_its_jobs(broker):
     vibemqctl(broker, "kick", POOL, "--end-session")
     broker.await_idle()
     assert count(broker, "dead_letters") == 0
+
+
+def check_letters_give_way(broker, n_groups, n_devices):
+    for i in range(n_groups):
+        member = Worker(broker, filters=["$share/g%d/jobs/#" % i], name="busy")
+        publish_jobs(broker.client(timeout=60), range(1400), size=10000)
+        member.client.drop()
+        wait_until(lambda: count(broker, "dead_letters") == 1400 * (i + 1), 60)
+    for i in range(n_devices):
+        leave(Worker(broker, "device%d" % i, expiry=1000, filters=["commands/%d" % i]))
+        publish_jobs(broker.client(timeout=60), range(900), topic="commands/%d" % i, size=10000)
+    for i in range(n_devices):
+        device = Worker(broker, "device%d" % i, window=100, expiry=1000, session_present=1)
+        assert finish([device], 900) == list(range(900))
+
+
+@test
+@within(180)
+@config(limits={"max_queued_bytes_total": "30MiB"}, persists=False)
+def they_give_way_to_other_queues_at_the_limit_for_all(broker):
+    check_letters_give_way(broker, 2, 3)
+
+
+@test
+@within(180)
+@config(limits={"memory_limit": "128MiB"}, persists=False)
+def they_give_way_to_other_queues_when_memory_is_short(broker):
+    if daemon.is_sanitized():
+        skip("sanitizers, which use much of the resident memory")
+    check_letters_give_way(broker, 4, 8)
 
 
 run(given)

@@ -3,6 +3,7 @@
 #include "session/limits/budget.h"
 
 #include "core/memory/reserve.h"
+#include "journal/journal.h"
 #include "queue/cache.h"
 #include "queue/totals.h"
 #include "run/worker.h"
@@ -25,6 +26,9 @@
 /* Queues matter for memory from this part of its limit on. From the second one on they are its main use. */
 #define MATTER_DIVISOR 16
 #define MAIN_DIVISOR   4
+
+/* A pass takes at least this part of an ended group's letters, as it may not know of any excess yet. */
+#define LETTERS_DIVISOR 8
 
 /* A disk has this node's broadcasts, and copies of the same ones from other nodes: so many in all, at most. */
 #define BROADCAST_COPIES 3
@@ -263,6 +267,22 @@ is_largest(const Session *session, Budget budget)
 	        (budget == BUDGET_MEMORY && weight > MEMORY_SHORT_BYTES));
 }
 
+static _Atomic int64_t n_ended_jobs;
+
+void
+budget_count_ended_jobs(int64_t change)
+{
+	n_ended_jobs += change;
+}
+
+/* Nobody waits for the dead letters of ended groups, so they pay first. With a disk, they take little memory. */
+static bool
+can_letters_pay(Budget budget)
+{
+	return n_ended_jobs > 0 && budget != BUDGET_INODES &&
+	       (budget != BUDGET_MEMORY || !journal_outlives_broker());
+}
+
 /* ---- an eviction pass ---- */
 
 static void
@@ -342,6 +362,28 @@ cut_for(EvictionPass *pass, Session *session)
 		drops_disconnect(session);
 }
 
+/* Precedes the weighing. Other queues pay only what these letters leave. */
+static void
+pay_with_letters(EvictionPass *pass, Session *session, Budget budget)
+{
+	Bill    *bill = &pass->bills[budget];
+	uint64_t before = get_price(get_load(session, budget));
+
+	if (bill->loads == NULL || before == 0 || !can_letters_pay(budget) ||
+	    session->move != NULL || session->note != NULL)
+		return;
+
+	uint64_t reclaimed = budget == BUDGET_MEMORY ? pass->reclaimed : 0;
+	uint64_t due = MAX(bill->excess + reclaimed, before / LETTERS_DIVISOR);
+
+	cut(session, budget, &(Bill){.due = due + get_price_of_piece(session, budget)});
+
+	uint64_t paid = before - MIN(before, get_price(get_load(session, budget)));
+
+	bill->excess -= MIN(bill->excess, paid);
+	pass->reclaimed -= MIN(reclaimed, paid);
+}
+
 static void on_visited(void *data);
 
 static void
@@ -355,6 +397,9 @@ visit(void *data)
 	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
 		if (queue_is_empty(&session->queue))
 			continue;
+		if (!pass->is_cutting && session->rare->has_ended_jobs)
+			for (Budget budget = 0; budget < N_BUDGETS; budget++)
+				pay_with_letters(pass, session, budget);
 		if (pass->is_cutting)
 			cut_for(pass, session);
 		else
@@ -547,7 +592,8 @@ budget_find_exceeded(const Session *session, size_t size)
 		    !(budget == BUDGET_MEMORY && is_memory_scarce()))
 			continue;
 		want_pass(budget);
-		if (is_largest(session, budget) && !is_spared(session, budget))
+		if (is_largest(session, budget) && !is_spared(session, budget) &&
+		    !can_letters_pay(budget))
 			return budget;
 	}
 	return BUDGET_NONE;

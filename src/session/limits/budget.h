@@ -43,3 +43,6 @@ void budget_seal_all(void);
  * false if queues are not the cause. Threads: control.
  */
 bool budget_reclaim(uint64_t bytes);
+
+/* The dead letters of ended groups have become more or fewer. They are dropped before other queues pay. Any worker. */
+void budget_count_ended_jobs(int64_t change);
