@@ -7,7 +7,7 @@ import subprocess
 
 from lib import packet as p
 from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, refusal, try_login, users
-from lib.control import ask, start_vibemqctl, start_vibemqctl, vibemqctl, with_control
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.layers import certified, conversation, tls
 from lib.secure import Authority

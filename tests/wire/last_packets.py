@@ -110,7 +110,7 @@ def a_stop_publishes_no_will_for_a_device_that_has_just_disconnected(broker):
     broker.stop()
     broker.settings["plugins"] = [{"name": "persist", "path": broker.dir + "/journal"}]
     broker.start()
-    devices = [broker.client("device%d" % i, will=p.Will("state/%d" % i, b"will", retain=True)) for i in range(N_DEVICES)]
+    devices = [broker.client("d%d" % i, will=p.Will("state/%d" % i, b"will", retain=True)) for i in range(N_DEVICES)]
     broker.freeze()
     broker.signal(signal.SIGTERM)
     for device in devices:
