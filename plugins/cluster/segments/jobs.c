@@ -30,7 +30,7 @@ typedef struct {
 	uint64_t       size; /* of the file; 0 for a read */
 
 	GArray  *asked;                /* disks; NULL until the job is under way */
-	uint64_t         n_membership_changes; /* when the first one was asked */
+	uint64_t n_membership_changes; /* when the first one was asked */
 	Request *requests; /* a put has a second one for each copy, behind all first ones */
 	unsigned n_requests, n_wanted, n_done;
 	int64_t  late_ms; /* the age at which a request of a put is late; 0: not known yet */
