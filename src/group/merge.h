@@ -74,7 +74,7 @@ typedef struct Merge {
 
 #define FOR_EACH_SOURCE(merge_)                      \
 	for (MergeSource *source = (merge_)->others; \
-	     source - (merge_)->others < (merge_)->n_others; source++)
+	     (size_t) (source - (merge_)->others) < (merge_)->n_others; source++)
 
 void merge_clear(Merge *self);
 
