@@ -106,7 +106,7 @@ def a_session_does_not_bring_subscriptions_to_a_listener_that_forbids_them(broke
             client.taken("secret/plan", b"x")
         else:
             assert broker.logged("client=monitor: its session ends, .* subscribe to .*secret/#"), broker.log()
-            assert broker.logged("1 messages for group=.*secret/# are lost"), broker.log()
+            wait_until(lambda: broker.logged("group=.*secret/# has gone, so its jobs become dead"), 10, broker.log)
         client.expect_quiet()
         client.disconnect()
 
