@@ -80,7 +80,7 @@ def so_do_the_receipts_for_the_segments_of_ended_sessions(nodes):
 
 @test
 @within(300)
-@config(n=2, copy=False)
+@config(n=2, copy=False, gossip_interval="4s")      # after a gap in the gossip, so slow a link would be replaced
 def a_withdrawal_does_not_pause_and_waits_as_long_as_the_spool_shrinks(nodes):
     book, links = prepare(nodes)
     send_commands(nodes, topic="jobs/first")

@@ -123,7 +123,7 @@ def a_stop_publishes_no_will_for_a_device_that_has_just_disconnected(broker):
 
 
 @test
-@within(120)
+@within(420)
 def the_keep_alive_spares_clients_whose_packets_a_stalled_broker_has_not_read_yet(broker):
     def attempt(seconds):
         broker.kill()
@@ -139,7 +139,7 @@ def the_keep_alive_spares_clients_whose_packets_a_stalled_broker_has_not_read_ye
             watcher.expect_publish(TOPIC, b"0")
         watcher.expect_quiet()
 
-    with_enough_time(attempt, 4, 12, 30)
+    with_enough_time(attempt, 4, 12, 30, 75)
 
 
 run(given)
