@@ -441,6 +441,7 @@ dist_check_SCRIPTS += tests/wire/listeners.py
 dist_check_SCRIPTS += tests/wire/log.py
 dist_check_SCRIPTS += tests/wire/long_expiry.py
 dist_check_SCRIPTS += tests/wire/malformed.py
+dist_check_SCRIPTS += tests/wire/memory_limits.py
 dist_check_SCRIPTS += tests/wire/mistakes.py
 dist_check_SCRIPTS += tests/wire/mosquitto_acl.py
 dist_check_SCRIPTS += tests/wire/mqtt31.py

@@ -6,9 +6,12 @@
 
 #include <stdbool.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Reads the limit of one group from the files in its folder. */
 typedef uint64_t (*ReadLimit)(const char *folder);
+
+static _Thread_local bool has_failed; /* see control_group_has_failed() */
 
 /* The text of a file; empty if it cannot be read. */
 static char *
@@ -16,8 +19,13 @@ read_file(const char *folder, const char *name)
 {
 	g_autofree char *path = g_build_filename(folder, name, NULL);
 	char            *text = NULL;
+	g_autoptr(GError) error = NULL;
 
-	return g_file_get_contents(path, &text, NULL, NULL) ? text : g_strdup("");
+	if (g_file_get_contents(path, &text, NULL, &error))
+		return text;
+	has_failed |= error->code != G_FILE_ERROR_NOENT && error->code != G_FILE_ERROR_ACCES &&
+	              error->code != G_FILE_ERROR_PERM;
+	return g_strdup("");
 }
 
 /*
@@ -97,10 +105,37 @@ read_memory_v2(const char *folder)
 	return MIN(high, max);
 }
 
+/*
+ * Proxmox limits a group that its container cannot see. Only the meminfo of lxcfs shows that, by
+ * having less than the kernel. The margin is for a virtual machine whose size is just changing.
+ */
+static uint64_t
+read_meminfo(const char *root)
+{
+	g_autofree char *text = read_file(root, "proc/meminfo");
+	const char      *total = strstr(text, "MemTotal:");
+	uint64_t         bytes =
+                total != NULL ? g_ascii_strtoull(strchr(total, ':') + 1, NULL, 10) * 1024 : 0;
+	uint64_t kernel = (uint64_t) sysconf(_SC_PHYS_PAGES) * (uint64_t) sysconf(_SC_PAGESIZE);
+
+	return bytes != 0 && bytes < kernel / 100 * 99 ? bytes : CONTROL_GROUP_NO_LIMIT;
+}
+
 uint64_t
 control_group_memory(const char *root)
 {
-	return find_limit(root, "memory", read_memory_v1, read_memory_v2);
+	has_failed = false;
+
+	uint64_t group = find_limit(root, "memory", read_memory_v1, read_memory_v2);
+	uint64_t shown = read_meminfo(root);
+
+	return MIN(group, shown);
+}
+
+bool
+control_group_has_failed(void)
+{
+	return has_failed;
 }
 
 /* ---- CPU time ---- */

@@ -13,12 +13,16 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define CONTROL_GROUP_NO_LIMIT UINT64_MAX
 
 /* In bytes, or CONTROL_GROUP_NO_LIMIT. */
 uint64_t control_group_memory(const char *root);
+
+/* Whether this thread's last such call has met a fault that may pass, such as too many open files. */
+bool control_group_has_failed(void);
 
 /*
  * The CPU time that the groups allow, as a number of cores, rounded up, or CONTROL_GROUP_NO_LIMIT.
