@@ -434,12 +434,39 @@ journal_count_deferred(void)
 	vmq_counter_add(journal.deferred, 1);
 }
 
-bool
-journal_has_room(uint64_t n_bytes, bool can_wait)
+static struct {
+	_Atomic uint64_t bytes;
+	void (*_Atomic give_way)(void);
+} spare;
+
+static bool
+fits(uint64_t n_bytes, bool can_wait)
 {
 	uint64_t needed = commit_unsafe_bytes() + buf_size(&mine.unit) + n_bytes;
 
 	return capacity_has_room(journal.store, needed, can_wait);
+}
+
+void
+journal_want_spare(int64_t change, void (*give_way)(void))
+{
+	spare.give_way = give_way;
+	spare.bytes += (uint64_t) change;
+}
+
+bool
+journal_is_crowded(uint64_t more_spare)
+{
+	return journal_is_open() && stall_get() == STALL_NONE &&
+	       !fits(spare.bytes + more_spare, true);
+}
+
+bool
+journal_has_room(uint64_t n_bytes, bool can_wait)
+{
+	if (spare.bytes != 0 && journal_is_crowded(0))
+		spare.give_way();
+	return fits(n_bytes, can_wait);
 }
 
 bool

@@ -62,6 +62,14 @@ bool journal_is_full(void);
 /* Whether a message fits behind all that waits for the disk. One that cannot wait may use a reserve. */
 bool journal_has_room(uint64_t n_bytes, bool can_wait);
 
+/*
+ * Some data is kept only while the journal has room to spare. Its owner counts how much room that takes.
+ * While there is less, the journal is *crowded*, and each journal_has_room() calls `give_way`, which must
+ * not drop anything before it returns. A stalled journal is not crowded, as a drop would free nothing.
+ */
+void journal_want_spare(int64_t change, void (*give_way)(void));
+bool journal_is_crowded(uint64_t more_spare);
+
 /* A message was refused. For this worker the journal is full until its turn ends, so that it says why. */
 void journal_note_refusal(void);
 

@@ -33,6 +33,18 @@
 #define LINGER_MS      60000 /* an empty queue stays so long, as a restore may bring more */
 #define READ_MS        60000 /* how often a first letter that is in a segment is read */
 #define LOG_MS         60000
+#define HURRY_MS       10 /* between two reviews that a crowded journal asks for */
+
+/*
+ * The letters of ended groups need spare room in the journal: so many times their size there, as only the next
+ * compaction frees it. Those in segments need their size on the disk, of which the journal can use a part.
+ */
+#define SPARE_FACTOR    2
+#define SEGMENT_DIVISOR 4
+
+#define DROP_FOR_JOURNAL                                          \
+	((DropReason){"the journal needs their room on the disk", \
+	              core.counters.dropped_all_queues_full})
 
 /* Other workers read the names and the atomic numbers, with the lock. */
 typedef struct {
@@ -45,6 +57,7 @@ typedef struct {
 	int64_t          used_ms;
 	QueueReader     *reader; /* of the first letter; NULL: no read is in progress */
 	int64_t          next_read_ms;
+	uint64_t         spare; /* see journal_want_spare() */
 } Entry;
 
 static struct {
@@ -188,13 +201,44 @@ dead_letters_admit_ended_group(const char *group)
 /* ---- one queue ---- */
 
 static void
-set_count(Entry *entry, uint64_t n)
+hurry_own_reviews(G_GNUC_UNUSED void *unused)
 {
-	uint64_t change = n - atomic_exchange(&entry->n, n);
+	brlock_read(all.lock, vmq_worker_here());
+	for (GTreeNode *at = g_tree_node_first(all.entries); at != NULL;
+	     at = g_tree_node_next(at)) {
+		Entry *entry = g_tree_node_key(at);
+
+		if (session_worker_for(entry->name) == vmq_worker_here() && entry->spare > 0)
+			worker_set_timer(worker_here(), &entry->review, vmq_now_ms());
+	}
+	brlock_read_done(all.lock, vmq_worker_here());
+}
+
+static void
+hurry_reviews(void)
+{
+	static _Thread_local int64_t next_ms;
+
+	if (vmq_now_ms() < next_ms)
+		return;
+	next_ms = vmq_now_ms() + HURRY_MS;
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, hurry_own_reviews, NULL, NULL);
+}
+
+static void
+set_size(Entry *entry, QueueSize size, uint64_t memory_bytes)
+{
+	uint64_t change = size.n - atomic_exchange(&entry->n, size.n);
+	uint64_t spare =
+		SPARE_FACTOR * memory_bytes + (size.bytes - memory_bytes) / SEGMENT_DIVISOR;
 
 	vmq_counter_add(all.waiting, (int64_t) change);
-	if (is_of_ended_group(entry->name))
-		budget_count_ended_jobs((int64_t) change);
+	if (!is_of_ended_group(entry->name))
+		return;
+	budget_count_ended_jobs((int64_t) change);
+	journal_want_spare((int64_t) (spare - entry->spare), hurry_reviews);
+	entry->spare = spare;
 }
 
 static void
@@ -209,14 +253,14 @@ note_first(Entry *entry, const VmqMsg *msg)
 static void
 recount(Entry *entry)
 {
-	uint64_t        n = queue_size(&entry->session->queue).n;
-	const Delivery *first = queue_peek(&entry->session->queue, 0);
+	Queue          *queue = &entry->session->queue;
+	const Delivery *first = queue_peek(queue, 0);
 
 	if (first != NULL)
 		note_first(entry, first->msg);
-	else if (n == 0)
+	else if (queue_is_empty(queue))
 		entry->expires_ms = 0;
-	set_count(entry, n);
+	set_size(entry, queue_size(queue), queue_size_in_memory(queue).bytes);
 }
 
 /* A segment knows only when its last letter expires, which can be days after the first. */
@@ -262,6 +306,14 @@ on_review(Timer *timer)
 		queue_drop_at(&session->queue, 0, DROP_EXPIRED);
 	read_first(entry);
 	recount(entry);
+	while (entry->spare > 0 && session->move == NULL && session->note == NULL &&
+	       journal_is_crowded(0) && n++ < EXPIRE_AT_ONCE) {
+		queue_drop(&session->queue,
+		           queue_has_segments(&session->queue) ? QUEUE_OLDEST_SEGMENT
+		                                               : QUEUE_OLDEST,
+		           DROP_FOR_JOURNAL);
+		recount(entry);
+	}
 	if (now_ms - entry->used_ms >= LINGER_MS)
 		all.end(session);
 	else
@@ -299,7 +351,7 @@ dead_letters_forget(const Session *session)
 	g_tree_remove(all.entries, entry);
 	all.n_ended -= is_of_ended_group(entry->name);
 	brlock_write_done(all.lock);
-	set_count(entry, 0);
+	set_size(entry, (QueueSize){0}, 0);
 	worker_stop_timer(worker_here(), &entry->review);
 	g_clear_pointer(&entry->reader, queue_reader_free);
 }
@@ -478,7 +530,9 @@ dead_letters_keep_job(const char *group, const VmqMsg *job, QueueSize *kept)
 	                        .expiry_s = MIN(left_s, VMQ_DEAD_LETTER_EXPIRY_S)};
 	g_autoptr(VmqMsg) msg = make_message(
 		&letter, left_s != VMQ_NO_EXPIRY ? left_s - letter.expiry_s : VMQ_NO_EXPIRY);
-	Session *session = open_queue(group, msg, true);
+	Session *session = journal_is_crowded((SPARE_FACTOR + 1) * msg_bytes(msg))
+	                           ? NULL
+	                           : open_queue(group, msg, true);
 
 	if (session == NULL)
 		return false;

@@ -37,7 +37,7 @@ bool dead_letters_admit_ended_group(const char *group);
 /*
  * As vmq_dead_letters_keep(), for a job of a group that has ended. The letter expires with the job at the latest.
  * `kept` is zero for the first job, and adds up the letters. These were within the group's limits, so they all fit.
- * They only displace earlier letters that exceed the quota by themselves.
+ * They only displace earlier letters that exceed the quota by themselves. It fails if the journal would be crowded.
  */
 bool dead_letters_keep_job(const char *group, const VmqMsg *job, QueueSize *kept);
 

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """ended_groups.py - the jobs that a shared group has when it ends become its dead letters"""
+import contextlib
 import os
 import time
 
 from lib import daemon, packet as p
 from lib.backlogs import await_segments, leave
 from lib.control import ask, vibemqctl, with_control
+from lib.disks import fill, is_refused, mounted
 from lib.pools import POOL, Worker, await_letters, count, count_letters, finish, hold, publish_jobs, resend
 from lib.tap import config, run, skip, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_output
@@ -230,6 +232,61 @@ def they_give_way_to_other_queues_when_memory_is_short(broker):
     if daemon.is_sanitized():
         skip("sanitizers, which use much of the resident memory")
     check_letters_give_way(broker, 4, 8)
+
+
+@contextlib.contextmanager
+def small_disk(broker, size):
+    """The broker has a session "device", whose client is away."""
+    broker.stop()
+    with mounted(broker, os.path.join(broker.dir, "journal"), size) as disk:
+        broker.start()
+        leave(Worker(broker, "device", expiry=1000, filters=["commands"]))
+        yield disk
+        broker.stop()
+
+
+def end_invented_group(broker, i, n_jobs):
+    member = Worker(broker, "busy", filters=["$share/run%d/jobs/#" % i])
+    publish_jobs(broker.client(timeout=60), range(n_jobs), size=4000)
+    hold([member], 4)
+    leave(member)
+
+
+def count_kept_and_lost(broker):
+    values = {line["counter"]: line["value"] for line in ask(broker, "counters")}
+    n_lost = values["vibemq_dead_letters_dropped_total"] + values["vibemq_dropped_with_member_total"]
+    return values["vibemq_dead_letters"], n_lost
+
+
+def check_device_gets(broker, n):
+    device = Worker(broker, "device", window=100, expiry=1000, session_present=1)
+    assert finish([device], n) == list(range(n))
+
+
+@test
+@within(180)
+def they_do_not_fill_the_journal_on_a_small_disk(broker):
+    with small_disk(broker, "8m"):
+        for i in range(40):
+            end_invented_group(broker, i, 50)
+            assert not is_refused(broker, "commands", (b"%d" % i).ljust(10000)), "refused after %d groups" % (i + 1)
+        wait_until(lambda: sum(count_kept_and_lost(broker)) == 40 * 50, 60, lambda: str(count_kept_and_lost(broker)))
+        assert all(count_kept_and_lost(broker)) and not broker.logged("the disk is nearly full")
+        check_device_gets(broker, 40)
+
+
+@test
+@within(180)
+def they_give_way_when_the_disk_fills_later(broker):
+    with small_disk(broker, "32m") as disk:
+        for i in range(9):
+            end_invented_group(broker, i, 50)
+        wait_until(lambda: count_kept_and_lost(broker) == (450, 0), 60, lambda: str(count_kept_and_lost(broker)))
+        fill(disk)
+        publish_jobs(broker.client(timeout=60), range(450), topic="commands", size=4000)
+        wait_until(lambda: sum(count_kept_and_lost(broker)) == 450, 60, lambda: str(count_kept_and_lost(broker)))
+        assert count_kept_and_lost(broker)[1] > 0 and broker.logged("dead letters of .* are dropped .*journal")
+        check_device_gets(broker, 450)
 
 
 run(given)

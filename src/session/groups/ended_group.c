@@ -52,7 +52,7 @@ ended_group_keep_job(const Session *holder, const char *group, const Delivery *j
 	return true;
 }
 
-/* Returns false if the first job has to stay: the disk is full, or the broker has just begun to stop. */
+/* Returns false if the first job gets no letter now: the disk lacks room, or the broker has just begun to stop. */
 static bool
 take_first_job(Session *session, const Delivery *job, QueueSize *kept)
 {
@@ -85,14 +85,14 @@ ended_group_keep_some(Session *session, QueueSize *kept)
 	     n++) {
 		if (take_first_job(session, job, kept))
 			continue;
-		if (dispatch_is_open(core.router))
-			vmq_warn_limited(60000, "session",
-			                 "the jobs of the ended group=%s cannot become dead "
-			                 "letters, because the disk "
-			                 "is full. Free some space, or delete them with "
-			                 "\"vibemqctl queue purge NAME\"",
-			                 session->id);
-		return RETRY_MS;
+		if (!dispatch_is_open(core.router))
+			return RETRY_MS;
+		vmq_warn_limited(10000, "session",
+		                 "%" G_GUINT64_FORMAT
+		                 " messages for group=%s are lost, as its last "
+		                 "member has gone and the disk has no room for more dead letters",
+		                 queue_size(queue).n, session->id);
+		queue_drop(queue, QUEUE_EVERYTHING, DROP_WITH_GROUP);
 	}
 	if (journal_is_open())
 		session->unit = journal_unit();
