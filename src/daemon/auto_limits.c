@@ -53,6 +53,12 @@ resolve_memory_limit(const Settings *settings)
 	Limits limits = settings->limits;
 	Memory now;
 
+	if (limits.node_memory_limit ==
+	    SETTINGS_AUTO) { /* a stand-in, in the container of its node */
+		measure(&now);
+		limits.node_memory_limit =
+			now.is_container ? now.bytes / 100 * MEMORY_SHARE_PERCENT : 0;
+	}
 	if (limits.memory_limit != SETTINGS_AUTO) {
 		in_force.bytes = 0;
 		return limits;
