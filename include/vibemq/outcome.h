@@ -52,7 +52,7 @@ typedef enum {
 	VMQ_SESSION_CLEAN_START,
 	VMQ_SESSION_OTHER_USER, /* its client identifier belongs to another user name now */
 	VMQ_SESSION_OPERATOR,
-	VMQ_SESSION_MEMORY,  /* limits.memory_limit was reached */
+	VMQ_SESSION_MEMORY,  /* never occurs: no session ends for lack of memory */
 	VMQ_SESSION_STOPPED, /* the broker stops, and no journal keeps the session */
 
 	/* In both hooks: it goes to another node, or comes from one. That includes a failover. */

@@ -25,6 +25,7 @@
 #include "ownership/takeover.h"
 #include "pending.h"
 #include "readiness.h"
+#include "relay/closed_filters.h"
 #include "relay/confirm.h"
 #include "relay/directory.h"
 #include "relay/early.h"
@@ -507,6 +508,9 @@ start_gossip(Cluster *cluster, const VmqConf *conf)
 	cluster->gossip_timer = vmq_timer_new(on_gossip_timer, cluster);
 }
 
+/* docs/sizing.md has the reason. */
+#define LEAST_SAFE_MIB 200
+
 static bool
 become_member(Cluster *cluster, const VmqConf *conf, char *const *seeds, GError **error)
 {
@@ -526,6 +530,11 @@ become_member(Cluster *cluster, const VmqConf *conf, char *const *seeds, GError 
 
 	if (!coordinator_open(conf, &cluster->store, error))
 		return false;
+	if (vmq_memory_get_limit() != 0 && vmq_memory_get_limit() >> 20 < LEAST_SAFE_MIB)
+		vmq_warn("cluster",
+		         "limits.memory_limit is below %d MiB, so a failover or a rolling restart "
+		         "may need more memory than that: raise it, or give the container 256 MiB",
+		         LEAST_SAFE_MIB);
 	config.store = cluster->store;
 	cluster->coordinator = coordinator_get_name(conf);
 	cluster_register_map_counters(&cluster->counters);
@@ -630,6 +639,7 @@ cluster_exit(void *data)
 	moves_free(cluster->moves);
 	lender_stop();
 	confirm_free(cluster->confirm);
+	closed_filters_free(cluster->closed_filters);
 	interest_free(cluster->interest);
 	vmq_group_watch_bounds(NULL, NULL);
 	groups_free(cluster->groups);
@@ -678,6 +688,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	peer_moves_observe(cluster->observers, cluster->moves);
 	cluster->interest = interest_new(cluster->host);
 	cluster->confirm = confirm_new(cluster);
+	cluster->closed_filters = closed_filters_new(cluster);
 	cluster->groups = groups_new(cluster, subscribers_tell_group, peers_have_told_members);
 	if (!is_stand_in) /* members have waited for its node already */
 		vmq_group_watch_bounds(peers_take_bounds, cluster);

@@ -58,6 +58,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/relay/links/dialler.c plugins/cluster/relay/links/dialler.h \
 	plugins/cluster/relay/retained/tombstones.c plugins/cluster/relay/retained/tombstones.h \
 	plugins/cluster/relay/peer_expiry.c plugins/cluster/relay/peer_expiry.h \
+	plugins/cluster/relay/closed_filters.c plugins/cluster/relay/closed_filters.h \
 	plugins/cluster/relay/filters.c plugins/cluster/relay/filters.h \
 	plugins/cluster/relay/incoming/inbox.c plugins/cluster/relay/incoming/inbox.h \
 	plugins/cluster/relay/outgoing/flow.c plugins/cluster/relay/outgoing/flow.h \

@@ -8,51 +8,22 @@
 #include "net/conn.h"
 #include "queue/cache.h"
 #include "session/limits/budget.h"
-#include "session/session.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
 static int64_t n_shed_before; /* connections_shed, when memory was last found to be short */
 
-/* Runs on each worker. */
-static void
-end_sessions(void *bytes)
-{
-	sessions_end_disconnected(GPOINTER_TO_SIZE(bytes));
-}
-
-/* Queues are sealed or cut so many times in a row before sessions end. A pause ends the row. */
-#define QUEUE_ATTEMPTS 3
-#define ROW_PAUSE_MS   5000
-
-static bool
-do_queues_pay(uint64_t bytes)
-{
-	static int64_t  last_ms;
-	static unsigned n_attempts;
-
-	if (vmq_now_ms() - last_ms > ROW_PAUSE_MS)
-		n_attempts = 0;
-	last_ms = vmq_now_ms();
-	return budget_reclaim(bytes) && n_attempts++ < QUEUE_ATTEMPTS;
-}
-
 /*
- * Every worker has run conns_shed(). Sessions end only if none had a connection to close: otherwise
- * a worker would end its sessions because of connections that another one has. A node of a cluster keeps
- * its sessions, because it may have just taken them over from a dead one.
+ * Every worker has run conns_shed(). Queues pay only if none had a connection to close. Those of a cluster's node do
+ * not, because it may have just taken them over from a dead one.
  */
 static void
 on_connections_shed(void *bytes)
 {
-	if (hooks_has_claim() || vmq_counter_read(core.counters.connections_shed) != n_shed_before)
-		return;
-	if (cache_has_backlog() ||
-	    do_queues_pay((uint64_t) GPOINTER_TO_SIZE(bytes) * vmq_workers()))
-		return;
-	for (unsigned i = 0; i < vmq_workers(); i++)
-		vmq_invoke(i, end_sessions, bytes, NULL);
+	if (!hooks_has_claim() && !cache_has_backlog() &&
+	    vmq_counter_read(core.counters.connections_shed) == n_shed_before)
+		budget_reclaim((uint64_t) GPOINTER_TO_SIZE(bytes) * vmq_workers());
 }
 
 void

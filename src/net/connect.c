@@ -325,12 +325,12 @@ check_session(Conn *conn, const SessionOwner *owner)
 static const char *
 explain_no_session(const Conn *conn)
 {
-	if (memory_is_tight() && memory_admits_sessions())
+	if (memory_is_tight())
 		return "this node takes no new sessions, because it uses 90 % of "
 		       "limits.memory_limit: add nodes, or raise the limit";
 	if (conn->request->expiry_s == 0)
 		return NULL;
-	if (reserve_level == RESERVE_OVER && memory_admits_sessions())
+	if (reserve_level == RESERVE_OVER)
 		return "this node takes no new persistent sessions, because it uses " RESERVE_NAME
 		       ": add nodes, or raise the limit";
 	if (memory_stops_growth(GROWTH_SESSIONS))

@@ -4,8 +4,8 @@
 
 #include "base/container.h"
 #include "core/common/hooks.h"
+#include "core/memory/closed.h"
 #include "core/memory/memory.h"
-#include "core/memory/reserve.h"
 #include "core/plugins/access.h"
 #include "core/plugins/tap.h"
 #include "net/conn_filters.h"
@@ -76,7 +76,7 @@ prediction_name_shortage(void)
 {
 	if (journal_is_full())
 		return "the disk is full, so QoS 1 and 2 may be refused";
-	if (reserve_level >= RESERVE_FULL && reserve_closes_queues())
+	if (closed_has_any)
 		return "memory is short, so messages for offline clients may be refused";
 	return NULL;
 }

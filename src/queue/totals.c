@@ -2,6 +2,7 @@
 /* totals.c - the size of all queues of the node together */
 #include "queue/totals.h"
 
+#include "core/memory/reserve.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
@@ -11,7 +12,7 @@ static _Atomic int64_t total_n, total_bytes, total_memory_bytes;
 /* The changes that this worker has not yet added to the totals. */
 static _Thread_local struct {
 	TurnTask add;
-	int64_t  n, bytes, sealed_bytes;
+	int64_t  n, bytes, sealed_bytes, n_short, short_bytes;
 } pending;
 
 static void
@@ -22,7 +23,9 @@ on_add_to_totals(TurnTask *task)
 	atomic_fetch_add_explicit(&total_bytes, pending.bytes, memory_order_relaxed);
 	atomic_fetch_add_explicit(&total_memory_bytes, pending.bytes - pending.sealed_bytes,
 	                          memory_order_relaxed);
-	pending.n = pending.bytes = pending.sealed_bytes = 0;
+	reserve_count_short(pending.n_short, pending.short_bytes);
+	pending.n = pending.bytes = pending.sealed_bytes = pending.n_short = pending.short_bytes =
+		0;
 }
 
 void
@@ -41,6 +44,13 @@ totals_add_sealed(int64_t n, int64_t bytes)
 {
 	totals_add(n, bytes);
 	pending.sealed_bytes += bytes;
+}
+
+void
+totals_add_short(int64_t n, int64_t bytes)
+{
+	pending.n_short += n;
+	pending.short_bytes += bytes;
 }
 
 void

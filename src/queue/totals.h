@@ -32,3 +32,6 @@ void queue_exempt_from_totals(int64_t n, int64_t bytes);
  */
 void totals_add(int64_t n, int64_t bytes);
 void totals_add_sealed(int64_t n, int64_t bytes);
+
+/* The part of the next totals_add() that concerns queues with less than QUEUE_SEAL_LEAST_BYTES in memory. */
+void totals_add_short(int64_t n, int64_t bytes);

@@ -173,6 +173,7 @@ struct Session {
 	bool is_member           : 1; /* it has had a shared subscription */
 	bool has_deferred        : 1; /* messages with QoS 0: see burst.h */
 	bool is_weighed_lasting  : 1; /* see session_weigh() */
+	uint8_t closure             : 2; /* Closure, see limits/closing.h */
 	bool has_lost_will       : 1; /* of its last connection, by a ban or a loss of rights */
 
 	/* is_plain_qos0() in send.c tests these two with one instruction. */

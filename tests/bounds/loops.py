@@ -100,7 +100,7 @@ def rename_until_refused(broker):
         except (AssertionError, Closed):
             assert broker.logged("no new persistent sessions"), broker.brief_log()
             return
-        client.subscribed(*long_filters(i, 50), qos=1)
+        client.expect(p.SUBACK, 60, id=client.subscribe(*long_filters(i, 50), qos=1))    # The last ones may be refused.
         client.disconnect()
     raise AssertionError("no session was refused")
 
@@ -210,8 +210,72 @@ def a_will_is_delivered_although_its_new_topic_is_refused():
         reader, device = broker.client("reader"), broker.client("device", will=p.Will("status", b"offline", 1, True))
         reader.subscribed("status", qos=1)
         wait_until(lambda: retain_until_refused(broker) or "retained messages take" in read_health(broker), 60)
+        for i in range(16):
+            device.published("spare/%d" % i, b"x", 1, retain=True)
         device.drop()
         reader.taken("status", b"offline")
+        reader.subscribed("status")
+        reader.expect_quiet()
+
+
+@test
+@within(180)
+def a_loop_in_each_device_of_a_fleet_stops_before_the_limit():
+    with running(None, persists=False) as broker:
+        leave_sessions(broker)
+        devices, n_rounds = [broker.client("firmware%d" % i) for i in range(300)], 0
+        while devices:
+            n_rounds += 1
+            ids = [device.subscribe(*["reply/%d/%d/%d" % (id(device), n_rounds, i) for i in range(20)]) for device in devices]
+            devices = [device for device, one in zip(devices, ids)
+                       if QUOTA_EXCEEDED not in device.expect(p.SUBACK, 60, id=one).reasons]
+        assert not broker.logged("limits.memory_limit of .* is reached"), broker.brief_log()
+        check_others_are_served(broker)
+
+
+@test
+@within(180)
+def retained_messages_that_grow_stop_before_the_limit():
+    with running(None) as broker:
+        leave_sessions(broker)
+        camera = broker.client("camera")
+        reasons = [camera.expect(p.PUBACK, 60, id=camera.publish("picture/%d" % i, bytes(size), 1, retain=True)).reason
+                   for size in (10, 50_000) for i in range(2000)]
+        assert QUOTA_EXCEEDED in reasons[2000:] and not broker.logged("limits.memory_limit of .* is reached")
+        check_others_are_served(broker)
+
+
+@test
+@within(180)
+def the_levels_of_retained_topics_count():
+    with running(None, persists=False) as broker:
+        leave_sessions(broker)
+        device, numbers = broker.client("firmware"), itertools.count()
+        while not broker.logged("a retained message was refused"):
+            for i in itertools.islice(numbers, 100):
+                device.publish("%d%s" % (i, "/x" * 90), b"1", retain=True)
+            device.pinged()
+        assert not broker.logged("limits.memory_limit of .* is reached"), broker.brief_log()
+        check_others_are_served(broker)
+
+
+@test
+@within(180)
+def a_new_device_retains_a_few_topics_beside_a_loop_and_qos_0_is_delivered():
+    with running(None) as broker:
+        wait_until(lambda: retain_until_refused(broker) or "retained messages take" in read_health(broker), 60)
+        reasons = []
+        for i in range(20):
+            plug = broker.client("plug")
+            reasons.append(plug.expect(p.PUBACK, 60, id=plug.publish("plug/%d" % i, b"on", 1, retain=True)).reason)
+            plug.disconnect()
+        assert reasons == [0x10] * 16 + [QUOTA_EXCEEDED] * 4, reasons
+        reader = broker.client("reader")
+        reader.subscribed("alarm")
+        broker.client("plug").published("alarm", b"fire", retain=True)
+        reader.expect_publish("alarm", b"fire")
+        reader.subscribed("alarm")
+        reader.expect_quiet()
 
 
 @with_each_limit

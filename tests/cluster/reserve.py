@@ -40,6 +40,8 @@ def without_a_disk_they_count_in_full_and_the_verdict_tells_of_refusals(nodes):
     nodes[1].reload(limits={"memory_limit": "108MiB"})
     wait_until(lambda: nodes[1].status().get("cause") == "memory", 60, nodes[1].status)
     assert "refused" in nodes[1].status()["reason"]
+    for i in range(16):     # Each client may still begin so many.
+        source.expect(p.PUBACK, 60, id=source.publish("spare/%d" % i, b"x", 1, retain=True), reason=ACCEPTED)
     source.expect(p.PUBACK, 60, id=source.publish("new", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
     source.expect(p.PUBACK, 60, id=source.publish("state/0", b"x", 1, retain=True), reason=ACCEPTED)
     nodes[1].reload(limits={"memory_limit": 0})

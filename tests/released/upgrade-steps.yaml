@@ -16,3 +16,5 @@ Expect a warning about max_delayed_messages during the upgrade:
   defaults-digests.json: [limits.max_delayed_messages]
   hosts-digests.json: [limits.max_delayed_messages]
 Expect dead letters from shared subscriptions that end:
+Let publishers repeat a command that is refused with "Quota exceeded":
+Give each node of a cluster a memory limit of at least 200 MiB, or a container of 256 MiB:

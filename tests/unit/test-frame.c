@@ -219,6 +219,12 @@ START_TEST(messages_of_agents_and_versions_are_decoded_as_they_were_encoded)
 	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
 		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
 	g_byte_array_set_size(bytes, 0);
+	frame_put_closed(bytes, FRAME_CLOSED_REMOVE, "cmd/+");
+	ck_assert_uint_eq(bytes->data[FRAME_HEAD_BYTES], 228);
+	frame = decode_whole(bytes);
+	ck_assert(frame.type == FRAME_CLOSED && frame.number == FRAME_CLOSED_REMOVE);
+	ck_assert(frame.topic.size == 5 && memcmp(frame.topic.data, "cmd/+", 5) == 0);
+	g_byte_array_set_size(bytes, 0);
 	frame_put_version(bytes, UINT64_MAX);
 	frame = decode_whole(bytes);
 	ck_assert_int_eq(frame.type, FRAME_VERSION);

@@ -152,58 +152,6 @@ START_TEST(numbered_devices_are_spread_over_many_workers)
 END_TEST
 
 /* Adds a client with a will of `size` bytes. It stays connected if `outlet` is not NULL. */
-static void
-add_with_will(const char *id, size_t size, FakeOutlet *outlet)
-{
-	g_autofree char *payload = g_strnfill(size, 'x');
-	VmqDraft         draft = draft_of("will", payload, 0);
-	VmqClient        client = {.id = id, .protocol = 5};
-	SessionTerms     terms = long_lived;
-	FakeOutlet       closed = {0};
-	bool             present;
-	Session         *session = session_claim(&(SessionOwner){id}, false, &present);
-
-	draft.client = &client;
-	terms.will = will_new(&draft, 60);
-	fake_outlet_attach(outlet != NULL ? outlet : &closed, session, &terms);
-	if (outlet != NULL)
-		return;
-	fake_outlet_detach(&closed, WILL_DUE);
-	g_string_free(closed.sent, TRUE);
-}
-
-START_TEST(the_largest_sessions_without_connection_end_when_memory_is_short)
-{
-	FakeOutlet outlet = {0};
-	bool       present;
-
-	fixture_start(1);
-	sessions_end_disconnected(1);
-	add_with_will("present", 200000, &outlet);
-	add_with_will("small", 1000, NULL);
-	add_with_will("middle", 30000, NULL);
-	add_with_will("large", 100000, NULL);
-
-	sessions_end_disconnected(150000); /* together they hold less */
-	ck_assert_uint_eq(sessions_count(), 4);
-	sessions_end_disconnected(60000);
-	ck_assert_uint_eq(sessions_count(), 3);
-	ck_assert_int_eq(vmq_counter_read(core.counters.wills), 1);
-	ck_assert_int_eq(vmq_counter_read(core.counters.sessions_shed), 1);
-	session_claim(&(SessionOwner){"large"}, false, &present);
-	ck_assert(!present);
-	sessions_end_disconnected(20000);
-	session_claim(&(SessionOwner){"middle"}, false, &present);
-	ck_assert(!present);
-	session_claim(&(SessionOwner){"small"}, false, &present);
-	ck_assert(present);
-	ck_assert(outlet.session->outlet != NULL);
-	fake_outlet_detach(&outlet, WILL_DROPPED);
-	fixture_stop();
-	g_string_free(outlet.sent, TRUE);
-}
-END_TEST
-
 START_TEST(a_client_is_known_until_a_turn_after_the_end_of_its_session)
 {
 	bool present;
@@ -256,8 +204,7 @@ START_TEST(a_clean_start_at_another_node_ends_only_the_session_of_its_user)
 }
 END_TEST
 
-UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memory_is_short,
-          a_client_gets_its_session_again, a_clean_start_ends_the_older_session,
+UNIT_MAIN("session_table", a_client_gets_its_session_again, a_clean_start_ends_the_older_session,
           an_older_connection_is_closed_and_its_session_is_taken_over,
           a_session_that_ends_with_its_connection_is_not_taken_over,
           another_user_name_or_mount_point_does_not_get_the_session,

@@ -52,8 +52,15 @@ typedef enum {
 	FRAME_ROOM,     /* what the sender's members of a shared group can take (credit.h) */
 	FRAME_SLICES, /* in `payload`: parts of the retained messages, or their checksums (push.h) */
 	FRAME_BOUND,  /* `number` is the bound for the keyed group in `topic` (bounds.h) */
+	FRAME_CLOSED, /* `number` is a FrameClosedStep for the filter in `topic` (closed_filters.h) */
 	FRAME_N_TYPES,
 } FrameType;
+
+typedef enum {
+	FRAME_CLOSED_NONE, /* no filter is closed any more */
+	FRAME_CLOSED_ADD,
+	FRAME_CLOSED_REMOVE,
+} FrameClosedStep;
 
 /* A list of strings, still encoded. frame_decode() has checked it. */
 typedef struct {
@@ -269,6 +276,7 @@ void frame_put_paused(GByteArray *out, bool is_first);
 void frame_put_portion(GByteArray *out, FramePortion portion);
 void frame_put_room(GByteArray *out, const FrameRoom *room);
 void frame_put_bound(GByteArray *out, const char *group, VmqStamp bound, bool is_blocked);
+void frame_put_closed(GByteArray *out, FrameClosedStep step, const char *filter);
 void frame_put_ack(GByteArray *out, uint64_t number, uint64_t backlog);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);

@@ -266,6 +266,15 @@ frame_put_bound(GByteArray *out, const char *group, VmqStamp bound, bool is_bloc
 }
 
 void
+frame_put_closed(GByteArray *out, FrameClosedStep step, const char *filter)
+{
+	guint    start;
+	uint8_t *at = begin(out, FRAME_CLOSED, 2 * NUMBER_BYTES + strlen(filter), &start);
+
+	end(out, start, put_number(put_string(at, filter), step));
+}
+
+void
 frame_put_version(GByteArray *out, uint64_t version)
 {
 	guint    start;

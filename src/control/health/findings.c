@@ -95,7 +95,6 @@ static struct {
 	{&core.counters.refused_memory, "refused new sessions (limits.memory_limit)", 0},
 	{&core.counters.refused_full, "refused connections (max_connections)", 0},
 	{&core.counters.connections_shed, "closed connections (limits.memory_limit)", 0},
-	{&core.counters.sessions_shed, "ended sessions (limits.memory_limit)", 0},
 	{&core.counters.reserve_refused, "refused messages (limits.memory_limit)", 0},
 	{&core.counters.retained_refused,
          "refused retained messages (limits.max_retained_messages or memory_limit)", 0},

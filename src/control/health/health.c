@@ -238,6 +238,11 @@ static const struct {
 	[GROWTH_FILTERS] = {"the subscriptions of a few clients", "their further subscriptions",
                             "find these clients with `vibemqctl find --by subscriptions`, and end "
                             "their sessions with `vibemqctl kick ID --end-session`"},
+	[GROWTH_QUEUED] =
+		{"short queues", NULL,
+                 "find them with `vibemqctl queues`, and delete messages that nobody needs "
+                 "with `vibemqctl withdraw FILTER` or `vibemqctl kick PATTERN --away 1d "
+                 "--end-session`"},
 };
 
 /* Returns a new string, or NULL if nothing has stopped growing. */
@@ -250,12 +255,22 @@ explain_stopped_growth(GrowthKind largest)
 	for (GrowthKind i = 0; i < N_GROWTH_KINDS; i++) {
 		GrowthKind kind = (largest + i) % N_GROWTH_KINDS;
 
-		if (memory_stops_growth(kind) &&
+		if (kind != GROWTH_QUEUED && memory_stops_growth(kind) &&
 		    (kind != GROWTH_FILTERS || reserve_level == RESERVE_FREE))
 			return g_strdup_printf("limits.memory_limit is near, so %s are refused",
 			                       memory_users[kind].refused);
 	}
 	return NULL;
+}
+
+static void
+report_memory(VmqHealth *health, const char *reason, GrowthKind cause)
+{
+	g_autofree char *remedy =
+		g_strconcat(memory_users[cause].remedy, ", or raise the limit", NULL);
+
+	vmq_health_report(health, VMQ_DEGRADED, "memory", remedy,
+	                  "%s, and %s take much of the memory", reason, memory_users[cause].what);
 }
 
 static void
@@ -265,6 +280,12 @@ check_memory(VmqHealth *health)
 	g_autofree char *stopped = explain_stopped_growth(largest);
 	const char      *reason = explain_small_node();
 
+	if (memory_stops_growth(GROWTH_QUEUED))
+		report_memory(
+			health,
+			"limits.memory_limit leaves no room for more, so messages with QoS 1 and "
+			"2 for absent clients are refused",
+			GROWTH_QUEUED);
 	if (memory_is_short())
 		reason = "limits.memory_limit is reached, so clients are refused and messages "
 			 "dropped";
@@ -273,19 +294,13 @@ check_memory(VmqHealth *health)
 		reason = stopped;
 	if (reason == NULL)
 		return;
-	if (largest == N_GROWTH_KINDS) {
+	if (largest != N_GROWTH_KINDS)
+		report_memory(health, reason, largest);
+	else
 		vmq_health_report(
 			health, VMQ_DEGRADED, "memory",
 			"raise the limit, add nodes, or find long queues with `vibemqctl top`",
 			"%s", reason);
-		return;
-	}
-
-	g_autofree char *remedy =
-		g_strconcat(memory_users[largest].remedy, ", or raise the limit", NULL);
-
-	vmq_health_report(health, VMQ_DEGRADED, "memory", remedy,
-	                  "%s, and %s take much of the memory", reason, memory_users[largest].what);
 }
 
 /* Returns a new string, or NULL if the disk has enough room. */

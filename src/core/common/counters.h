@@ -104,7 +104,7 @@
 	COUNTER(journal_refused, "vibemq_journal_refused_total", \
 	        "Messages and other requests refused or delayed because the disk was full") \
 	COUNTER(reserve_refused, "vibemq_reserve_refused_total", \
-	        "Messages for absent clients refused to keep memory free for a failover") \
+	        "Messages for absent clients refused because their node is short of memory") \
 	COUNTER(retained_withheld, "vibemq_retained_withheld_total", \
 	        "Retained messages not sent because of check_retain_source") \
 	COUNTER(dropped_queue_full, "vibemq_dropped_queue_full_total", \
@@ -161,7 +161,7 @@
 	COUNTER(sessions, "vibemq_sessions", "Sessions, with and without a connection") \
 	COUNTER(sessions_expired, "vibemq_sessions_expired_total", "Sessions that expired") \
 	COUNTER(sessions_shed, "vibemq_sessions_shed_total", \
-	        "Sessions without a connection that were ended because memory_limit was reached") \
+	        "Always 0, as no session ends for lack of memory") \
 	COUNTER(subscriptions, "vibemq_subscriptions", "Subscriptions of clients") \
 	COUNTER(shared_subscriptions, "vibemq_shared_subscriptions", \
 	        "Subscriptions of clients that are shared") \

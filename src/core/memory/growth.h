@@ -7,6 +7,11 @@
  * overshot with the packets that were already read. With a limit that is taken from the machine nothing is shed, so there
  * they go on up to the limit. A large kind also stops when the next start would need more than the limit.
  *
+ * Short queues stop only if they are a cause, and also when the reserve for a failover is nearly used up (reserve.h).
+ *
+ * Beyond the stop, each client has an *allowance*, which halves with each further percent of the limit. So the largest
+ * clients stop first, however many they are.
+ *
  * Threads: any worker.
  */
 #pragma once
@@ -17,6 +22,7 @@ typedef enum {
 	GROWTH_RETAINED, /* new retained topics */
 	GROWTH_SESSIONS, /* new persistent sessions; their subscriptions and wills count, too */
 	GROWTH_FILTERS,  /* further subscriptions of a session that has very many */
+	GROWTH_QUEUED,   /* messages in short queues: see session/limits/closing.h */
 	N_GROWTH_KINDS,
 } GrowthKind;
 
@@ -31,6 +37,19 @@ void growth_measure(uint64_t n_used);
 
 /* As of the last measurement. Callers use memory_stops_growth(). */
 bool growth_is_stopped(GrowthKind kind);
+
+/*
+ * Likewise, whether a session whose filters take so many bytes gets no further one, or whether a retained message may not
+ * grow by so many. Callers use memory_refuses().
+ */
+bool growth_refuses(GrowthKind kind, uint64_t bytes);
+
+/* The percent of the limit by which the memory is beyond the point where a large kind stops; 0 before that. */
+unsigned growth_get_excess(void);
+
+/* GROWTH_MANY_FILTERS_BYTES up to the stop, and at least GROWTH_LEAST_ALLOWANCE. */
+uint64_t growth_get_allowance(void);
+#define GROWTH_LEAST_ALLOWANCE 2048
 
 /* Returns the kind that takes most, or N_GROWTH_KINDS if none takes an eighth of the limit. */
 GrowthKind growth_find_largest(void);

@@ -117,12 +117,6 @@ memory_is_overdrawn(void)
 }
 
 bool
-memory_admits_sessions(void)
-{
-	return hooks_has_claim() || vmq_shelf_exists();
-}
-
-bool
 memory_admit(void)
 {
 	return atomic_fetch_add_explicit(&n_admitted, 1, memory_order_relaxed) < SHORT_ADMISSIONS;
@@ -427,9 +421,9 @@ set_short(bool now, uint64_t bytes, uint64_t limit)
 	vmq_counter_add(core.counters.memory_reached, 1);
 	vmq_warn("memory",
 	         "%" G_GUINT64_FORMAT " KiB in use: limits.memory_limit of %" G_GUINT64_FORMAT
-	         " KiB is reached; no new %s, subscriptions or retained messages, and the "
-	         "largest queues drop messages",
-	         bytes / 1024, limit / 1024, memory_admits_sessions() ? "sessions" : "connections");
+	         " KiB is reached; no new sessions, subscriptions or retained messages, and the "
+	         "largest queues that cannot go to disk drop messages",
+	         bytes / 1024, limit / 1024);
 }
 
 static void
@@ -549,11 +543,11 @@ on_growth_trimmed(G_GNUC_UNUSED void *unused)
 }
 
 bool
-memory_stops_growth(GrowthKind kind)
+memory_refuses(GrowthKind kind, uint64_t bytes)
 {
 	static _Atomic int64_t next_ms;
 
-	if (!growth_is_stopped(kind))
+	if (!growth_refuses(kind, bytes))
 		return false;
 	if (core_limits()->memory_limit == 0) /* then no timer measures */
 		memory_look();
@@ -565,7 +559,13 @@ memory_stops_growth(GrowthKind kind)
 	if (now_ms >= due_ms &&
 	    atomic_compare_exchange_strong(&next_ms, &due_ms, now_ms + pause_ms))
 		vmq_offload(on_trim, on_growth_trimmed, NULL);
-	return growth_is_stopped(kind);
+	return growth_refuses(kind, bytes);
+}
+
+bool
+memory_stops_growth(GrowthKind kind)
+{
+	return growth_is_stopped(kind) && memory_refuses(kind, UINT64_MAX);
 }
 
 void

@@ -7,7 +7,7 @@
  * part of the limit.
  *
  * Memory is short from the moment that the limit is reached until 5 % of it are free again.
- * Meanwhile the broker accepts no connection, subscription or retained message, and keeps
+ * Meanwhile the broker accepts no new session, subscription or retained message, and keeps
  * only MEMORY_SHORT_BYTES for a client that does not read or acknowledge. For queues, see
  * session/limits/budget.h.
  *
@@ -62,6 +62,7 @@ uint64_t memory_measure_machine(void);
 
 /* Whether no more of this kind may be added. Any worker. */
 bool memory_stops_growth(GrowthKind kind);
+bool memory_refuses(GrowthKind kind, uint64_t bytes); /* see growth_refuses() */
 
 bool memory_is_tight(void); /* also while it is short */
 bool memory_is_short(void);
@@ -69,11 +70,8 @@ bool memory_is_short(void);
 /* Short even without the child processes, which soon end. Only that justifies dropping messages. */
 bool memory_is_exhausted(void);
 
-/* A node of a cluster, or with a disk, has sessions that only their clients can make smaller. */
-bool memory_admits_sessions(void);
-
 /*
- * Whether such a node accepts one more connection while memory is short. Only CONNECT tells
+ * Whether the broker accepts one more connection while memory is short. Only CONNECT tells
  * whether its client has a session, so a few hundred are accepted in each second.
  */
 bool memory_admit(void);

@@ -2,17 +2,13 @@
 /* reserve.c - keeps memory free for a failover */
 #include "core/memory/reserve.h"
 
-#include "core/common/client.h"
 #include "core/common/core.h"
 #include "journal/follow.h"
-#include "journal/record.h"
-#include "run/lock.h"
 #include "segment/store.h"
 
 #include <stdatomic.h>
 
 #include <internal/full_disk.h>
-#include <vibemq/log.h>
 
 /* Parts of the limit, in percent. Without a disk, replicas are in memory, too, and all counts twice. */
 #define SHARE_PERCENT    35
@@ -27,15 +23,15 @@
 #define SESSION_BYTES      400
 #define SUBSCRIPTION_BYTES 200
 
+/* What a delivery and a segment take in memory, beside their messages. */
+#define DELIVERY_BYTES 64
+#define SEGMENT_BYTES  1024
+
 _Atomic ReserveLevel reserve_level;
+_Atomic int          reserve_left = SHARE_PERCENT;
 _Atomic bool         reserve_slows_start, reserve_stops_bursts;
 
-static _Atomic int64_t retained_bytes, burst_bytes;
-
-static struct {
-	Lock        lock;
-	GHashTable *queues; /* a set of record_addr(); NULL: none */
-} closed = {.lock = LOCK_INIT};
+static _Atomic int64_t retained_bytes, burst_bytes, n_short, short_bytes, n_small_files;
 
 void
 reserve_count_retained(int sign, uint32_t payload_size)
@@ -81,6 +77,27 @@ weigh_unsealable(int64_t ignored)
 	return MAX(bytes, 0);
 }
 
+void
+reserve_count_short(int64_t n, int64_t bytes)
+{
+	atomic_fetch_add_explicit(&n_short, n, memory_order_relaxed);
+	atomic_fetch_add_explicit(&short_bytes, bytes, memory_order_relaxed);
+}
+
+void
+reserve_count_small_file(int sign)
+{
+	n_small_files += sign;
+}
+
+/* A broadcast is in many queues, but only once in memory. */
+int64_t
+reserve_weigh_short(void)
+{
+	return n_short * DELIVERY_BYTES + n_small_files * SEGMENT_BYTES +
+	       MIN(short_bytes + n_short * MESSAGE_BYTES / 2, weigh_unsealable(burst_bytes));
+}
+
 /* The bytes that count towards the share. Queues that can be sealed have a budget of their own. */
 static int64_t
 weigh(int64_t ignored)
@@ -90,108 +107,30 @@ weigh(int64_t ignored)
 
 	if (segments_get_disk_bytes() == 0)
 		return 2 * (sessions + weigh_messages(ignored));
-	return sessions + weigh_unsealable(ignored) +
+	return sessions + weigh_unsealable(ignored) + n_small_files * SEGMENT_BYTES +
 	       retained_bytes * SHARE_PERCENT / RETAINED_PERCENT;
 }
 
-static ReserveLevel
-find_level(int64_t limit, int64_t ignored)
+static int
+find_percent(uint64_t limit, int64_t ignored)
 {
-	int64_t percent = weigh(ignored) * 100 / limit;
-
-	if (percent >= SHARE_PERCENT)
-		return RESERVE_OVER;
-	return percent >= (reserve_closes_queues() ? CLOSING_PERCENT : WARNING_PERCENT)
-	               ? RESERVE_FULL
-	               : RESERVE_FREE;
+	return (int) (weigh(ignored) * 100 / (int64_t) limit);
 }
 
 void
 reserve_measure(uint64_t memory_limit)
 {
-	ReserveLevel level = RESERVE_FREE;
-	bool         has_share = memory_limit != 0 && follow_is_safe();
+	bool has_share = memory_limit != 0 && follow_is_safe();
+	int  percent = has_share ? find_percent(memory_limit, burst_bytes) : 0;
+	int  full_percent = reserve_closes_queues() ? CLOSING_PERCENT : WARNING_PERCENT;
 
 	reserve_slows_start =
 		memory_limit != 0 && !reserve_closes_queues() &&
 		weigh_unsealable(burst_bytes) > (int64_t) (memory_limit / SLOW_START_DIVISOR);
-	if (has_share)
-		level = find_level((int64_t) memory_limit, burst_bytes);
-	reserve_stops_bursts = has_share && find_level((int64_t) memory_limit, 0) == RESERVE_OVER;
-	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)
-		return;
-	lock_take(&closed.lock);
-	g_clear_pointer(&closed.queues, g_hash_table_unref);
-	lock_release(&closed.lock);
-}
-
-static guint
-hash_queue(gconstpointer key)
-{
-	uint64_t addr = *(const uint64_t *) key;
-
-	return (guint) (addr >> 24 ^ addr);
-}
-
-void
-reserve_close_queue(VmqAddr session)
-{
-	uint64_t key = record_addr(session);
-
-	lock_take(&closed.lock);
-	if (reserve_level >= RESERVE_FULL) {
-		if (closed.queues == NULL)
-			closed.queues =
-				g_hash_table_new_full(hash_queue, g_int64_equal, g_free, NULL);
-		g_hash_table_add(closed.queues, g_memdup2(&key, sizeof(key)));
-	}
-	lock_release(&closed.lock);
-}
-
-void
-reserve_open_queue(VmqAddr session)
-{
-	uint64_t key = record_addr(session);
-
-	lock_take(&closed.lock);
-	if (closed.queues != NULL)
-		g_hash_table_remove(closed.queues, &key);
-	lock_release(&closed.lock);
-}
-
-static bool
-are_closed(const Matches *matches)
-{
-	bool are_all;
-
-	lock_take(&closed.lock);
-	are_all = closed.queues != NULL;
-	for (unsigned i = 0; are_all && i < matches->n; i++)
-		are_all = g_hash_table_contains(closed.queues,
-		                                &(uint64_t){record_addr(matches->items[i].addr)});
-	lock_release(&closed.lock);
-	return are_all;
-}
-
-bool
-reserve_refuses(const VmqDraft *draft, RouteFlags flags)
-{
-	Matches matches = {0};
-	bool    is_refused;
-
-	if (draft->qos == 0 || draft->retain || draft->is_will || draft->origin != NULL ||
-	    draft->client == NULL || !reserve_closes_queues())
-		return false;
-	router_match(core.router, draft->topic, flags, &matches);
-	is_refused = matches.n > 0 && matches.n_groups == 0 && are_closed(&matches);
-	matches_free(&matches);
-	if (!is_refused)
-		return false;
-	vmq_counter_add(core.counters.reserve_refused, 1);
-	vmq_warn_limited(
-		10000, "publish",
-		"a message of client=%s for absent clients was refused: a failover needs the "
-		"rest of limits.memory_limit. See `vibemqctl queues`, or raise the limit",
-		draft->client->id);
-	return true;
+	reserve_stops_bursts = has_share && find_percent(memory_limit, 0) >= SHARE_PERCENT;
+	reserve_left = SHARE_PERCENT - percent;
+	if (percent >= SHARE_PERCENT)
+		reserve_level = RESERVE_OVER;
+	else
+		reserve_level = percent >= full_percent ? RESERVE_FULL : RESERVE_FREE;
 }

@@ -11,9 +11,7 @@
  */
 #pragma once
 
-#include "route/router.h"
-
-#include <vibemq/message.h>
+#include <vibemq/types.h>
 
 typedef enum {
 	RESERVE_FREE,
@@ -24,6 +22,7 @@ typedef enum {
 #define RESERVE_NAME "the part of limits.memory_limit that leaves room for a failover"
 
 extern _Atomic ReserveLevel reserve_level;
+extern _Atomic int reserve_left; /* of the share, in percent of the limit; may be negative */
 
 /*
  * What is in flight, or has been read from a segment, cannot go to disk again, not even when its client leaves. While
@@ -42,18 +41,13 @@ void reserve_count_retained(int sign, uint32_t payload_size);
 /* The same for bursts (session/burst/burst.h). They do not count for the level, so that they harm no other client. */
 void reserve_count_burst(int sign, uint32_t payload_size);
 
+/* Queues that are too short to go to disk have got so many deliveries and bytes, or have lost them. */
+void    reserve_count_short(int64_t n, int64_t bytes);
+void    reserve_count_small_file(int sign); /* such queues become small segments */
+int64_t reserve_weigh_short(void);          /* the memory of both, for GROWTH_QUEUED */
+
 /* The share is used up if bursts count, too. Then those of persistent sessions must not grow. */
 extern _Atomic bool reserve_stops_bursts;
 
 /* A node that cannot seal closes the long queues of absent clients from RESERVE_FULL on. */
 bool reserve_closes_queues(void);
-
-/* A queue is closed until it is opened, or until the level is below RESERVE_FULL. */
-void reserve_close_queue(VmqAddr session);
-void reserve_open_queue(VmqAddr session);
-
-/*
- * From RESERVE_FULL on: whether the publisher is refused, because only closed queues would get its message.
- * That is counted and logged.
- */
-bool reserve_refuses(const VmqDraft *draft, RouteFlags flags);

@@ -7,6 +7,7 @@
 #include "core/common/core.h"
 #include "core/memory/memory.h"
 #include "core/memory/reserve.h"
+#include "mqtt/topic.h"
 #include "route/tree.h"
 #include "run/scanlock.h"
 #include "run/worker.h"
@@ -15,12 +16,17 @@
 #include <string.h>
 
 #include <internal/inside.h>
+#include <vibemq/hash.h>
 #include <vibemq/log.h>
 
 typedef struct {
 	GList   link;     /* its data is the message */
 	int64_t since_ms; /* monotonic: when the topic was cleared, as far as this node knows */
 } Tombstone;
+
+/* While new topics are refused, each client may still begin so many. Clients with the same hash share them. */
+#define SPARE_TOPICS 16
+#define SPARE_HASHES 4096
 
 struct Retained {
 	ScanLock    lock;
@@ -31,6 +37,9 @@ struct Retained {
 
 	const char  *origin; /* retained_set_origin(), interned; NULL: core.node_id */
 	RetainedSums sums;
+
+	uint8_t *
+		n_spare_topics; /* that are begun, by hash; NULL while new topics are not refused */
 
 	GQueue      tombstones;   /* their links, in the order in which they were stored */
 	GHashTable *tombstone_of; /* message -> its Tombstone */
@@ -75,6 +84,7 @@ retained_free(Retained *store)
 	g_hash_table_unref(store->tombstone_of);
 	retained_cursor_free(store->sweep_cursor);
 	g_free(store->sums.slices);
+	g_free(store->n_spare_topics);
 	g_free(store);
 }
 
@@ -131,9 +141,27 @@ has_same_content(const VmqMsg *a, const VmqMsg *b)
 	       memcmp(one.data, other.data, one.size) == 0;
 }
 
+/* So one client's loop does not keep a new device from retaining its state. A loop also reconnects. */
+static bool
+take_spare_topic(Retained *store, const VmqMsg *msg)
+{
+	const char *id = vmq_msg_get_client_id(msg);
+
+	if (store->n_spare_topics == NULL)
+		store->n_spare_topics = g_malloc0(SPARE_HASHES);
+
+	uint8_t *n = &store->n_spare_topics[vmq_str_hash(id != NULL ? id : "") % SPARE_HASHES];
+
+	if (*n == SPARE_TOPICS ||
+	    growth_get_allowance() <= MAX(msg_bytes(msg), GROWTH_LEAST_ALLOWANCE))
+		return false;
+	++*n;
+	return true;
+}
+
 /* Returns RETAINED_CHANGED if there is room for the message. */
 static RetainedResult
-check_room(const Retained *store, const VmqMsg *msg, const VmqMsg *old)
+check_room(Retained *store, const VmqMsg *msg, const VmqMsg *old)
 {
 	bool is_additional = old == NULL || is_tombstone(old);
 
@@ -145,10 +173,19 @@ check_room(const Retained *store, const VmqMsg *msg, const VmqMsg *old)
 	if ((msg_origin(msg) != NULL ? memory_is_exhausted() : memory_is_short()) &&
 	    (is_additional || msg_bytes(msg) > msg_bytes(old)))
 		return RETAINED_NO_MEMORY;
-	if (is_additional && msg_origin(msg) == NULL &&
-	    ((reserve_level == RESERVE_OVER && !msg->is_will) ||
-	     memory_stops_growth(GROWTH_RETAINED)))
-		return RETAINED_NO_MEMORY;
+	if (msg_origin(msg) != NULL)
+		return RETAINED_CHANGED;
+	if (!is_additional)
+		return msg_bytes(msg) > msg_bytes(old) &&
+		                       memory_refuses(GROWTH_RETAINED,
+		                                      msg_bytes(msg) - msg_bytes(old))
+		               ? RETAINED_NO_MEMORY
+		               : RETAINED_CHANGED;
+	if ((reserve_level == RESERVE_OVER && !msg->is_will) ||
+	    memory_stops_growth(GROWTH_RETAINED))
+		return take_spare_topic(store, msg) ? RETAINED_CHANGED : RETAINED_NO_MEMORY;
+	if (reserve_level != RESERVE_OVER)
+		g_clear_pointer(&store->n_spare_topics, g_free);
 	return RETAINED_CHANGED;
 }
 
@@ -207,11 +244,23 @@ remove_tombstone(Retained *store, VmqMsg *msg)
 	store->tombstone_bytes -= msg_bytes(msg);
 }
 
+/* Other topics seldom share the levels beyond the first few. Each is a node with an edge. */
+#define SHARED_LEVELS 8
+
+static size_t
+weigh_levels(const VmqMsg *msg)
+{
+	size_t n = mqtt_topic_levels(msg_topic(msg));
+
+	return (n - MIN(n, SHARED_LEVELS)) * 2 * sizeof(TreeNode);
+}
+
 /* The tree has the topic once more, and a node for it. */
 static int64_t
 weigh(const VmqMsg *msg)
 {
-	return (int64_t) (msg_bytes(msg) + msg_topic(msg).size + 2 * sizeof(TreeNode));
+	return (int64_t) (msg_bytes(msg) + msg_topic(msg).size + 2 * sizeof(TreeNode) +
+	                  weigh_levels(msg));
 }
 
 static void
@@ -325,9 +374,10 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	if (order <= 0)
 		return RETAINED_STALE;
 
-	RetainedResult refusal = check_room(store, msg, present);
+	RetainedResult refusal =
+		kind != MSG_RESTORED ? check_room(store, msg, present) : RETAINED_CHANGED;
 
-	if (refusal != RETAINED_CHANGED && kind != MSG_RESTORED)
+	if (refusal != RETAINED_CHANGED)
 		return refusal;
 
 	/* A message that is sent again is delivered only if its content is new. */
@@ -341,8 +391,10 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	bool is_kept = !is_tombstone(msg) || (needs_tombstone(msg, present) &&
 	                                      (present != NULL || !is_overdue(store, msg)));
 
-	if (is_kept && node == NULL)
+	if (is_kept && node == NULL) {
 		node = tree_insert(store->root, path);
+		memory_allocated(weigh_levels(msg));
+	}
 	if (node != NULL)
 		*old = remove_msg(store, node);
 	if (is_kept)

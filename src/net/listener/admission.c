@@ -92,7 +92,7 @@ admission_acquire(Listener *listener, const char *address)
 	vmq_counter_add(core.counters.connections, 1);
 	if (g_strcmp0(listener_address(listener), CLIENT_INSIDE) == 0) /* it drains a queue */
 		is_admitted = enter_address(address, (TallyBounds){0});
-	else if (memory_is_short() && !(memory_admits_sessions() && memory_admit()))
+	else if (memory_is_short() && !memory_admit())
 		is_admitted = refuse(address, "limits.memory_limit", core.counters.refused_memory);
 	else if (max != 0 && n > max)
 		is_admitted = refuse(address, "limits.max_connections", core.counters.refused_full);

@@ -9,6 +9,7 @@
 #include "run/worker.h"
 #include "segment/store.h"
 #include "session/burst/burst_memory.h"
+#include "session/limits/closing.h"
 
 #define N_BUDGETS BUDGET_NONE
 
@@ -27,7 +28,7 @@
 #define MATTER_DIVISOR 16
 #define MAIN_DIVISOR   4
 
-/* A pass takes at least this part of an ended group's letters, as it may not know of any excess yet. */
+/* While memory is scarce there is no excess yet, so a pass takes at least this part of an ended group's letters. */
 #define LETTERS_DIVISOR 8
 
 /* A disk has this node's broadcasts, and copies of the same ones from other nodes: so many in all, at most. */
@@ -206,12 +207,11 @@ is_spared(const Session *session, Budget budget)
 {
 	if (budget != BUDGET_MEMORY)
 		return false;
+	if (closing_is_short(session)) /* its publishers are refused instead */
+		return true;
 	if (!do_queues_use(MATTER_DIVISOR))
 		return session->outlet != NULL || session->rare->scheduler != NULL ||
 		       queue_can_seal(&session->queue);
-	if (queue_size(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES && memory_is_exhausted() &&
-	    !cache_has_backlog())
-		return false; /* the node is too small */
 	/* Plugins and VibeMQ nodes cannot be throttled. */
 	return goes_to_disk(session) && !(memory_is_overdrawn() && cache_overflows());
 }
@@ -374,7 +374,8 @@ pay_with_letters(EvictionPass *pass, Session *session, Budget budget)
 		return;
 
 	uint64_t reclaimed = budget == BUDGET_MEMORY ? pass->reclaimed : 0;
-	uint64_t due = MAX(bill->excess + reclaimed, before / LETTERS_DIVISOR);
+	uint64_t due = MAX(bill->excess + reclaimed,
+	                   budget == BUDGET_MEMORY ? before / LETTERS_DIVISOR : 0);
 
 	cut(session, budget, &(Bill){.due = due + get_price_of_piece(session, budget)});
 
@@ -599,19 +600,6 @@ budget_find_exceeded(const Session *session, size_t size)
 	return BUDGET_NONE;
 }
 
-/* A shorter queue is closed only from RESERVE_OVER on. */
-#define BURDEN_BYTES (UINT64_C(128) << 10)
-
-/* Without a disk: whether its publishers had better be refused, because no other node could take more of it over. */
-static bool
-is_burden(const Session *session)
-{
-	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
-	       !drops_take_oldest(session) && !queue_can_seal(&session->queue) &&
-	       (queue_size_in_memory(&session->queue).bytes >= BURDEN_BYTES ||
-	        reserve_level == RESERVE_OVER);
-}
-
 /* A message comes to all queues of a worker in a row. The first one pays for it, and the others for their share. */
 static uint64_t
 get_excess(const Delivery *delivery, Budget budget)
@@ -644,8 +632,6 @@ budget_charge(const Session *session, const Delivery *delivery)
 	}
 	if (memory_is_pressed() && goes_to_disk(session))
 		want_pass(BUDGET_MEMORY);
-	if (is_burden(session))
-		reserve_close_queue(session->addr);
 }
 
 void
@@ -654,12 +640,11 @@ budget_seal_all(void)
 	want_pass(BUDGET_MEMORY);
 }
 
-bool
+void
 budget_reclaim(uint64_t bytes)
 {
 	if (!do_queues_use(MATTER_DIVISOR) || queue_get_totals().memory_bytes < bytes)
-		return false;
+		return;
 	passes.reclaimed = bytes;
 	want_pass(BUDGET_MEMORY);
-	return true;
 }

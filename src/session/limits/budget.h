@@ -38,11 +38,8 @@ void budget_charge(const Session *session, const Delivery *delivery);
 /* Memory is needed: the queues of all workers are sealed if they can be. */
 void budget_seal_all(void);
 
-/*
- * Memory is short by `bytes`. The largest queues are cut, unless they are being sealed. Returns
- * false if queues are not the cause. Threads: control.
- */
-bool budget_reclaim(uint64_t bytes);
+/* Memory is short by `bytes`. If queues are the cause, the largest that cannot go to disk are cut. Threads: control. */
+void budget_reclaim(uint64_t bytes);
 
 /* The dead letters of ended groups have become more or fewer. They are dropped before other queues pay. Any worker. */
 void budget_count_ended_jobs(int64_t change);

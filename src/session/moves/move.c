@@ -6,6 +6,7 @@
 #include "core/storage/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
+#include "session/limits/closing.h"
 #include "session/moves/loan.h"
 #include "session/outcomes/report.h"
 #include "session/retained/last_value.h"
@@ -29,6 +30,7 @@ session_is_moving(const Session *session)
 static void
 start_moving(Session *session, const VmqMoveOps *ops, void *data)
 {
+	closing_open(session);
 	session->move = g_new(SessionMove, 1);
 	*session->move = (SessionMove){.ops = ops, .data = data};
 	movers_note(session);

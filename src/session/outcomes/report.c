@@ -4,6 +4,7 @@
 
 #include "core/common/hooks.h"
 #include "core/plugins/ended.h"
+#include "route/router.h"
 #include "session/outcomes/remains.h"
 
 /* ---- messages ---- */
@@ -57,7 +58,6 @@ session_cause_get_text(VmqSessionCause cause)
 		[VMQ_SESSION_CLEAN_START] = "its client connected with Clean Start",
 		[VMQ_SESSION_OTHER_USER] = "its client came back with another user name",
 		[VMQ_SESSION_OPERATOR] = "an operator ended its session",
-		[VMQ_SESSION_MEMORY] = "its session was ended at limits.memory_limit",
 		[VMQ_SESSION_STOPPED] = "its session ended with the broker",
 		[VMQ_SESSION_MOVED] = "its session has changed its node",
 		[VMQ_SESSION_RESTART] = "the broker has restarted",

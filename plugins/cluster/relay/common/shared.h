@@ -29,6 +29,7 @@
 typedef struct Cluster    Cluster;
 typedef struct Commands   Commands;
 typedef struct Confirm    Confirm;
+typedef struct ClosedFilters ClosedFilters;
 typedef struct Drain      Drain;
 typedef struct Early      Early;
 typedef struct Missed     Missed;
@@ -157,6 +158,7 @@ struct Cluster {
 	GHashTable
 		*bounds; /* the last VmqGroupBounds of each group that has any; groups.c owns it */
 	Confirm     *confirm;
+	ClosedFilters   *closed_filters;
 	Readiness   *readiness;
 	Early       *early;
 	Missed      *missed; /* NULL: no messages are kept for groups that are not known yet */

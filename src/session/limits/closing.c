@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* closing.c - chooses the queues whose publishers are refused for lack of memory */
+#include "session/limits/closing.h"
+
+#include "core/flow/throttle.h"
+#include "core/memory/closed.h"
+#include "core/memory/memory.h"
+#include "core/memory/reserve.h"
+#include "queue/totals.h"
+#include "run/worker.h"
+#include "session/inspect.h"
+#include "session/limits/drops.h"
+
+/* How often a worker with closed queues checks whether there is room again. */
+#define CHECK_MS 200
+
+/* The second stage begins so many percent of the limit beyond the first. */
+#define LATER_PERCENT 5
+
+/* A queue on disk with this part of all queued messages is never short. */
+#define BACKLOG_DIVISOR 64
+
+/* A shorter queue is weakly closed only from RESERVE_OVER on. */
+#define BURDEN_BYTES (UINT64_C(128) << 10)
+
+static _Thread_local struct {
+	Timer    timer;
+	bool     is_checking;
+	bool     has_closed_all; /* since GROWTH_QUEUED has stopped */
+	unsigned n_weak;
+} here;
+
+bool
+closing_is_short(const Session *session)
+{
+	const Queue *queue = &session->queue;
+
+	return session->kind == SESSION_CLIENT && session->expiry_s > 0 &&
+	       queue_size_in_memory(queue).bytes < QUEUE_SEAL_LEAST_BYTES &&
+	       (!queue_has_segments(queue) ||
+	        queue_size(queue).n < queue_get_totals().n / BACKLOG_DIVISOR);
+}
+
+/* A shared subscription has a queue of its own, and QoS 0 is never refused. */
+static GStrv
+list_filters(const Session *session)
+{
+	g_autoptr(GStrvBuilder) filters = g_strv_builder_new();
+	SubscribeRequest one = {0};
+
+	while (session_next_filter(session, one.filter, &one))
+		if (one.qos > 0 && !g_str_has_prefix(one.filter, "$share/"))
+			g_strv_builder_add(filters, one.filter);
+	return g_strv_builder_end(filters);
+}
+
+static void
+set_closure(Session *session, Closure next)
+{
+	Closure former = session->closure;
+
+	g_assert(next == CLOSURE_NONE ? former != CLOSURE_NONE : former < next);
+	session->closure = next;
+	here.n_weak += (next == CLOSURE_WEAK) - (former == CLOSURE_WEAK);
+	closed_set(session->addr, next);
+	if (closed_is_watched() && (next == CLOSURE_STRICT || former == CLOSURE_STRICT))
+		closed_tell(list_filters(session), next == CLOSURE_STRICT ? 1 : -1);
+}
+
+/* ---- opening ---- */
+
+void
+closing_open(Session *session)
+{
+	if (G_UNLIKELY(session->closure != CLOSURE_NONE))
+		set_closure(session, CLOSURE_NONE);
+}
+
+static void
+open_all(Closure closure)
+{
+	Session *session;
+
+	for (uint64_t i = 0; (session = sessions_next_any(&i)) != NULL;)
+		if (session->closure == closure)
+			closing_open(session);
+}
+
+static void
+on_check(Timer *timer)
+{
+	if (here.n_weak > 0 && reserve_level < RESERVE_FULL)
+		open_all(CLOSURE_WEAK);
+	if (here.has_closed_all && !memory_stops_growth(GROWTH_QUEUED)) {
+		here.has_closed_all = false;
+		open_all(CLOSURE_STRICT);
+	}
+	here.is_checking = here.n_weak > 0 || here.has_closed_all;
+	if (here.is_checking)
+		worker_set_timer(worker_here(), timer, vmq_now_ms() + CHECK_MS);
+}
+
+static void
+begin_checking(void)
+{
+	if (here.is_checking)
+		return;
+	here.is_checking = true;
+	here.timer.func = on_check;
+	worker_set_timer(worker_here(), &here.timer, vmq_now_ms() + CHECK_MS);
+}
+
+void
+closing_stop_worker(void)
+{
+	worker_stop_timer(worker_here(), &here.timer);
+	here.is_checking = here.has_closed_all = false;
+}
+
+/* ---- closing ---- */
+
+static void
+close_if_short(Session *session)
+{
+	if (session->closure != CLOSURE_STRICT && session->move == NULL &&
+	    (session->outlet == NULL || memory_is_exhausted()) && closing_is_short(session))
+		set_closure(session, CLOSURE_STRICT);
+}
+
+/* Without a disk: whether its publishers had better be refused, because no other node could take more of it over. */
+static bool
+is_burden(const Session *session)
+{
+	return reserve_level >= RESERVE_FULL && reserve_closes_queues() &&
+	       session->outlet == NULL && session->move == NULL && !drops_take_oldest(session) &&
+	       (queue_size_in_memory(&session->queue).bytes >= BURDEN_BYTES ||
+	        reserve_level == RESERVE_OVER);
+}
+
+void
+closing_note_push(Session *session)
+{
+	if (session->closure == CLOSURE_NONE && is_burden(session)) {
+		set_closure(session, CLOSURE_WEAK);
+		begin_checking();
+	}
+	if (!growth_is_stopped(GROWTH_QUEUED))
+		return;
+	if (!here.has_closed_all && memory_stops_growth(GROWTH_QUEUED)) {
+		Session *other;
+
+		here.has_closed_all = true;
+		begin_checking();
+		for (uint64_t i = 0; (other = sessions_next(&i)) != NULL;)
+			close_if_short(other);
+	} else if (here.has_closed_all &&
+	           (growth_get_excess() >= LATER_PERCENT || reserve_level == RESERVE_OVER)) {
+		close_if_short(session);
+	}
+}
+
+/*
+ * Nobody could send a will, a receipt or a plugin's message again, and a node that is not told of closed queues has
+ * acknowledged its message already. Up to this level there is room for them.
+ */
+bool
+closing_drops(const Session *session, const VmqMsg *msg)
+{
+	return session->closure == CLOSURE_STRICT && memory_is_overdrawn() &&
+	       (msg->qos == 0 || msg_origin(msg) != NULL || msg->is_will ||
+	        vmq_addr_is_none(msg->publisher) || throttle_is_of_outcomes(msg->publisher));
+}
