@@ -36,8 +36,8 @@ typedef enum {
 } LocationBits;
 
 /*
- * A SegmentPeer is this node, or another member whose version supports segments. Only locations.c
- * changes it, except for `late_until_ms` and what request.c measures.
+ * A SegmentPeer is this node, or another member. Only locations.c changes it, except for
+ * `late_until_ms` and what request.c measures.
  */
 typedef struct {
 	uint64_t disk, process;

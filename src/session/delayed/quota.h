@@ -8,7 +8,7 @@
  * the first half of that reserve. While memory gets short, all that is left counts as reserved.
  *
  * Only the messages that this node has accepted count for its limits. Those that a move has brought
- * were within the limits of another node, and never move back, so they would lock their sender out.
+ * were within the limits of another node, and are not sent back, so they would lock their sender out.
  *
  * Threads: any worker. Workers that check at the same time can each exceed a limit by one message.
  */
