@@ -22,16 +22,14 @@ on_line(JsonObject *line, void *data)
 	if (!line_has(line, "mount_point", INSIDE))
 		return;
 
-	QueueFigures figures = {
-		.backlog = json_object_get_int_member(line, "queued") +
-	                   json_object_get_int_member(line, "in_flight"),
-		.n_dropped = json_object_get_int_member(line, "dropped"),
-		.oldest_s = json_object_get_int_member_with_default(line, "oldest_s", 0)};
+	QueueFigures figures = {.backlog = line_number(line, "queued") +
+	                                   line_number(line, "in_flight"),
+	                        .n_dropped = line_number(line, "dropped"),
+	                        .oldest_s = line_number(line, "oldest_s")};
 
-	g_hash_table_insert(
-		stats->figures,
-		g_strdup(json_object_get_string_member(line, "client") + stats->prefix_size),
-		g_memdup2(&figures, sizeof(figures)));
+	g_hash_table_insert(stats->figures,
+	                    g_strdup(line_text(line, "client") + stats->prefix_size),
+	                    g_memdup2(&figures, sizeof(figures)));
 }
 
 QueueStats *
