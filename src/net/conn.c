@@ -109,7 +109,7 @@ close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), OutageCause cause,
 	for (Conn *conn = last_conn, *prev; conn != NULL && conn != first_kept && n_closed < n;
 	     conn = prev) {
 		prev = conn->prev;
-		if (!is_wanted(conn) || conn->rare->final_wait.read != NULL)
+		if (!is_wanted(conn) || conn_closes_after_reading(conn))
 			continue;
 		if (session_release_from_groups(conn->session)) {
 			conn_close_after_reading(conn, cause, reason, why);
@@ -819,7 +819,7 @@ on_input_read(G_GNUC_UNUSED FinalReadWait *wait, void *data)
 void
 conn_close_after_reading(Conn *conn, OutageCause cause, VmqReason reason, const char *why)
 {
-	if (conn->rare->final_wait.read != NULL || conn->rare->close_later.run != NULL)
+	if (conn_closes_after_reading(conn) || conn->rare->close_later.run != NULL)
 		return;
 	if (!stream_has_unread(conn->stream)) {
 		conn_set_outage(conn, cause);

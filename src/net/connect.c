@@ -606,7 +606,7 @@ conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, const 
 	Conn *conn = find_claiming(ticket);
 
 	if (conn == NULL || conn->state != CONN_CLAIMING ||
-	    ticket.serial + 1 != conn->claim->n_asked || conn->rare->final_wait.read != NULL)
+	    ticket.serial + 1 != conn->claim->n_asked || conn_awaits_former(conn))
 		return;
 	if (verdict == VMQ_ALLOW) {
 		follow_allowed_claim(conn);
@@ -628,8 +628,7 @@ on_take_over(void *data)
 	Conn                *conn = find_claiming(takeover->ticket);
 
 	if (conn != NULL && conn->state == CONN_CLAIMING &&
-	    (takeover->ticket.serial + 1 < conn->claim->n_asked ||
-	     conn->rare->final_wait.read != NULL)) {
+	    (takeover->ticket.serial + 1 < conn->claim->n_asked || conn_awaits_former(conn))) {
 		conn_deny(conn, VMQ_REASON_SERVER_BUSY, "its client has connected again");
 		return;
 	}

@@ -44,6 +44,12 @@ typedef struct {
 /* What the command does on this node; see confirm.h. */
 typedef enum { STEP_RUNS, STEP_AWAITS_SERVICE, STEP_AWAITS_JOURNAL } Step;
 
+typedef enum {
+	PART_IDLE,
+	PART_RUNS,   /* on the worker */
+	PART_SLEEPS, /* run() has returned VMQ_ANSWER_LATER, and `later` is set */
+} PartState;
+
 struct VmqAsk {
 	VmqLinesFunc on_lines;
 	void        *data;
@@ -75,10 +81,9 @@ struct VmqAsk {
 	uint64_t       position;
 	VmqTimer      *later;
 	int64_t        wake_ms;    /* the end of the sleep that run() has asked for; 0: none */
-	bool           is_asleep;  /* run() has returned VMQ_ANSWER_LATER, and `later` is set */
+	PartState      part;
 	bool           is_woken;   /* since this part began, so run() may have missed the event */
-	bool           is_running; /* on the worker */
-	bool           is_freed;   /* meanwhile */
+	bool           is_freed;   /* while the part runs */
 };
 
 static OtherNodes others;
@@ -213,7 +218,7 @@ on_dropped(void *data)
 {
 	VmqAsk *ask = data;
 
-	ask->is_running = false;
+	ask->part = PART_IDLE;
 	if (ask->is_freed)
 		destroy(ask);
 }
@@ -224,8 +229,8 @@ start_part(void *data)
 	VmqAsk *ask = data;
 
 	ask->wake_ms = 0;
-	ask->is_asleep = ask->is_woken = false;
-	ask->is_running = true;
+	ask->is_woken = false;
+	ask->part = PART_RUNS;
 	vmq_invoke(ask->worker, run_part, ask, on_dropped);
 }
 
@@ -242,7 +247,7 @@ vmq_request_wake(const VmqRequest *request)
 	VmqAsk *ask = container_of((VmqRequest *) request, VmqAsk, request);
 
 	ask->is_woken = true;
-	if (ask->is_asleep) {
+	if (ask->part == PART_SLEEPS) {
 		vmq_timer_stop(ask->later);
 		start_part(ask);
 	}
@@ -286,7 +291,7 @@ on_part(void *data)
 	bool     is_last = ask->state == VMQ_ANSWER_DONE &&
 	               (ask->request.command == NULL || was_last_worker(ask));
 
-	ask->is_running = false;
+	ask->part = PART_IDLE;
 	if (ask->is_freed) {
 		destroy(ask);
 		return;
@@ -306,7 +311,7 @@ on_part(void *data)
 	if (lines.size > 0 || is_last) {
 		deliver(ask->sources->pdata[0], lines, is_last);
 	} else if (ask->state == VMQ_ANSWER_LATER) {
-		ask->is_asleep = true;
+		ask->part = PART_SLEEPS;
 		vmq_timer_set(ask->later, get_pause_ms(ask));
 		if (ask->is_woken)
 			vmq_request_wake(&ask->request);
@@ -341,7 +346,7 @@ run_command(VmqAsk *ask)
 	ask->wait = (VmqSaving){0};
 }
 
-/* On the worker that makes the part. Control does not touch `ask` meanwhile, but for is_freed. */
+/* On the worker that makes the part. Of the part's fields, control may meanwhile set is_woken and is_freed. */
 static void
 run_part(void *data)
 {
@@ -592,7 +597,7 @@ start(VmqAsk *ask, const char *who, VmqBytes request, unsigned flags)
 	/* The answer is an error. */
 	add_source(ask);
 	ask->request.command = NULL;
-	ask->is_running = true;
+	ask->part = PART_RUNS;
 	vmq_invoke(0, on_part, ask, on_dropped);
 	return ask;
 }
@@ -654,8 +659,9 @@ vmq_ask_free(VmqAsk *ask)
 	primary_cancel(ask->primary);
 	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
-	ask->is_asleep = false;
 	ask->is_freed = true;
-	if (!ask->is_running)
-		destroy(ask);
+	if (ask->part == PART_RUNS)
+		return;
+	ask->part = PART_IDLE; /* so that nothing wakes it */
+	destroy(ask);
 }
