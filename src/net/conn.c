@@ -791,11 +791,22 @@ conn_close_later(Conn *conn, VmqReason reason, const char *why)
 	worker_at_turn_end(worker_here(), TURN_POST, &rare->close_later);
 }
 
+/* Other pauses usually end soon. A lack of memory can last, and the unfinished packet adds to it. */
+static bool
+on_left(void *data)
+{
+	const Conn *conn = data;
+
+	pause_check_gone(conn->rare->watch);
+	return !pause_has(conn->paused, PAUSE_MEMORY);
+}
+
 void
 conn_await_input(Conn *conn, Conn *former, void (*on_done)(FinalReadWait *wait, void *former))
 {
 	if (former->rare->final_read == NULL)
-		conn_change_rare(former)->final_read = final_read_new(former->stream, former);
+		conn_change_rare(former)->final_read =
+			final_read_new(former->stream, on_left, former);
 	final_read_await(former->rare->final_read, &conn_change_rare(conn)->final_wait, on_done);
 }
 

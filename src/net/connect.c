@@ -640,6 +640,8 @@ on_take_over(void *data)
 	if (!stream_is_half_closed(conn->stream))
 		warn_of_rivals(&conn->client);
 	conn_close_after_reading(conn, OUTAGE_NONE, VMQ_REASON_SESSION_TAKEN_OVER, TAKEN_OVER);
+	if (takeover->flags & VMQ_TAKEOVER_SOON)
+		final_read_hurry(conn->rare->final_read);
 }
 
 void

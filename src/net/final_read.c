@@ -7,21 +7,21 @@
 #include "run/worker.h"
 
 struct FinalRead {
-	VmqStream *stream; /* NULL: it is closed */
-	void      *owner;
-	GQueue     waits;
-	TurnTask   task;
-	Timer      timer;
-	unsigned   n_tries; /* these two since the first of the waits began */
-	int64_t    due_ms;
+	VmqStream     *stream; /* NULL: it is closed */
+	FinalReadCheck on_left;
+	void          *owner;
+	GQueue         waits;
+	TurnTask       task;
+	Timer          timer;
+	unsigned       n_tries; /* these two since the first of the waits began */
+	int64_t        due_ms;
 };
 
 static bool
 must_go_on(const FinalRead *read)
 {
 	return read->stream != NULL && stream_has_unread(read->stream) &&
-	       vmq_now_ms() < read->due_ms &&
-	       (read->n_tries < FINAL_READ_TRIES || stream_is_half_closed(read->stream));
+	       vmq_now_ms() < read->due_ms && read->n_tries < FINAL_READ_TRIES;
 }
 
 static void
@@ -29,9 +29,11 @@ try_reading(FinalRead *read)
 {
 	if (read->waits.length == 0)
 		return;
-	if (read->stream != NULL)
+	if (read->stream != NULL) {
+		if (!stream_is_half_closed(read->stream) || !read->on_left(read->owner))
+			read->n_tries++;
 		stream_read_now(read->stream); /* this may call final_read_stop() */
-	read->n_tries++;
+	}
 	if (must_go_on(read)) {
 		worker_set_timer(worker_here(), &read->timer,
 		                 vmq_now_ms() + FINAL_READ_INTERVAL_MS);
@@ -58,11 +60,11 @@ on_timer(Timer *timer)
 }
 
 FinalRead *
-final_read_new(VmqStream *stream, void *owner)
+final_read_new(VmqStream *stream, FinalReadCheck on_left, void *owner)
 {
 	FinalRead *read = g_new(FinalRead, 1);
 
-	*read = (FinalRead){stream, owner, .task.run = on_task, .timer.func = on_timer};
+	*read = (FinalRead){stream, on_left, owner, .task.run = on_task, .timer.func = on_timer};
 	return read;
 }
 
@@ -95,6 +97,13 @@ final_read_await(FinalRead *read, FinalReadWait *wait,
 	}
 	*wait = (FinalReadWait){{.data = wait}, read, on_done};
 	g_queue_push_tail_link(&read->waits, &wait->link);
+}
+
+void
+final_read_hurry(FinalRead *read)
+{
+	if (read != NULL)
+		read->due_ms = MIN(read->due_ms, vmq_now_ms() + FINAL_READ_SOON_MS);
 }
 
 void

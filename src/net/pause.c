@@ -59,7 +59,7 @@ struct PauseWatch {
 	int64_t         ended_ms;      /* when that pause ended */
 	Timer           timer;         /* runs while the client counts as slowed */
 	int64_t         slowed_ms;     /* when a slowing reason was last seen to hold */
-	int64_t         gone_check_ms; /* when check_gone() is due */
+	int64_t         gone_check_ms; /* when pause_check_gone() is due */
 	Pings           pings;
 	uint16_t        keep_alive_s;
 	bool            is_gone;
@@ -85,9 +85,11 @@ pause_is_exempt(const PauseWatch *watch)
 	return watch != NULL && watch->is_gone && !memory_is_short();
 }
 
-static void
-check_gone(PauseWatch *watch)
+void
+pause_check_gone(PauseWatch *watch)
 {
+	if (watch == NULL)
+		return;
 	watch->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
 	watch->is_gone = stream_ends_within(watch->stream, SIZE_MAX);
 	if (!pause_is_exempt(watch))
@@ -129,7 +131,7 @@ on_timer(Timer *timer)
 		return;
 	worker_set_timer(worker_here(), timer, vmq_now_ms() + WATCH_MS);
 	if (vmq_now_ms() >= watch->gone_check_ms)
-		check_gone(watch);
+		pause_check_gone(watch);
 	else
 		answer_pings(watch);
 }

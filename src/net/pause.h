@@ -92,6 +92,9 @@ bool pause_is_slowed(const PauseWatch *watch);
 /* Returns whether a slowing pause has ended in this turn, so that the client may not have been read yet. */
 bool pause_has_just_ended(const PauseWatch *watch);
 
+/* Ends the pauses that need not hold if the client has gone. The watch also does that by itself, every 2 s. */
+void pause_check_gone(PauseWatch *watch);
+
 /* Returns whether the client has gone, and there is memory to read the rest of it at any rate. */
 bool pause_is_exempt(const PauseWatch *watch);
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/container.h"
 #include "fake/clock.h"
 #include "fake/listener.h"
 #include "core_fixture.h"
 #include "mqtt/encode.h"
 #include "net/listener/admission.h"
-#include "net/conn.h"
+#include "net/conn_priv.h"
 #include "net/stream/stream.h"
 #include "unit.h"
 
@@ -16,6 +17,7 @@
 static bool      answers_later;
 static VmqTicket last_ticket;
 static unsigned  n_questions, n_offline;
+static VmqReason offline_reason;
 
 static VmqVerdict
 on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
@@ -32,12 +34,12 @@ on_client_offline(void *state, const VmqClient *client, VmqReason reason)
 {
 	(void) state;
 	(void) client;
-	(void) reason;
+	offline_reason = reason;
 	n_offline++;
 }
 
-static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_connect = on_connect,
-                               .on_client_offline = on_client_offline};
+static VmqHooks hooks = {VMQ_HOOKS_INIT, .on_connect = on_connect,
+                         .on_client_offline = on_client_offline};
 
 /* ---- the client ---- */
 
@@ -260,7 +262,99 @@ START_TEST(few_bytes_are_read_from_a_client_before_it_is_connected)
 }
 END_TEST
 
+/* ---- a claim of another node for a client that has left ---- */
+
+#define CLAIM_TIMEOUT_MS 2000
+
+static Conn *claimed;
+
+static VmqVerdict
+on_claim(G_GNUC_UNUSED void *state, VmqClaim *claim, VmqTicket ticket)
+{
+	claimed = container_of((VmqClient *) claim->client, Conn, client);
+	last_ticket = ticket;
+	return VMQ_PENDING;
+}
+
+/* Returns whether the connection ends within that time. */
+static bool
+ends_within(unsigned ms)
+{
+	for (; ms > 0 && n_offline == 0; ms -= FINAL_READ_INTERVAL_MS) {
+		fake_clock_advance(FINAL_READ_INTERVAL_MS);
+		turn_once();
+		turn_once();
+	}
+	return n_offline > 0;
+}
+
+/* The paused client sends 100 KB and DISCONNECT, closes its side, and is taken over. */
+static void
+leave_paused(PauseReason reason, unsigned flags)
+{
+	Limits limits = conn_limits();
+
+	limits.has_publish_rate = reason == PAUSE_RATE;
+	limits.of_others.max_publish_rate = 5;
+	hooks.on_claim = on_claim;
+	setup(&limits);
+	add_connect(0);
+	send_packets();
+	TURN_UNTIL(claimed != NULL);
+	vmq_ticket_answer(last_ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
+	TURN_UNTIL(claimed->state == CONN_ACTIVE);
+	conn_pause(claimed, reason);
+	for (unsigned i = 0; i < 100; i++)
+		add_publish(0, 0, 1000);
+	buf_append(&packets, "\xe0\x00", 2);
+	send_packets();
+	ck_assert_int_eq(shutdown(client, SHUT_WR), 0);
+	vmq_ticket_take_over(last_ticket, flags);
+}
+
+START_TEST(a_rate_limit_does_not_delay_the_last_packets)
+{
+	leave_paused(PAUSE_RATE, 0);
+	ck_assert(ends_within(100));
+	ck_assert_int_eq(offline_reason, VMQ_REASON_SUCCESS);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_throttle_does_not_outlast_a_short_claim)
+{
+	leave_paused(PAUSE_THROTTLED, VMQ_TAKEOVER_SOON);
+	ck_assert(!ends_within(1000));
+	ck_assert(ends_within(CLAIM_TIMEOUT_MS - 1000 - 400));
+	ck_assert_int_eq(offline_reason, VMQ_REASON_SESSION_TAKEN_OVER);
+	teardown();
+}
+END_TEST
+
+START_TEST(otherwise_a_throttle_that_ends_within_three_seconds_loses_nothing)
+{
+	leave_paused(PAUSE_THROTTLED, 0);
+	ck_assert(!ends_within(2900));
+	conn_resume(claimed, PAUSE_THROTTLED);
+	ck_assert(ends_within(100));
+	ck_assert_int_eq(offline_reason, VMQ_REASON_SUCCESS);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_packet_that_waits_for_memory_does_not_delay_a_takeover)
+{
+	leave_paused(PAUSE_MEMORY, 0);
+	ck_assert(ends_within(200));
+	ck_assert_int_eq(offline_reason, VMQ_REASON_SESSION_TAKEN_OVER);
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("conn", few_bytes_are_read_from_a_client_before_it_is_connected,
           limits_in_connack_hold_after_a_reload,
           a_client_that_leaves_without_reading_its_answers_is_disconnected,
-          keep_alive_stands_still_while_a_long_subscribe_is_processed)
+          keep_alive_stands_still_while_a_long_subscribe_is_processed,
+          a_rate_limit_does_not_delay_the_last_packets, a_throttle_does_not_outlast_a_short_claim,
+          otherwise_a_throttle_that_ends_within_three_seconds_loses_nothing,
+          a_packet_that_waits_for_memory_does_not_delay_a_takeover)
