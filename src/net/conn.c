@@ -82,13 +82,24 @@ conns_count_outside(void)
 }
 
 void
-conns_close_all(VmqReason reason)
+conns_stop_reading(VmqReason reason)
 {
 	stop_reason = reason;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
 		if (conn->state == CONN_ACTIVE && is_outside(conn))
 			stream_read_now(conn->stream); /* it may have disconnected in order */
+		if (conn->state == CONN_ACTIVE)
+			conn_pause(conn, PAUSE_STOP);
+	}
+}
+
+void
+conns_close_all(VmqReason reason)
+{
+	stop_reason = reason;
+	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
+		next = conn->next;
 		conn_set_outage(conn, OUTAGE_STOP);
 		conn_close(conn, is_outside(conn) ? reason : VMQ_REASON_SERVER_SHUTTING_DOWN,
 		           "the broker is stopping");

@@ -44,6 +44,12 @@ ConnInfo conn_inspect(const VmqClient *client);
 void conn_accept(VmqStream *stream, void *listener);
 
 /*
+ * Reads each connection of this worker for the last time, and refuses new ones with `reason`. All workers
+ * do this before any calls conns_close_all(), so that the messages still find their subscribers.
+ */
+void conns_stop_reading(VmqReason reason);
+
+/*
  * The broker is stopping: closes all connections of this worker with `reason`, and each one that
  * moves here later. Wills are published.
  */

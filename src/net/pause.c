@@ -46,6 +46,7 @@ static const PauseRules rules[PAUSE_N_REASONS] = {
 	[PAUSE_SUBACK] = {.name = "suback"},
 	[PAUSE_TAPS] = {.name = "taps"},
 	[PAUSE_TURN] = {.name = "turn"},
+	[PAUSE_STOP] = {.name = "stop"},
 };
 
 G_STATIC_ASSERT(PAUSE_N_REASONS <= 8 * sizeof(PauseSet));

@@ -33,6 +33,7 @@ typedef enum {
 	PAUSE_SUBACK,    /* its next packet waits for a SUBACK (conn_subacks.c) */
 	PAUSE_TAPS,      /* its CONNECT waits until the exports have their queues (conn_in.c) */
 	PAUSE_TURN,      /* it has caused much work, so others are served first (conn_in.c) */
+	PAUSE_STOP,      /* the broker stops, and is about to close the connection (conn.c) */
 	PAUSE_N_REASONS,
 } PauseReason;
 

@@ -34,6 +34,7 @@ static const struct {
 	[PAUSE_HELD] = {"held", 0},
 	[PAUSE_SUBACK] = {"suback", 0},
 	[PAUSE_TAPS] = {"taps", 0},
+	[PAUSE_STOP] = {"stop", 0},
 };
 
 static bool

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """last_packets.py - what a client has already sent is read before the broker ends its connection"""
+import contextlib
 import resource
 import signal
 import socket
@@ -10,6 +11,8 @@ from lib import packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.last_packets import RATE_LIMIT, TOPIC, WILL, count_unread, expect_readings, flooding, leave, readings, watch
+from lib.mqtt import Closed
+from lib.pools import Worker, count_letters, resend, work_until
 from lib.tap import config, run, test, within
 from lib.wait import in_less_than, wait_until, with_enough_time
 
@@ -120,6 +123,33 @@ def a_stop_publishes_no_will_for_a_device_that_has_just_disconnected(broker):
     reader = broker.start().client()
     reader.subscribed("state/#")
     reader.expect_quiet()
+
+
+@test
+@within(420)
+def a_stop_keeps_the_jobs_that_it_reads_for_a_group_whose_last_member_it_closes(broker):
+    for n_workers in 1, 3:
+        broker.stop()
+        journal = "%s/journal%d" % (broker.dir, n_workers)
+        broker.settings.update(workers=n_workers, plugins=[{"name": "persist", "path": journal}])
+        broker.start()
+        devices, acknowledged = [broker.client("d%d" % i) for i in range(N_DEVICES)], set()
+        member = Worker(broker, "member")
+        broker.freeze()
+        broker.signal(signal.SIGTERM)
+        for i, device in enumerate(devices):
+            device.send_at_once(p.publish(5, "jobs/a", b"%d" % i, 1, 1))
+        broker.thaw()
+        for i, device in enumerate(devices):
+            with device.socket, contextlib.suppress(Closed, ConnectionError):
+                assert device.expect(p.PUBACK, 60).reason == 0
+                acknowledged.add(i)
+        member.client.socket.close()
+        assert broker.wait_exit(60) == 0 and acknowledged
+        member = Worker(broker.start(), "next", window=100)
+        if count_letters(broker):
+            resend(broker)
+        work_until([member], lambda: acknowledged <= set(member.jobs))
 
 
 @test
