@@ -191,7 +191,8 @@
 #  queue_memory: 0
   # Messages to $delayed/SECONDS/TOPIC that wait at this node, up to 1000000. 0: $delayed/ is an ordinary topic level.
 #  max_delayed_messages: 1000000
-  # Their size in memory, up to 16GiB. 0: no limit.
+  # Their size in memory, up to 16GiB. 0: no limit. Unless you set one of these two options, even to its
+  # default, more than 10000 messages get at most an eighth of the memory.
 #  max_delayed_bytes: 64MiB
   # The bytes of messages that one worker has sent to another and that are not processed yet. Above this
   # limit the broker throttles their publishers: 64KiB to 16GiB.

@@ -365,8 +365,20 @@ def by_default_many_small_messages_leave_most_of_the_memory_to_others():
         greedy = broker.client("greedy")
         send_many(greedy, [LATER + "a"] * 20000)
         assert count_accepted(greedy) < 20000
-        assert broker.logged("client=greedy was refused, because the rest of limits.max_delayed_bytes")
+        assert broker.logged("client=greedy was refused, because .*an eighth of the memory")
         assert code_for(broker.client("modest"), LATER + "a") == 0
+
+
+@test
+@within(120)
+@config(own=True)
+def that_share_of_the_memory_refuses_nothing_that_fitted_into_0_10_0():
+    if is_sanitized():
+        skip("sanitizers, which use much of the resident memory")
+    for limits, n in ({}, 9000), ({"max_delayed_messages": 20000}, 12000):
+        with new_broker(limits={"memory_limit": "128MiB", **limits}) as broker:
+            send_many(broker.client("greedy"), [LATER + "a"] * n, bytes(2000))
+            send_many(broker.client("modest"), [LATER + "a"] * 50, bytes(10000))
 
 
 @test

@@ -47,15 +47,17 @@ name_sender(const Delayed *message)
 
 /*
  * By default, many messages get only a part of the memory, because nothing can shed them and their index
- * doubles their size. Fewer may be large, and stop only when memory is pressed.
+ * doubles their size. Fewer may be large, and stop only when memory is pressed. This must refuse nothing
+ * that 0.10.0 accepted, so it begins at that version's default count, and not at all if a limit is set.
  */
-#define MANY_MESSAGES  9000
+#define MANY_MESSAGES  10000
 #define MEMORY_DIVISOR 8
 
+/* Needs the lock. */
 static uint64_t
-get_max_bytes(const Limits *limits, int64_t n_waiting)
+get_max_bytes(const Limits *limits)
 {
-	return limits->is_delayed_default && n_waiting >= MANY_MESSAGES
+	return limits->is_delayed_default && quota.total.n >= MANY_MESSAGES
 	               ? MIN(limits->max_delayed_bytes, memory_get_size() / MEMORY_DIVISOR)
 	               : limits->max_delayed_bytes;
 }
@@ -97,18 +99,17 @@ count_within_share(const Usage *usage, int sign)
 	quota.within_shares.bytes += sign * MIN(usage->bytes, quota.share.bytes);
 }
 
-/* Sums up `within_shares` again if a reload has changed a limit. Needs the lock. */
+/* Sums up `within_shares` again if the limit has changed. Needs the lock. */
 static void
-follow_limits(const Limits *limits)
+follow_limit(uint64_t limit, bool of_bytes)
 {
-	Usage          share = {(int64_t) get_share(limits->max_delayed_messages),
-	                        (int64_t) get_share(get_max_bytes(limits, MANY_MESSAGES))};
+	int64_t       *share = of_bytes ? &quota.share.bytes : &quota.share.n;
 	GHashTableIter iter;
 	Usage         *usage;
 
-	if (share.n == quota.share.n && share.bytes == quota.share.bytes)
+	if (*share == (int64_t) get_share(limit))
 		return;
-	quota.share = share;
+	*share = (int64_t) get_share(limit);
 	quota.within_shares = (Usage){0};
 	if (quota.senders == NULL)
 		return;
@@ -124,6 +125,8 @@ follow_limits(const Limits *limits)
 static bool
 is_reserve_left(uint64_t limit, bool of_bytes, uint64_t more, bool is_anonymous)
 {
+	follow_limit(limit, of_bytes);
+
 	uint64_t used = (uint64_t) (of_bytes ? quota.within_shares.bytes : quota.within_shares.n);
 
 	return quota.senders != NULL &&
@@ -146,13 +149,13 @@ check_limit(uint64_t limit, bool of_bytes, Usage own, uint64_t more, bool is_ano
 
 /* Delayed messages stop growing before other clients have to pay for their memory. */
 static bool
-has_memory(const Limits *limits, Usage own, size_t bytes)
+has_memory(const Limits *limits, uint64_t max_bytes, Usage own, size_t bytes)
 {
 	if (memory_is_short() || reserve_level == RESERVE_OVER)
 		return false;
 	return (!memory_is_pressed() && reserve_level == RESERVE_FREE) ||
 	       (is_small_share(limits->max_delayed_messages, (uint64_t) own.n + 1) &&
-	        is_small_share(limits->max_delayed_bytes, (uint64_t) own.bytes + bytes));
+	        is_small_share(max_bytes, (uint64_t) own.bytes + bytes));
 }
 
 const char *
@@ -166,25 +169,32 @@ delayed_quota_check(const Delayed *message, size_t bytes)
 		[EXCEEDS_SHARE] =
 			"the rest of limits.max_delayed_bytes is reserved for other senders",
 		[EXCEEDS_LIMIT] = "limits.max_delayed_bytes is reached"};
+	static const char *const of_memory[] = {
+		[EXCEEDS_SHARE] =
+			"delayed messages get an eighth of the memory, and the rest of that "
+			"is reserved for other senders (set limits.max_delayed_bytes)",
+		[EXCEEDS_LIMIT] = "delayed messages have reached an eighth of the memory (set "
+				  "limits.max_delayed_bytes)"};
 
 	const Limits    *limits = core_limits();
 	g_autofree char *sender = name_sender(message);
 	bool             is_anonymous = message->has_client && message->username.size == 0;
 
 	lock_take(&quota.lock);
-	follow_limits(limits);
 
+	uint64_t     max_bytes = get_max_bytes(limits);
 	const Usage *found =
 		quota.senders != NULL ? g_hash_table_lookup(quota.senders, sender) : NULL;
 	Usage own = found != NULL ? *found : (Usage){0};
 	Fit   of_number = check_limit(limits->max_delayed_messages, false, own, 1, is_anonymous);
-	Fit   of_size =
-		check_limit(get_max_bytes(limits, quota.total.n), true, own, bytes, is_anonymous);
+	Fit   of_size = check_limit(max_bytes, true, own, bytes, is_anonymous);
 
 	lock_release(&quota.lock);
-	if (!has_memory(limits, own, bytes))
+	if (!has_memory(limits, max_bytes, own, bytes))
 		return "memory is short (limits.memory_limit)";
-	return of_number != FITS ? of_messages[of_number] : of_bytes[of_size];
+	if (of_number != FITS)
+		return of_messages[of_number];
+	return max_bytes < limits->max_delayed_bytes ? of_memory[of_size] : of_bytes[of_size];
 }
 
 static void
