@@ -168,6 +168,8 @@ def users_and_roles_are_added_although_the_node_with_the_lowest_name_has_a_full_
     change(nodes[2], "role-set", role="pumps", publish="pumps/#")
     add(nodes[2], "pump", roles="pumps")
     assert users(nodes[2], node="node2") == ["pump"]
+    add(nodes[1], "valve", roles="pumps")
+    assert users(nodes[1], node="node1") == users(nodes[2], node="node2") == ["pump", "valve"]
 
 
 run(given=lambda _: contextlib.ExitStack())

@@ -50,6 +50,13 @@ struct Primary {
 	bool    is_repeated;      /* the primary may have made the change, too */
 };
 
+/* This node would refuse a new user or role, and could not confirm another change. */
+static bool
+is_disk_full(void)
+{
+	return journal_is_open() && (journal_is_full() || journal_is_stalled());
+}
+
 /* ---- at the asked node ---- */
 
 typedef struct {
@@ -62,14 +69,15 @@ on_name(const char *node, void *data)
 {
 	Search *search = data;
 
-	if (g_strcmp0(node, search->after) > 0 && strcmp(node, core.node_id) < 0 &&
+	if (g_strcmp0(node, search->after) > 0 &&
+	    (strcmp(node, core.node_id) < 0 || is_disk_full()) &&
 	    (search->lowest == NULL || strcmp(node, search->lowest) < 0)) {
 		g_free(search->lowest);
 		search->lowest = g_strdup(node);
 	}
 }
 
-/* Returns the next live node whose name is lower than ours, to be freed; or NULL. */
+/* Returns the next live node that would be the primary rather than this one, to be freed; or NULL. */
 static char *
 find_next(const OtherNodes *others, const char *after)
 {
@@ -296,13 +304,6 @@ decline(VmqAnswer *answer, const char *why)
 {
 	vmq_answer_error(answer, "%s", why);
 	vmq_answer_text(answer, "outcome", "unchanged");
-}
-
-/* This node would refuse a new user or role, and could not confirm another change. */
-static bool
-is_disk_full(void)
-{
-	return journal_is_open() && (journal_is_full() || journal_is_stalled());
 }
 
 /*
