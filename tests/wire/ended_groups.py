@@ -4,9 +4,10 @@
 import os
 import time
 
-from lib import daemon, packet as p
+from lib import daemon, packet as p, tiny
 from lib.backlogs import await_segments, leave
 from lib.control import ask, vibemqctl, with_control
+from lib.disks import is_refused
 from lib.pools import POOL, Worker, await_letters, count, count_letters, finish, hold, publish_jobs, resend
 from lib.tap import config, run, skip, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_output
@@ -124,6 +125,26 @@ def a_stop_keeps_the_order_of_the_jobs_that_it_does_not_convert(broker):
     n_letters, member = count_letters(broker), Worker(broker, "next", window=100)
     finish([member], 3004 - n_letters)
     assert member.jobs == list(range(n_letters, 3004))
+
+
+@test
+@within(180)
+def a_stop_with_a_full_disk_logs_the_jobs_that_a_partly_stored_queue_loses(broker):
+    journal = os.path.join(broker.dir, "units")     # too small for a compaction, which would store all jobs
+    broker.stop()
+    broker.settings["plugins"] = [tiny.section("journal", "journal", word=journal)]
+    broker.start()
+    _ = leave_backlog(broker, range(50))
+    lasting = Worker(broker, "lasting", expiry=3600)        # the journal has the jobs from now on
+    hold([lasting], 4)
+    publish_jobs(broker.client(), range(50, 60))
+    open(journal + ".full", "w", encoding="utf-8").close()
+    wait_until(lambda: is_refused(broker, "probe", retain=True), 60, "a full journal")
+    broker.stop()
+    assert broker.logged("42 messages for group=.share/g/jobs/# are lost"), broker.log()[-2000:]
+    os.remove(journal + ".full")
+    lasting = Worker(broker.start(), "lasting", window=100, expiry=3600, session_present=1)
+    assert finish([lasting], 18) == [*range(8), *range(50, 60)]
 
 
 @test
