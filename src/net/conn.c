@@ -82,13 +82,24 @@ conns_count_outside(void)
 }
 
 void
-conns_close_all(VmqReason reason)
+conns_stop_reading(VmqReason reason)
 {
 	stop_reason = reason;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
 		if (conn->state == CONN_ACTIVE && is_outside(conn))
 			stream_read_now(conn->stream); /* it may have disconnected in order */
+		if (conn->state == CONN_ACTIVE)
+			conn_pause(conn, PAUSE_STOP);
+	}
+}
+
+void
+conns_close_all(VmqReason reason)
+{
+	stop_reason = reason;
+	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
+		next = conn->next;
 		conn_set_outage(conn, OUTAGE_STOP);
 		conn_close(conn, is_outside(conn) ? reason : VMQ_REASON_SERVER_SHUTTING_DOWN,
 		           "the broker is stopping");
@@ -109,7 +120,7 @@ close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), OutageCause cause,
 	for (Conn *conn = last_conn, *prev; conn != NULL && conn != first_kept && n_closed < n;
 	     conn = prev) {
 		prev = conn->prev;
-		if (!is_wanted(conn) || conn->rare->final_wait.read != NULL)
+		if (!is_wanted(conn) || conn_closes_after_reading(conn))
 			continue;
 		if (session_release_from_groups(conn->session)) {
 			conn_close_after_reading(conn, cause, reason, why);
@@ -791,11 +802,22 @@ conn_close_later(Conn *conn, VmqReason reason, const char *why)
 	worker_at_turn_end(worker_here(), TURN_POST, &rare->close_later);
 }
 
+/* Other pauses usually end soon. A lack of memory can last, and the unfinished packet adds to it. */
+static bool
+on_left(void *data)
+{
+	const Conn *conn = data;
+
+	pause_check_gone(conn->rare->watch);
+	return !pause_has(conn->paused, PAUSE_MEMORY);
+}
+
 void
 conn_await_input(Conn *conn, Conn *former, void (*on_done)(FinalReadWait *wait, void *former))
 {
 	if (former->rare->final_read == NULL)
-		conn_change_rare(former)->final_read = final_read_new(former->stream, former);
+		conn_change_rare(former)->final_read =
+			final_read_new(former->stream, on_left, former);
 	final_read_await(former->rare->final_read, &conn_change_rare(conn)->final_wait, on_done);
 }
 
@@ -819,7 +841,7 @@ on_input_read(G_GNUC_UNUSED FinalReadWait *wait, void *data)
 void
 conn_close_after_reading(Conn *conn, OutageCause cause, VmqReason reason, const char *why)
 {
-	if (conn->rare->final_wait.read != NULL || conn->rare->close_later.run != NULL)
+	if (conn_closes_after_reading(conn) || conn->rare->close_later.run != NULL)
 		return;
 	if (!stream_has_unread(conn->stream)) {
 		conn_set_outage(conn, cause);

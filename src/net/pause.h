@@ -33,6 +33,7 @@ typedef enum {
 	PAUSE_SUBACK,    /* its next packet waits for a SUBACK (conn_subacks.c) */
 	PAUSE_TAPS,      /* its CONNECT waits until the exports have their queues (conn_in.c) */
 	PAUSE_TURN,      /* it has caused much work, so others are served first (conn_in.c) */
+	PAUSE_STOP,      /* the broker stops, and is about to close the connection (conn.c) */
 	PAUSE_N_REASONS,
 } PauseReason;
 
@@ -91,6 +92,9 @@ bool pause_is_slowed(const PauseWatch *watch);
 
 /* Returns whether a slowing pause has ended in this turn, so that the client may not have been read yet. */
 bool pause_has_just_ended(const PauseWatch *watch);
+
+/* Ends the pauses that need not hold if the client has gone. The watch also does that by itself, every 2 s. */
+void pause_check_gone(PauseWatch *watch);
 
 /* Returns whether the client has gone, and there is memory to read the rest of it at any rate. */
 bool pause_is_exempt(const PauseWatch *watch);
