@@ -28,7 +28,7 @@ struct PeerGroups {
 
 /*
  * The peer takes part in the choice of members. While its link is down, messages would have to
- * wait, so its members count as if they were away.
+ * wait, so its members count as if they were away. So they do with a stand-in, which may not have told its own yet.
  */
 static void
 tell_broker(Peer *peer, const char *name, const GroupState *state)
@@ -37,7 +37,8 @@ tell_broker(Peer *peer, const char *name, const GroupState *state)
 
 	if (!peer_has_sink(peer))
 		return;
-	if (peer_get_dialled(peer) == NULL)
+	if (peer_get_dialled(peer) == NULL ||
+	    link_can(peer_get_dialled(peer), CLUSTER_CAP_STAND_IN))
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
 	vmq_group_set_node(peer_get_sink(peer), name, members, peer->name);
 	vmq_group_set_membership(peer_get_sink(peer), name, state->membership);
