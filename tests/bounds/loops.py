@@ -226,7 +226,8 @@ def a_loop_in_each_device_of_a_fleet_stops_before_the_limit():
         devices, n_rounds = [broker.client("firmware%d" % i) for i in range(300)], 0
         while devices:
             n_rounds += 1
-            ids = [device.subscribe(*["reply/%d/%d/%d" % (id(device), n_rounds, i) for i in range(20)]) for device in devices]
+            ids = [device.subscribe(*["reply/%d/%d/%d" % (id(device), n_rounds, i) for i in range(20)])
+                   for device in devices]
             devices = [device for device, one in zip(devices, ids)
                        if QUOTA_EXCEEDED not in device.expect(p.SUBACK, 60, id=one).reasons]
         assert not broker.logged("limits.memory_limit of .* is reached"), broker.brief_log()

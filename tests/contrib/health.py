@@ -47,17 +47,16 @@ def a_ready_broker_passes_all_checks(broker):
 
 @test
 @config(limits={"memory_limit": 1024})
-def at_the_memory_limit_a_broker_is_live_and_healthy_but_not_ready(broker):
+def at_the_memory_limit_a_broker_stays_ready_for_clients_that_have_a_session(broker):
     wait_until(lambda: broker.logged("limits.memory_limit of 1 KiB is reached"), 10, broker.log)
-    for _ in range(10):     # the connection may be closed before, while and after the probe writes
-        assert broker.passes("live", "healthy", "ready") == [True, True, False]
+    assert broker.passes("live", "healthy", "ready") == [True] * 3
 
 
 @test
 @config(limits={"max_connections": 1})
 def at_the_limit_of_connections_a_broker_is_live_and_healthy_but_not_ready(broker):
     client = broker.client("only")
-    for _ in range(10):
+    for _ in range(10):     # the connection may be closed before, while and after the probe writes
         assert broker.passes("live", "healthy", "ready") == [True, True, False]
     client.pinged()
 

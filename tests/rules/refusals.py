@@ -33,6 +33,7 @@ NO_LACK_OF_ROOM = {
         auth_connects_denied cluster_datagrams_refused cluster_other_users_refused cluster_refused_topics
         cluster_strangers_refused cluster_unprotected_refused http_refused""",
     "a sum, whose part for lack of room has its own counter": "connects_refused publishes_refused subscribes_refused",
+    "it stays 0": "sessions_shed",
     "a client has refused it": "receipts_refused",
     "another node is missing": "cluster_sessions_unavailable",
     "too many logins at once, which anybody can cause without a password; the client tries again": """

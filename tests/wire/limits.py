@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """limits.py - features that can be disabled, and limits"""
 import contextlib
-import re
 import socket
 
 from lib import daemon, packet as p
@@ -302,31 +301,30 @@ def a_publisher_that_is_faster_than_another_worker_is_throttled_and_loses_nothin
 def above_memory_limit_the_broker_accepts_nothing_new(broker):
     writer = broker.client("writer")
     leave_subscription(broker, "away")
-    limit = 2 * int(re.search(r"VmRSS:\s+(\d+)", open("/proc/%d/status" % broker.process.pid).read()).group(1)) // 1024
-    broker.reload(limits={"max_packet_size": "2MiB", "memory_limit": "%dMiB" % (limit + 32)})
-    for i in range((limit + 32) * 48):      # New topics are refused earlier than larger values.
-        publish_retained(writer, "kept/%d" % i, b"x")
-    n = 0
-    while publish_retained(writer, "kept/%d" % n) != 0x97:
-        n += 1
-        assert n < 64000, "2 GiB"
-    wait_until(lambda: broker.logged("limits.memory_limit of %d KiB is reached" % ((limit + 32) * 1024)))
-    broker.open().expect_end()
+    n = broker.resident_kib() // 32 + 1024
+    for i in range(n):
+        publish_retained(writer, "kept/%d" % i)
+    limit = broker.resident_kib() * 97 // 100
+    broker.reload(limits={**broker.settings["limits"], "memory_limit": "%dKiB" % limit})
+    wait_until(lambda: broker.logged("limits.memory_limit of %d KiB is reached" % limit))
+    newcomer = broker.open()
+    newcomer.connect("newcomer")
+    newcomer.expect(p.CONNACK, reason=0x97)
+    assert publish_retained(writer, "further", b"x") == 0x97
     writer.subscribe("new")
     assert writer.expect(p.SUBACK).reasons == [0x97]
-    writer.published("a", b"dropped", 1)
+    writer.published("a", b"kept", 1)
     writer.published("live", b"x", 1)
     assert publish_retained(writer, "kept/0", b"smaller") == 0x10
     for pattern in ("a retained message was refused: client=writer at .*: limits.memory_limit",
-                    r"connection from 127\.0\.0\.1:\d+ refused: limits.memory_limit",
-                    "subscription refused: client=writer at .*: limits.memory_limit",
-                    "queue full: client=away at -, dropping the newest messages: limits.memory_limit"):
+                    "client=newcomer at .*: this node takes no new sessions",
+                    "subscription refused: client=writer at .*: limits.memory_limit"):
         wait_until(lambda: broker.logged(pattern), what=pattern)     # another worker may log its line later
     for i in range(n):
         assert publish_retained(writer, "kept/%d" % i, b"") == 0x10
     if not daemon.is_sanitized():       # the sanitizers keep freed memory
         wait_until(lambda: broker.logged("below limits.memory_limit again"), 20)
-        assert receive_queued(broker, "away") == []
+    assert receive_queued(broker, "away") == [b"kept"]
 
 
 def publish_retained(client, topic, payload=b"x" * 32768):      # larger packets are not read while memory is short

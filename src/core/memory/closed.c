@@ -4,6 +4,7 @@
 
 #include "core/common/client.h"
 #include "core/common/core.h"
+#include "core/memory/reserve.h"
 #include "journal/record.h"
 #include "run/lock.h"
 
@@ -68,8 +69,9 @@ is_refused(const VmqDraft *draft, const Matches *matches)
 		is_strict = closure == CLOSURE_STRICT && matches->items[i].qos > 0;
 	}
 	lock_release(&closed.lock);
-	return is_strict || (n_closed > 0 && n_closed == matches->n && matches->n_groups == 0 &&
-	                     draft->client != NULL && !draft->retain);
+	return is_strict ||
+	       (n_closed > 0 && n_closed == matches->n && matches->n_groups == 0 &&
+	        draft->client != NULL && !draft->retain && reserve_level >= RESERVE_FULL);
 }
 
 bool

@@ -8,7 +8,6 @@
 #include "core/memory/reserve.h"
 #include "queue/totals.h"
 #include "run/worker.h"
-#include "session/inspect.h"
 #include "session/limits/drops.h"
 
 /* How often a worker with closed queues checks whether there is room again. */
@@ -46,11 +45,15 @@ static GStrv
 list_filters(const Session *session)
 {
 	g_autoptr(GStrvBuilder) filters = g_strv_builder_new();
-	SubscribeRequest one = {0};
 
-	while (session_next_filter(session, one.filter, &one))
+	for (GTreeNode *node = session->filters != NULL ? g_tree_node_first(session->filters)
+	                                                : NULL;
+	     node != NULL; node = g_tree_node_next(node)) {
+		SubscribeRequest one = session_read_filter(node);
+
 		if (one.qos > 0 && !g_str_has_prefix(one.filter, "$share/"))
 			g_strv_builder_add(filters, one.filter);
+	}
 	return g_strv_builder_end(filters);
 }
 
