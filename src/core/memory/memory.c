@@ -568,9 +568,18 @@ memory_stops_growth(GrowthKind kind)
 	return growth_is_stopped(kind) && memory_refuses(kind, UINT64_MAX);
 }
 
+/* The worker may have planned its next measurement by a much higher limit. */
+static void
+look_soon(G_GNUC_UNUSED void *unused)
+{
+	memory_until_look = 0;
+}
+
 void
 memory_watch(void)
 {
+	for (unsigned i = 0; timer != NULL && i < vmq_workers(); i++)
+		vmq_invoke(i, look_soon, NULL, NULL);
 	if (timer == NULL) {
 		timer = vmq_timer_new(on_look, NULL);
 		spare_timer = vmq_timer_new(on_spare_timer, NULL);
