@@ -271,6 +271,12 @@ bool session_has_no_local_match(const Session *session, VmqBytes topic);
 SubscribeRequest session_read_filter(GTreeNode *entry);
 gpointer         session_pack_options(const SubscribeRequest *request);
 
+/* ---- limits/closing.c ---- */
+
+/* Its client has come back or taken a message, it begins to move, or its filters are about to change. */
+void closing_open(Session *session);
+void closing_stop_worker(void); /* after all sessions of this worker have been freed */
+
 /* ---- burst.c ---- */
 
 QueueSize burst_get_deferred(const Session *session);

@@ -23,11 +23,5 @@ bool closing_is_short(const Session *session);
 /* The session is about to queue a message. */
 void closing_note_push(Session *session);
 
-/* Its client has come back or taken a message, it begins to move, or its filters are about to change. */
-void closing_open(Session *session);
-
 /* Whether the queue drops this message, whose publisher could not be refused. */
 bool closing_drops(const Session *session, const VmqMsg *msg);
-
-/* Call it after all sessions of this worker have been freed. */
-void closing_stop_worker(void);

@@ -6,7 +6,6 @@
 #include "core/storage/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
-#include "session/limits/closing.h"
 #include "session/moves/loan.h"
 #include "session/outcomes/report.h"
 #include "session/retained/last_value.h"
