@@ -4,6 +4,7 @@
 
 #include "setup/handshake.h"
 
+#include <internal/closed.h>
 #include <internal/inside.h>
 #include <vibemq/hash.h>
 #include <vibemq/journal.h>
@@ -13,6 +14,9 @@
 
 /* With less room the disk counts as full. A larger message that it refuses gets trials (refusals.h). */
 #define LEAST_ROOM_BYTES (UINT64_C(16) * 1024)
+
+/* The client whose queue has refused a message can return long before memory has room for all. */
+#define CLOSED_RETRY_MS 30000
 
 static bool
 is_disk_full(void)
@@ -262,6 +266,7 @@ const char *
 traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64_t now_ms)
 {
 	traffic->relay->is_disk_full = is_disk_full();
+	traffic->relay->has_closed_queues = vmq_closed_exist();
 	switch (packet->type) {
 	case MQTT_PUBLISH:
 		traffic_take(traffic, from, message_from_publish(&packet->publish), now_ms);
@@ -330,8 +335,11 @@ traffic_check(Traffic *traffic, int64_t now_ms)
 	gate_check(traffic->gates[SIDE_REMOTE], now_ms);
 	if (traffic->relay->owes_answer)
 		return "it refuses a message, and this broker has no room for a dead letter";
-	if (gate_awaits_room(traffic->gates[SIDE_REMOTE]) && !is_disk_full())
-		return "the disk has room again, and a new connection brings what has waited";
+	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) || traffic->retry_ms == 0)
+		traffic->retry_ms = now_ms + CLOSED_RETRY_MS;
+	if (gate_awaits_room(traffic->gates[SIDE_REMOTE]) && !is_disk_full() &&
+	    (!vmq_closed_exist() || (!traffic->relay->is_clean && now_ms >= traffic->retry_ms)))
+		return "there may be room again, and a new connection brings what has waited";
 	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) && sync_is_done(traffic->sync))
 		notes_drop_ahead(traffic->notes, traffic->overtaken);
 	overflow_check(&traffic->overflow, traffic->settings->name);

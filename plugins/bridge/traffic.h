@@ -28,6 +28,7 @@ typedef struct {
 	Overflow              overflow;
 	Duplicates            duplicates;
 	GHashTable           *overtaken; /* keys that went out while older messages waited there */
+	int64_t               retry_ms;  /* for messages that wait there behind a closed queue */
 	/* the session there has the filters of these settings */
 	bool                  has_subscribed;
 } Traffic;

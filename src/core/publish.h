@@ -42,6 +42,9 @@ void publish_set_patient(const VmqDraft *draft);
  */
 VmqReason publish_check_room(const VmqDraft *draft, const VmqMsg *stored);
 
+/* Whether publish_submit() would now refuse the draft because of a closed queue. That is counted. */
+bool publish_is_closed(const VmqDraft *draft);
+
 /*
  * The same as publish_submit() for a delayed message that is due. It was acknowledged long ago, so
  * no limit refuses it: if it cannot be retained, it is only delivered. The caller checks the disk.

@@ -18,6 +18,8 @@ session_weigh(Session *session, int step)
 {
 	size_t bytes = session->filter_bytes;
 
+	if (bytes >= GROWTH_LEAST_ALLOWANCE)
+		growth_count_several_filters(step * (int64_t) bytes);
 	if (step > 0)
 		session->is_weighed_lasting = session->expiry_s > 0;
 	if (session->is_weighed_lasting)

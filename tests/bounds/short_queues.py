@@ -16,10 +16,11 @@ DEVICES = 4000
 
 
 @contextlib.contextmanager
-def running(persists=True):
+def running(persists=True, plugins=(), sync="1s"):
     broker = with_control(daemon.Daemon({"workers": 2, "limits": {"memory_limit": "%dKiB" % LIMIT_KIB}}))
     if persists:
-        broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "data"), "sync": "1s"}]
+        broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "data"), "sync": sync},
+                                      *plugins]
     with broker:
         yield broker
 
@@ -54,14 +55,16 @@ def check_health(broker):
 @test
 @within(300)
 def commands_are_refused_and_outlast_a_restart():
-    with running() as broker:
+    with running(sync="always") as broker:
         fleet, backend = Fleet(broker, DEVICES), broker.client("backend")
         fleet.fill(lambda: backend)
         check_health(broker)
         check_others_go_on(backend, broker)
         assert "Quota" in vibemqctl(broker, "publish", "cmd/1/x", "--payload", "x", "--qos", "1", status=1)
+        assert is_refused(backend, "$delayed/1/cmd/1/x")
         old = broker.client("old", version=4)
-        old.publish("cmd/1/x", b"x", 1)
+        old.send(p.publish(4, "data/2", b"x", 1, 1) + p.publish(4, "cmd/1/x", b"x", 1, 2))
+        old.expect(p.PUBACK, id=1)
         old.expect_closed()
         assert broker.peak_kib() < LIMIT_KIB and count_drops(broker) == 0
         broker.stop()
@@ -118,6 +121,69 @@ def a_lower_limit_ends_no_session_and_deletes_no_command():
         broker.reload(limits={"memory_limit": 0})
         fleet.check_commands(broker)
         assert count_drops(broker) == 0
+
+
+@test
+@within(300)
+def connected_devices_that_acknowledge_nothing_stop_at_the_limit():
+    with running() as broker:
+        fleet, backend = Fleet(broker, 900, size=1500), broker.client("backend")
+        for devices in fleets.batches(range(fleet.n)):
+            fleets.connect(broker, devices, 1)
+        fleet.fill(lambda: backend, most_rounds=200)
+        assert broker.peak_kib() < LIMIT_KIB * 1.25 and count_drops(broker) == 0
+
+
+@test
+@within(300)
+def commands_that_have_expired_make_room():
+    with running() as broker:
+        fleet = Fleet(broker, DEVICES, properties={"message_expiry_interval": 10})
+        backend = broker.client("backend")
+        fleet.fill(lambda: backend, most_rounds=1000)
+        fleet.await_room(backend)
+
+
+@test
+@within(300)
+def clients_that_are_no_cause_go_on():
+    with running() as broker:
+        archiver, idle = (broker.client(name, **fleets.SESSION) for name in ("archiver", "idle"))
+        archiver.subscribed("readings/#", qos=1)
+        archiver.disconnect()
+        idle.subscribed("alarms/#", qos=1)
+        fleet, backend = Fleet(broker, DEVICES), broker.client("backend")
+        fleet.fill(lambda: backend)
+        for i in range(100):
+            backend.published("readings/%d" % i, bytes(100), 1)
+
+        broker.reload(limits={"memory_limit": "%dKiB" % (broker.resident_kib() * 100 // 91)})
+        broker.client("application").subscribed(*["site/%d/#" % i for i in range(50)])
+        broker.reload(limits={"memory_limit": "%dKiB" % (broker.resident_kib() * 3 // 4)})
+        wait_until(lambda: broker.logged("above limits.memory_limit"), 60)
+        backend.published("readings/last", b"x", 1)
+        backend.published("alarms/1", b"fire", 1)
+        idle.taken("alarms/1", b"fire")
+
+
+@test
+@within(300)
+def a_bridge_lets_refused_commands_wait_and_goes_on_sending():
+    with daemon.Daemon({"limits": {"max_queued_messages": 0}}) as cloud:
+        remote = {"name": "cloud", "client_id": "site", "address": "mqtt://%s:%d" % cloud.addresses[0],
+                  "topics": [{"in": "cmd/#"}, {"out": "data/#"}]}
+        with running(plugins=[{"name": "bridge", "remotes": [remote]}]) as broker:
+            fleet, backend = Fleet(broker, DEVICES), broker.client("backend")
+            fleet.fill(lambda: backend)
+            office = cloud.client("office")
+            office.subscribed("data/#", qos=1)
+            office.published("cmd/7/late", b"x", 1)
+            wait_until(lambda: broker.logged("wait at the other broker"), 60)
+            backend.published("data/1", b"reading", 1)
+            office.taken("data/1", b"reading", timeout=60)
+            vibemqctl(broker, "withdraw", "cmd/#")
+            device, = fleets.connect(broker, [7], 1)
+            device.taken("cmd/7/late", b"x", timeout=60)
 
 
 @test

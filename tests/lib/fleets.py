@@ -49,8 +49,8 @@ def is_refused(client, topic, payload=b"x", **how):
 class Fleet:
     """Each device has a persistent session at `node`. `sent` has the commands that were acknowledged for it."""
 
-    def __init__(self, node, n, size=60):
-        self.n, self.size = n, size
+    def __init__(self, node, n, size=60, properties=None):
+        self.n, self.size, self.properties = n, size, properties
         self.sent = collections.defaultdict(list)
         self.n_tried = 0
         for devices in batches(range(n)):
@@ -60,7 +60,8 @@ class Fleet:
         """Returns how many commands were refused. Each has a topic of its own."""
         numbers = range(self.n_tried, self.n_tried + AT_ONCE)
         self.n_tried += AT_ONCE
-        ids = [backend.publish("cmd/%d/%d" % (i % self.n, i), (b"%d" % i).ljust(self.size), 1) for i in numbers]
+        ids = [backend.publish("cmd/%d/%d" % (i % self.n, i), (b"%d" % i).ljust(self.size), 1,
+                               properties=self.properties) for i in numbers]
         reasons = [backend.expect(p.PUBACK, 60, id=id).reason for id in ids]
         assert set(reasons) <= {0, QUOTA_EXCEEDED}, reasons
         for i, reason in zip(numbers, reasons):
@@ -69,9 +70,12 @@ class Fleet:
         return reasons.count(QUOTA_EXCEEDED)
 
     def fill(self, next_backend, most_rounds=60):
-        """Sends rounds of one command to each device, until nine in ten are refused."""
+        """Sends rounds of one command to each device, until nine in ten are refused three times in a row."""
+        n_in_row = 0     # The first refusals may be due to a peak.
         for _ in range(most_rounds):
-            if sum(self.send_some(next_backend()) for _ in range(0, self.n, AT_ONCE)) >= 0.9 * self.n:
+            n_refused = sum(self.send_some(next_backend()) for _ in range(0, self.n, AT_ONCE))
+            n_in_row = n_in_row + 1 if n_refused >= 0.9 * self.n else 0
+            if n_in_row == 3:
                 return
         raise AssertionError("the commands are not refused")
 

@@ -255,10 +255,10 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 }
 
 static bool
-is_for_full_disk(const Gate *gate, VmqReason reason)
+is_for_lack_of_room(const Gate *gate, VmqReason reason)
 {
-	return gate->to == SIDE_LOCAL && gate->relay->is_disk_full &&
-	       reason == VMQ_REASON_QUOTA_EXCEEDED;
+	return gate->to == SIDE_LOCAL && reason == VMQ_REASON_QUOTA_EXCEEDED &&
+	       (gate->relay->is_disk_full || gate->relay->has_closed_queues);
 }
 
 static void
@@ -283,10 +283,11 @@ await_room(Gate *gate, Flight *refused, MqttPacket answer)
 	}
 	remove_flight(gate, refused);
 	g_free(gate->relay->problem);
-	gate->relay->problem =
-		g_strdup("the disk here is full, so messages with QoS 1 and 2 wait at "
-	                 "the other broker");
-	vmq_warn_limited(10000, "bridge", "%s: %s. Free some space", gate->relay->name,
+	gate->relay->problem = g_strdup_printf(
+		"%s, so messages with QoS 1 and 2 wait at the other broker",
+		gate->relay->is_disk_full ? "the disk here is full"
+					  : "the memory here has no room for absent clients");
+	vmq_warn_limited(10000, "bridge", "%s: %s. See \"vibemqctl health\"", gate->relay->name,
 	                 gate->relay->problem);
 }
 
@@ -365,7 +366,7 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 			relay_receive_stray(gate->relay, gate->to, packet->ack.packet_id);
 		return NULL;
 	}
-	if (is_first && !is_own && is_for_full_disk(gate, packet->ack.reason)) {
+	if (is_first && !is_own && is_for_lack_of_room(gate, packet->ack.reason)) {
 		await_room(gate, flight, *packet);
 		return NULL;
 	}

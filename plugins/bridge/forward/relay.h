@@ -95,6 +95,7 @@ typedef struct {
 	GByteArray      *topic;   /* only used during a call */
 	const char      *client_id;    /* at the other broker, for tags; the owner sets it */
 	bool             is_disk_full; /* at this broker; the owner sets it */
+	bool             has_closed_queues; /* likewise, see vmq_closed_exist() */
 	bool             is_clean;     /* no broker sends a message again; likewise */
 
 	/* The owner may set these. Without them, there are no dead letters. See letters.h. */

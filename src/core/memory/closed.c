@@ -52,12 +52,18 @@ vmq_sink_set_closed(VmqAddr sink, bool is_closed)
 	closed_set(sink, is_closed ? CLOSURE_STRICT : CLOSURE_NONE);
 }
 
+bool
+vmq_closed_exist(void)
+{
+	return closed_has_any;
+}
+
 /* ---- refusing ---- */
 
 static bool
 is_refused(const VmqDraft *draft, const Matches *matches)
 {
-	unsigned n_closed = 0;
+	unsigned n_weak = 0;
 	bool     is_strict = false;
 
 	lock_take(&closed.lock);
@@ -65,12 +71,12 @@ is_refused(const VmqDraft *draft, const Matches *matches)
 		uint64_t key = record_addr(matches->items[i].addr);
 		Closure  closure = GPOINTER_TO_INT(g_hash_table_lookup(closed.sinks, &key));
 
-		n_closed += closure != CLOSURE_NONE;
+		n_weak += closure == CLOSURE_WEAK;
 		is_strict = closure == CLOSURE_STRICT && matches->items[i].qos > 0;
 	}
 	lock_release(&closed.lock);
 	return is_strict ||
-	       (n_closed > 0 && n_closed == matches->n && matches->n_groups == 0 &&
+	       (n_weak > 0 && n_weak == matches->n && matches->n_groups == 0 &&
 	        draft->client != NULL && !draft->retain && reserve_level >= RESERVE_FULL);
 }
 
@@ -127,7 +133,7 @@ tell_watcher(GStrv filters, int step)
 }
 
 static void
-on_closed(void *filters)
+on_weak(void *filters)
 {
 	tell_watcher(filters, 1);
 }
@@ -141,5 +147,5 @@ on_opened(void *filters)
 void
 closed_tell(GStrv filters, int step)
 {
-	vmq_invoke(0, step > 0 ? on_closed : on_opened, filters, free_filters);
+	vmq_invoke(0, step > 0 ? on_weak : on_opened, filters, free_filters);
 }

@@ -13,7 +13,7 @@
 #define ALL_PERCENT   95
 #define START_PERCENT 105 /* 84 % of a control group or machine that gives the limit */
 
-/* At the limit, short queues stop from this part of it on. */
+/* At the limit, short queues stop from this part of it on, or if messages in flight or read ahead take much. */
 #define QUEUED_DIVISOR 32
 
 /*
@@ -27,6 +27,7 @@
 #define LEAST_STEP_BYTES 64
 
 static _Atomic int64_t weights[N_GROWTH_KINDS][2]; /* by whether they last */
+static _Atomic int64_t several_filters_bytes;
 static atomic_bool     is_stopped[N_GROWTH_KINDS];
 static atomic_uint     excess;
 
@@ -34,6 +35,12 @@ void
 growth_count(GrowthKind kind, bool lasts, int64_t bytes)
 {
 	atomic_fetch_add_explicit(&weights[kind][lasts], bytes, memory_order_relaxed);
+}
+
+void
+growth_count_several_filters(int64_t bytes)
+{
+	atomic_fetch_add_explicit(&several_filters_bytes, bytes, memory_order_relaxed);
 }
 
 /* Clean sessions are not refused, so they count only if they have very many subscriptions. */
@@ -97,7 +104,8 @@ must_stop(GrowthKind kind, uint64_t n_used, uint64_t limit)
 		       (core_limits()->memory_limit != 0 ? limit / 100 * ALL_PERCENT : limit);
 	return (is_large(kind) &&
 	        reserve_left <= (is_stopped[kind] ? RESUME_PERCENT : LEFT_PERCENT)) ||
-	       (n_used >= limit && weigh(kind) >= (int64_t) (limit / QUEUED_DIVISOR));
+	       (n_used >= limit &&
+	        (weigh(kind) >= (int64_t) (limit / QUEUED_DIVISOR) || reserve_slows_start));
 }
 
 /* What has stopped grows again only when 5 % are free, so that the health status does not flap. */
@@ -135,15 +143,6 @@ growth_is_stopped(GrowthKind kind)
 	        reserve_level >= (is_large(kind) ? RESERVE_FULL : RESERVE_OVER));
 }
 
-/* A fleet may have the same fault in each client, so that no session has very many subscriptions. */
-static bool
-are_sessions_large(void)
-{
-	return weights[GROWTH_SESSIONS][true] + weights[GROWTH_SESSIONS][false] +
-	               weigh(GROWTH_FILTERS) >=
-	       (int64_t) (growth_get_limit() / LARGE_DIVISOR);
-}
-
 bool
 growth_refuses(GrowthKind kind, uint64_t bytes)
 {
@@ -151,8 +150,11 @@ growth_refuses(GrowthKind kind, uint64_t bytes)
 
 	if (kind == GROWTH_RETAINED)
 		return growth_is_stopped(kind) &&
-		       bytes > (allowance > GROWTH_LEAST_ALLOWANCE ? allowance : LEAST_STEP_BYTES);
-	if (kind == GROWTH_FILTERS && excess > 0 && bytes >= allowance && are_sessions_large())
+		       bytes > (excess < ALL_PERCENT - LARGE_PERCENT ? allowance
+		                                                     : LEAST_STEP_BYTES);
+	/* A fleet may have the same fault in each client, so that no session has very many subscriptions. */
+	if (kind == GROWTH_FILTERS && excess > 0 && bytes >= allowance &&
+	    several_filters_bytes >= (int64_t) (growth_get_limit() / LARGE_DIVISOR))
 		return true;
 	return growth_is_stopped(kind) && bytes >= GROWTH_MANY_FILTERS_BYTES;
 }

@@ -32,6 +32,9 @@ typedef enum {
 /* The kind has taken about so many bytes, or has freed them. Those of a clean session do not last. */
 void growth_count(GrowthKind kind, bool lasts, int64_t bytes);
 
+/* The same for the filters of sessions that have at least GROWTH_LEAST_ALLOWANCE, of whatever kind. */
+void growth_count_several_filters(int64_t bytes);
+
 /* The process uses so many bytes, without those that will be freed by themselves. */
 void growth_measure(uint64_t n_used);
 

@@ -70,7 +70,9 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 {
 	DelayedId id = schedule_make_id(due_ms);
 	g_autoptr(VmqMsg) stored = delayed_pack(draft, id, operator_name);
-	const char *why = find_refusal(stored);
+	const char *why = publish_is_closed(draft) /* it cannot be refused when it is due */
+	                          ? "memory for the queues of absent clients is used up"
+	                          : find_refusal(stored);
 
 	if (why != NULL) {
 		vmq_warn_limited(LOG_MS, "delayed",

@@ -9,35 +9,52 @@
 #include "queue/totals.h"
 #include "run/worker.h"
 #include "session/limits/drops.h"
+#include "session/outcomes/pace.h"
 
 /* How often a worker with closed queues checks whether there is room again. */
 #define CHECK_MS 200
 
+/* It visits all queues at every so many checks, and less often if it has many. */
+#define REVIEW_CHECKS      5
+#define SESSIONS_PER_CHECK 5000
+
 /* The second stage begins so many percent of the limit beyond the first. */
 #define LATER_PERCENT 5
 
-/* A queue on disk with this part of all queued messages is never short. */
+/* A queue on disk with this part of all queued messages is never closed. */
 #define BACKLOG_DIVISOR 64
 
 /* A shorter queue is weakly closed only from RESERVE_OVER on. */
 #define BURDEN_BYTES (UINT64_C(128) << 10)
 
+/* See closing.h. */
+typedef enum { STAGE_NONE, STAGE_FIRST, STAGE_SECOND } Stage;
+
 static _Thread_local struct {
 	Timer    timer;
 	bool     is_checking;
-	bool     has_closed_all; /* since GROWTH_QUEUED has stopped */
+	Stage    stage; /* the highest since GROWTH_QUEUED has stopped */
 	unsigned n_weak;
+	uint64_t n_until_review; /* checks */
 } here;
 
-bool
-closing_is_short(const Session *session)
+/* A queue on disk also has messages in memory that it has read ahead, and cannot write again. */
+static bool
+can_close(const Session *session)
 {
 	const Queue *queue = &session->queue;
 
 	return session->kind == SESSION_CLIENT && session->expiry_s > 0 &&
-	       queue_size_in_memory(queue).bytes < QUEUE_SEAL_LEAST_BYTES &&
-	       (!queue_has_segments(queue) ||
-	        queue_size(queue).n < queue_get_totals().n / BACKLOG_DIVISOR);
+	       (queue_has_segments(queue)
+	                ? queue_size(queue).n < queue_get_totals().n / BACKLOG_DIVISOR
+	                : queue_size(queue).bytes < QUEUE_SEAL_LEAST_BYTES);
+}
+
+bool
+closing_is_short(const Session *session)
+{
+	return queue_size_in_memory(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES &&
+	       can_close(session);
 }
 
 /* A shared subscription has a queue of its own, and QoS 0 is never refused. */
@@ -89,16 +106,35 @@ open_all(Closure closure)
 			closing_open(session);
 }
 
+/* Nothing else drops the expired messages of a queue that gets no more. */
+static void
+review_all(void)
+{
+	Session *session;
+
+	here.n_until_review = REVIEW_CHECKS + sessions_count() / SESSIONS_PER_CHECK;
+	for (uint64_t i = 0; (session = sessions_next(&i)) != NULL;) {
+		if (session->outlet != NULL &&
+		    (!memory_is_exhausted() || queue_is_empty(&session->queue)))
+			closing_open(session);
+		if (queue_may_have_expired(&session->queue) && session->move == NULL &&
+		    session->note == NULL && closing_is_short(session) && !outcomes_must_wait())
+			queue_drop_expired(&session->queue);
+	}
+}
+
 static void
 on_check(Timer *timer)
 {
 	if (here.n_weak > 0 && reserve_level < RESERVE_FULL)
 		open_all(CLOSURE_WEAK);
-	if (here.has_closed_all && !memory_stops_growth(GROWTH_QUEUED)) {
-		here.has_closed_all = false;
+	if (here.stage != STAGE_NONE && !memory_stops_growth(GROWTH_QUEUED)) {
+		here.stage = STAGE_NONE;
 		open_all(CLOSURE_STRICT);
 	}
-	here.is_checking = here.n_weak > 0 || here.has_closed_all;
+	if (here.stage != STAGE_NONE && here.n_until_review-- == 0)
+		review_all();
+	here.is_checking = here.n_weak > 0 || here.stage != STAGE_NONE;
 	if (here.is_checking)
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + CHECK_MS);
 }
@@ -117,16 +153,21 @@ void
 closing_stop_worker(void)
 {
 	worker_stop_timer(worker_here(), &here.timer);
-	here.is_checking = here.has_closed_all = false;
+	here.is_checking = false;
+	here.stage = STAGE_NONE;
 }
 
 /* ---- closing ---- */
 
 static void
-close_if_short(Session *session)
+close_if_short(Session *session, Stage stage)
 {
-	if (session->closure != CLOSURE_STRICT && session->move == NULL &&
-	    (session->outlet == NULL || memory_is_exhausted()) && closing_is_short(session))
+	bool is_empty = queue_is_empty(&session->queue);
+	bool is_due = session->outlet == NULL ? !is_empty || stage == STAGE_SECOND
+	                                      : !is_empty && memory_is_exhausted();
+
+	if (is_due && session->closure != CLOSURE_STRICT && session->move == NULL &&
+	    can_close(session))
 		set_closure(session, CLOSURE_STRICT);
 }
 
@@ -149,16 +190,20 @@ closing_note_push(Session *session)
 	}
 	if (!growth_is_stopped(GROWTH_QUEUED))
 		return;
-	if (!here.has_closed_all && memory_stops_growth(GROWTH_QUEUED)) {
+
+	Stage stage = growth_get_excess() >= LATER_PERCENT || reserve_level == RESERVE_OVER
+	                      ? STAGE_SECOND
+	                      : STAGE_FIRST;
+
+	if (stage > here.stage && memory_stops_growth(GROWTH_QUEUED)) {
 		Session *other;
 
-		here.has_closed_all = true;
+		here.stage = stage;
 		begin_checking();
 		for (uint64_t i = 0; (other = sessions_next(&i)) != NULL;)
-			close_if_short(other);
-	} else if (here.has_closed_all &&
-	           (growth_get_excess() >= LATER_PERCENT || reserve_level == RESERVE_OVER)) {
-		close_if_short(session);
+			close_if_short(other, stage);
+	} else if (stage == STAGE_SECOND && here.stage == stage) {
+		close_if_short(session, stage);
 	}
 }
 

@@ -3,11 +3,13 @@
  * closing.h - chooses the queues whose publishers are refused for lack of memory (core/memory/closed.h)
  *
  * A *short* queue belongs to a client's persistent session, and has too little in memory to write it to disk. Memory
- * deletes nothing from it. When short queues must stop growing (GROWTH_QUEUED), they are closed in three stages:
+ * deletes nothing from it. When short queues must stop growing (GROWTH_QUEUED), they are closed in two stages:
  *
- *	those of all absent clients    at once, or each would take one more message
- *	of clients that leave later    if memory fills further: one may be a backend's, and soon be long
- *	of connected clients           at the limit
+ *	first    those of absent clients that have messages; all at once, or each would take one more
+ *	second   if memory fills further, also empty ones, and those of clients that leave later
+ *
+ * So a backend's queue has time to become long. A queue on disk is closed, too, unless it is one of the largest.
+ * That of a connected client is closed only at the limit, and only while messages wait in it.
  *
  * A node of a cluster without a disk also closes the long queues of absent clients, but weakly (core/memory/reserve.h).
  * All open by themselves when there is room.
