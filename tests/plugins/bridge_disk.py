@@ -123,7 +123,7 @@ def overtake_what_waits(pair):
 def what_has_waited_for_room_undoes_no_later_change_here():
     with paired(vibemqd()) as pair:
         os.remove(overtake_what_waits(pair) + ".full")
-        pair.site.until(lambda: pair.site.logged("the disk has room again"))
+        pair.site.until(lambda: pair.site.logged("there may be room again"))
         pair.agree_on({"both/b": b"changed here", "in/last": b"x"})
 
 

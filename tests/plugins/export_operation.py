@@ -119,7 +119,7 @@ def a_renamed_export_leaves_a_queue_that_is_reported_and_does_not_grow(hook):
         wait_until(lambda: broker.logged("out: this export was removed, but its queue still has 1 "), 20, broker.log)
         broker.await_line("new", exported=1)
         broker.await_line(state="removed", backlog=1)
-        assert ask(broker, "health")[0]["cause"] == "export"
+        wait_until(lambda: ask(broker, "health")[0]["cause"] == "export", 20, broker.log)   # It may not be ready yet.
         broker.exports.append({"name": "out", "topics": [], "webhook": hook.url})
         broker.reload()
         broker.await_line(exported=1, backlog=0)
