@@ -137,7 +137,7 @@ def sync_1s_is_refused_where_sessions_can_move(cluster):
             assert other.spawn().wait_exit() != 0 and other.logged(refusal), other.log()
     for change in {"enabled": False}, {"move_sessions": False}:
         with Daemon({"plugins": [{**options, **change}, persist]}) as other:
-            assert check_config(other).returncode == 0 and not other.logged("1s"), other.log()
+            assert check_config(other).returncode == 0 and not other.logged(r"\b1s\b"), other.log()
 
 
 run(given=nodes_on_disk)

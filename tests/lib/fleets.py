@@ -8,6 +8,7 @@ from lib.wait import wait_until
 QUOTA_EXCEEDED = 0x97
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 0xFFFFFFFF}}
 AT_ONCE = 100
+AT_ONCE_BYTES = 30000       # At its limit, the broker closes a connection that takes more than 64 KiB.
 
 
 def batches(items):
@@ -60,9 +61,11 @@ class Fleet:
         """Returns how many commands were refused. Each has a topic of its own."""
         numbers = range(self.n_tried, self.n_tried + AT_ONCE)
         self.n_tried += AT_ONCE
-        ids = [backend.publish("cmd/%d/%d" % (i % self.n, i), (b"%d" % i).ljust(self.size), 1,
-                               properties=self.properties) for i in numbers]
-        reasons = [backend.expect(p.PUBACK, 60, id=id).reason for id in ids]
+        reasons, step = [], max(AT_ONCE_BYTES // self.size, 1)
+        for at in range(0, AT_ONCE, step):
+            ids = [backend.publish("cmd/%d/%d" % (i % self.n, i), (b"%d" % i).ljust(self.size), 1,
+                                   properties=self.properties) for i in numbers[at:at + step]]
+            reasons += [backend.expect(p.PUBACK, 60, id=id).reason for id in ids]
         assert set(reasons) <= {0, QUOTA_EXCEEDED}, reasons
         for i, reason in zip(numbers, reasons):
             if reason == 0:
