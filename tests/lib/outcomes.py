@@ -48,7 +48,8 @@ class Book:
         """Exactly these messages have this outcome, each with these members."""
         def found():
             return [receipt["payload"] for receipt in self.having(outcome)]
-        wait_until(lambda: self.read() or set(found()) >= set(numbers), 90,
+        wanted = collections.Counter(numbers)   # several clients can have the same message
+        wait_until(lambda: self.read() or not wanted - collections.Counter(found()), 90,
                    lambda: "%s, not %s" % (outcome, self.count()))
         assert sorted(set(found()) if may_repeat else found()) == sorted(numbers), found()
         for receipt in self.having(outcome):
