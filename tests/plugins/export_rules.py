@@ -126,7 +126,7 @@ def a_wrong_comparison_stops_neither_a_start_nor_a_reload_and_loses_nothing(hook
     with Exporter(webhook=hook.url, topics=["a"], select=select % "payload > 80", max_refusals=1) as broker:
         assert broker.logged(r"out: its messages become dead letters .*write number\(payload\)")
         await_health("the query of the export out is wrong")
-        assert ask(broker, "health")[0]["cause"] == "export"
+        wait_until(lambda: ask(broker, "health")[0]["cause"] == "export", 25, broker.log)   # It may not be ready yet.
         assert "would become a dead letter" in vibemqctl(broker, "export", "try", "out", "--topic=a", status=1)
         broker.send(b"9", b"95")
         broker.await_line(dead_letters=2, backlog=0)
