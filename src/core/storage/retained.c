@@ -7,7 +7,6 @@
 #include "core/common/core.h"
 #include "core/memory/memory.h"
 #include "core/memory/reserve.h"
-#include "mqtt/topic.h"
 #include "route/tree.h"
 #include "run/scanlock.h"
 #include "run/worker.h"
@@ -176,7 +175,7 @@ check_room(Retained *store, const VmqMsg *msg, const VmqMsg *old)
 	if (msg_origin(msg) != NULL)
 		return RETAINED_CHANGED;
 	if (!is_additional)
-		return msg_bytes(msg) > msg_bytes(old) &&
+		return growth_is_stopped(GROWTH_RETAINED) && msg_bytes(msg) > msg_bytes(old) &&
 		                       memory_refuses(GROWTH_RETAINED,
 		                                      msg_bytes(msg) - msg_bytes(old))
 		               ? RETAINED_NO_MEMORY
@@ -247,20 +246,25 @@ remove_tombstone(Retained *store, VmqMsg *msg)
 /* Other topics seldom share the levels beyond the first few. Each is a node with an edge. */
 #define SHARED_LEVELS 8
 
-static size_t
-weigh_levels(const VmqMsg *msg)
+/* The store has got the topic (1), or has lost it (-1). */
+static void
+count_levels(const TreePath *path, int sign)
 {
-	size_t n = mqtt_topic_levels(msg_topic(msg));
+	if (path->n <= SHARED_LEVELS)
+		return;
 
-	return (n - MIN(n, SHARED_LEVELS)) * 2 * sizeof(TreeNode);
+	size_t bytes = (size_t) (path->n - SHARED_LEVELS) * 2 * sizeof(TreeNode);
+
+	growth_count(GROWTH_RETAINED, true, sign * (int64_t) bytes);
+	if (sign > 0)
+		memory_allocated(bytes);
 }
 
 /* The tree has the topic once more, and a node for it. */
 static int64_t
 weigh(const VmqMsg *msg)
 {
-	return (int64_t) (msg_bytes(msg) + msg_topic(msg).size + 2 * sizeof(TreeNode) +
-	                  weigh_levels(msg));
+	return (int64_t) (msg_bytes(msg) + msg_topic(msg).size + 2 * sizeof(TreeNode));
 }
 
 static void
@@ -309,6 +313,7 @@ limit_tombstones(Retained *store)
 		TREE_PATH(path, msg_topic(store->tombstones.head->data));
 		TreeNode *node = tree_find(store->root, path);
 
+		count_levels(path, -1);
 		vmq_msg_unref(remove_msg(store, node));
 		tree_prune(node);
 		/* After a reload, a node may be far above its limit. That is too much work for one call. */
@@ -391,10 +396,10 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	bool is_kept = !is_tombstone(msg) || (needs_tombstone(msg, present) &&
 	                                      (present != NULL || !is_overdue(store, msg)));
 
-	if (is_kept && node == NULL) {
+	if (is_kept != (present != NULL))
+		count_levels(path, is_kept ? 1 : -1);
+	if (is_kept && node == NULL)
 		node = tree_insert(store->root, path);
-		memory_allocated(weigh_levels(msg));
-	}
 	if (node != NULL)
 		*old = remove_msg(store, node);
 	if (is_kept)
@@ -472,6 +477,7 @@ remove_if_current(Retained *store, const VmqMsg *msg, VmqMsg *tombstone)
 			set_number(tombstone, number);
 			limit_tombstones(store);
 		} else {
+			count_levels(path, -1);
 			tree_prune(node);
 		}
 	}
