@@ -12,6 +12,7 @@ import struct
 import termios
 
 from lib import daemon, packet as p
+from lib.control import vibemqctl, with_control
 from lib.layers import brokers, certified
 from lib.mqtt import Closed
 from lib.neighbours import allow_descriptors, raw_connection, wait_closed
@@ -295,8 +296,9 @@ def sessions_and_their_wills_stay_below_the_memory_limit(broker):
 @test
 @within(120)
 @config(limits=MEMORY)
-def sessions_that_fill_the_memory_do_not_exclude_other_clients(broker):
-    """The broker ends the sessions of disconnected clients that use most memory, and publishes their wills."""
+def sessions_that_fill_the_memory_stay_until_the_operator_ends_them(broker):
+    broker.stop()
+    with_control(broker).start()
     witness = broker.client("witness")
     witness.subscribed("w")
     with contextlib.suppress(AssertionError, Closed, ConnectionError):      # when the limit is reached
@@ -305,9 +307,12 @@ def sessions_that_fill_the_memory_do_not_exclude_other_clients(broker):
             broker.open().connected("c%d" % i, clean=False, properties=FOREVER, will=will).drop()
     broker.reload(limits={"memory_limit": "40MiB"})
     wait_until(lambda: broker.logged("limits.memory_limit of 40960 KiB is reached"), 10, "the limit")
+    wait_until(lambda: broker.logged("above limits.memory_limit"), 20, "the attempt to free memory")
+    broker.open().connected("c0", clean=False, properties=FOREVER, session_present=1).disconnect()
+    witness.expect_quiet()
+    witness.disconnect()
+    vibemqctl(broker, "kick", "c*", "--away", "1ms", "--end-session")
     wait_until(lambda: can_connect(broker), 60, "a new client that is accepted")
-    witness.expect_publish("w", bytes(60000))
-    assert broker.logged("because limits.memory_limit is reached: the client is not connected, and 5. KiB are freed"), broker.log()
 
 
 @test

@@ -15,9 +15,10 @@ class Excuse(enum.Enum):
     OWN_RETAINED = MISSING, GUARANTEES, \
         "It gets those that it published on another node, or before its node restarted."
     CRASH_BEFORE_REPETITION = MISSING, GUARANTEES, "Their node crashes between a late message and its repetition."
-    REMOTE_BACKLOG = MISSING, QUEUES, "A last consumer that unsubscribes gets only the backlog on its own node."
-    LARGE_BACKLOG = MISSING, QUEUES, "It gets that if it is in memory, as far as its own queue has " \
-        "room. A consumer that joins within a minute may get the rest."
+    REMOTE_BACKLOG = MISSING, QUEUES, \
+        "A last consumer that unsubscribes still gets the jobs that are in memory on its own node"
+    LARGE_BACKLOG = MISSING, QUEUES, \
+        "as far as its queue has room. A consumer that joins within a minute may get the rest."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
     STORED_VALUE = REPEATED, GUARANTEES, \
