@@ -133,7 +133,7 @@ tell_watcher(GStrv filters, int step)
 }
 
 static void
-on_weak(void *filters)
+on_closed(void *filters)
 {
 	tell_watcher(filters, 1);
 }
@@ -147,5 +147,5 @@ on_opened(void *filters)
 void
 closed_tell(GStrv filters, int step)
 {
-	vmq_invoke(0, step > 0 ? on_weak : on_opened, filters, free_filters);
+	vmq_invoke(0, step > 0 ? on_closed : on_opened, filters, free_filters);
 }
