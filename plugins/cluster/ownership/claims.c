@@ -7,6 +7,9 @@
 /* As a closer: an older claim of this node, which is not settled yet. */
 #define OLDER_CLAIM GUINT_TO_POINTER(0)
 
+/* Closing a connection can take 3 s, and the answer to a peer needs time, too. */
+#define SLOW_CLOSE_MS 4000
+
 static guint
 hash_key(gconstpointer data)
 {
@@ -444,6 +447,8 @@ claim_replace(Claim *claim, const char *node, const Heir *heir, unsigned flags)
 	if (heir->here != NULL ? g_strcmp0(heir->here->username, claim->username) != 0
 	                       : heir->is_other_user)
 		flags |= VMQ_TAKEOVER_OTHER_USER;
+	if (heir->here == NULL && claims->config.timeout_ms < SLOW_CLOSE_MS)
+		flags |= VMQ_TAKEOVER_SOON;
 	if (claim->was_granted)
 		claims->events->on_taken_over(claim, node, flags, claims->data);
 	else

@@ -75,20 +75,16 @@ decision_clear(void *decision)
 	g_free(((Decision *) decision)->client_id);
 }
 
-/* Closing a connection can take 3 s, and the answer needs time, too. */
-#define SLOW_CLOSE_MS 4000
-
 static void
 carry_out(void *data)
 {
 	Takeover *takeover = data;
-	unsigned  hurry = takeover->timeout_ms < SLOW_CLOSE_MS ? VMQ_TAKEOVER_SOON : 0;
 
 	for (guint i = 0; i < takeover->decisions->len; i++) {
 		const Decision *decision = &g_array_index(takeover->decisions, Decision, i);
 
 		if (!decision->is_granted)
-			vmq_ticket_take_over(decision->ticket, decision->flags | hurry);
+			vmq_ticket_take_over(decision->ticket, decision->flags);
 		else if (keep_session(takeover, decision->ticket, decision->client_id,
 		                      decision->mount)) /* a move may have begun since */
 			vmq_ticket_answer(decision->ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL,
