@@ -148,11 +148,15 @@ def commands_that_have_expired_make_room():
 @within(300)
 def clients_that_are_no_cause_go_on():
     with running() as broker:
-        archiver, idle = (broker.client(name, **fleets.SESSION) for name in ("archiver", "idle"))
+        archiver, pager, idle = (broker.client(name, **fleets.SESSION) for name in ("archiver", "pager", "idle"))
         archiver.subscribed("readings/#", qos=1)
         archiver.disconnect()
-        idle.subscribed("alarms/#", qos=1)
+        pager.subscribed("alarms/+", qos=1)
+        pager.disconnect()
+        idle.subscribed("alarms/+", qos=1)
         fleet, backend = Fleet(broker, DEVICES), broker.client("backend")
+        backend.published("alarms/0", b"smoke", 1)
+        idle.taken("alarms/0", b"smoke")
         fleet.fill(lambda: backend)
         for i in range(100):
             backend.published("readings/%d" % i, bytes(100), 1)
@@ -164,6 +168,10 @@ def clients_that_are_no_cause_go_on():
         backend.published("readings/last", b"x", 1)
         backend.published("alarms/1", b"fire", 1)
         idle.taken("alarms/1", b"fire")
+        assert is_refused(backend, "cmd/1/x")
+        pager = broker.client("pager", session_present=1, **fleets.SESSION)
+        pager.taken("alarms/0", b"smoke")
+        pager.taken("alarms/1", b"fire")
 
 
 @test
@@ -184,6 +192,24 @@ def a_bridge_lets_refused_commands_wait_and_goes_on_sending():
             vibemqctl(broker, "withdraw", "cmd/#")
             device, = fleets.connect(broker, [7], 1)
             device.taken("cmd/7/late", b"x", timeout=60)
+
+
+@test
+@within(300)
+def a_bridge_with_a_clean_session_counts_refused_commands_and_goes_on():
+    with daemon.Daemon() as cloud:
+        remote = {"name": "cloud", "client_id": "site", "address": "mqtt://%s:%d" % cloud.addresses[0],
+                  "clean_session": True, "topics": [{"in": "cmd/#"}]}
+        with running(plugins=[{"name": "bridge", "remotes": [remote]}]) as broker:
+            fleet, backend = Fleet(broker, DEVICES), broker.client("backend")
+            fleet.fill(lambda: backend)
+            backend.subscribed("cmd/online/#", qos=1)
+            office = cloud.client("office")
+            office.published("cmd/7/late", b"x", 1)
+            office.published("cmd/online/1", b"x", 1)
+            backend.taken("cmd/online/1", b"x", timeout=60)
+            counters = ask(broker, "counters", counter="vibemq_bridge_*dropped*")
+            assert sum(line.get("value", 0) for line in counters) == 1, counters
 
 
 @test

@@ -556,7 +556,7 @@ memory_refuses(GrowthKind kind, uint64_t bytes)
 	int64_t pause_ms =
 		GROWTH_TRIM_MS + (int64_t) (growth_get_limit() / GROWTH_TRIM_BYTES_PER_MS);
 
-	if (now_ms >= due_ms &&
+	if (now_ms >= due_ms && !core.is_stopping &&
 	    atomic_compare_exchange_strong(&next_ms, &due_ms, now_ms + pause_ms))
 		vmq_offload(on_trim, on_growth_trimmed, NULL);
 	return growth_refuses(kind, bytes);

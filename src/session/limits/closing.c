@@ -27,15 +27,21 @@
 /* A shorter queue is weakly closed only from RESERVE_OVER on. */
 #define BURDEN_BYTES (UINT64_C(128) << 10)
 
+/* On each worker: up to so many sessions with one form of subscriptions are no fleet, and so many stay open in all. */
+#define MOST_ALIKE  16
+#define MOST_SPARED 64
+
 /* See closing.h. */
 typedef enum { STAGE_NONE, STAGE_FIRST, STAGE_SECOND } Stage;
 
 static _Thread_local struct {
-	Timer    timer;
-	bool     is_checking;
-	Stage    stage; /* the highest since GROWTH_QUEUED has stopped */
-	unsigned n_weak;
-	uint64_t n_until_review; /* checks */
+	Timer       timer;
+	bool        is_checking;
+	Stage       stage; /* the highest since GROWTH_QUEUED has stopped */
+	unsigned    n_weak;
+	uint64_t    n_until_review; /* checks */
+	GHashTable *forms;          /* during a stage: find_form() -> sessions at its beginning */
+	GHashTable *spared; /* likewise: a set of sessions that stay open, and may have ended */
 } here;
 
 /* A queue on disk also has messages in memory that it has read ahead, and cannot write again. */
@@ -87,6 +93,61 @@ set_closure(Session *session, Closure next)
 		closed_tell(list_filters(session), next == CLOSURE_STRICT ? 1 : -1);
 }
 
+/* ---- sessions that are not part of a fleet ---- */
+
+/* The same for `cmd/7/#` and `cmd/8/#`, but not for `alarms/#`: only the levels and wildcards count. */
+static void *
+find_form(const Session *session)
+{
+	g_auto(GStrv) filters = list_filters(session);
+	unsigned sum = 0;
+
+	for (char **filter = filters; *filter != NULL; filter++) {
+		unsigned form = 1;
+
+		for (const char *c = *filter; *c != '\0'; c++)
+			if (*c == '/' || *c == '+' || *c == '#')
+				form = form * 33 + (unsigned) *c;
+		sum += form;
+	}
+	return GUINT_TO_POINTER(sum);
+}
+
+static unsigned
+count_alike(const void *form)
+{
+	return GPOINTER_TO_UINT(g_hash_table_lookup(here.forms, form));
+}
+
+static void
+set_stage(Stage next)
+{
+	Session *session;
+
+	g_assert(next == STAGE_NONE || next > here.stage);
+	here.stage = next;
+	g_clear_pointer(&here.forms, g_hash_table_unref);
+	g_clear_pointer(&here.spared, g_hash_table_unref);
+	if (next == STAGE_NONE)
+		return;
+	here.forms = g_hash_table_new(NULL, NULL);
+	here.spared = g_hash_table_new(NULL, NULL);
+	for (uint64_t i = 0; (session = sessions_next(&i)) != NULL;) {
+		void *form = can_close(session) ? find_form(session) : NULL;
+
+		g_hash_table_insert(here.forms, form, GUINT_TO_POINTER(count_alike(form) + 1));
+	}
+}
+
+static bool
+spare(Session *session)
+{
+	return g_hash_table_contains(here.spared, session) ||
+	       (g_hash_table_size(here.spared) < MOST_SPARED &&
+	        count_alike(find_form(session)) <= MOST_ALIKE &&
+	        g_hash_table_add(here.spared, session));
+}
+
 /* ---- opening ---- */
 
 void
@@ -129,7 +190,7 @@ on_check(Timer *timer)
 	if (here.n_weak > 0 && reserve_level < RESERVE_FULL)
 		open_all(CLOSURE_WEAK);
 	if (here.stage != STAGE_NONE && !memory_stops_growth(GROWTH_QUEUED)) {
-		here.stage = STAGE_NONE;
+		set_stage(STAGE_NONE);
 		open_all(CLOSURE_STRICT);
 	}
 	if (here.stage != STAGE_NONE && here.n_until_review-- == 0)
@@ -154,7 +215,7 @@ closing_stop_worker(void)
 {
 	worker_stop_timer(worker_here(), &here.timer);
 	here.is_checking = false;
-	here.stage = STAGE_NONE;
+	set_stage(STAGE_NONE);
 }
 
 /* ---- closing ---- */
@@ -167,7 +228,7 @@ close_if_short(Session *session, Stage stage)
 	                                      : !is_empty && memory_is_exhausted();
 
 	if (is_due && session->closure != CLOSURE_STRICT && session->move == NULL &&
-	    can_close(session))
+	    can_close(session) && !spare(session))
 		set_closure(session, CLOSURE_STRICT);
 }
 
@@ -198,7 +259,7 @@ closing_note_push(Session *session)
 	if (stage > here.stage && memory_stops_growth(GROWTH_QUEUED)) {
 		Session *other;
 
-		here.stage = stage;
+		set_stage(stage);
 		begin_checking();
 		for (uint64_t i = 0; (other = sessions_next(&i)) != NULL;)
 			close_if_short(other, stage);

@@ -8,7 +8,8 @@
  *	first    those of absent clients that have messages; all at once, or each would take one more
  *	second   if memory fills further, also empty ones, and those of clients that leave later
  *
- * So a backend's queue has time to become long. A queue on disk is closed, too, unless it is one of the largest.
+ * It takes a fleet to fill the memory with them. So a few sessions whose subscriptions have a rare form stay open, such
+ * as a backend with `alarms/#` beside devices with `cmd/ID/#`. A queue on disk is closed, too, unless it is one of the largest.
  * That of a connected client is closed only at the limit, and only while messages wait in it.
  *
  * A node of a cluster without a disk also closes the long queues of absent clients, but weakly (core/memory/reserve.h).
