@@ -39,7 +39,7 @@ static const Series all_series[] = {
 	{"vibemq_listener_certificate_seconds", "The time until a certificate expires", "listener",
          "listener", "first_expires_s", NULL},
 	{"vibemq_plugin_certificate_seconds", "The time until a certificate of a plugin expires",
-         "certificate", "owner", "expires_s", NULL},
+         "certificate", "owner", "first_expires_s", NULL},
 	{"vibemq_setting_differs_seconds", "How long the nodes have differed in the setting",
          "warning", "setting", "lasted_s", NULL},
 	{"vibemq_peer_up", "Whether this node and the other one are connected", "peer", "peer",

@@ -114,4 +114,26 @@ def a_client_whose_authority_was_removed_is_disconnected_but_not_if_it_was_renew
             client.expect_closed(0x87)
 
 
+@test
+def a_client_stays_only_while_each_link_of_its_chain_is_trusted_or_was_sent():
+    with Authority() as root, Authority(root) as below, Authority() as other:
+        broker = Daemon()
+        trusted = concatenate(broker, "trusted", root.path("ca.pem"), below.path("ca.pem"))
+        options = {**root.certificate("server"), "client_ca": trusted, "identity": "cn"}
+        broker.settings["listeners"].append({"address": "127.0.0.1:0", "tls": options})
+        with broker:
+            sender, context = certified_client(broker, root, below, "sender"), root.context()
+            context.load_cert_chain(*below.certificate("brief", "brief").values())
+            brief = conversation(broker, tls(context)).connected("brief")
+            broker.reload()
+            brief.pinged()
+            concatenate(broker, "trusted", root.path("ca.pem"))
+            broker.reload()
+            brief.expect_closed(0x87)
+            sender.pinged()
+            concatenate(broker, "trusted", below.path("ca.pem"), other.path("ca.pem"))
+            broker.reload()
+            sender.expect_closed(0x87)
+
+
 run()

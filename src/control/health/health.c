@@ -725,6 +725,8 @@ run_for_metrics(void *unused, const VmqRequest *request, VmqAnswer *answer, uint
 		vmq_answer_line(answer, "certificate");
 		vmq_answer_text(answer, "owner", name);
 		vmq_answer_number(answer, "expires_s", owner.expires_s);
+		if (owner.alert_s != INT64_MAX)
+			vmq_answer_number(answer, "first_expires_s", owner.alert_s);
 	}
 	return VMQ_ANSWER_DONE;
 }

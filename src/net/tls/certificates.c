@@ -54,7 +54,9 @@ get_state(TlsExpiry expiry)
 		return NOT_YET_VALID;
 	if (tls_expiry_is_due(expiry))
 		return needed_s < 0 ? EXPIRED : EXPIRES;
-	return any_s < 0 ? SPARE_EXPIRED : any_s < TLS_WARNING_S ? SPARE_EXPIRES : VALID;
+	if (any_s >= MIN(needed_s, TLS_WARNING_S))
+		return VALID;
+	return any_s < 0 ? SPARE_EXPIRED : SPARE_EXPIRES;
 }
 
 static void
@@ -179,9 +181,12 @@ certificates_get(unsigned i, CertificateInfo *info)
 	const Owner *owner = g_slist_nth_data(owners, i);
 
 	if (owner != NULL)
-		*info = (CertificateInfo){
-			owner->kind, owner->name, tls_expiry_get_left_s(owner->expiry),
-			owner->subject == CLIENT_CA, get_state(owner->expiry) == NOT_YET_VALID};
+		*info = (CertificateInfo){owner->kind,
+		                          owner->name,
+		                          tls_expiry_get_left_s(owner->expiry),
+		                          tls_expiry_get_alert_s(owner->expiry),
+		                          owner->subject == CLIENT_CA,
+		                          get_state(owner->expiry) == NOT_YET_VALID};
 	return owner != NULL;
 }
 

@@ -13,6 +13,7 @@
 typedef struct {
 	const char *kind, *name;
 	int64_t     expires_s;    /* from now; negative when one has expired */
+	int64_t     alert_s;      /* the same; INT64_MAX while a short life is not near its end */
 	bool        is_client_ca; /* it stands for the authorities that a listener trusts */
 	bool        is_early;     /* a certificate or the crl is not valid yet */
 } CertificateInfo;

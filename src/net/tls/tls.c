@@ -613,12 +613,21 @@ refuse(const Tls *tls)
 
 /* They have been verified, and take more memory than an idle connection otherwise. */
 static void
-forget_authorities(SSL *ssl)
+forget_authorities(Tls *tls)
 {
-	STACK_OF(X509) *chain = SSL_get_peer_cert_chain(ssl);
+	STACK_OF(X509) *chain = SSL_get_peer_cert_chain(tls->ssl);
+	const STACK_OF(X509) *verified = SSL_get0_verified_chain(tls->ssl);
 
-	while (sk_X509_num(chain) > 0)
-		X509_free(sk_X509_pop(chain));
+	while (sk_X509_num(chain) > 0) {
+		X509 *sent = sk_X509_pop(chain);
+
+		for (int i = 0; i < MIN(sk_X509_num(verified), 32); i++)
+			if (ASN1_STRING_cmp(X509_get0_pubkey_bitstr(sent),
+			                    X509_get0_pubkey_bitstr(sk_X509_value(verified, i))) ==
+			    0)
+				tls->credential.sent |= 1u << i;
+		X509_free(sent);
+	}
 }
 
 /* Returns the errno of a handshake that has failed. `error` is from SSL_get_error(). */
@@ -695,7 +704,7 @@ tls_handshake(Transport *transport)
 		return refuse(tls);
 	}
 	g_clear_pointer(&tls->offered_key, g_free);
-	forget_authorities(tls->ssl);
+	forget_authorities(tls);
 	tls->is_complete = true;
 	transport->wants_room = false;
 	transport->user = tls->user;

@@ -101,7 +101,7 @@ typedef struct {
 	int64_t certificate_s; /* the first one that the other end needs */
 	int64_t client_ca_s;   /* the last authority; also negative if none is valid yet */
 	int64_t crl_s;
-	int64_t first_s; /* the least of these; a crl counts only once it is due for renewal */
+	int64_t first_s; /* the least of these; a crl or a short life counts only once it is due for renewal */
 } TlsTimes;
 
 TlsTimes tls_context_get_times(const VmqTls *context); /* accepts NULL */

@@ -110,7 +110,7 @@ make_ssl(VmqTls *context, const TlsSettings *settings)
 
 /*
  * The fastest first: what the machine prefers can cost ten times as much, and anybody may begin a
- * handshake. Where X25519 is not allowed, this fails and changes nothing.
+ * handshake. Where a group is unknown or not allowed, this fails and changes nothing.
  */
 static void
 set_groups(SSL_CTX *ssl, const char *groups)
@@ -202,6 +202,8 @@ tls_context_new(const TlsSettings *settings, GError **error)
 			forbid_tickets(ssl);
 		/* With TLS 1.2 these are also the curves that certificates of clients may have. */
 		set_groups(ssl, "X25519:P-256:P-384:P-521");
+		set_groups(ssl,
+		           "X25519MLKEM768:X25519:P-256:P-384:P-521"); /* from OpenSSL 3.5 on */
 		g_ptr_array_add(context->ssl, ssl);
 		is_good = tls_set_ciphers(ssl, settings, error) &&
 		          (settings->n_certificates == 0 ||
@@ -370,7 +372,8 @@ tls_context_get_times(const VmqTls *context)
 	                  tls_expiry_get_left_s(context->client_ca),
 	                  tls_expiry_get_left_s(context->crl)};
 
-	times.first_s = MIN(times.certificate_s, times.client_ca_s);
+	times.first_s = MIN(tls_expiry_get_alert_s(context->expiry),
+	                    tls_expiry_get_alert_s(context->client_ca));
 	if (tls_expiry_is_due(context->crl))
 		times.first_s = MIN(times.first_s, times.crl_s);
 	return times;

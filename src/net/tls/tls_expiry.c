@@ -38,15 +38,30 @@ tls_expiry_is_due(TlsExpiry expiry)
 	return clock_wall_ms() / 1000 > expiry.due_s;
 }
 
+int64_t
+tls_expiry_get_alert_s(TlsExpiry expiry)
+{
+	int64_t left_s = tls_expiry_get_left_s(expiry);
+
+	return left_s < 0 || left_s > TLS_WARNING_S || tls_expiry_is_due(expiry) ? left_s
+	                                                                         : INT64_MAX;
+}
+
+/* A list or certificate may last only a week or a day. It is then due in the last quarter of its time. */
+static int64_t
+find_due_s(int64_t start_s, int64_t end_s)
+{
+	return end_s - CLAMP(end_s / 4 - start_s / 4, 0, TLS_WARNING_S);
+}
+
 static void
-note_needed(TlsExpiry *expiry, int64_t start_s, int64_t end_s, int64_t warning_s)
+note_needed(TlsExpiry *expiry, int64_t start_s, int64_t end_s)
 {
 	expiry->valid_from_s = MAX(expiry->valid_from_s, start_s);
 	expiry->needed_s = MIN(expiry->needed_s, end_s);
-	expiry->due_s = MIN(expiry->due_s, end_s - warning_s);
+	expiry->due_s = MIN(expiry->due_s, find_due_s(start_s, end_s));
 }
 
-/* A list often lasts only a week or a day, so it is due in the last quarter of its time. */
 void
 tls_expiry_note_crl(TlsExpiry *expiry, const X509_CRL *crl)
 {
@@ -54,7 +69,7 @@ tls_expiry_note_crl(TlsExpiry *expiry, const X509_CRL *crl)
 	int64_t          start_s = tls_expiry_to_unix(X509_CRL_get0_lastUpdate(crl));
 	int64_t          end_s = end != NULL ? tls_expiry_to_unix(end) : INT64_MAX;
 
-	note_needed(expiry, start_s, end_s, CLAMP(end_s / 4 - start_s / 4, 0, TLS_WARNING_S));
+	note_needed(expiry, start_s, end_s);
 }
 
 /* Of several copies of the issuer, the one that is valid longest. NULL: the chain has none. */
@@ -102,7 +117,7 @@ tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl)
 	                    !may_be_cross_signature(cert, depth);
 	     depth++) {
 		note_needed(expiry, tls_expiry_to_unix(X509_get0_notBefore(cert)),
-		            tls_expiry_to_unix(X509_get0_notAfter(cert)), TLS_WARNING_S);
+		            tls_expiry_to_unix(X509_get0_notAfter(cert)));
 		cert = find_issuer(chain, cert);
 	}
 }
@@ -141,7 +156,7 @@ tls_expiry_of_authorities(X509_STORE *store)
 	sk_X509_pop_free(all, X509_free);
 	return (TlsExpiry){MAX(until_s, 0),
 	                   intermediate_s != INT64_MIN ? intermediate_s : INT64_MAX, from_s, 0,
-	                   MAX(until_s, 0) - TLS_WARNING_S};
+	                   find_due_s(from_s, MAX(until_s, 0))};
 }
 
 bool

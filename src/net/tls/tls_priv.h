@@ -40,12 +40,17 @@ bool    tls_expiry_is_due(TlsExpiry expiry);
  */
 TlsExpiry tls_expiry_of_authorities(X509_STORE *store);
 
+/* The time that is left; INT64_MAX if that is below TLS_WARNING_S only because its life is short. */
+int64_t tls_expiry_get_alert_s(TlsExpiry expiry);
+
 void tls_expiry_note_crl(TlsExpiry *expiry, const X509_CRL *crl);
 void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
 bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
 
 struct TlsCredential {
 	const SSL *ssl;      /* has the verified chain of a certificate */
+	uint32_t
+		sent; /* a bit for each place in that chain whose certificate the client has sent */
 	char      *identity; /* of a pre-shared key; NULL: there is none */
 	GBytes    *key;      /* belongs to the context of the connection */
 };
@@ -55,6 +60,7 @@ struct VmqTls {
 	GPtrArray      *ssl;              /* an SSL_CTX for each certificate */
 	GHashTable     *keys;             /* pre-shared keys by identity: GBytes */
 	GPtrArray      *authorities;      /* X509 of client_ca, which belong to the first SSL_CTX */
+	unsigned        n_rooted;         /* so many at their front lead to a root among them */
 	GPtrArray      *revocations;      /* likewise X509_CRL */
 	char           *connect_identity; /* of the key that a connecting end uses, or NULL */
 	char *server_name; /* of the server to connect to; NULL: it is an address, or none */
