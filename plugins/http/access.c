@@ -38,7 +38,7 @@ const VmqOption access_options[] = {
          .reload = true},
 	{.key = "rights",
          .type = VMQ_OPTION_LIST,
-         .help = "read, change, payloads, publish; with publish alone, a token may not read",
+         .help = "read, change, payloads, publish; with publish, read must be written",
          .reload = true},
 	{.key = "topics",
          .type = VMQ_OPTION_LIST,
@@ -213,7 +213,7 @@ read_item(const Reader *reader, const VmqConf *item, GError **error)
 			return false;
 		}
 	}
-	if (rights != ACCESS_PUBLISH)
+	if (!(rights & ACCESS_PUBLISH))
 		rights |= ACCESS_READ;
 	return read_topics(item, rights, &topics, error) &&
 	       read_option(reader, item, "file",
@@ -358,7 +358,7 @@ access_explain(const Holder *holder)
 		       "options are shown";
 	if (holder->user != NULL)
 		return "this user does not have the right \"change\"";
-	if (holder->rights == ACCESS_PUBLISH)
+	if ((holder->rights & (ACCESS_PUBLISH | ACCESS_READ)) == ACCESS_PUBLISH)
 		return "this token may only publish to its topics, with POST /api/v1/publish";
 	return "this token does not have the right \"change\"";
 }
