@@ -280,6 +280,8 @@
     # Whether a topic needs a grant of both the acl and a service or database, or of either.
 #    combine_rights: both
 #    allow_anonymous: false
+    # Once a role exists: whether clients that nothing limits get every topic, or are refused.
+    #all_topics: false
     # Other users, rights or allow_anonymous for clients of some listeners.
     #listeners: [{ address: 127.0.0.1:1883, allow_anonymous: true }]
     # By default, only time and memory limit the logins that wait for their check.

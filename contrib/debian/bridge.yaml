@@ -5,4 +5,5 @@
 #    remotes:
 #      - name: factory
 #        address: mqtts://broker.example.org:8883
+#        client_id: site1    # another one at each site
 #        topics: [{ out: "site1/#" }, { in: "commands/#" }]

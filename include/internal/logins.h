@@ -11,6 +11,24 @@
 VMQ_EXPORT void     vmq_client_set_hash_digest(VmqConnect *connect, uint32_t digest);
 VMQ_EXPORT uint32_t vmq_client_get_hash_digest(const VmqClient *client);
 
+/* The first member of what the plugin needs to check a login again. It is freed with its connection, on that worker. */
+typedef struct VmqKeptLogin VmqKeptLogin;
+struct VmqKeptLogin {
+	void (*free)(VmqKeptLogin *login);
+};
+
+VMQ_EXPORT void          vmq_client_keep_login(VmqConnect *connect, VmqKeptLogin *login);
+VMQ_EXPORT VmqKeptLogin *vmq_client_get_kept_login(const VmqClient *client); /* NULL: none */
+
+/* In on_review of a connected client: its VmqConnect.client_data. */
+VMQ_EXPORT const void *vmq_client_get_data(const VmqClient *client);
+
+/* In on_review, with VMQ_DENY: only the client's credential has changed, so its will is published. */
+VMQ_EXPORT void vmq_client_keep_will(const VmqClient *client);
+
+/* Calls on_review for the client of a connection, if that has its session. On its worker, and not from a hook. */
+VMQ_EXPORT void vmq_client_review(const VmqClient *client);
+
 /* In on_connect: the password of CONNECT, which VmqConnect lacks if TLS has identified the client. */
 VMQ_EXPORT VmqBytes vmq_client_get_password(const VmqConnect *connect);
 
@@ -22,7 +40,7 @@ VMQ_EXPORT bool vmq_client_is_foreign_page(const VmqConnect *connect);
 
 #define VMQ_FOREIGN_PAGE                                                                       \
 	"it is a page of another site, and has no valid password or token: list that site in " \
-	"websocket.origins of its listener"
+	"websocket.origins of its listener, or \"*\" for a page from a file"
 
 /*
  * The subject of the certificate that the listener has verified, as in RFC 2253; else an empty string. Free it.
@@ -64,10 +82,10 @@ VMQ_EXPORT void vmq_client_add_mount(VmqConnect *connect, const char *mount);
 VMQ_EXPORT void vmq_expect_mounts(void);
 
 /*
- * In on_check: returns the address of the next listener that takes user names from TLS, or NULL.
- * *position begins as 0.
+ * In on_check, init() and on_reload: returns the address of the next listener, or NULL. *position begins as 0.
+ * `identifies`: it takes user names from TLS.
  */
-VMQ_EXPORT const char *vmq_next_identifying_listener(unsigned *position);
+VMQ_EXPORT const char *vmq_next_listener(unsigned *position, bool *identifies);
 
 /* The bytes of the client's CONNECT, and of what the broker has read behind it. */
 VMQ_EXPORT uint32_t vmq_client_get_connect_size(const VmqClient *client);

@@ -56,6 +56,8 @@ describe_logins(const Policy *policy, const VmqConf *conf, GPtrArray *hosts)
 	g_string_printf(text, "%d %d", policy->allow_anonymous, policy->asks_anonymous);
 	if (policy->is_either) /* only then, as a digest must not change between releases */
 		g_string_append(text, " either");
+	if (policy->all_topics == ALL_TOPICS_FALSE) /* the health status shows where it is unset */
+		g_string_append(text, " only limited");
 	for (unsigned i = 0; i < policy->sources->len; i++)
 		g_string_append_printf(text, " %d", ((Source *) policy->sources->pdata[i])->kind);
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {

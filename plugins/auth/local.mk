@@ -13,7 +13,9 @@ libauth_la_SOURCES = \
 	plugins/auth/manage_priv.h \
 	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
+	plugins/auth/revocation.c plugins/auth/revocation.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
+	plugins/auth/unlimited.c plugins/auth/unlimited.h \
 	plugins/auth/common/checks.c plugins/auth/common/checks.h \
 	plugins/auth/common/denials.c plugins/auth/common/denials.h \
 	plugins/auth/common/fair_queue.c plugins/auth/common/fair_queue.h \

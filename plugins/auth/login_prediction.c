@@ -4,6 +4,7 @@
 
 #include "password/accounts.h"
 #include "service/service.h"
+#include "unlimited.h"
 
 #include <internal/login_prediction.h>
 
@@ -35,9 +36,13 @@ predict(const VmqClient *absent)
 	bool asks_service =
 		policy->service != NULL && policy->service->find_hash == NULL && !is_listed;
 
+	bool lacks_role = unlimited_is_refused(policy, user, CHECKED_BY_NOBODY, NULL);
+
 	if (vmq_client_is_certified(absent)) {
 		if (asks_service && http_checks_certified(policy->service))
 			return leave_to_service(policy);
+		if (lacks_role)
+			return (LoginPrediction){LOGIN_REFUSED, UNLIMITED_REFUSAL};
 		if (!is_listed && policy->accounts_at != 0 && accounts_find_former(user) != NULL)
 			return (LoginPrediction){
 				LOGIN_UNKNOWN,
@@ -54,6 +59,8 @@ predict(const VmqClient *absent)
 			"the rights in its token are known only while it is connected"};
 	if (asks_service && (user != NULL || policy->asks_anonymous))
 		return leave_to_service(policy);
+	if (lacks_role && (user == NULL || is_listed || !policy->has_plain_tokens))
+		return (LoginPrediction){LOGIN_REFUSED, UNLIMITED_REFUSAL};
 	if (user != NULL && !is_listed && !policy->allows_unknown)
 		return (LoginPrediction){
 			LOGIN_NEEDS_PROOF,

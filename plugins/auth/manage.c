@@ -7,6 +7,7 @@
 #include "password/generate.h"
 #include "password/hash.h"
 #include "rights/roles.h"
+#include "unlimited.h"
 
 #include <internal/control.h>
 #include <internal/emqx_users.h>
@@ -359,11 +360,7 @@ has_any_role(const Settings *settings)
 	for (unsigned i = 0; i < settings->all->len; i++)
 		if (g_hash_table_size(((const Policy *) settings->all->pdata[i])->acl->roles) > 0)
 			return true;
-	for (const VmqEntry *role = vmq_registry_next(ACCOUNTS_ROLE, NULL); role != NULL;
-	     role = vmq_registry_next(ACCOUNTS_ROLE, role->key))
-		if (role->value != NULL)
-			return true;
-	return false;
+	return accounts_have_roles();
 }
 
 bool
@@ -540,7 +537,10 @@ manage_check_role(const Change *change, const VmqRequest *request, GError **erro
 {
 	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
 	g_autoptr(GString) value = begin_role(request);
+	g_autofree char *lockout = unlimited_check_role(change->settings);
 
+	if (lockout != NULL)
+		return refuse(error, "%s", lockout);
 	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
 		const char *list = vmq_request_get(request, lists_of_roles[i]);
 		g_auto(GStrv) filters = accounts_split(list);

@@ -192,6 +192,8 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, const CheckLi
 	if (has_jwt && vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim") &&
 	    policy->rights_at == 0)
 		policy->rights_at = policy->sources->len + 1;
+	policy->has_plain_tokens |=
+		has_jwt && !vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim");
 	if (!has_jwt) {
 		policy->service = source;
 		policy->has_rights_url = http_get_rights(source) != NULL;
@@ -316,7 +318,11 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords,
 	g_autoptr(Policy) policy = g_new0(Policy, 1);
 	const VmqConf *of_acl = vmq_conf_has(conf, "acl") ? conf : common;
 	const char    *acl = vmq_conf_get_string(of_acl, "acl");
+	const VmqConf *of_topics = vmq_conf_has(conf, "all_topics") ? conf : common;
 
+	if (vmq_conf_has(of_topics, "all_topics"))
+		policy->all_topics = vmq_conf_get_bool(of_topics, "all_topics") ? ALL_TOPICS_TRUE
+		                                                                : ALL_TOPICS_FALSE;
 	policy->files = g_ptr_array_new_with_free_func(vmq_parsed_file_unref);
 	policy->sources = g_ptr_array_new_with_free_func(source_free);
 	policy->allow_anonymous = vmq_conf_get_bool(
@@ -414,10 +420,11 @@ policy_warn(const Policy *policy, const VmqConf *conf, const char *where)
 		else if (tokens_warn(vmq_conf_get(source, "jwt")))
 			who = "every client without a token";
 	}
-	if (!policy->has_acl && !policy->has_rights_url)
-		vmq_warn("auth", "no acl is set: %s%s may publish and subscribe to every topic%s",
-		         who, where,
-		         policy->accounts_at != 0 ? ", unless its user was given roles" : "");
+	if (!policy->has_acl && !policy->has_rights_url && policy->all_topics != ALL_TOPICS_TRUE)
+		vmq_warn("auth",
+		         "no acl is set: %s%s may publish and subscribe to every topic, until a "
+		         "role exists",
+		         who, where);
 	if (!policy->allow_anonymous && !policy->has_users && policy->accounts_at == 0)
 		vmq_warn("auth",
 		         "only clients that TLS identifies can connect%s, by certificate or "

@@ -13,6 +13,8 @@
 
 #include <vibemq/conf.h>
 
+typedef enum { ALL_TOPICS_UNSET, ALL_TOPICS_FALSE, ALL_TOPICS_TRUE } AllTopics;
+
 typedef struct {
 	GPtrArray    *sources;   /* of Source, in the order in which they are asked */
 	const Passwd *scram;     /* the first password file among them; NULL: there is none */
@@ -31,6 +33,8 @@ typedef struct {
 	bool          asks_anonymous; /* the service decides on clients without a user name */
 	bool          allows_unknown; /* allow_unknown_users */
 	bool          has_password_file;
+	bool          has_plain_tokens; /* a source of tokens lacks acl_claim */
+	AllTopics     all_topics;       /* see unlimited.h */
 	uint64_t      users_digest; /* of the users and hashes in its password files */
 
 	bool takes_name_tokens, takes_password_tokens; /* one of its sources does */
@@ -65,6 +69,10 @@ typedef struct {
 	         .help = "file of roles, or an acl_file of mosquitto; without it, every client " \
 	                 "may "                                                                  \
 	                 "do everything",                                                        \
+	         .reload = true},                                                                \
+		{.key = "all_topics",                                                            \
+	         .type = VMQ_OPTION_BOOL,                                                        \
+	         .help = "beside roles, whether clients that nothing limits get every topic",    \
 	         .reload = true},                                                                \
 		{.key = "combine_rights",                                                        \
 	         .type = VMQ_OPTION_ENUM,                                                        \

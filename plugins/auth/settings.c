@@ -2,6 +2,7 @@
 #include "settings.h"
 
 #include "service/http.h"
+#include "unlimited.h"
 
 #include <vibemq/plugin.h>
 
@@ -60,7 +61,7 @@ const VmqOption settings_options[] = {
 		.key = "disconnect_on_password_change",
 		.type = VMQ_OPTION_BOOL,
 		.fallback = "true",
-		.help = "end the connections of a user whose password has changed",
+		.help = "end the connections whose password or token would not log in any more",
 		.reload = true,
 	},
 	{
@@ -147,7 +148,10 @@ settings_load(const VmqConf *conf, const Settings *old, GError **error)
 	settings->n_users = settings->policy->n_users;
 	settings->has_either = settings->policy->is_either;
 	g_ptr_array_add(settings->all, settings->policy);
-	return load_listeners(settings, conf, error) ? g_steal_pointer(&settings) : NULL;
+	if (!load_listeners(settings, conf, error))
+		return NULL;
+	settings->unlimited = unlimited_find(settings);
+	return g_steal_pointer(&settings);
 }
 
 void
@@ -172,6 +176,7 @@ settings_free(void *data)
 	g_ptr_array_unref(settings->all);
 	policy_free(settings->policy);
 	checks_free(settings->passwords);
+	g_free(settings->unlimited);
 	g_free(settings);
 }
 
@@ -239,12 +244,13 @@ static void
 warn_of_certified(const Settings *settings)
 {
 	const char *address;
+	bool        identifies;
 
-	for (unsigned at = 0; (address = vmq_next_identifying_listener(&at)) != NULL;) {
+	for (unsigned at = 0; (address = vmq_next_listener(&at, &identifies)) != NULL;) {
 		const Policy *own = g_hash_table_lookup(settings->listeners, address);
 		const Source *service = (own != NULL ? own : settings->policy)->service;
 
-		if (service != NULL)
+		if (identifies && service != NULL)
 			http_warn_of_certified(service, address);
 	}
 }

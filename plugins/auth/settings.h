@@ -18,6 +18,7 @@ typedef struct {
 	GHashTable *closed;    /* the addresses of listeners that nobody may use */
 	unsigned    n_users;   /* in all password files */
 	bool        has_either; /* some policy is_either */
+	char       *unlimited;  /* the result of unlimited_find() */
 	bool        replaces_idle;
 	bool        disconnects_on_change; /* of a password */
 } Settings;

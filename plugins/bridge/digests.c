@@ -13,14 +13,13 @@ static const VmqDigestKind bridges = {"bridge", "the bridge ",
                                       "what it forwards depends on the node that runs it",
                                       VMQ_DIGEST_EXPECTED};
 
-/* The default client identifier has the name of this host, or the user name, which may be a token. */
+/* A client identifier may contain the user name, which may be a token. */
 static const char *
 get_chosen_id(const RemoteSettings *settings)
 {
-	bool has_user = settings->username != NULL &&
-	                strstr(settings->client_id, settings->username) != NULL;
+	const char *id = settings->client_id, *user = settings->username;
 
-	return settings->has_host_id || has_user ? "" : settings->client_id;
+	return id == NULL || (user != NULL && strstr(id, user) != NULL) ? "" : id;
 }
 
 static char *

@@ -240,34 +240,6 @@ on_connected(Remote *remote)
 	remote->will = handshake_will(remote->settings); /* the broker may take more next time */
 }
 
-static bool
-is_made_up_by_docker(const char *host_name)
-{
-	return g_regex_match_simple("^[0-9a-f]{12}$", host_name, 0, 0);
-}
-
-/*
- * The other nodes of a cluster, and a new container or pod, go on with the session that has the noted host
- * name. Any other host with a new name may have a copy of the disk, and then needs a session of its own.
- */
-static void
-choose_host_name(Remote *remote)
-{
-	RemoteSettings  *settings = remote->settings;
-	g_autofree char *noted = notes_get_host(remote->traffic->notes);
-	const char      *name = g_get_host_name();
-
-	if (noted != NULL && (vmq_choose_node(settings->name) != VMQ_NEXT ||
-	                      g_getenv("KUBERNETES_SERVICE_HOST") != NULL ||
-	                      (is_made_up_by_docker(noted) && is_made_up_by_docker(name))))
-		name = noted;
-	else if (g_strcmp0(noted, name) != 0)
-		notes_set_host(remote->traffic->notes, name);
-	g_free(settings->client_id);
-	settings->client_id = g_strconcat(name, ".", settings->name, NULL);
-	remote->relay->client_id = settings->client_id;
-}
-
 static void
 send_connect(Remote *remote)
 {
@@ -644,8 +616,6 @@ on_open(void *data)
 	Remote *remote = ((End *) data)->remote;
 
 	set_stage(remote, STAGE_OPEN, ATTEMPT_MS);
-	if (remote->settings->has_host_id)
-		choose_host_name(remote);
 	send_connect(remote);
 }
 

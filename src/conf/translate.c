@@ -98,7 +98,7 @@ static const Difference persist_differences[] = {
 };
 
 static const Difference bridge_differences[] = {
-	{"client_id", "vibemq-bridge-PID", "one that outlasts a restart"},
+	{"client_id", "vibemq-bridge-PID", "the one above, which must differ at each site"},
 	{"clean_start", "true", "clean_session is false, so messages wait in an outage"},
 	{NULL},
 };
@@ -389,6 +389,13 @@ add_bridge(GString *out, VmqConf *bridge)
 	}
 	add_pair(out, "      - ", "address", address);
 	add_rules(out, "        ", bridge, bridge_rules);
+	if (find(bridge, "client_id") == NULL) {
+		g_autofree char *id =
+			g_strjoin(".", take(bridge, "username", g_get_host_name()),
+		                  take(bridge, "name", take(bridge, "address", "")), NULL);
+
+		add_pair(out, "        ", "client_id", id);
+	}
 	add_differences(out, "        ", bridge, bridge_differences);
 	if (take(bridge, "password", NULL) != NULL)
 		g_string_append_printf(out,

@@ -563,6 +563,11 @@ check_layers(const VmqConf *conf, const char *key, const LayerSettings *layers, 
 static const char *const private_networks[] = {"127.0.0.0/8",    "10.0.0.0/8", "172.16.0.0/12",
                                                "192.168.0.0/16", "::1",        "fc00::/7"};
 
+/* Some browsers send "file://" for a local file. */
+#define ORIGIN_PATTERN                                                                  \
+	"^(file://|(?!wss?:|mqtts?:)[a-z][a-z0-9+.-]*://([a-z0-9._-]+|\\[[0-9a-f:.]+])" \
+	"(:([1-9]\\d{0,3}|[1-6]\\d{4}))?)$"
+
 static bool
 read_websocket(const VmqConf *conf, LayerSettings *layers, GError **error)
 {
@@ -584,12 +589,15 @@ read_websocket(const VmqConf *conf, LayerSettings *layers, GError **error)
 	}
 	for (unsigned i = 0; layers->origins[i] != NULL; i++) {
 		if (g_str_equal(layers->origins[i], WEBSOCKET_ANY_ORIGIN) ||
-		    (strstr(layers->origins[i], "://") != NULL &&
-		     !g_str_has_suffix(layers->origins[i], "/")))
+		    g_regex_match_simple(ORIGIN_PATTERN, layers->origins[i],
+		                         G_REGEX_RAW | G_REGEX_CASELESS | G_REGEX_DOLLAR_ENDONLY,
+		                         0))
 			continue;
 		vmq_conf_set_error(conf, error, "origins",
-		                   "must be as browsers send it, such as https://example.org, "
-		                   "without a / at the end");
+		                   "no browser sends \"%s\": write the site of the page, such as "
+		                   "https://example.org, in ASCII, without a wildcard, and without "
+		                   "a / at the end",
+		                   layers->origins[i]);
 		return false;
 	}
 	memcpy(only_forwarders.forwarders, layers->forwarders, sizeof(layers->forwarders));

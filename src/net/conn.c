@@ -275,10 +275,9 @@ conn_check_without_plugin(const Conn *conn)
 		return "no plugin has admitted it, and its listener was removed";
 	if (options->anonymous == ANONYMOUS_ALLOWED)
 		return NULL;
-	if (options->is_open && stream_is_forwarded(conn->stream))
-		return "it comes through a proxy, and no plugin has admitted it: add the plugin "
-		       "auth, "
-		       "or allow_anonymous: true to its listener";
+	if (options->is_open && stream_may_be_remote(conn->stream))
+		return "it may come through a proxy, and no plugin has admitted it: add the plugin "
+		       "auth, or allow_anonymous: true to its listener";
 	if (options->is_open)
 		return NULL;
 	return "no plugin has admitted it: add the plugin auth, or allow_anonymous: true to its "
@@ -634,6 +633,8 @@ on_free(TurnTask *task)
 	connect_request_free(conn->request);
 	if (conn->client.data != NULL && conn->client.free_data != NULL)
 		conn->client.free_data(conn->client.data);
+	if (conn->client.login != NULL)
+		conn->client.login->free(conn->client.login);
 	g_free((char *) conn->client.id);
 	g_free((char *) conn->client.username);
 	g_free((char *) conn->client.address);

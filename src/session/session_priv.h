@@ -70,6 +70,7 @@ typedef struct {
 	bool     is_provisional  : 1; /* the next connection may have other rights */
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 	bool     reads_anyway    : 1; /* a message was allowed, although all filters are denied */
+	bool     keeps_will      : 1; /* with RIGHTS_REVOKED: only its credential has changed */
 } Rights;
 
 /* Of the present connection of a member. Only failure.c changes it. */

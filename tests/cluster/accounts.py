@@ -26,7 +26,8 @@ def for_test(one):
     cluster = Secured(secured="not_encrypted" not in name, n=3 if "all_nodes" in name else 2, copy=False,
                       behind_proxy=(1, 2) if "cut" in name or "delayed" in name else ())
     for node in cluster.nodes:
-        node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True, "users": write_users(node, "ann")},
+        node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True, "all_topics": True,
+                                      "users": write_users(node, "ann")},
                                      {"name": "persist", "path": os.path.join(node.dir, "journal")}]
         node.options["join_timeout"] = "1h"
     return cluster

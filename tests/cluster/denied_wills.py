@@ -21,7 +21,7 @@ def for_test(one):
             node.settings["listeners"].append({"address": "127.0.0.1:0", **one.config})
             add_api(node, allow_anonymous=True)
         else:
-            node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+            node.settings["plugins"].append({"name": "auth", "allow_anonymous": True, "all_topics": True})
     return nodes
 
 

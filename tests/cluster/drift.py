@@ -101,7 +101,8 @@ def a_host_is_compared_unless_it_is_an_address_of_the_node(nodes):
 @test
 @config(n=1)
 def a_bridge_is_compared_by_its_meaning_and_without_secrets(nodes):
-    up = {"name": "up", "address": "mqtt://127.0.0.1:%d" % PORT, "topics": [{"out": "a"}, {"in": "b"}]}
+    up = {"client_id": "hall",
+          "name": "up", "address": "mqtt://127.0.0.1:%d" % PORT, "topics": [{"out": "a"}, {"in": "b"}]}
     node = restart_with(nodes[1], {"name": "bridge", "remotes": [up]})
     check(node, up, [
         {"topics": [{"qos": 2, "in": "b"}, {"out": "a"}]}, {"keep_alive": "1m", "protocol_version": "5"},

@@ -78,7 +78,8 @@ def a_node_with_all_plugins_has_no_other_counter_or_text():
         plugins += [
             {"name": "auth", "allow_anonymous": True, "sources": [{"http": {"url": hook.url, "rights_url": hook.url}}]},
             {"name": "bridge",
-             "remotes": [{"name": "far", "address": "mqtt://%s:%d" % remote.addresses[0], "topics": [{"out": "a"}]}]},
+             "remotes": [{"client_id": "site.far",
+                          "name": "far", "address": "mqtt://%s:%d" % remote.addresses[0], "topics": [{"out": "a"}]}]},
             {"name": "export", "to": [{"webhook": hook.url, "topics": ["a"]}]},
             {"name": "http", "address": "127.0.0.1:0"},
             {"name": "persist", "path": nodes[1].dir + "/data", "file_size": "64KiB"},

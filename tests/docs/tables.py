@@ -116,14 +116,14 @@ def the_commands_of_the_example_print_what_the_guide_shows(db):
 
 @test
 @within(120)
-def a_deleted_device_loses_its_rights_without_a_reload(db):
+def a_deleted_device_is_disconnected_without_a_reload(db):
     create_example(db)
     with make_broker(db, with_short_cache()) as broker:
         pump = login(broker, "pump7")
         check(pump, "sensors/pump7/t")
         db.sql("DELETE FROM devices")
         assert attempt(broker, "pump7", client_id="other").code == BAD_LOGIN
-        wait_until(lambda: not may_publish(pump, "sensors/pump7/t"), 30, broker.log)
+        pump.expect_closed(NOT_AUTHORIZED, timeout=30)
 
 
 @test

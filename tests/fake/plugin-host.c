@@ -3,6 +3,7 @@
 
 #include <internal/logins.h>
 #include <internal/operators.h>
+#include <internal/start_check.h>
 #include <internal/threads.h>
 #include <stdarg.h>
 #include <string.h>
@@ -80,6 +81,8 @@ vmq_ticket_answer(VmqTicket ticket, VmqVerdict verdict, VmqReason reason,
 	fake_host.n_answers++;
 	fake_host.ticket = ticket;
 	fake_host.verdict = verdict;
+	if (verdict == VMQ_PENDING && fake_host.ask_again != NULL)
+		fake_host.verdict = fake_host.ask_again(ticket);
 	fake_host.reason = reason;
 }
 
@@ -289,7 +292,42 @@ vmq_client_set_hash_digest(G_GNUC_UNUSED VmqConnect *connect, G_GNUC_UNUSED uint
 uint32_t
 vmq_client_get_hash_digest(G_GNUC_UNUSED const VmqClient *client)
 {
+	return 0;
+}
+
+void
+vmq_client_keep_login(G_GNUC_UNUSED VmqConnect *connect, VmqKeptLogin *login)
+{
+	login->free(login);
+}
+
+VmqKeptLogin *
+vmq_client_get_kept_login(G_GNUC_UNUSED const VmqClient *client)
+{
 	g_assert_not_reached();
+}
+
+const void *
+vmq_client_get_data(G_GNUC_UNUSED const VmqClient *client)
+{
+	return NULL;
+}
+
+void
+vmq_client_keep_will(G_GNUC_UNUSED const VmqClient *client)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_client_review(G_GNUC_UNUSED const VmqClient *client)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_start_add_check(G_GNUC_UNUSED VmqStartCheck check, G_GNUC_UNUSED void *data)
+{
 }
 
 uint32_t

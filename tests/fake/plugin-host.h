@@ -31,6 +31,8 @@ typedef struct {
 	VmqTicket  ticket;
 	VmqVerdict verdict;
 	VmqReason  reason;
+
+	VmqVerdict (*ask_again)(VmqTicket ticket); /* for an answer with VMQ_PENDING; may be NULL */
 } FakeHost;
 
 extern FakeHost fake_host;

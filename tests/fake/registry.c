@@ -298,7 +298,7 @@ vmq_expect_mounts(void)
 }
 
 const char *
-vmq_next_identifying_listener(G_GNUC_UNUSED unsigned *position)
+vmq_next_listener(G_GNUC_UNUSED unsigned *position, G_GNUC_UNUSED bool *identifies)
 {
 	return NULL;
 }

@@ -253,7 +253,7 @@ def count_firmware(node):
 def with_users(node):
     """Gives a node that is not started yet the plugin auth. Clients without a name may do everything."""
     node.settings.setdefault("plugins", []).append(
-        {"name": "auth", "allow_anonymous": True, "users": write_users(node, "of-the-file")})
+        {"name": "auth", "allow_anonymous": True, "all_topics": True, "users": write_users(node, "of-the-file")})
     return node
 
 

@@ -10,7 +10,8 @@ class Site(Daemon):
     """Its bridge "far" leads to this port."""
 
     def __init__(self, port, *topics, settings=None, **options):
-        self.remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % port, "topics": list(topics), **options}
+        self.remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % port, "topics": list(topics),
+                       "client_id": "%s.far" % options.get("username", "site"), **options}
         super().__init__({"plugins": [{"name": "bridge", "remotes": [self.remote]}], **(settings or {})})
         control.with_control(self)
 

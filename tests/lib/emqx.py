@@ -26,8 +26,9 @@ def add_api(node, **auth):
     """Gives a node that was not started yet the plugins auth and http."""
     tokens = [{"name": name, "file": write(node, name, token(name)), **more} for name, more in RIGHTS.items()]
     node.settings.setdefault("plugins", []).extend([
-        {"name": "auth", **auth}, {"name": "http", "address": "127.0.0.1:0", "tokens": tokens,
-                                   "emqx_api": {"default_roles": ["open"], "superuser_roles": ["super"]}}])
+        {"name": "auth", "all_topics": True, **auth},
+        {"name": "http", "address": "127.0.0.1:0", "tokens": tokens,
+         "emqx_api": {"default_roles": ["open"], "superuser_roles": ["super"]}}])
     return node
 
 

@@ -116,6 +116,9 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+AS_THEIR_BROKERS = {"check_passwordless": True, "send_group": True}     # other forms than ours need these options
+
+
 class ForeignService(ThreadingHTTPServer):
     """answer(path, members, headers) returns a status and a body. `questions` are the paths and the members."""
     daemon_threads = True

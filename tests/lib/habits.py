@@ -5,7 +5,7 @@ import contextlib
 from lib import packet as p
 from lib.control import with_control
 from lib.daemon import Daemon
-from lib.foreign_services import ForeignService
+from lib.foreign_services import AS_THEIR_BROKERS, ForeignService
 from lib.wait import wait_until
 
 NO, DOWN, PROXY = (403, ""), (503, ""), (404, "404 page not found")
@@ -18,7 +18,7 @@ def started(form, decide=lambda _: None, listener=None, **options):
     yes = 200, {"result": "ok" if form == "vernemq" else "allow"}
     with ForeignService(lambda _, members, __: broker.decide(members) or yes) as service:
         http = {"form": form, "url": service.url + "/login", "rights_url": service.url + "/rights", "timeout": "30s",
-                **options}
+                **AS_THEIR_BROKERS, **options}
         auth = {"name": "auth", "sources": [{"http": http}]}
         broker = with_control(Daemon({"workers": 2, "plugins": [auth],
                                       "listeners": [{"address": "127.0.0.1:0", **(listener or {})}]}))

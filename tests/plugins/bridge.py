@@ -44,7 +44,8 @@ def await_state(broker, state=b"1", name="far"):
 
 def bridged(far, *topics, settings=None, **options):
     """A vibemqd with a bridge to this mosquitto."""
-    remote = dict({"name": "far", "address": "mqtt://127.0.0.1:%d" % far.port, "topics": list(topics)}, **options)
+    remote = dict({"client_id": "site.far",
+                   "name": "far", "address": "mqtt://127.0.0.1:%d" % far.port, "topics": list(topics)}, **options)
     return Daemon(dict({"plugins": [{"name": "bridge", "remotes": [remote]}]}, **(settings or {})))
 
 
@@ -208,7 +209,7 @@ def with_a_user_name_and_a_password_from_a_file():
                 file.write("secret\n")
             near.reload()
             await_state(near)
-            assert "as site1.far" in far.log(), far.log()
+            assert "as site.far" in far.log(), far.log()
 
 
 @test
@@ -253,7 +254,8 @@ def a_bridge_that_is_removed_by_a_reload_leaves_nothing_behind():
 def with_mqtt_3_a_broker_need_not_know_the_protocol_level_of_bridges():
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(20 * PATIENCE)
-        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % server.getsockname()[1], "topics": [{"out": "a"}],
+        remote = {"client_id": "site.far",
+                  "name": "far", "address": "mqtt://127.0.0.1:%d" % server.getsockname()[1], "topics": [{"out": "a"}],
                   "protocol_version": "3.1.1"}
         with Daemon({"plugins": [{"name": "bridge", "remotes": [remote]}]}) as near:
             for level, answer in (0x84, b"\x20\x02\0\x01"), (0x04, b"\x20\x02\0\0"):
@@ -277,7 +279,7 @@ def a_broker_that_does_not_answer_any_more_is_left():
 
 @test
 def mistakes_in_the_configuration_are_found():
-    right = {"address": "mqtt://a", "topics": [{"out": "a/#"}]}
+    right = {"client_id": "site", "address": "mqtt://a", "topics": [{"out": "a/#"}]}
     for wrong, why in (({"address": "http://a"}, "is not like mqtt://"), ({"topics": [{"qos": 1}]}, "one of out, in and both"),
                        ({"topics": [{"out": "a", "in": "b"}]}, "one of out, in and both"),
                        ({"topics": [{"out": "a", "prefix": "+/"}]}, "is not the beginning of a topic"),
@@ -336,7 +338,8 @@ def take_numbers(reader, topic, n):
 
 def play_with_ends(far, port, end_near, end_far, **options):
     """Messages in both directions while the brokers are started again and again."""
-    remote = dict({"name": "far", "address": "mqtt://127.0.0.1:%d" % port, "topics": list(ONE_WAY_EACH)}, **options)
+    remote = dict({"client_id": "site.far",
+                   "name": "far", "address": "mqtt://127.0.0.1:%d" % port, "topics": list(ONE_WAY_EACH)}, **options)
     with on_disk(plugins=[{"name": "bridge", "remotes": [remote]}]) as near:
         await_state(near)
         ways = (near, "out/a", far, "far/out/a"), (far, "far/in/a", near, "in/a")
@@ -383,7 +386,8 @@ def identifiers_of_a_session_that_was_lost_do_no_harm():
     with on_disk() as far:
         there = far.client("reader")
         there.subscribed("far/out/a", qos=2)
-        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": list(ONE_WAY_EACH)}
+        remote = {"client_id": "site.far",
+                  "name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": list(ONE_WAY_EACH)}
         with Daemon({"plugins": [{"name": "bridge", "remotes": [remote]}]}) as near:
             for _ in range(ROUNDS or 5):
                 await_state(near)

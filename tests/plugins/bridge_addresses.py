@@ -76,7 +76,7 @@ def it_passes_a_closed_port_and_a_refused_login_and_keeps_the_name_of_the_first(
         del site.remote["name"]
         with site:
             site.await_bridge(place(dead), state="connected", address=place(good))
-            assert ("site." + place(dead)).encode() in good.connects[0].body
+            assert b"site.far" in good.connects[0].body
             assert site.logged("cannot connect to %s: Connection refused" % url(dead))
             assert site.logged("cannot connect to %s: Not authorized" % url(strict))
 

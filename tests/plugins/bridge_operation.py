@@ -203,7 +203,8 @@ def a_reload_connects_only_those_bridges_again_that_have_changed():
     with Cloud() as first, Cloud() as second:
         site = Site(first.port, OUT)
         word = os.path.join(site.dir, "word")
-        other = {"name": "other", "address": "mqtt://127.0.0.1:%d" % second.port, "topics": [OUT], "username": "u",
+        other = {"client_id": "site.other",
+                 "name": "other", "address": "mqtt://127.0.0.1:%d" % second.port, "topics": [OUT], "username": "u",
                  "password_file": word}
         remotes = site.settings["plugins"][0]["remotes"]
         remotes.append(other)
@@ -304,7 +305,7 @@ def a_stop_while_connecting_sends_no_packet_before_connect():
 
 @test
 def mistakes_in_the_options_for_the_other_broker_are_found():
-    right = {"address": "mqtt://a", "topics": [OUT]}
+    right = {"client_id": "site", "address": "mqtt://a", "topics": [OUT]}
     for wrong, why in (({"alpn": "mqtt"}, "alpn: it needs an address with mqtts://"),
                        ({"state_topic": "a/#"}, "state_topic: .* is not a topic"),
                        ({"local_state_topic": "a/+"}, "local_state_topic: .* is not a topic"),

@@ -354,7 +354,7 @@ def a_bridge_with_other_topics_does_not_get_the_notes_of_the_old_one():
             pair.site.remote["topics"] = [{"out": "t/out/#", "prefix": "other/"}]
             pair.site.reload()
             pair.site.until(lambda: not notes(pair.site, "out"))
-            lasting = {"$bridge/mine", "$bridge/host/far"}
+            lasting = {"$bridge/mine"}
             assert set(cluster.all_retained(pair.site, "$bridge/#")) == lasting | {"$bridge/filters/far"}
         pair.site.until(lambda: set(cluster.all_retained(pair.site, "$bridge/#")) == lasting)
 

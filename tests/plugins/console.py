@@ -506,7 +506,8 @@ def bridges_show_their_states_and_errors(broker):
     browser.leave()
     with Daemon() as far:
         restart_with(broker, {"name": "bridge", "remotes": [
-            {"name": name, "address": "mqtt://127.0.0.1:%d" % port, "topics": [{"out": name}]}
+            {"client_id": "site." + name,
+             "name": name, "address": "mqtt://127.0.0.1:%d" % port, "topics": [{"out": name}]}
             for name, port in (("far", far.addresses[0][1]), ("gone", free_port(socket.SOCK_STREAM)))]})
         open_page(broker, "Bridges")
         browser.sees("article:has(.pill.good)", "far")

@@ -60,7 +60,8 @@ def all_pages_count_a_bridge_as_a_client_and_no_export(broker):
         broker.settings["plugins"] += [
             {"name": "export", "to": [{"name": name, "topics": [name], "webhook": hook.url} for name in "ab"]},
             {"name": "bridge", "remotes": [
-                {"name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": [{"out": "c"}]}]}]
+                {"client_id": "site.far",
+                 "name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": [{"out": "c"}]}]}]
         broker.start().client("$export/a")
         wait_until(lambda: ask(broker, "status")[0]["clients"] == 4, 60, lambda: ask(broker, "clients"))
         browser = open_page(broker, "Clients")

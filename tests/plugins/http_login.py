@@ -23,7 +23,7 @@ SERVER_BUSY = 0x89
 
 def given(one):
     broker = with_control(Broker(has_token="without_tokens" not in one.function.__name__))
-    broker.auth = {"name": "auth", "users": write_users(broker, "filed"), "allow_anonymous": True}
+    broker.auth = {"name": "auth", "users": write_users(broker, "filed"), "allow_anonymous": True, "all_topics": True}
     broker.settings["plugins"].append(broker.auth)
     broker.options["failed_login_delay"] = "0s"
     return broker

@@ -89,7 +89,8 @@ def dead_letters_and_console_rights_are_restored(folder, release):
 def asking_broker(service):
     """In this form, a service may refuse with 404."""
     service.answer = lambda _: (200, {})
-    return with_control(Daemon({"plugins": [{"name": "auth", "sources": [service.source(form="go-auth-status")]}]}))
+    source = service.source(form="go-auth-status", send_group=True)
+    return with_control(Daemon({"plugins": [{"name": "auth", "sources": [source]}]}))
 
 
 def refuse_once(broker, service):

@@ -6,7 +6,8 @@ from lib.wait import wait_until
 
 
 def bridge_to(address, **options):
-    return {"name": "bridge", "remotes": [{"address": "mqtt://%s:%d" % address, "username": "site",
+    return {"name": "bridge", "remotes": [{"client_id": "site." + options.get("name", "%s:%d" % address),
+                                           "address": "mqtt://%s:%d" % address, "username": "site",
                                            "topics": [{"both": "state/#", "qos": 1}], **options}]}
 
 

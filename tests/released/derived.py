@@ -13,7 +13,7 @@ import pathlib
 import re
 import socket
 
-from lib.control import ask, with_control
+from lib.control import ask
 from lib.daemon import Daemon, shadow
 from lib.exports import Hook
 from lib.machine import need_ipv6
@@ -100,19 +100,15 @@ def g_str_hash(text):
 
 
 @test
-def the_names_that_depend_on_the_machine_are_derived_as_before(authority):
-    """These are a bridge's default client identifier, and the mark of a boot in an export's label."""
+def the_mark_of_a_boot_in_the_label_of_an_export_is_derived_as_before(authority):
     nodes, journal = Secured(secured=True, n=1), pathlib.Path(authority.path("journal"))
     mark = (g_str_hash(read("/proc/sys/kernel/random/boot_id")) + g_str_hash("node1") | 1) % 2 ** 24
-    with with_control(Daemon()) as hub, Hook() as hook:
+    with Hook() as hook:
         hook.always(503)
-        remote = {"name": "a", "address": "mqtt://%s:%d" % hub.addresses[0], "topics": [{"out": "u"}]}
         nodes[1].settings["plugins"] += [{"name": "persist", "path": str(journal)},
-                                         {"name": "bridge", "remotes": [remote]},
                                          {"name": "export", "to": [{"webhook": hook.url, "topics": ["t"]}]}]
         with nodes:
-            wait_until(lambda: socket.gethostname() + ".a" in [line.get("client") for line in ask(hub, "clients")], 30)
-            wait_until(lambda: len(find_owners(nodes)) == 2, 30)
+            wait_until(lambda: len(find_owners(nodes)) == 1, 30)
             nodes[1].client().published("t", b"1", 1)
     label = b"[0-9a-f]{34}%06x[0-9a-f]{10}" % mark
     assert any(re.search(label, file.read_bytes()) for file in journal.rglob("*.wal"))

@@ -102,7 +102,8 @@ def add_plugins(broker, other, authority):
         {"name": "persist", "path": authority.path("journal"), "file_size": "64KiB"},
         {"name": "receipts", "topics": ["command"]},
         {"name": "http", "address": "127.0.0.1:0", "token_file": authority.path("token")},
-        {"name": "bridge", "remotes": [{"name": "NAME", "address": "mqtt://" + other, "topics": [{"out": "b"}]}]},
+        {"name": "bridge", "remotes": [{"client_id": "site.NAME",
+                                        "name": "NAME", "address": "mqtt://" + other, "topics": [{"out": "b"}]}]},
         {"name": "sparkplug"},
     ]
 

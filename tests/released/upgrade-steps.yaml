@@ -18,3 +18,11 @@ Expect a warning about max_delayed_messages during the upgrade:
 Expect dead letters from shared subscriptions that end:
 Let publishers repeat a command that is refused with "Quota exceeded":
 Give each node of a cluster a memory limit of at least 200 MiB, or a container of 256 MiB:
+Set all_topics if you have roles, and clients that log in in another way:
+Set client_id in each bridge:
+Set audience where keys is a URL:
+Write check_passwordless and send_group where the log has warned of them:
+Add read to HTTP tokens that have publish and payloads, if they need it:
+Correct the items of websocket.origins that can never match:
+Add the plugin auth or allow_anonymous to a loopback WebSocket listener behind a proxy:
+Expect disconnects when a key or a row of PostgreSQL is removed:

@@ -10,7 +10,8 @@ from sim.device import Device
 from sim.world import World
 
 # Nothing listens at these addresses of the simulated network.
-BRIDGE = {"name": "bridge", "remotes": [{"name": "centre", "address": "mqtt://127.0.0.1:9",
+BRIDGE = {"name": "bridge", "remotes": [{"client_id": "site.centre",
+                                         "name": "centre", "address": "mqtt://127.0.0.1:9",
                                          "topics": [{"out": "up/#"}]}]}
 EXPORT = {"name": "export", "to": [{"name": "shop", "topics": ["shop/#"], "webhook": "http://127.0.0.1:9/"}]}
 

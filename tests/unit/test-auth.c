@@ -145,6 +145,15 @@ stop(void *auth)
 	teardown();
 }
 
+static void *asked;
+
+/* Without a password, so only the check that has just ended can let her in. */
+static VmqVerdict
+ask_again(VmqTicket again)
+{
+	return vmq_plugin.hooks->on_connect(asked, &(VmqConnect){.client = &alice}, again);
+}
+
 static VmqVerdict
 connect_as(void *auth, const VmqClient *client, const char *password, VmqConnect *connect)
 {
@@ -152,6 +161,9 @@ connect_as(void *auth, const VmqClient *client, const char *password, VmqConnect
 	connect->due_ms = vmq_now_ms() + 10000;
 	if (password != NULL)
 		connect->password = vmq_bytes(password);
+
+	asked = auth;
+	fake_host.ask_again = ask_again;
 
 	VmqVerdict verdict = vmq_plugin.hooks->on_connect(auth, connect, ticket);
 
@@ -463,8 +475,9 @@ START_TEST(a_password_check_may_end_after_the_plugin_has_exited)
 
 	ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_PENDING);
 	vmq_plugin.exit(auth);
+	fake_host.ask_again = NULL; /* the broker calls no hook any more */
 	fake_host_turn();
-	ck_assert_int_eq(fake_host.verdict, VMQ_ALLOW);
+	ck_assert_int_eq(fake_host.verdict, VMQ_PENDING);
 	teardown();
 }
 END_TEST

@@ -131,6 +131,7 @@ def once_a_role_exists_a_user_gets_every_topic_only_on_purpose(broker):
 
     add(broker, "by-acl")
     del broker.auth["acl"]
+    broker.auth["all_topics"] = True
     broker.reload()
     assert not add(broker, "meant", all_topics=True)
     assert "every topic" in add(broker, "early")[0]
@@ -165,6 +166,7 @@ def the_roles_of_an_acl_file_count_if_another_listener_has_none(broker):
 @test
 def without_an_acl_only_users_with_roles_are_limited(broker):
     del broker.auth["acl"]
+    broker.auth["all_topics"] = True
     broker.reload()
     change(broker, "role-set", role="r", publish="a")
     assert not add(broker, "free", all_topics=True) and not add(broker, "bound", roles="r")
@@ -312,7 +314,7 @@ def the_certificate_of_a_removed_user_gains_no_rights(_):
             authority.certificate(name, name)
         secured = certified(authority, client_ca=authority.path("ca.pem"), require_client_cert=True, identity="cn")
         listeners = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "tls": secured}]
-        plugins = [{"name": "auth"}, {"name": "persist", "path": authority.path("data")}]
+        plugins = [{"name": "auth", "all_topics": True}, {"name": "persist", "path": authority.path("data")}]
         with with_control(Daemon({"listeners": listeners, "plugins": plugins})) as broker:
             change(broker, "role-set", role="sensor", publish="own", subscribe="own")
             add(broker, "hall", roles="sensor")

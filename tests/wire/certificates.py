@@ -73,7 +73,8 @@ def the_certificates_of_the_console_a_bridge_and_an_export_count_until_they_are_
         nowhere = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
         with with_control(Daemon({"plugins": [
                 {"name": "http", "address": "127.0.0.1:0", "tls": own},
-                {"name": "bridge", "remotes": [{"name": "far", "address": "mqtts://" + nowhere, **own,
+                {"name": "bridge", "remotes": [{"client_id": "site.far",
+                                                "name": "far", "address": "mqtts://" + nowhere, **own,
                                                 "topics": [{"in": "a"}]}]},
                 {"name": "export", "to": [{"name": "db", "webhook": "https://" + nowhere, **own}]}]})) as broker:
             assert sorted(re.sub(r" 127\S+", "", reason) for reason in reasons(broker)) == [
@@ -89,7 +90,8 @@ def the_certificates_of_the_console_a_bridge_and_an_export_count_until_they_are_
 @test
 def an_alert_fires_before_the_intermediate_certificate_of_a_bridge_expires():
     with Authority() as files:
-        remote = {"name": "far", "address": "mqtts://127.0.0.1:%d" % free_port(socket.SOCK_STREAM),
+        remote = {"client_id": "site.far",
+                  "name": "far", "address": "mqtts://127.0.0.1:%d" % free_port(socket.SOCK_STREAM),
                   "topics": [{"in": "a"}], **make_chain(files, issue(files, "middle", "ca", SOON))}
         broker = with_control(Daemon({"plugins": [{"name": "bridge", "remotes": [remote]}]}))
         add_http(broker)

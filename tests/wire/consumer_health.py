@@ -291,7 +291,8 @@ def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
     address = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
     broker.settings["plugins"].append({"name": "export", "to": [
         {"name": "db", "webhook": "http://" + address, "topics": ["jobs/#"]}]})
-    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address,
+    add_plugin(broker, name="bridge", remotes=[{"client_id": "site.far",
+                                                "name": "far", "address": "mqtt://" + address,
                                                 "topics": [{"out": "jobs/#"}]}])
     wait_until(lambda: ask(broker, "subscriptions", topic="jobs/a"), 60)
     publish(broker, 1)
@@ -311,7 +312,8 @@ def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
 @within(120)
 def a_bridge_without_a_connection_is_named_although_nothing_waits_here(broker):
     address = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
-    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address,
+    add_plugin(broker, name="bridge", remotes=[{"client_id": "site.far",
+                                                "name": "far", "address": "mqtt://" + address,
                                                 "topics": [{"in": "a"}]}])
     await_problem(broker, "the bridge far has had no connection", "VibemqMessagesLate")
     with Daemon({"listeners": [{"address": address}]}):

@@ -122,6 +122,37 @@ def a_login_needs_exactly_one_row_with_the_right_hash(db):
 
 
 @test
+def a_deleted_row_or_another_password_disconnects_but_a_new_salt_does_not(db):
+    def set_password(name, password):
+        db.sql("UPDATE users SET salt = 'KCl', password_hash = '%s' WHERE name = '%s'"
+               % (hashlib.sha256(password.encode() + b"KCl").hexdigest(), name))
+
+    with site(db, rights_query=None, rights_cache="1s") as broker:
+        db.sql("INSERT INTO users (name) VALUES ('eve')")
+        chief = login(broker, "chief")
+        chief.subscribed("will/+")
+        ann, bob, eve = (login(broker, name, will=p.Will("will/" + name, b"")) for name in ("ann", "bob", "eve"))
+        set_password("eve", PASSWORD)
+        db.sql("DELETE FROM users WHERE name = 'ann'")
+        ann.expect_closed(DENIED, timeout=60)
+        set_password("bob", "another")
+        bob.expect_closed(DENIED, timeout=60)
+        chief.expect_publish("will/bob")
+
+        db.sql("ALTER TABLE users RENAME TO away")
+        broker.await_log("so the connected client stays")
+        db.sql("ALTER TABLE away RENAME TO users")
+        broker.await_log("works again")
+        eve.pinged()
+        broker.auth["disconnect_on_password_change"] = False
+        broker.reload()
+        set_password("eve", "another")
+        db.sql("DELETE FROM users WHERE name = 'chief'")
+        chief.expect_closed(DENIED, timeout=60)
+        eve.pinged()
+
+
+@test
 def a_column_username_must_be_exactly_the_name(db):
     with site(db, login_query="SELECT *, id AS username FROM users WHERE id = $username",
               rights_query="SELECT *, 'x' AS username, 'y' AS username FROM rules") as broker:

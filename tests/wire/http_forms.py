@@ -7,7 +7,7 @@ import tempfile
 
 from lib import foreign_services as foreign, packet as p
 from lib.daemon import Daemon
-from lib.foreign_services import ForeignService
+from lib.foreign_services import AS_THEIR_BROKERS, ForeignService
 from lib.tap import PATIENCE, reason_codes, run, test
 
 ODD = "a\"b\\c&topic=open/x %41\u00fc"      # it must stay text in JSON and in forms
@@ -20,7 +20,7 @@ def started(answer, acl=None, mount_point=None, **options):
     """A broker with `service`. Options that begin with / are paths of that service."""
     with ForeignService(answer) as service:
         http = {name: service.url + value if name.endswith("url") else value
-                for name, value in dict({"url": "/login", "timeout": "20s"}, **options).items()}
+                for name, value in {"url": "/login", "timeout": "20s", **AS_THEIR_BROKERS, **options}.items()}
         broker = Daemon({"plugins": [{"name": "auth", "sources": [{"http": http}]}]})
         if mount_point is not None:
             broker.settings["listeners"] = [{"address": "127.0.0.1:0", "mount_point": mount_point}]
@@ -164,7 +164,7 @@ def wrong_options_are_refused_without_showing_a_secret():
                 ({"headers": [{"name": "Content-type", "value": "text/plain"}]}, "form and encoding"),
                 ({"headers": [{"name": "X-Key", "value_file": two_lines}]}, "one line"),
                 ({"headers": [{"name": "X-Key", "value_file": two_lines + "s"}]}, "write the secret")):
-            source = {"http": dict(options, url="http://localhost/")}
+            source = {"http": dict(options, url="http://localhost/", **AS_THEIR_BROKERS)}
             broker.settings["plugins"] = [{"name": "auth", "sources": [source]}]
             done = subprocess.run([broker.binary, "-c", broker.write_settings()], capture_output=True, text=True,
                                   env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir), timeout=60 * PATIENCE,

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """password_change.py - replacing a user's hash, and the option disconnect_on_password_change of the plugin auth"""
 import base64
+import collections
 import ctypes
 import hashlib
 import os
@@ -23,9 +24,9 @@ def for_test(_):
     return with_control(Guarded(roles(admin=["#"], ann=["#"]), {"workers": 1}))
 
 
-def hash_of(password, iterations=1):
-    digest = hashlib.pbkdf2_hmac("sha512", password.encode(), bytes(12), iterations)
-    return "$7$%d$%s$%s" % (iterations, "A" * 16, base64.b64encode(digest).decode())
+def hash_of(password, iterations=1, salt=bytes(12)):
+    digest = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, iterations)
+    return "$7$%d$%s$%s" % (iterations, base64.b64encode(salt).decode(), base64.b64encode(digest).decode())
 
 
 def give_ann(broker, hashed):
@@ -44,9 +45,72 @@ def only_the_connections_of_that_user_end_and_its_session_stays(broker):
     give_ann(broker, hash_of("another"))
     ann.expect_closed(NOT_AUTHORIZED)
     remembered.expect_closed(NOT_AUTHORIZED)
-    admin.expect_quiet()
+    admin.expect_publish("will")
     broker.publish("a")
     take(broker.client("ann", username="ann", password="another", clean=False, session_present=1), "a")
+
+
+@test
+def new_salts_disconnect_only_the_clients_whose_password_has_changed(broker):
+    for iterations in 101, 20000:
+        give_ann(broker, HASH)
+        admin, anns = login(broker, "admin"), [login(broker, "ann", "ann%d" % i) for i in range(20)]
+        for password in PASSWORD, PASSWORD, "another":
+            write(broker, "passwd", "".join("%s:%s\n" % (user, hash_of(own, iterations, os.urandom(12)))
+                                            for user, own in (("admin", PASSWORD), ("ann", password))))
+            for client in anns:
+                client.pinged()
+            broker.reload()
+        for client in anns:
+            client.expect_closed(NOT_AUTHORIZED)
+        broker.await_idle()
+        admin.pinged()
+        admin.disconnect()
+    assert PASSWORD not in broker.log()
+
+
+@test
+def a_client_may_leave_while_its_password_waits_for_its_check(broker):
+    users = ["user%d" % i for i in range(20)]
+    broker.change_users(*users)
+    clients, slow = [login(broker, user) for user in users], hash_of("another", 100000)
+    write(broker, "passwd", "".join("%s:%s\n" % (user, slow) for user in users))
+    broker.reload()
+    for client in clients[1:]:
+        client.drop()
+    clients[0].expect_closed(NOT_AUTHORIZED)
+
+
+@test
+def a_flood_of_logins_does_not_stop_that_check(broker):
+    def guess():
+        client = broker.open()
+        client.connect("", username="admin", password="wrong")
+        return client
+
+    ann, slow = login(broker, "ann"), hash_of("another", 20000)
+    write(broker, "passwd", "ann:%s\nadmin:%s\n" % (HASH, slow))
+    broker.reload()
+    waiting = collections.deque(guess() for _ in range(100))
+    write(broker, "passwd", "ann:%s\nadmin:%s\n" % (slow, slow))
+    broker.reload()
+    for _ in range(300):
+        waiting.append(guess())
+        waiting.popleft().expect(p.CONNACK, 60)
+        if broker.logged("client=ann user=ann cannot log in any more"):
+            break
+    else:
+        raise AssertionError("the client with the old password stays connected")
+    ann.expect_closed(NOT_AUTHORIZED)
+
+
+@test
+def a_removed_user_publishes_no_will(broker):
+    ann, admin = login(broker, "ann", will=p.Will("will", b"")), login(broker, "admin")
+    admin.subscribed("will")
+    broker.change_users("admin")
+    ann.expect_closed(NOT_AUTHORIZED)
+    admin.expect_quiet()
 
 
 @test

@@ -50,6 +50,7 @@ def seal(broker, n, **how):
 def queues_of_each_kind_are_sorted_and_added_up(broker):
     broker.stop()
     broker.settings["plugins"].append({"name": "bridge", "remotes": [{
+        "client_id": "site.far",
         "name": "far", "address": "mqtt://127.0.0.1:%d" % free_port(socket.SOCK_STREAM), "topics": [{"out": "far"}]}]})
     broker.start()
     wait_until(lambda: ask(broker, "subscriptions", topic="far"), 60)

@@ -2,13 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """service_options.py - check_passwordless and send_group, which change what the HTTP service is asked"""
 import contextlib
-import itertools
 import shutil
 
 from lib import packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
-from lib.foreign_services import ForeignService
+from lib.foreign_services import AS_THEIR_BROKERS, ForeignService
 from lib.tap import run, test
 from lib.users import login, resume, write_users
 from lib.wait import wait_until
@@ -33,7 +32,7 @@ def started(form, listener=None, **options):
 
     with ForeignService(answer) as service:
         http = {"form": form, "url": service.url + "/login", "rights_url": service.url + "/rights", "timeout": "30s",
-                "rights_cache": "1d", **options}
+                "rights_cache": "1d", **AS_THEIR_BROKERS, **options}
         auth = {"name": "auth", "sources": [{"http": http}]}
         listeners = [{"address": "127.0.0.1:0", **(listener or {})}]
         broker = with_control(Daemon({"plugins": [auth], "listeners": listeners}))
@@ -140,28 +139,23 @@ def a_reload_changes_both_options_for_connected_clients():
 
 
 @test
-def the_start_and_check_config_warn_in_the_forms_concerned_until_an_option_is_written():
-    def named(daemon):
-        return {key for key in AS_IN_0_4_0 if daemon.logged("warn.*" + key)}
-
-    def check():
+def the_forms_concerned_need_each_option():
+    def is_refused(key):
         checker = Daemon(broker.settings)
-        assert checker.spawn(["--check-config"]).wait_exit() == 0, checker.log()
-        found = named(checker)
+        status = checker.spawn(["--check-config"]).wait_exit()
+        assert (status != 0) == bool(checker.logged("write %s: false" % key)), checker.log()
         shutil.rmtree(checker.dir)
-        return found
+        return status != 0
 
     for form in YES:
-        concerned = {key for key, forms in (("check_passwordless", OF_EMQX), ("send_group", OF_GO_AUTH))
-                     if form in forms + OF_VERNEMQ}
         with started(form) as broker:
-            assert named(broker) == check() == concerned, form
-            for key, value in itertools.product(AS_IN_0_4_0, (True, False)):
-                broker.http[key] = value
-                assert check() == concerned - {key}, (form, key, value)
+            for key, forms in ("check_passwordless", OF_EMQX), ("send_group", OF_GO_AUTH):
                 del broker.http[key]
-            del broker.http["rights_url"]
-            assert check() == concerned - {"send_group"}, form
+                assert is_refused(key) == (form in forms + OF_VERNEMQ), (form, key)
+                broker.http[key] = False
+                assert not is_refused(key), (form, key)
+            del broker.http["rights_url"], broker.http["send_group"]
+            assert not is_refused("send_group"), form
 
 
 run()

@@ -10,7 +10,7 @@ import tempfile
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from lib.control import ask, with_control
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.issuer import Key, encode, make_token, openssl, try_token
 from lib.tap import reason_codes, run, test
@@ -49,7 +49,8 @@ class Issuer(ThreadingHTTPServer):
 
     def plugins(self, **options):
         url = f"{self.scheme}://127.0.0.1:{self.server_port}/keys"
-        return [{"name": "auth", "allow_anonymous": True, "sources": [{"jwt": dict(options, keys=url, timeout="60s")}]}]
+        return [{"name": "auth", "allow_anonymous": True, "sources": [{"jwt": {
+            "audience": "*", **options, "keys": url, "timeout": "60s"}}]}]
 
     @contextlib.contextmanager
     def broker(self, **options):
@@ -80,6 +81,38 @@ def the_first_token_of_a_new_key_is_accepted_with_its_rights(issuer):
         client = broker.client("new", password=issuer.new.token("EdDSA", acl={"subscribe": ["own/%u"]}))
         client.subscribed("own/alice")
         assert try_token(broker, issuer.old.token("EdDSA")) == REFUSED
+
+
+@test
+def a_removed_key_disconnects_its_clients_but_an_outage_or_a_new_url_does_not(issuer):
+    issuer.publish(issuer.old.jwk(), issuer.new.jwk())
+    with issuer.broker(refresh="100ms") as broker:
+        old, new = (broker.client(key.kid, password=key.token("EdDSA")) for key in (issuer.old, issuer.new))
+        issuer.answer = 503, b""
+        broker.settings["plugins"][0]["sources"][0]["jwt"]["keys"] += "?moved"
+        broker.reload()
+        wait_until(lambda: broker.logged("cannot fetch"), 10, broker.log)
+        old.pinged()
+        issuer.publish(issuer.new.jwk())
+        old.expect_closed(0x87)
+        new.pinged()
+
+
+@test
+def a_narrower_audience_or_another_issuer_disconnects_the_clients_that_do_not_fit(issuer):
+    with issuer.broker() as broker:
+        claims = {"ours": {"aud": ["wiki", "mqtt"], "iss": "a"}, "wiki": {"aud": "wiki", "iss": "a"},
+                  "none": {"iss": "a"}, "other": {"aud": "mqtt", "iss": "b"}}
+        clients = {name: broker.client(name, password=issuer.old.token("EdDSA", **own)) for name, own in claims.items()}
+        broker.reload(plugins=issuer.plugins(audience="mqtt", issuer="a"))
+        for name in "wiki", "none", "other":
+            clients[name].expect_closed(0x87)
+        clients["ours"].pinged()
+        assert try_token(broker, issuer.old.token("EdDSA", iss="a")) == REFUSED
+        assert "has no audience" in json.dumps(ask(broker, "refused"))
+        del broker.settings["plugins"][0]["sources"][0]["jwt"]["audience"]
+        broker.write_settings()
+        assert "set audience" in vibemqctl(broker, "reload", status=1)
 
 
 @test

@@ -326,7 +326,8 @@ def a_service_for_topics_admits_nobody_if_its_url_refuses(_):
                                    ("vibemq", "/404", 0x88)):
             broker = Guarded()
             broker.settings["plugins"][0]["sources"].append(
-                {"http": {"form": form, "url": service.url + path, "rights_url": service.url + "/rights"}})
+                {"http": {"form": form, "url": service.url + path, "rights_url": service.url + "/rights",
+                          "check_passwordless": True}})
             with broker:
                 assert try_login(broker, "eve") == reason
                 assert find_rights(broker, {"publish": ["a"]}, "a") == ("a", "")

@@ -253,7 +253,8 @@ def a_bridge_loses_its_messages_and_an_export_keeps_its_own(broker):
     nowhere = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
     broker.stop()
     broker.settings["plugins"] += [
-        {"name": "bridge", "remotes": [{"name": "far", "address": "mqtt://" + nowhere, "topics": [{"out": "jobs/#"}]}]},
+        {"name": "bridge", "remotes": [{"client_id": "site.far",
+                                        "name": "far", "address": "mqtt://" + nowhere, "topics": [{"out": "jobs/#"}]}]},
         {"name": "export", "to": [{"name": "out", "topics": ["jobs/#"], "webhook": "http://" + nowhere}]}]
     broker.start()
     wait_until(lambda: len(ask(broker, "subscriptions")) >= 2, 60, lambda: ask(broker, "subscriptions"))

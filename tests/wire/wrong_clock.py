@@ -179,7 +179,8 @@ def a_will_of_1970_stays_retained_in_a_topic_that_was_cleared_before(broker):
 @test
 def a_bridge_that_starts_in_1970_does_not_take_its_old_messages_for_changes(broker):
     with Daemon(name="far") as far:
-        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": [{"both": "a"}]}
+        remote = {"client_id": "site.far",
+                  "name": "far", "address": "mqtt://127.0.0.1:%d" % far.addresses[0][1], "topics": [{"both": "a"}]}
         broker.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
         for offset, payload in ((0, b"old"), (EPOCH, b"new")):
             far.client().published("a", payload, retain=True)

@@ -37,7 +37,8 @@ auth:
   users: []
   # Instead of users: a Secret with a password file as the key passwd.
   existingSecret: ""
-  # The content of a file of roles, see vibemq-auth(7). Without it every user may use every topic.
+  # The content of a file of roles, see vibemq-auth(7). Without it these users may use every topic;
+  # to make roles with vibemqctl beside them, set all_topics in `options`.
   acl: {}
   # More options of vibemq-auth(7). The users above come before its sources.
   options: {}

@@ -268,8 +268,9 @@ class Bridge:
         self.finish_tls()
         self.finish_state()
         if "client_id" not in self.plain:
-            self.report.note(self.line, "its client_id is not that of mosquitto, HOST.%s, if there is a user name or "
-                                        "another host" % self.name)
+            self.plain["client_id"] = "%s.%s" % (self.plain.get("username", socket.gethostname()), self.name)
+            self.report.note(self.line, "its client_id must differ at each site, and is not that of mosquitto, "
+                                        "HOST.%s, if there is a user name or another host" % self.name)
         if "password" in self.plain and "username" not in self.plain:
             self.leave_out(self.line, "a password needs a user name")
         self.finish_session()

@@ -201,7 +201,8 @@ class Listener:
 
     def on_websockets_origin(self, line: Line) -> None:
         origin = values.uncommented(line)
-        if not re.fullmatch(r"[A-Za-z][A-Za-z0-9+.-]*://[^/\s]+", origin):
+        if not re.fullmatch(r"file://|(?!wss?:|mqtts?:)[a-z][a-z0-9+.-]*://([a-z0-9._-]+|\[[0-9a-f:.]+])"
+                            r"(:([1-9]\d{0,3}|[1-6]\d{4}))?", origin, re.ASCII | re.IGNORECASE):
             raise Untranslatable('"%s" is not an origin as browsers send it, such as https://example.org' % origin)
         self.origins.append(origin)
 

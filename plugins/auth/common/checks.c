@@ -30,6 +30,9 @@
 /* With up to so many cores, each of them may check a password. */
 #define FEW_CORES 4u
 
+/* So many checks may overtake one in the background, which a flood of logins would otherwise stop for ever. */
+#define MOST_OVERTAKING 32u
+
 /* A login at the console is refused as busy if its check would end later. */
 #define LOGIN_LIMIT_MS 20000
 
@@ -51,6 +54,7 @@ struct Checks {
 	FairQueue *background; /* the same, with is_background */
 	unsigned   n_guests;   /* among n_running */
 	bool       was_guests; /* the last place that was given */
+	unsigned   n_overtaking; /* since a guest in the background last started */
 };
 
 /*
@@ -190,6 +194,7 @@ note_work_bytes(Checks *checks, uint64_t bytes)
 static void
 set_running(Checks *checks, unsigned n)
 {
+	checks->n_overtaking += n > checks->n_running && !fair_queue_is_empty(checks->background);
 	checks->n_running = n;
 	if (checks->work_bytes != 0)
 		vmq_memory_set_scratch(n > 0 ? checks->work_bytes : 0);
@@ -224,7 +229,7 @@ pending_end(Pending *pending)
 		pending_free(pending);
 }
 
-/* ---- a client that gets more than a ticket can carry ---- */
+/* ---- a client that has passed its check ---- */
 
 typedef struct {
 	VmqAddr        conn;
@@ -291,12 +296,10 @@ answer(Pending *pending, VmqReason reason, const char *why)
 		denials_log_connection(check->client_id, check->username, check->address, why);
 	if (why != NULL && pending->on_verdict != NULL)
 		vmq_operators_note_refusal(check->username, check->address, why);
-	if (pending->on_verdict == NULL && why == NULL &&
-	    (check->valid_ms != 0 || check->client_data != NULL))
+	if (pending->on_verdict == NULL && why == NULL)
 		send_permit(pending);
 	else if (pending->on_verdict == NULL)
-		vmq_ticket_answer(pending->ticket, why != NULL ? VMQ_DENY : VMQ_ALLOW, reason, why,
-		                  NULL);
+		vmq_ticket_answer(pending->ticket, VMQ_DENY, reason, why, NULL);
 	else if (pending->verdict_data != NULL)
 		pending->on_verdict(pending->verdict_data, reason);
 }
@@ -377,12 +380,17 @@ start_checks(Checks *checks)
 {
 	count_places(checks);
 	while (checks->n_running < checks->n_places) {
+		bool is_overdue = checks->n_overtaking >= MOST_OVERTAKING &&
+		                  !fair_queue_is_empty(checks->background);
 		bool  is_guest = is_guests_turn(checks);
-		void *next = fair_queue_pop(is_guest ? checks->guests : checks->waiting);
+		void *next = is_overdue
+		                     ? NULL
+		                     : fair_queue_pop(is_guest ? checks->guests : checks->waiting);
 
-		if (next == NULL && 2 * checks->n_running < checks->n_places) {
+		if (next == NULL && (is_overdue || 2 * checks->n_running < checks->n_places)) {
 			next = fair_queue_pop(checks->background);
 			is_guest = true;
+			checks->n_overtaking = 0;
 		}
 		if (next == NULL)
 			return;

@@ -47,7 +47,8 @@ struct Guest {
 	FairItem item;
 	bool (*start)(Guest *guest); /* true: it has a place until checks_end_guest() */
 	uint64_t work_bytes;         /* as in Check */
-	bool is_background; /* it starts when nothing else waits, and half of the places are free */
+	/* It starts when nothing else waits and half of the places are free, or else once in a while. */
+	bool     is_background;
 };
 
 void checks_add_guest(Checks *checks, const char *key, Guest *guest); /* the keys take turns */
@@ -80,8 +81,8 @@ struct Check {
 	GDestroyNotify free_data;
 
 	/*
-	 * What a client that is let in gets in VmqConnect; is_approved() may set them, too. A ticket cannot
-	 * carry them, so on_connect is called again, and has to return what checks_use_permit() says.
+	 * What a client that is let in gets in VmqConnect; is_approved() may set them, too. on_connect is
+	 * called again for each such client, and gets them from checks_use_permit().
 	 */
 	int64_t        valid_ms;
 	void          *client_data; /* it is freed if the client does not get it */
@@ -107,5 +108,5 @@ char *checks_get_network(const char *address);
 /* Lets the client in if `why` is NULL. Otherwise `why` is a static string for the log. */
 void check_finish(Check *check, VmqReason reason, const char *why);
 
-/* In on_connect: VMQ_ALLOW if this call is the one for valid_ms or client_data; else VMQ_NEXT. */
+/* In on_connect: VMQ_ALLOW if the client has just passed its check; else VMQ_NEXT. */
 VmqVerdict checks_use_permit(VmqConnect *connect, VmqTicket ticket);

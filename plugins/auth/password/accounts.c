@@ -18,6 +18,9 @@ static struct {
 
 	/* The names of the roles with EMQX rules that another user has had since the start. */
 	GHashTable *shared_roles;
+
+	_Atomic bool has_roles;
+	void (*on_first_role)(void);
 } accounts;
 
 /* ---- reading ---- */
@@ -69,6 +72,12 @@ accounts_count(unsigned at_most)
 	     entry != NULL && n < at_most; entry = vmq_registry_next(ACCOUNTS_USER, entry->key))
 		n += entry->object != NULL;
 	return n;
+}
+
+bool
+accounts_have_roles(void)
+{
+	return accounts.has_roles;
 }
 
 const Decoys *
@@ -258,13 +267,34 @@ on_review(G_GNUC_UNUSED void *unused)
 
 /* One review for all changes of this turn. */
 static void
-on_role_changed(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqEntry *entry,
-                G_GNUC_UNUSED bool is_first)
+review_soon(void)
 {
 	if (accounts.is_review_invoked)
 		return;
 	accounts.is_review_invoked = true;
 	vmq_invoke(0, on_review, NULL, NULL);
+}
+
+static void
+on_role_changed(G_GNUC_UNUSED void *unused, const VmqEntry *entry, G_GNUC_UNUSED bool is_first)
+{
+	bool            had_roles = accounts.has_roles;
+	const VmqEntry *role = entry;
+
+	if (entry->value == NULL && had_roles)
+		role = vmq_registry_next(ACCOUNTS_ROLE, NULL);
+	while (had_roles && role != NULL && role->value == NULL)
+		role = vmq_registry_next(ACCOUNTS_ROLE, role->key);
+	accounts.has_roles = role != NULL && role->value != NULL;
+	if (accounts.has_roles && !had_roles && accounts.on_first_role != NULL)
+		accounts.on_first_role();
+	review_soon();
+}
+
+void
+accounts_watch_roles(void (*on_first_role)(void))
+{
+	accounts.on_first_role = on_first_role;
 }
 
 static void
@@ -276,7 +306,7 @@ note_shared_roles(const char *username, const Account *account)
 }
 
 static void
-on_user_changed(void *unused, const VmqEntry *entry, bool is_first)
+on_user_changed(G_GNUC_UNUSED void *unused, const VmqEntry *entry, bool is_first)
 {
 	const Account *account = entry->object;
 
@@ -285,7 +315,7 @@ on_user_changed(void *unused, const VmqEntry *entry, bool is_first)
 		note_shared_roles(entry->key + strlen(ACCOUNTS_USER), account);
 	}
 	if (!is_first) {
-		on_role_changed(unused, entry, is_first);
+		review_soon();
 		return;
 	}
 	if (accounts.timer == NULL)
@@ -318,4 +348,5 @@ accounts_stop(void)
 	g_clear_pointer(&accounts.timer, vmq_timer_free);
 	g_clear_pointer(&accounts.shared_roles, g_hash_table_unref);
 	decoys_clear(&accounts.decoys);
+	accounts.has_roles = false;
 }

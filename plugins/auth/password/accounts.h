@@ -40,6 +40,10 @@ typedef struct {
 void accounts_start(void);
 void accounts_stop(void);
 
+/* Whether a role is stored. The function is called on worker 0 whenever that becomes true. */
+bool accounts_have_roles(void);
+void accounts_watch_roles(void (*on_first_role)(void));
+
 /* NULL: there is no such user. */
 const Account *accounts_find(const char *username);
 

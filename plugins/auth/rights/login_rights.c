@@ -63,6 +63,12 @@ login_rights_decide(const LoginRights *rights, const VmqAccess *access, const Fi
 }
 
 bool
+login_rights_has_rules(const LoginRights *rights)
+{
+	return rights != NULL && rights->rules != NULL;
+}
+
+bool
 login_rights_allow_some(const LoginRights *rights, const char *filter, const FilterNames *names)
 {
 	for (unsigned i = 0; rights != NULL && rights->rules != NULL && i < rights->rules->len;

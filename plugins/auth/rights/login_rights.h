@@ -31,6 +31,8 @@ typedef enum {
 LoginDecision login_rights_decide(const LoginRights *rights, const VmqAccess *access,
                                   const FilterNames *names);
 
+bool login_rights_has_rules(const LoginRights *rights); /* accepts NULL */
+
 /* Whether a rule allows to read some topic that the filter matches. `rights` may be NULL. */
 bool login_rights_allow_some(const LoginRights *rights, const char *filter,
                              const FilterNames *names);

@@ -37,6 +37,7 @@ typedef struct {
 	Verdict     verdict;
 	const char *why;     /* with VERDICT_NO: a static string; NULL: that of ServiceTexts */
 	int64_t     took_us; /* as in Check */
+	const char *hash;    /* the user's, with VERDICT_YES to Question.wants_hash */
 
 	/* With VERDICT_UNCLEAR. */
 	const char *error;    /* for operators, if the verdict has no `doubt`; without secrets */

@@ -28,6 +28,7 @@ typedef struct {
 	AskKind      kind;
 	char        *client_id, *username, *address, *password;
 	bool         is_clean_start;
+	bool         wants_hash;  /* a login without a password, for Reply.hash */
 	VerdictTopic about;       /* its topic is NULL for a login and a superuser */
 	char        *mount;       /* NULL or empty: none */
 	bool         was_granted; /* so a bare 404 is more likely that of a proxy than a no */

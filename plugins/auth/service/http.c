@@ -175,6 +175,28 @@ check_without_url(const VmqConf *conf, GError **error)
 	return true;
 }
 
+/* Either value of these options lets somebody in at a service that expects the other one. */
+static bool
+check_choices(const VmqConf *conf, GError **error)
+{
+	const FormTraits *traits = form_get_traits(conf);
+	const char       *fault = NULL;
+
+	if (traits->asks_all_logins && vmq_conf_has(conf, "url") &&
+	    !vmq_conf_has(conf, "check_passwordless"))
+		fault = "a service that does not expect clients without a password can admit "
+			"strangers: write check_passwordless: false not to ask about them, or true "
+			"to let the service decide";
+	else if (traits->sends_group && vmq_conf_has(conf, "rights_url") &&
+	         !vmq_conf_has(conf, "send_group"))
+		fault = "a service that does not expect filters with $share/GROUP/ can miss a "
+			"forbidden topic: write send_group: false to omit the group, or true to "
+			"send it";
+	if (fault != NULL)
+		vmq_conf_set_error(conf, error, "form", "%s", fault);
+	return fault == NULL;
+}
+
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
@@ -183,6 +205,10 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 
 	if (form == NULL)
 		return NULL;
+	if (!check_choices(conf, error)) {
+		form_free(form);
+		return NULL;
+	}
 
 	Http             *http = g_new0(Http, 1);
 	const FormTraits *traits = form_get_traits(conf);

@@ -107,17 +107,6 @@ http_warn(const VmqConf *conf)
 	const FormTraits *traits = form_get_traits(conf);
 	bool              has_rights_url = vmq_conf_has(conf, "rights_url");
 
-	if (traits->asks_all_logins && vmq_conf_has(conf, "url") &&
-	    !vmq_conf_has(conf, "check_passwordless"))
-		vmq_warn("auth",
-		         "the HTTP service decides on clients without a password, so a service "
-		         "that does not expect them can admit strangers: write check_passwordless: "
-		         "false not to ask about them, or true to keep this");
-	if (traits->sends_group && has_rights_url && !vmq_conf_has(conf, "send_group"))
-		vmq_warn("auth",
-		         "the HTTP service gets filters with $share/GROUP/, so a service that does "
-		         "not expect that can deny a worker, or miss a forbidden topic: write "
-		         "send_group: false to omit the group, or true to keep this");
 	if (traits->asks_deliveries && has_rights_url)
 		vmq_warn("auth",
 		         "unlike mosquitto, the broker asks the HTTP service about subscriptions, "

@@ -73,6 +73,7 @@ struct HttpAsk {
 	guint            key, client; /* of that question, for failure_probe.h */
 	bool             is_last_control;
 	RightsAnswerFunc done;
+	ServiceHashFunc  on_hash; /* in its place, with Question.wants_hash */
 	void            *data;
 };
 
@@ -124,8 +125,9 @@ log_failure(const HttpAsk *ask)
 {
 	Service    *service = ask->service;
 	AskKind     kind = ask->question.kind;
-	const char *effect = ask->question.about.topic == NULL ? ", so the client is refused"
-	                     : kind == ASK_SUPERUSER           ? ", so its last answer holds"
+	const char *effect = ask->question.wants_hash            ? ", so the connected client stays"
+	                     : ask->question.about.topic == NULL ? ", so the client is refused"
+	                     : kind == ASK_SUPERUSER             ? ", so its last answer holds"
 	                     : ask->is_recheck ? ", so its subscription keeps delivering"
 	                                       : "";
 	unsigned    n_suppressed;
@@ -800,6 +802,57 @@ http_rights_get_options(const HttpRights *rights)
 	return &rights->options;
 }
 
+unsigned
+service_get_cache_ms(const Source *source)
+{
+	return ((const ServiceSource *) source)->service->options.cache_ms;
+}
+
+HttpAsk *
+service_make_query(const Source *source, const VmqClient *client)
+{
+	Service *service = ((const ServiceSource *) source)->service;
+	HttpAsk *ask = ask_new(service, vmq_client_get_id(client), vmq_client_get_username(client),
+	                       vmq_client_get_address(client));
+	GString *mount = g_string_new(vmq_client_get_mount(client));
+
+	if (ask->question.username != NULL)
+		g_string_replace(mount, "%u", ask->question.username, 0);
+	ask->question.mount = g_string_free(mount, FALSE);
+	if (service->backend->sends_certificate) {
+		ask->question.subject = vmq_client_format_subject(client);
+		ask->question.common_name = vmq_client_format_common_name(client);
+	}
+	ask->question.listener = vmq_client_get_listener(client);
+	ask->is_certified = vmq_client_is_certified(client);
+	ask->question.is_clean_start = vmq_client_is_clean_start(client);
+	return ask;
+}
+
+void
+service_free_query(HttpAsk *ask)
+{
+	ask_free(ask);
+}
+
+static void
+on_hash_answer(void *data, const Reply *reply)
+{
+	HttpAsk *ask = data;
+
+	ask->on_hash(ask->data, read_answer(ask, reply).kind, reply->hash);
+	ask_free(ask);
+}
+
+void
+service_send_query(HttpAsk *ask, ServiceHashFunc done, void *data)
+{
+	ask->question.wants_hash = ask->is_review = true;
+	ask->on_hash = done;
+	ask->data = data;
+	send_question(ask, ASK_LOGIN, on_hash_answer, ask);
+}
+
 static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
@@ -810,33 +863,13 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 
 	if (backend->routes[ASK_LOGIN] == NULL)
 		return VMQ_NEXT;
-	if (checks_use_permit(connect, ticket) == VMQ_ALLOW) {
-		if (connect->client_data != NULL)
-			vmq_client_set_narrowed(connect);
-		if (login_rights_get_mount(connect->client_data) != NULL)
-			vmq_client_add_mount(connect, login_rights_get_mount(connect->client_data));
-		return VMQ_ALLOW;
-	}
 	if (fault != NULL && !vmq_client_is_certified(connect->client))
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
 
-	const VmqClient *client = connect->client;
-	HttpAsk         *ask = ask_new(own->service, vmq_client_get_id(client),
-	                               vmq_client_get_username(client), vmq_client_get_address(client));
-	GString         *mount = g_string_new(vmq_client_get_mount(client));
+	HttpAsk *ask = service_make_query(source, connect->client);
 
-	if (ask->question.username != NULL)
-		g_string_replace(mount, "%u", ask->question.username, 0);
-	ask->question.mount = g_string_free(mount, FALSE);
 	if (fault == NULL)
 		ask->question.password = g_strndup((const char *) password.data, password.size);
-	if (backend->sends_certificate) {
-		ask->question.subject = vmq_client_format_subject(client);
-		ask->question.common_name = vmq_client_format_common_name(client);
-	}
-	ask->question.listener = vmq_client_get_listener(client);
-	ask->is_certified = vmq_client_is_certified(client);
-	ask->question.is_clean_start = vmq_client_is_clean_start(client);
 	return checks_add(
 		own->checks,
 		&(Check){.is_approved = backend->type->identify != NULL ? is_approved : NULL,

@@ -42,6 +42,19 @@ http_checks_passwordless(const Source *source)
 	return service_get_backend(source)->checks_passwordless;
 }
 
+unsigned service_get_cache_ms(const Source *source); /* rights_cache. Any thread */
+
+/* VERDICT_YES comes with the user's hash, and VERDICT_NO means that the user could not log in. */
+typedef void (*ServiceHashFunc)(void *data, VerdictKind verdict, const char *hash);
+
+/*
+ * Repeats the query of a client's login, only for the database. It is made on the client's worker. Worker 0 either
+ * frees it, or sends it when it has a place among http_get_checks(); then done() is called once, later.
+ */
+HttpAsk *service_make_query(const Source *source, const VmqClient *client);
+void     service_send_query(HttpAsk *ask, ServiceHashFunc done, void *data);
+void     service_free_query(HttpAsk *ask);
+
 /* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
 const char *http_find_outage(const Source *source);
 

@@ -80,9 +80,12 @@ claims_find_mismatch(JsonObject *object, const char *issuer, const char *audienc
 {
 	if (issuer != NULL && g_strcmp0(json_get_string(object, "iss"), issuer) != 0)
 		return "the token has another issuer (iss)";
-	if (audience != NULL && !is_for_audience(object, audience))
-		return "the token is for another audience (aud)";
-	return NULL;
+	if (audience == NULL || g_str_equal(audience, "*") || is_for_audience(object, audience))
+		return NULL;
+	return json_object_has_member(object, "aud")
+	               ? "the token is for another audience (aud)"
+	               : "the token has no audience (aud): let its issuer add one, or accept the "
+	                 "tokens for all programs with audience: \"*\"";
 }
 
 const char *

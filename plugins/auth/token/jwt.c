@@ -143,9 +143,10 @@ jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result)
 
 	const char *algorithm = json_get_string(header, "alg");
 
-	if (!keys_verify(keys, algorithm, json_get_string(header, "kid"),
-	                 (VmqBytes){token.data, (size_t) (dot - text)}, (VmqBytes){signature, size},
-	                 &result->why)) {
+	result->key_digest = keys_verify(keys, algorithm, json_get_string(header, "kid"),
+	                                 (VmqBytes){token.data, (size_t) (dot - text)},
+	                                 (VmqBytes){signature, size}, &result->why);
+	if (result->key_digest == 0) {
 		result->needs_public_key = signature_has_public_keys(algorithm);
 		return NULL;
 	}

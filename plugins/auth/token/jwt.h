@@ -25,6 +25,7 @@ typedef struct {
 	int64_t     expires_s;        /* until when the token is valid */
 	const char *why;              /* it is refused, a static string; NULL: it is not */
 	bool        is_signed;        /* a key has verified it */
+	uint32_t    key_digest;       /* of that key, for keys_have() */
 	bool        has_public_key;   /* that key was no shared secret */
 	bool        needs_public_key; /* no key has verified it, but another public key might */
 } JwtResult;

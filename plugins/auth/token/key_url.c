@@ -4,6 +4,7 @@
 #include "common/requests.h"
 
 #include <vibemq/plugin.h>
+#include <vibemq/registry.h>
 
 #include <stdatomic.h>
 #include <string.h>
@@ -133,6 +134,7 @@ take_keys(KeyUrl *url, VmqBytes body, GError **error)
 	url->content = g_steal_pointer(&content);
 	vmq_retire(atomic_exchange(&url->keys, g_steal_pointer(&keys)), free_keys);
 	url->n_sets++;
+	vmq_review_sessions();
 	return true;
 }
 
@@ -282,6 +284,15 @@ const Keys *
 key_url_get_keys(KeyUrl *url)
 {
 	return atomic_load(&url->keys);
+}
+
+bool
+key_url_may_have(KeyUrl *url, uint32_t digest)
+{
+	bool has_fetched = url->n_sets > 0; /* first, as it grows after the keys were replaced */
+	const Keys *keys = atomic_load(&url->keys);
+
+	return keys_have(keys, digest) || (!has_fetched && keys_count(keys) == 0);
 }
 
 bool

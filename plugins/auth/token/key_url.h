@@ -35,6 +35,9 @@ void key_url_start_all(void);
 const Keys *key_url_get_keys(KeyUrl *url);
 bool        key_url_is_failing(KeyUrl *url); /* the last fetch has failed */
 
+/* Any worker. Like keys_have(), but true while no keys have come. Each new set causes a review of all sessions. */
+bool key_url_may_have(KeyUrl *url, uint32_t digest);
+
 /*
  * Any worker. False: there is a pause. True: the caller returns VMQ_PENDING, and the broker asks it again
  * after a fetch. `tried` are the keys that did not verify the token: if others have come since, there is no

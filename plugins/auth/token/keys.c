@@ -17,12 +17,12 @@ typedef struct {
 	SignatureKey spelling; /* of a secret: the other way to read its file, if there is one */
 	const Algorithm *only; /* NULL: all that fit */
 	char            *kid;  /* NULL: the key has no name */
+	uint32_t         digest;
 } Key;
 
 struct Keys {
 	GPtrArray *all; /* of Key */
 	GPtrArray *doubts;
-	uint32_t   secret_digest;
 };
 
 static void
@@ -74,10 +74,13 @@ keys_count(const Keys *keys)
 	return keys->all->len;
 }
 
-uint32_t
-keys_get_secret_digest(const Keys *keys)
+bool
+keys_have(const Keys *keys, uint32_t digest)
 {
-	return keys->secret_digest;
+	for (unsigned i = 0; i < keys->all->len; i++)
+		if (((const Key *) keys->all->pdata[i])->digest == digest)
+			return true;
+	return false;
 }
 
 const GPtrArray *
@@ -95,6 +98,22 @@ set_error(GError **error, const char *path, const char *fault)
 	return false;
 }
 
+/* The same for a key in PEM and in JSON, and for a secret with other white space around it. */
+static uint32_t
+digest_key(const Key *key)
+{
+	if (key->key.public == NULL)
+		return g_bytes_hash(key->spelling.secret != NULL ? key->spelling.secret
+		                                                 : key->key.secret);
+
+	uint8_t *der = NULL;
+	int      size = i2d_PUBKEY(key->key.public, &der);
+	g_autoptr(GBytes) bytes = g_bytes_new(der, (gsize) MAX(size, 0));
+
+	OPENSSL_free(der);
+	return g_bytes_hash(bytes);
+}
+
 /* Takes over the key. Returns what is wrong, or NULL. */
 static const char *
 add_key(Keys *keys, Key key)
@@ -104,11 +123,13 @@ add_key(Keys *keys, Key key)
 
 	if (fault == NULL && key.only != NULL && !signature_fits(key.only, &key.key))
 		fault = "it does not fit its algorithm (alg)";
-	if (fault != NULL)
+	if (fault != NULL) {
 		key_free(added);
-	else
-		g_ptr_array_add(keys->all, added);
-	return fault;
+		return fault;
+	}
+	added->digest = MAX(digest_key(added), 1);
+	g_ptr_array_add(keys->all, added);
+	return NULL;
 }
 
 static const char *
@@ -328,7 +349,6 @@ keys_add_secret_file(Keys *keys, const char *path, GError **error)
 		                        "its CR or its UTF-16",
 		                        path));
 	doubt_secret(keys, text, path);
-	keys->secret_digest = MAX(g_bytes_hash(key.spelling.secret), 1);
 	return true;
 }
 
@@ -342,7 +362,7 @@ has_signed(const Key *key, const Algorithm *algorithm, VmqBytes text, VmqBytes s
 	        signature_verify(algorithm, &key->spelling, text, signature));
 }
 
-bool
+uint32_t
 keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text, VmqBytes signature,
             const char **why)
 {
@@ -359,15 +379,15 @@ keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text, 
 		    !signature_fits(algorithm, &key->key))
 			continue;
 		if (is_named && has_signed(key, algorithm, text, signature))
-			return true;
+			return key->digest;
 		n_named += is_named;
 		n_unnamed += !is_named;
 		unnamed = is_named ? unnamed : key;
 	}
 	if (n_named == 0 && n_unnamed == 1 && has_signed(unnamed, algorithm, text, signature))
-		return true;
+		return unnamed->digest;
 	*why = n_named > 0 || n_unnamed == 1 ? "the signature of the token is wrong"
 	       : n_unnamed > 0 ? "the token does not tell which of several keys has signed it"
 	                       : "no key has the algorithm and the kid of the token";
-	return false;
+	return 0;
 }

@@ -32,17 +32,17 @@ bool keys_add_public_set(Keys *keys, VmqBytes content, const char *name, GError 
 
 unsigned keys_count(const Keys *keys);
 
-/* For vmq_client_set_hash_digest(); 0 without keys_add_secret_file(). */
-uint32_t keys_get_secret_digest(const Keys *keys);
+/* Whether the key with this result of keys_verify() is among them. */
+bool keys_have(const Keys *keys, uint32_t digest);
 
 /* Warnings for the log about what was added or left out, as strings. */
 const GPtrArray *keys_get_doubts(const Keys *keys);
 
 /*
  * Verifies a signature of `text` by the algorithm `name`, with a key that has this `kid`, or with the only
- * one that can be meant. On failure *why is set to a static string.
+ * one that can be meant. Returns a digest of the key; or 0, and sets *why to a static string.
  */
-bool keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text,
-                 VmqBytes signature, const char **why);
+uint32_t keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text,
+                     VmqBytes signature, const char **why);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Keys, keys_free)

@@ -87,7 +87,7 @@ const VmqOption tokens_options[] = {
 	{.key = "audience",
          .type = VMQ_OPTION_STRING,
          .restricts = true,
-         .help = "what the claim aud must contain"},
+         .help = "what the claim aud must contain; \"*\" accepts all tokens"},
 	VMQ_OPTIONS_END,
 };
 
@@ -141,6 +141,38 @@ has_unknown_audience(const Tokens *tokens, const JwtResult *result, JsonObject *
 	return true;
 }
 
+/* The claims of a client's token that decide which source takes it, in JSON. */
+typedef struct {
+	VmqKeptLogin base;
+	char         claims[];
+} KeptToken;
+
+static void
+free_kept(VmqKeptLogin *kept)
+{
+	g_free(kept);
+}
+
+static void
+keep_claims(VmqConnect *connect, JsonObject *object)
+{
+	g_autoptr(JsonObject) some = json_object_new();
+	g_autoptr(JsonNode) node = json_node_init_object(json_node_alloc(), some);
+
+	if (json_object_has_member(object, "iss"))
+		json_object_set_member(some, "iss", json_object_dup_member(object, "iss"));
+	if (json_object_has_member(object, "aud"))
+		json_object_set_member(some, "aud", json_object_dup_member(object, "aud"));
+
+	g_autofree char *text = json_to_string(node, FALSE);
+	size_t           size = strlen(text) + 1;
+	KeptToken       *kept = g_malloc(sizeof(KeptToken) + size);
+
+	kept->base.free = free_kept;
+	memcpy(kept->claims, text, size);
+	vmq_client_keep_login(connect, &kept->base);
+}
+
 static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
@@ -192,8 +224,8 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	if (claims->rights != NULL && claims->rights->only_restricts)
 		vmq_client_set_narrowed(connect);
 	vmq_client_set_verified_name(connect, claims->username);
-	vmq_client_set_hash_digest(
-		connect, result.has_public_key ? 0 : keys_get_secret_digest(tokens->keys));
+	vmq_client_set_hash_digest(connect, result.key_digest);
+	keep_claims(connect, object);
 	connect->client_data = g_steal_pointer(&claims->rights);
 	connect->free_client_data = rights_free;
 	connect->plugin_data = g_steal_pointer(&claims);
@@ -241,6 +273,12 @@ load_keys(const VmqConf *conf, GError **error)
 	if (!vmq_conf_has(conf, "keys") && !vmq_conf_has(conf, "secret")) {
 		vmq_conf_set_error(conf, error, NULL,
 		                   "jwt: \"keys\" or \"secret\" must name a file");
+		return NULL;
+	}
+	if (key_url_is_meant(conf) && !vmq_conf_has(conf, "audience")) {
+		vmq_conf_set_error(conf, error, "keys",
+		                   "a provider also signs tokens for other programs: set audience "
+		                   "to the broker's name there, or to \"*\" to accept them all");
 		return NULL;
 	}
 	if (vmq_conf_has(conf, "ca") && !key_url_is_meant(conf)) {
@@ -299,13 +337,21 @@ tokens_note_later(Source *source, const Source *later)
 }
 
 bool
-tokens_have_secret(const GPtrArray *sources, uint32_t digest)
+tokens_still_accept(const GPtrArray *sources, const VmqClient *client)
 {
+	const KeptToken *kept = (const KeptToken *) vmq_client_get_kept_login(client);
+	uint32_t         digest = vmq_client_get_hash_digest(client);
+	g_autoptr(JsonObject) object = json_read_object(vmq_bytes(kept->claims));
+
 	for (unsigned i = 0; i < sources->len; i++) {
 		const Tokens *tokens = sources->pdata[i];
 
 		if (((const Source *) sources->pdata[i])->kind == CHECKED_BY_TOKEN &&
-		    keys_get_secret_digest(tokens->keys) == digest)
+		    (keys_have(tokens->keys, digest) ||
+		     (tokens->url != NULL && key_url_may_have(tokens->url, digest))) &&
+		    object != NULL &&
+		    claims_find_mismatch(object, tokens->rules.issuer, tokens->rules.audience) ==
+		            NULL)
 			return true;
 	}
 	return false;

@@ -26,8 +26,8 @@ bool tokens_warn(const VmqConf *conf);
 /* Both are of tokens_new(), and `later` is asked after `source`. */
 void tokens_note_later(Source *source, const Source *later);
 
-/* Whether one of a policy's sources has the secret with this vmq_client_get_hash_digest(). */
-bool tokens_have_secret(const GPtrArray *sources, uint32_t digest);
+/* Whether one of a policy's sources has the key, the issuer and the audience of a connected client's token. */
+bool tokens_still_accept(const GPtrArray *sources, const VmqClient *client);
 
 /* Whether the text is a token, also a damaged one, or one behind "Bearer ". */
 bool tokens_resembles_one(VmqBytes text);

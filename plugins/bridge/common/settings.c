@@ -35,8 +35,7 @@ const VmqOption remote_options[] = {
 	{.key = "other_addresses", .type = VMQ_OPTION_LIST, .reload = true,
 	 .help = "further nodes of the same broker, which are tried in turn after a failure"},
 	{.key = "client_id", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
-	 .help = "the client identifier at the other broker; default: the user name or else the "
-		 "host name, a dot, and the name of the bridge"},
+	 .help = "the client identifier at the other broker; required, and another one at each site"},
 	{.key = "username", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
 	 .help = "the user name at the other broker"},
 	{.key = "password", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
@@ -328,21 +327,6 @@ read_tls(RemoteAddress *address, const VmqConf *conf, GError **error)
 	return address->tls != NULL;
 }
 
-/* Two brokers with the same client identifier would end each other's connections for ever. */
-static void
-choose_client_id(RemoteSettings *settings, const VmqConf *conf)
-{
-	const char *text = vmq_conf_get_string(conf, "client_id");
-
-	settings->has_host_id = text == NULL && settings->username == NULL;
-	settings->client_id =
-		text != NULL ? g_strdup(text)
-			     : g_strdup_printf("%s.%s",
-	                                       settings->username != NULL ? settings->username
-	                                                                  : g_get_host_name(),
-	                                       settings->name);
-}
-
 /* ---- what a reload compares ---- */
 
 static void
@@ -459,7 +443,7 @@ remote_settings_read(const VmqConf *conf, GError **error)
 		vmq_conf_set_error(conf, error, NULL, "a password needs a username");
 		return NULL;
 	}
-	choose_client_id(settings, conf);
+	settings->client_id = g_strdup(vmq_conf_get_string(conf, "client_id"));
 	settings->keep_alive_s = (uint16_t) (vmq_conf_get_int(conf, "keep_alive") / 1000);
 	settings->protocol = g_str_equal(vmq_conf_get_string(conf, "protocol_version"), "3.1.1")
 	                             ? MQTT_V3_1_1

@@ -52,8 +52,7 @@ typedef struct {
 	bool         may_retain, tries_private;
 	uint16_t   keep_alive_s;
 	uint8_t    protocol;
-	bool       is_clean;    /* no session outlasts the connection */
-	bool       has_host_id; /* client_id begins with a host name, which remote.c chooses */
+	bool         is_clean; /* no session outlasts the connection */
 } RemoteSettings;
 
 extern const VmqOption remote_options[];

@@ -472,12 +472,6 @@ notes_get_host(const Notes *notes)
 	return g_strndup((const char *) name.data, name.size);
 }
 
-void
-notes_set_host(Notes *notes, const char *host_name)
-{
-	write_own(notes, notes->host_name, vmq_bytes(host_name));
-}
-
 bool
 notes_are_safe(const Notes *notes)
 {

@@ -116,9 +116,8 @@ void notes_set_own(Notes *notes, const char *name, VmqBytes payload); /* an empt
 VmqMsg *notes_get_filters(const Notes *notes);
 void    notes_set_filters(Notes *notes, VmqBytes payload);
 
-/* The same for the note about the host. The result is a copy; NULL: there is none. */
+/* The host name that an earlier version has put into the client identifier, as a copy; or NULL. */
 char *notes_get_host(const Notes *notes);
-void  notes_set_host(Notes *notes, const char *host_name);
 
 /* Whether those that were set would survive a crash. A full disk is not waited for. */
 bool notes_are_safe(const Notes *notes);

@@ -10,7 +10,7 @@ import {explain, explain_remedy, explain_report, page_link, title_of} from './re
 
 const CERTIFICATE_WARNING_S = 14 * 86400;
 const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'queues', messages_lost: 'queues', dead_letters: 'letters',
-	dead_letters_expire: 'letters', export: 'exports', auth_service: 'users'};
+	dead_letters_expire: 'letters', export: 'exports', auth_service: 'users', no_role: 'users'};
 
 /* These warnings never begin with a name, so they can be capitalised. */
 const OWN_SENTENCES = ['disk_low', 'failover_lost'];

@@ -67,9 +67,11 @@ emqx_settings_check(const VmqConf *conf, GError **error)
 {
 	const VmqConf *section = vmq_conf_get_written(conf, "emqx_api");
 	const VmqConf *tokens = vmq_conf_get(conf, "tokens");
+	bool           identifies;
 
 	is_all_mounted = vmq_all_listeners_mount();
-	has_tls_names |= vmq_next_identifying_listener(&(unsigned){0}) != NULL;
+	for (unsigned at = 0; vmq_next_listener(&at, &identifies) != NULL;)
+		has_tls_names |= identifies;
 	if (section == NULL)
 		return true;
 	if (tokens == NULL || vmq_conf_length(tokens) == 0) {

@@ -84,6 +84,31 @@ vmq_client_get_hash_digest(const VmqClient *client)
 	return client->hash_digest;
 }
 
+void
+vmq_client_keep_login(VmqConnect *connect, VmqKeptLogin *login)
+{
+	g_assert(connect->client->login == NULL);
+	((VmqClient *) connect->client)->login = login;
+}
+
+VmqKeptLogin *
+vmq_client_get_kept_login(const VmqClient *client)
+{
+	return client->login;
+}
+
+const void *
+vmq_client_get_data(const VmqClient *client)
+{
+	return client->data;
+}
+
+void
+vmq_client_keep_will(const VmqClient *client)
+{
+	((VmqClient *) client)->keeps_will = true;
+}
+
 uint32_t
 vmq_client_get_connect_size(const VmqClient *client)
 {

@@ -30,6 +30,9 @@ struct VmqClient {
 	bool           has_lost_data; /* the client has gone, and its data was freed */
 	bool           is_narrowed;   /* see vmq_client_set_narrowed() */
 	bool           has_verified_name; /* see vmq_client_set_verified_name() */
+	bool           keeps_will;        /* see vmq_client_keep_will() */
+
+	struct VmqKeptLogin *login; /* see <internal/logins.h> */
 };
 
 /* Whether a plugin may have granted it something by data that end with the connection. */

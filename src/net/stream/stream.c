@@ -668,9 +668,9 @@ stream_get_credential(const VmqStream *stream)
 }
 
 bool
-stream_is_forwarded(const VmqStream *stream)
+stream_may_be_remote(const VmqStream *stream)
 {
-	return stream->transport != NULL && stream->transport->is_forwarded;
+	return stream->transport != NULL && stream->transport->may_be_remote;
 }
 
 bool

@@ -61,7 +61,7 @@ const char *stream_get_user(const VmqStream *stream);
 
 const TlsCredential *stream_get_credential(const VmqStream *stream); /* NULL: it has used none */
 
-bool stream_is_forwarded(const VmqStream *stream);    /* by an HTTP proxy */
+bool stream_may_be_remote(const VmqStream *stream);   /* through an HTTP proxy */
 bool stream_is_foreign_page(const VmqStream *stream); /* see net/transport/websocket.h */
 
 /* Returns NULL if the other end has shown none. It is valid until the stream is closed. */

@@ -68,7 +68,7 @@ struct Transport {
 	int                 fd;     /* to be watched */
 	bool        has_unread;     /* read() has more, although the descriptor may not be ready */
 	bool        wants_room;     /* the handshake waits until the descriptor can be written to */
-	bool        is_forwarded    : 1; /* its request shows that it has passed an HTTP proxy */
+	bool        may_be_remote   : 1; /* it may have passed an HTTP proxy */
 	bool        is_foreign_page : 1; /* see websocket.h */
 	bool        has_own_address : 1; /* this transport has found `address`, not one below it */
 	uint8_t     trouble;         /* TransportTrouble */

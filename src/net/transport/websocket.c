@@ -405,40 +405,112 @@ answer(Websocket *websocket, const char *status, const char *fields, const char 
 		websocket->transport.trouble = TROUBLE_FAILED;
 }
 
-static bool
-is_allowed_origin(const WebsocketSettings *settings, const VmqHttpRequest *request)
-{
-	VmqBytes origin = {0};
+static bool plugins_decide;
 
-	/* Only browsers send it, and only pages of browsers have to be kept out by it. */
-	if (settings->origins[0] == NULL || !vmq_http_next_field(request, "Origin", &origin))
-		return true;
+void
+websocket_set_plugins_decide(bool decide)
+{
+	plugins_decide = decide;
+}
+
+/* Browsers leave a default port out of Origin, but some programs do not. */
+static char *
+strip_default_port(VmqBytes origin)
+{
+	char *text = g_ascii_strdown((const char *) origin.data, (gssize) origin.size);
+
+	if (g_str_has_suffix(text, g_str_has_prefix(text, "https:") ? ":443" : ":80"))
+		*strrchr(text, ':') = '\0';
+	return text;
+}
+
+static bool
+is_listed_origin(const WebsocketSettings *settings, VmqBytes field)
+{
+	g_autofree char *origin = strip_default_port(field);
+
 	for (char **one = settings->origins; *one != NULL; one++)
-		if (g_str_equal(*one, WEBSOCKET_ANY_ORIGIN) || vmq_http_equals_fold(origin, *one))
+		if (g_str_equal(*one, WEBSOCKET_ANY_ORIGIN) || g_str_equal(*one, origin))
 			return true;
 	return false;
 }
 
-/* On loopback the Host field proves nothing: any site can point a name of its own to 127.0.0.1. */
+static bool
+is_own_origin(const VmqHttpRequest *request, VmqBytes field)
+{
+	g_autofree char *origin = g_strndup((const char *) field.data, field.size);
+	const char      *slashes = strstr(origin, "://");
+	VmqBytes         host = {0};
+
+	return slashes != NULL && vmq_http_get_host(request, &host) &&
+	       vmq_http_equals_fold(host, slashes + strlen("://"));
+}
+
+/* Paho always sends the broker's own address as its origin. A proxy may take the port out of Host. */
+static bool
+is_allowed_origin(const WebsocketSettings *settings, const VmqHttpRequest *request)
+{
+	VmqBytes field = {0};
+
+	if (settings->origins[0] == NULL || !vmq_http_next_field(request, "Origin", &field))
+		return true;
+
+	g_autofree char *origin = strip_default_port(field);
+
+	return is_listed_origin(settings, field) || is_own_origin(request, field) ||
+	       is_own_origin(request, vmq_bytes(origin));
+}
+
+static bool
+names_this_machine(const char *url)
+{
+	g_autofree char *host = NULL;
+
+	return g_uri_split_network(url, G_URI_FLAGS_ENCODED, NULL, &host, NULL, NULL) &&
+	       (vmq_address_is_loopback(host) || g_str_has_suffix(host, ".localhost"));
+}
+
+/* Without a certificate the Host field proves nothing: any site can point a name of its own to this broker. */
 static bool
 is_foreign_page(const Websocket *websocket, const VmqHttpRequest *request)
 {
 	const Transport *lower = websocket->lower;
-	VmqBytes         field = {0}, own = {0};
+	VmqBytes         field = {0};
 
-	if (websocket->settings->origins[0] != NULL ||
-	    !vmq_http_next_field(request, "Origin", &field))
+	if (!vmq_http_next_field(request, "Origin", &field))
 		return false;
-
-	g_autofree char *origin = g_strndup((const char *) field.data, field.size), *host = NULL;
-	const char      *slashes = strstr(origin, "://");
-
+	if (websocket->settings->origins[0] != NULL)
+		return !is_listed_origin(websocket->settings, field);
 	if (lower->credential != NULL || lower->user != NULL)
-		return slashes == NULL || !vmq_http_get_host(request, &own) ||
-		       !vmq_http_equals_fold(own, slashes + strlen("://"));
-	return websocket->settings->trusts_loopback &&
-	       !(g_uri_split_network(origin, G_URI_FLAGS_ENCODED, NULL, &host, NULL, NULL) &&
-	         (vmq_address_is_loopback(host) || g_str_has_suffix(host, ".localhost")));
+		return !is_own_origin(request, field);
+
+	g_autofree char *origin = g_strndup((const char *) field.data, field.size);
+
+	return websocket->settings->trusts_loopback && !names_this_machine(origin);
+}
+
+/*
+ * The requests of nginx can look like those of a program on this machine. But it obeys this field, which others
+ * ignore: it discards the answer, finds no such location, and writes the name into its log.
+ */
+#define NOT_THROUGH_NGINX "X-Accel-Redirect: @vibemq-needs-auth-or-allow_anonymous\r\n"
+
+/* Whether only the listener's loopback address can admit the client, and nothing shows a proxy. */
+static bool
+is_local(const Websocket *websocket, const VmqHttpRequest *request)
+{
+	VmqBytes host = {0};
+
+	if (!websocket->settings->trusts_loopback || plugins_decide ||
+	    websocket->lower->credential != NULL || vmq_http_is_forwarded(request))
+		return false;
+	if (!vmq_http_get_host(request, &host))
+		return true;
+
+	g_autofree char *url =
+		g_strdup_printf("ws://%.*s", (int) host.size, (const char *) host.data);
+
+	return names_this_machine(url);
 }
 
 static bool
@@ -537,7 +609,8 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	}
 	if (!is_allowed_origin(websocket->settings, request)) {
 		answer(websocket, "403 Forbidden", "",
-		       "the origin of its page is not in websocket.origins");
+		       "the origin of its page is not in websocket.origins; a page from a file "
+		       "has none, and needs \"*\" there");
 		return false;
 	}
 	if (protocol == NULL && vmq_http_next_field(request, "Sec-WebSocket-Protocol", &offered)) {
@@ -546,15 +619,17 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 		return false;
 	}
 
+	websocket->transport.may_be_remote = !is_local(websocket, request);
+
 	g_autofree char *accepted = accept_key(key);
-	g_autofree char *response =
-		g_strdup_printf("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
-	                        "Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n%s%s%s\r\n",
-	                        accepted, protocol != NULL ? "Sec-WebSocket-Protocol: " : "",
-	                        protocol != NULL ? protocol : "", protocol != NULL ? "\r\n" : "");
+	g_autofree char *response = g_strdup_printf(
+		"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
+		"Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n%s%s%s%s\r\n",
+		accepted, websocket->transport.may_be_remote ? "" : NOT_THROUGH_NGINX,
+		protocol != NULL ? "Sec-WebSocket-Protocol: " : "",
+		protocol != NULL ? protocol : "", protocol != NULL ? "\r\n" : "");
 
 	buf_append(&websocket->own, response, strlen(response));
-	websocket->transport.is_forwarded = vmq_http_is_forwarded(request);
 	websocket->transport.is_foreign_page = is_foreign_page(websocket, request);
 	return true;
 }
@@ -737,6 +812,11 @@ websocket_settings_new(const char *path, const char *const *origins, bool trusts
 	settings->trusts_loopback = trusts_loopback;
 	settings->forwarders = networks_ref(forwarders);
 	settings->origins = origins != NULL ? g_strdupv((char **) origins) : g_new0(char *, 1);
+	for (char **one = settings->origins; *one != NULL; one++) {
+		g_autofree char *written = *one;
+
+		*one = strip_default_port(vmq_bytes(written));
+	}
 	return settings;
 }
 

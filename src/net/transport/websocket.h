@@ -27,11 +27,19 @@ typedef struct WebsocketSettings WebsocketSettings;
  *
  * - with a certificate, a page whose origin is not the host that it connects to;
  * - otherwise, with `trusts_loopback`, a page that does not come from this machine.
+ *
+ * With `origins`, the same mark is given to an origin that is not listed, but equals the Host field.
  */
 WebsocketSettings *websocket_settings_new(const char *path, const char *const *origins,
                                           bool trusts_loopback, Networks *forwarders);
 WebsocketSettings *websocket_settings_ref(WebsocketSettings *settings);
 void               websocket_settings_unref(WebsocketSettings *settings); /* accepts NULL */
+
+/*
+ * Whether a plugin decides on logins. nginx must then pass requests on, so no client counts as one of this
+ * machine. Call it before clients are accepted.
+ */
+void websocket_set_plugins_decide(bool decide);
 
 /* Above `lower`, which it takes over. `settings` is a WebsocketSettings, which it references. */
 Transport *websocket_accept(Transport *lower, void *settings);

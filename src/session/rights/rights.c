@@ -204,7 +204,9 @@ revoke_user(Session *session)
 		                 session->outlet != NULL ? " as it did, and is disconnected"
 		                                         : ": its session gets no messages");
 	await_review(session, RIGHTS_REVOKED);
-	rights_drop_will(session);
+	session->rights.keeps_will = session->client != NULL && session->client->keeps_will;
+	if (!session->rights.keeps_will)
+		rights_drop_will(session);
 	if (session->outlet != NULL)
 		session->outlet->close(session->conn, VMQ_REASON_NOT_AUTHORIZED,
 		                       "its user cannot log in any more, or has a new password");
@@ -368,6 +370,13 @@ rights_update(Session *session)
 	if (session->rights.epoch != epoch)
 		enter(session, epoch);
 	return session->rights.state;
+}
+
+void
+rights_review_user(Session *session)
+{
+	if (rights_update(session) != RIGHTS_REVOKED && is_user_gone(session))
+		revoke_user(session);
 }
 
 void

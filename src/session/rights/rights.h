@@ -43,6 +43,9 @@ void rights_renew(GArray *all);
 
 void rights_stop(void); /* when the workers have ended */
 
+/* Disconnects the session's client if it could not log in any more. */
+void rights_review_user(Session *session);
+
 /* Whether the client may get messages with this topic. `is_question`: it is not about to get one. */
 bool rights_may_read(Session *session, VmqBytes topic, bool is_question);
 

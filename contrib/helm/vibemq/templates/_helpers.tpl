@@ -127,27 +127,6 @@ before the pod starts.
 {{- dig "data" (last .) (randAlphaNum 44 | b64enc) $old | quote -}}
 {{- end }}
 
-{{/*
-A user's lines in the password file. bcrypt takes a new salt in each rendering, so a comment tells the broker
-whether the password is the same (PASSWD_REHASH_LINE in plugins/auth/password/passwd.h). Its first number depends only
-on the password and the names; derivePassword is scrypt, so it does not help to guess the password. The second one
-is hash_digest() of the hash.
-*/}}
-{{- define "vibemq.passwdLines" -}}
-{{- $root := first . -}}
-{{- $user := last . -}}
-{{- $hash := $user.passwordHash -}}
-{{- if not $hash -}}
-  {{- $hash = bcrypt $user.password -}}
-  {{- $salt := printf "%s/%s/%s" $root.Release.Namespace $root.Release.Name $user.name -}}
-  {{- $lasting := derivePassword 1 "maximum" $user.password $salt "vibemq" | sha256sum | trunc 8 -}}
-  {{- $digest := 5381 -}}
-  {{- range until (len $hash) }}{{ $digest = mod (add (mul $digest 33) (index $hash .)) 4294967296 }}{{ end -}}
-  {{- printf "# Same password with a new hash: %s:%s:%08x\n" $user.name $lasting $digest -}}
-{{- end -}}
-{{- printf "%s:%s\n" $user.name $hash -}}
-{{- end }}
-
 {{/* Values that contradict each other. */}}
 {{- define "vibemq.check" -}}
 {{- $v := .Values -}}

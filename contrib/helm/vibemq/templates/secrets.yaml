@@ -28,7 +28,7 @@ data:
 {{- if gt (len (.password | default "")) 72 }}
 {{- fail (printf "auth.users: the password of %s has more than 72 bytes: set a passwordHash instead" .name) }}
 {{- end }}
-{{- $passwd = print $passwd (include "vibemq.passwdLines" (list $ .)) }}
+{{- $passwd = printf "%s%s:%s\n" $passwd .name (.passwordHash | default (bcrypt (.password | default ""))) }}
 {{- end }}
 ---
 apiVersion: v1

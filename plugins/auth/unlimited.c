@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unlimited.c - clients that no stored user, ACL file, token or service limits */
+#include "unlimited.h"
+
+#include "password/accounts.h"
+#include "rights/login_rights.h"
+
+#include <internal/control.h>
+#include <internal/start_check.h>
+
+#include <stdatomic.h>
+
+#define REMEDY                                                                                   \
+	"in the plugin auth, write \"all_topics: true\" to give them every topic, or "           \
+	"\"all_topics: false\" to admit only those that have a stored user, or limit them with " \
+	"an acl file"
+
+static _Atomic(Settings *) *present;
+
+static bool
+limits_all(const Policy *policy)
+{
+	return policy->has_acl || policy->has_rights_url;
+}
+
+bool
+unlimited_is_refused(const Policy *policy, const char *username, CheckedBy kind,
+                     const void *own_rights)
+{
+	if (!accounts_have_roles() || limits_all(policy) || policy->all_topics == ALL_TOPICS_TRUE)
+		return false;
+	if (kind == CHECKED_BY_TOKEN ? own_rights != NULL : login_rights_has_rules(own_rights))
+		return false;
+	return policy->accounts_at == 0 || accounts_find(username) == NULL;
+}
+
+static const char *
+name_clients(const Policy *policy, bool identifies)
+{
+	if (limits_all(policy) || policy->all_topics != ALL_TOPICS_UNSET)
+		return NULL;
+	if (identifies)
+		return "clients that TLS identifies";
+	if (policy->allow_anonymous)
+		return "anonymous clients";
+	if (policy->allows_unknown)
+		return "unknown users";
+	if (policy->n_users > 0)
+		return "the users of the password file";
+	if (policy->has_plain_tokens)
+		return "tokens without acl_claim";
+	if (policy->service != NULL)
+		return "the users of the HTTP service or database";
+	return NULL;
+}
+
+char *
+unlimited_find(const Settings *settings)
+{
+	const char *address;
+	bool        identifies;
+
+	for (unsigned at = 0; (address = vmq_next_listener(&at, &identifies)) != NULL;) {
+		const Policy *own = g_hash_table_lookup(settings->listeners, address);
+		const char   *who = name_clients(own != NULL ? own : settings->policy, identifies);
+
+		if (who != NULL)
+			return g_strdup_printf("%s at %s", who, address);
+	}
+	return NULL;
+}
+
+static char *
+explain(const Settings *settings)
+{
+	return g_strdup_printf("roles do not limit %s, so these are refused once a role "
+	                       "exists: " REMEDY,
+	                       settings->unlimited);
+}
+
+char *
+unlimited_check_role(const Settings *settings)
+{
+	return settings->unlimited != NULL && !accounts_have_roles() ? explain(settings) : NULL;
+}
+
+/* If clients are locked out already, other changes must still be possible, such as a new certificate. */
+bool
+unlimited_check_reload(const Settings *settings, const VmqConf *conf, GError **error)
+{
+	if (present == NULL || settings->unlimited == NULL || !accounts_have_roles() ||
+	    atomic_load(present)->unlimited != NULL)
+		return true;
+
+	g_autofree char *why = explain(settings);
+
+	vmq_conf_set_error(conf, error, NULL, "%s", why);
+	return false;
+}
+
+static void
+on_first_role(void)
+{
+	const Settings  *settings = atomic_load(present);
+	g_autofree char *why = settings->unlimited != NULL ? explain(settings) : NULL;
+
+	if (why != NULL)
+		vmq_error("auth", "a role has come from another node or a backup, but %s", why);
+}
+
+static char *
+check_start(G_GNUC_UNUSED void *unused)
+{
+	const Settings *settings = atomic_load(present);
+
+	accounts_watch_roles(on_first_role);
+	return settings->unlimited != NULL && accounts_have_roles() ? explain(settings) : NULL;
+}
+
+static void
+check_health(G_GNUC_UNUSED void *unused, VmqHealth *health)
+{
+	const Settings *settings = atomic_load(present);
+
+	if (settings->unlimited != NULL && accounts_have_roles())
+		vmq_health_report(health, VMQ_DEGRADED, "no_role", REMEDY,
+		                  "a role exists, so %s are refused", settings->unlimited);
+}
+
+void
+unlimited_start(VmqHost *host, _Atomic(Settings *) *settings)
+{
+	present = settings;
+	vmq_start_add_check(check_start, NULL);
+	vmq_health_add_check(host, check_health, NULL);
+}
+
+void
+unlimited_stop(void)
+{
+	present = NULL;
+}
