@@ -22,7 +22,6 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/reload_health.c src/daemon/reload_health.h \
 	src/daemon/reload_queue.c src/daemon/reload_queue.h \
 	src/daemon/signals.c src/daemon/signals.h \
-	src/daemon/start_check.c src/daemon/start_check.h \
 	src/daemon/stranded.c src/daemon/stranded.h \
 	src/daemon/version.h \
 	src/daemon/main.c
@@ -60,4 +59,3 @@ endif
 check_PROGRAMS += tests/fuzz/fuzz-yaml
 tests_fuzz_fuzz_yaml_LDADD = $(FUZZ_MAIN) libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)
-EXTRA_DIST += include/internal/start_check.h

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* start_check.c - lets plugins refuse a configuration that does not fit the stored data */
-#include "daemon/start_check.h"
+#include "core/plugins/start_check.h"
 
 #include "core/common/hooks.h"
 
