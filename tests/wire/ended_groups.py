@@ -299,12 +299,12 @@ def they_do_not_fill_the_journal_on_a_small_disk(broker):
 @within(180)
 def they_give_way_when_the_disk_fills_later(broker):
     with small_disk(broker, "32m") as disk:
-        for i in range(9):
+        for i in range(7):      # Nine can crowd the journal by themselves.
             end_invented_group(broker, i, 50)
-        wait_until(lambda: count_kept_and_lost(broker) == (450, 0), 60, lambda: str(count_kept_and_lost(broker)))
+        wait_until(lambda: count_kept_and_lost(broker) == (350, 0), 60, lambda: str(count_kept_and_lost(broker)))
         fill(disk)
         publish_jobs(broker.client(timeout=60), range(450), topic="commands", size=4000)
-        wait_until(lambda: sum(count_kept_and_lost(broker)) == 450, 60, lambda: str(count_kept_and_lost(broker)))
+        wait_until(lambda: sum(count_kept_and_lost(broker)) == 350, 60, lambda: str(count_kept_and_lost(broker)))
         assert count_kept_and_lost(broker)[1] > 0 and broker.logged("dead letters of .* are dropped .*journal")
         check_device_gets(broker, 450)
 
