@@ -61,6 +61,7 @@ libauth_la_SOURCES = \
 	plugins/auth/service/http_options.c plugins/auth/service/http_options.h \
 	plugins/auth/service/http_rights.h \
 	plugins/auth/service/outage.c plugins/auth/service/outage.h \
+	plugins/auth/service/question.c plugins/auth/service/question.h \
 	plugins/auth/service/service.c plugins/auth/service/service.h \
 	plugins/auth/service/failure_probe.c plugins/auth/service/failure_probe.h \
 	plugins/auth/service/verdict.c plugins/auth/service/verdict.h \
@@ -105,7 +106,7 @@ check_PROGRAMS += tests/unit/test-auth tests/unit/test-auth-acl tests/unit/test-
 	tests/unit/test-auth-checks tests/unit/test-auth-fair_queue \
 	tests/unit/test-auth-filter tests/unit/test-auth-hash tests/unit/test-auth-jwt \
 	tests/unit/test-auth-passwd tests/unit/test-auth-saslprep tests/unit/test-auth-scram
-tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c tests/fake/registry.c
+tests_unit_test_auth_SOURCES = tests/unit/test-auth.c tests/unit/auth_fixture.h plugins/auth/auth.c tests/fake/registry.c
 tests_unit_test_auth_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_acl_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)

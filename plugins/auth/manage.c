@@ -183,6 +183,30 @@ manage_warn_of_topics(const Change *change, const VmqRequest *request, VmqAnswer
 		"or confirm that with --all-topics (all_topics in JSON)");
 }
 
+/* Users are often added before the first role, which then does not limit them. */
+static void
+warn_of_earlier_users(const Change *change, VmqAnswer *answer)
+{
+	if (!change->is_first_role || !has_open_listener(change->settings))
+		return;
+	for (const VmqEntry *entry = vmq_registry_next(ACCOUNTS_USER, NULL); entry != NULL;
+	     entry = vmq_registry_next(ACCOUNTS_USER, entry->key)) {
+		const Account *account = entry->object;
+
+		if (account == NULL || account->is_limited)
+			continue;
+
+		g_autofree char *text = g_strdup_printf(
+			"users without roles, such as %s, may still use every topic: \"user list\" "
+			"shows them, and \"user roles\" limits them",
+			entry->key + strlen(ACCOUNTS_USER));
+
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning", text);
+		return;
+	}
+}
+
 static void
 warn_of_emptied(const Change *change, VmqAnswer *answer)
 {
@@ -266,6 +290,7 @@ manage_run(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 		put_version(answer, change->version);
 	if (action->takes_all_topics)
 		manage_warn_of_topics(change, request, answer);
+	warn_of_earlier_users(change, answer);
 	warn_of_emptied(change, answer);
 	return VMQ_ANSWER_DONE;
 }
@@ -586,6 +611,7 @@ manage_put_role(Change *change, const VmqRequest *request, GError **error)
 		change->has_emptied[i] = list == NULL && had != NULL && *had != '\0';
 	}
 	change->result = old != NULL ? "changed" : "added";
+	change->is_first_role = !accounts_have_roles();
 	return old != NULL ? vmq_registry_change(old, value->str, error)
 	                   : vmq_registry_add(key, value->str, 0, error);
 }

@@ -36,6 +36,7 @@ typedef struct {
 	const char *console; /* the user's new console rights; NULL: they stay */
 	VmqStamp    version; /* that a user has got by changing its own password; else 0 */
 	bool        has_emptied[MANAGE_ROLE_LISTS]; /* a list that role-set has not named */
+	bool        is_first_role;
 	VmqSaving   saving;
 } Change;
 

@@ -123,3 +123,10 @@ bool policy_may_have_token_rights(const Policy *policy, const char *username);
 void policy_warn(const Policy *policy, const VmqConf *conf, const char *where);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Policy, policy_free)
+
+/* Whether an ACL file or a service decides on the topics of every client. */
+static inline bool
+policy_limits_all(const Policy *policy)
+{
+	return policy->has_acl || policy->has_rights_url;
+}

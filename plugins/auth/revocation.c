@@ -19,9 +19,10 @@ typedef struct Job Job;
 typedef struct {
 	VmqKeptLogin     base;
 	const VmqClient *client;
-	char            *password; /* NULL without disconnect_on_password_change */
-	Job             *job;      /* NULL: none is under way */
-	VmqTimer        *timer;    /* only for the database */
+	char            *password;  /* NULL without disconnect_on_password_change */
+	Job             *job;       /* NULL: none is under way */
+	VmqTimer        *timer;     /* only for the database */
+	unsigned         period_ms; /* for which it was spread */
 
 	/* The digests of the last hash that the password has matched, and that it has not; 0: none yet. */
 	uint32_t matched, refused;
@@ -258,23 +259,22 @@ on_timer(void *data)
 		                .query = service_make_query(database, kept->client)});
 }
 
-/* Clients that have connected together are spread over a whole period. */
+/* Clients that have connected together are spread over a whole period, and again when a reload changes that. */
 void
 revocation_watch(const VmqClient *client)
 {
-	Kept *kept = (Kept *) vmq_client_get_kept_login(client);
-
-	if (kept == NULL || vmq_client_get_checked_by(client) != CHECKED_BY_DATABASE ||
-	    kept->timer != NULL) /* the plugin may be listed twice */
+	if (vmq_client_get_checked_by(client) != CHECKED_BY_DATABASE)
 		return;
 
+	Kept         *kept = (Kept *) vmq_client_get_kept_login(client);
 	const Source *database = find_database(atomic_load(present), client);
 
-	if (database == NULL)
+	if (kept == NULL || database == NULL || get_period_ms(database) == kept->period_ms)
 		return;
-	kept->timer = vmq_timer_new(on_timer, kept);
-	vmq_timer_set(kept->timer,
-	              (unsigned) (get_period_ms(database) * g_random_double_range(0.5, 1.5)));
+	if (kept->timer == NULL)
+		kept->timer = vmq_timer_new(on_timer, kept);
+	kept->period_ms = get_period_ms(database);
+	vmq_timer_set(kept->timer, (unsigned) (kept->period_ms * g_random_double_range(0.5, 1.5)));
 }
 
 static void
@@ -339,6 +339,7 @@ revocation_review(const Settings *settings, const Policy *policy, const VmqClien
 	Kept *kept = kind != CHECKED_BY_TOKEN ? (Kept *) vmq_client_get_kept_login(client) : NULL;
 	bool  has_changed = false;
 
+	revocation_watch(client);
 	if (kept != NULL && kept->is_removed)
 		return CREDENTIAL_REMOVED;
 	if (!settings->disconnects_on_change)

@@ -2,8 +2,8 @@
 #include "settings.h"
 
 #include "service/http.h"
-#include "unlimited.h"
 
+#include <internal/logins.h>
 #include <vibemq/plugin.h>
 
 /* If only max_pending is set, an address gets half of it, but at least so many. */
@@ -128,6 +128,42 @@ read_limits(CheckLimits *limits, const VmqConf *conf)
 	limits->max_pending_bytes = (unsigned) vmq_conf_get_int(conf, "max_pending_bytes");
 }
 
+static const char *
+name_unlimited(const Policy *policy, bool identifies)
+{
+	if (policy_limits_all(policy) || policy->all_topics != ALL_TOPICS_UNSET)
+		return NULL;
+	if (identifies)
+		return "clients that TLS identifies";
+	if (policy->allow_anonymous)
+		return "anonymous clients";
+	if (policy->allows_unknown)
+		return "unknown users";
+	if (policy->n_users > 0)
+		return "the users of the password file";
+	if (policy->has_plain_tokens)
+		return "tokens without acl_claim";
+	if (policy->service != NULL)
+		return "the users of the HTTP service or database";
+	return NULL;
+}
+
+static char *
+find_unlimited(const Settings *settings)
+{
+	const char *address;
+	bool        identifies;
+
+	for (unsigned at = 0; (address = vmq_next_listener(&at, &identifies)) != NULL;) {
+		const Policy *own = g_hash_table_lookup(settings->listeners, address);
+		const char *who = name_unlimited(own != NULL ? own : settings->policy, identifies);
+
+		if (who != NULL)
+			return g_strdup_printf("%s at %s", who, address);
+	}
+	return NULL;
+}
+
 Settings *
 settings_load(const VmqConf *conf, const Settings *old, GError **error)
 {
@@ -150,7 +186,7 @@ settings_load(const VmqConf *conf, const Settings *old, GError **error)
 	g_ptr_array_add(settings->all, settings->policy);
 	if (!load_listeners(settings, conf, error))
 		return NULL;
-	settings->unlimited = unlimited_find(settings);
+	settings->unlimited = find_unlimited(settings);
 	return g_steal_pointer(&settings);
 }
 

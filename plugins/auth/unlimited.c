@@ -17,57 +17,16 @@
 
 static _Atomic(Settings *) *present;
 
-static bool
-limits_all(const Policy *policy)
-{
-	return policy->has_acl || policy->has_rights_url;
-}
-
 bool
 unlimited_is_refused(const Policy *policy, const char *username, CheckedBy kind,
                      const void *own_rights)
 {
-	if (!accounts_have_roles() || limits_all(policy) || policy->all_topics == ALL_TOPICS_TRUE)
+	if (policy_limits_all(policy) || policy->all_topics == ALL_TOPICS_TRUE ||
+	    (policy->all_topics == ALL_TOPICS_UNSET && !accounts_have_roles()))
 		return false;
 	if (kind == CHECKED_BY_TOKEN ? own_rights != NULL : login_rights_has_rules(own_rights))
 		return false;
 	return policy->accounts_at == 0 || accounts_find(username) == NULL;
-}
-
-static const char *
-name_clients(const Policy *policy, bool identifies)
-{
-	if (limits_all(policy) || policy->all_topics != ALL_TOPICS_UNSET)
-		return NULL;
-	if (identifies)
-		return "clients that TLS identifies";
-	if (policy->allow_anonymous)
-		return "anonymous clients";
-	if (policy->allows_unknown)
-		return "unknown users";
-	if (policy->n_users > 0)
-		return "the users of the password file";
-	if (policy->has_plain_tokens)
-		return "tokens without acl_claim";
-	if (policy->service != NULL)
-		return "the users of the HTTP service or database";
-	return NULL;
-}
-
-char *
-unlimited_find(const Settings *settings)
-{
-	const char *address;
-	bool        identifies;
-
-	for (unsigned at = 0; (address = vmq_next_listener(&at, &identifies)) != NULL;) {
-		const Policy *own = g_hash_table_lookup(settings->listeners, address);
-		const char   *who = name_clients(own != NULL ? own : settings->policy, identifies);
-
-		if (who != NULL)
-			return g_strdup_printf("%s at %s", who, address);
-	}
-	return NULL;
 }
 
 static char *

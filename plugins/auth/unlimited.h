@@ -3,7 +3,8 @@
  * unlimited.h - clients that no stored user, ACL file, token or service limits
  *
  * They may use every topic until a role exists, and are refused from then on. So that this locks nobody out by surprise,
- * the first role, a reload and a start are refused if they would cause it, until `all_topics` is written.
+ * the first role, a reload and a start are refused if they would cause it, until `all_topics` is written. That option decides
+ * with or without a role.
  *
  * Threads: worker 0, unless a comment says otherwise.
  */
@@ -13,15 +14,13 @@
 
 #include <vibemq/plugin.h>
 
-#define UNLIMITED_REFUSAL                                                                   \
-	"roles exist, and it has none: add its user with roles, or see all_topics and acl " \
-	"in vibemq-auth(7)"
+#define UNLIMITED_REFUSAL                                                                     \
+	"nothing limits its topics: limit it with an acl file, let it log in as a user with " \
+	"roles, "                                                                             \
+	"or see all_topics in vibemq-auth(7)"
 
 void unlimited_start(VmqHost *host, _Atomic(Settings *) *settings);
 void unlimited_stop(void);
-
-/* Names one kind of such clients at a listener without `all_topics`, to be freed; or NULL. While settings are loaded. */
-char *unlimited_find(const Settings *settings);
 
 /* `own_rights` is the client's client_data, and `username` may be NULL. Any worker. */
 bool unlimited_is_refused(const Policy *policy, const char *username, CheckedBy kind,

@@ -5,7 +5,8 @@
 char *
 client_id_check(const RemoteSettings *settings, const Notes *notes)
 {
-	if (settings->client_id != NULL)
+	/* For an empty one the other broker invents an identifier, so a session is never resumed. */
+	if (settings->client_id != NULL && (*settings->client_id != '\0' || settings->is_clean))
 		return NULL;
 
 	g_autofree char *noted = notes != NULL ? notes_get_host(notes) : NULL;

@@ -161,7 +161,7 @@ def a_node_whose_own_queues_have_filled_its_disk_returns_without_help(stack):
 def users_and_roles_are_added_although_the_node_with_the_lowest_name_has_a_full_disk(stack):
     nodes = stack.enter_context(contextlib.closing(Nodes(n=2, on_disk=True)))
     for node in nodes.nodes:
-        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True, "all_topics": True})
     nodes[1].disk = stack.enter_context(disks.mounted(nodes[1], nodes[1].folder, "32m"))
     stack.enter_context(nodes)
     fill(nodes[1])

@@ -21,7 +21,7 @@ def for_test(one):
     nodes = Nodes(on_disk=True, **one.config)
     add_http(nodes[1])
     for node in nodes.nodes:
-        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+        node.settings["plugins"].append({"name": "auth", "allow_anonymous": True, "all_topics": True})
     return nodes
 
 

@@ -21,7 +21,7 @@ from lib.wait import wait_until
 QUERY = r"SELECT topic,\n  data->'deg' AS deg\nFROM message\n"      # YAML reads the escapes
 EXPORT = {"name": "export", "to": [{"name": "out", "topics": ["out/#"], "select": QUERY,
                                     "webhook": "http://127.0.0.1:1/" + "path" * 30}]}
-AUTH = {"name": "auth", "allow_anonymous": True}
+AUTH = {"name": "auth", "allow_anonymous": True, "all_topics": True}
 
 
 def for_test(one):

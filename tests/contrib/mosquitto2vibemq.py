@@ -243,10 +243,11 @@ def bridges_are_translated_with_their_topics(folder):
         max_packet_size: 128KiB
         min_version: 1.3
         local_state_topic: health/b
+        client_id: %s.b
         topics:
           - {out: "#", qos: 0}
           - {out: health/b, qos: 0}
-""")
+""" % socket.gethostname())
     assert result.changed() == ["address", "bridge_psk"], result.messages
     assert any("into other_addresses" in message for message in result.messages), result.messages
 

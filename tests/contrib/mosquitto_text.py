@@ -53,6 +53,7 @@ listener 1 ::1
 connection a # the centre
 address ::1:2 # not b:3
 notifications false
+clientid site
 topic # # all
 topic "living room/#" BOTH 1 "" "home 1/" # with spaces
 topic "one" in # quoted
@@ -69,6 +70,7 @@ topic "" out
       - name: a
         address: "mqtt://[::1]:2"
         protocol_version: 3.1.1
+        client_id: site
         topics:
           - {out: "#", qos: 0}
           - {both: "living room/#", qos: 1, prefix: "home 1/"}

@@ -142,6 +142,7 @@ class MosquittoMachine(Machine):
             mosquitto_passwd -c -b passwd old %s; chgrp vibemq passwd; chmod 640 passwd""" % PASSWORD)
         CONFIG.write_text(self.output("%s %s /etc/mosquitto/mosquitto.conf 2>/dev/null" % (
             sys.executable, TOP / "contrib/mosquitto2vibemq/mosquitto2vibemq")))
+        self.output(re.search(r"`(echo [^`]+)`", section("one-node.md", "With the Debian package"))[1])
 
     def type(self, command):
         if "listeners.yaml" not in command:

@@ -412,7 +412,7 @@ def a_trace_shows_events_and_keeps_only_the_last(broker):
 @test
 @within(240)
 def roles_and_users_are_added_changed_and_removed(broker):
-    restart_with(broker, {"name": "auth", "users": write_users(broker, "admin")})
+    restart_with(broker, {"name": "auth", "users": write_users(broker, "admin"), "all_topics": True})
     browser, name = open_page(broker, "Roles"), "<img/src=x>&amp;"
     browser.click("button", "Add a role")
     browser.submit("dialog", role="sensors", publish="<img>/#\nb", subscribe="c")

@@ -81,7 +81,7 @@ def a_thread_that_a_check_has_started_leaves_the_stop_orderly():
 
 
 def with_command(name, is_first=False):
-    sections = [{"name": "auth", "allow_anonymous": True},
+    sections = [{"name": "auth", "allow_anonymous": True, "all_topics": True},
                 {"name": "mine", "file": path("own_config"), "command": name}]
     return with_control(Daemon({"plugins": sections[::-1] if is_first else sections}))
 

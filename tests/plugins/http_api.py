@@ -28,7 +28,7 @@ HEAD += b"Content-Type: application/json\r\n"
 def given(one):
     broker = Broker(**{"has_token": True, **one.config})
     if "token_file" in broker.options:
-        broker.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
+        broker.settings["plugins"].append({"name": "auth", "allow_anonymous": True, "all_topics": True})
     return with_control(broker)
 
 
@@ -266,6 +266,15 @@ def a_limited_token_can_only_publish_to_its_topics(broker):
     broker.lines("publish", "POST", token, topic="orders")
     for topic in ("orders/1", "a/state", "orders"):
         reader.expect_publish(topic)
+
+
+@test
+def a_token_that_may_publish_reads_only_if_that_is_written(broker):
+    token = add_limited(broker)
+    for rights, status in (["publish", "payloads"], 403), (["publish", "payloads", "read"], 200):
+        broker.options["tokens"][0]["rights"] = rights
+        broker.reload()
+        assert call(broker, "retained", token=token)[0] == status, rights
 
 
 @test

@@ -303,7 +303,8 @@ def read_receipts(broker, client, publisher):
 
 def guarded(acl=None, **options):
     broker = make(topics=["+/cmd"], mounts=["%u/"])
-    auth = {"name": "auth", "users": write_users(broker, "admin", "wide", "denied", "north", "auditor"), **options}
+    auth = {"name": "auth", "users": write_users(broker, "admin", "wide", "denied", "north", "auditor"),
+            "all_topics": True, **options}
     broker.settings["plugins"].append(dict(auth, acl=write(broker, "acl", acl)) if acl else auth)
     return broker
 

@@ -93,7 +93,7 @@ def add_plugins(broker, other, authority):
     with open(authority.path("passwd"), "w", encoding="ascii"):
         pass
     with_control(broker).settings["sys_interval"] = "1s"
-    secured = dict(authority.certificate("server"), client_ca=authority.path("ca.pem"))
+    secured = dict(authority.certificate("server", days=100), client_ca=authority.path("ca.pem"))
     broker.settings["listeners"].append({"address": "127.0.0.1:0", "tls": secured})
     broker.settings["listeners"].append({"address": "127.0.0.2:0"})
     asking = {"address": "127.0.0.2:0", "sources": [{"http": {"url": "http://127.0.0.1:1/"}}]}   # it is never asked

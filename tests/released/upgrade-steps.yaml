@@ -20,8 +20,20 @@ Let publishers repeat a command that is refused with "Quota exceeded":
 Give each node of a cluster a memory limit of at least 200 MiB, or a container of 256 MiB:
 Set all_topics if you have roles, and clients that log in in another way:
 Set client_id in each bridge:
+  options.yaml: {"{name: second,": "{name: second, client_id: b.second,"}
+  defaults.yaml:
+    '- {address: "mqtt:': '- {client_id: a, address: "mqtt:'
+    "{name: empty,": "{name: empty, client_id: b,"
+    "{name: half,": "{name: half, client_id: c,"
+  hosts.yaml:
+    '- {address: "mqtt:': '- {client_id: a, address: "mqtt:'
+    "{name: empty,": "{name: empty, client_id: b,"
+    "{name: half,": "{name: half, client_id: c,"
+  defaults-digests.json: ["bridge.127.83.0.1:11883", bridge.empty, bridge.half]
+  hosts-digests.json: ["bridge.::ffff:7f53:1:11883", bridge.empty, bridge.half]
 Set audience where keys is a URL:
 Write check_passwordless and send_group where the log has warned of them:
+  options.yaml: {"send_group: <true|false>": "send_group: <true|false>\n              check_passwordless: true"}
 Add read to HTTP tokens that have publish and payloads, if they need it:
 Correct the items of websocket.origins that can never match:
 Add the plugin auth or allow_anonymous to a loopback WebSocket listener behind a proxy:

@@ -169,7 +169,6 @@ on_refused(const Claim *claim, G_GNUC_UNUSED const char *node, G_GNUC_UNUSED Cla
 static void
 on_taken_over(Claim *claim, const char *node, unsigned flags, G_GNUC_UNUSED void *data)
 {
-	/* Only a client at another node stops waiting after TIMEOUT_MS. */
 	ck_assert_int_eq((flags & VMQ_TAKEOVER_SOON) != 0, node != NULL);
 	tell_worker(claim, ON_EVICT);
 }

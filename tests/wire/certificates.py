@@ -21,15 +21,25 @@ DAY_S = 86400
 CA = "basicConstraints=CA:TRUE"
 
 
+def list_dates(from_s, until_s):
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + s)) for s in (from_s, until_s))
+    return "-startdate", start, "-enddate", end
+
+
 def issue(files, name, issuer, days, extension=CA):
-    """A second certificate of a name has the same key. Returns its text."""
+    """A second certificate of a name has the same key. One that ends SOON has lasted long. Returns its text."""
     key = pathlib.Path(files.path(name + ".key"))
     files.run("req", "-new", *(("-key", str(key)) if key.exists() else files.new_key(name)), "-subj", "/CN=" + name,
               "-out", "request")
     pathlib.Path(files.path("extensions")).write_text(extension, encoding="utf-8")
     signer = ("-signkey", str(key)) if issuer == name else ("-CA", issuer + ".pem", "-CAkey", issuer + ".key")
-    files.run("x509", "-req", "-in", "request", *signer, "-days", str(days), "-extfile", "extensions",
-              "-out", name + ".pem")
+    if days == SOON:
+        files.run("ca", *files.new_signer()[:2], "-cert", issuer + ".pem", "-keyfile", issuer + ".key", "-batch",
+                  "-notext", "-rand_serial", "-in", "request", *list_dates(-LONG * DAY_S, SOON * DAY_S), "-outdir", ".",
+                  "-extfile", "extensions", "-out", name + ".pem")
+    else:
+        files.run("x509", "-req", "-in", "request", *signer, "-days", str(days), "-extfile", "extensions",
+                  "-out", name + ".pem")
     return pathlib.Path(files.path(name + ".pem")).read_text(encoding="utf-8")
 
 
@@ -100,12 +110,22 @@ def an_alert_fires_before_the_intermediate_certificate_of_a_bridge_expires():
                          "VibemqCertificateExpires")
 
 
+@test
+def a_certificate_of_six_days_raises_no_alert_until_its_last_quarter():
+    with Authority() as files:
+        broker = with_clock(with_control(Daemon({"listeners": [
+            {"address": "127.0.0.1:0"}, {"address": "127.0.0.2:0", "tls": files.certificate("server", days=6)}]})))
+        with broker:
+            assert "first_expires_s" not in ask(broker, "listeners")[1] and not broker.logged("expires")
+            set_clock(broker, 5 * DAY_S)
+            assert 0 < ask(broker, "listeners")[1]["first_expires_s"] <= DAY_S
+
+
 def make_root(files, name, from_s, until_s):
     """Returns the text of an authority that is valid between these times, counted from now."""
-    dates = [time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + s)) for s in (from_s, until_s)]
     files.run("req", "-new", *files.new_key(name), "-subj", "/CN=" + name, "-out", "request")
     return files.run("ca", *files.new_signer()[:2], "-selfsign", "-keyfile", name + ".key", "-batch", "-notext",
-                     "-rand_serial", "-in", "request", "-startdate", dates[0], "-enddate", dates[1], "-outdir", ".")
+                     "-rand_serial", "-in", "request", *list_dates(from_s, until_s), "-outdir", ".")
 
 
 def trusting(files, *authorities):
@@ -119,7 +139,7 @@ def a_client_ca_without_a_valid_root_changes_the_verdict_until_a_reload_mends_it
     with Authority() as files:
         old, ending, next_one, late, valid = (
             make_root(files, "root%d" % i, start * DAY_S, end * DAY_S)
-            for i, (start, end) in enumerate([(-9, -1), (-9, SOON), (2, LONG), (9, LONG), (-9, LONG)]))
+            for i, (start, end) in enumerate([(-9, -1), (-LONG, SOON), (2, LONG), (9, LONG), (-9, LONG)]))
         below_old = issue(files, "middle", "ca", LONG)
         with with_control(Daemon(trusting(files, valid))) as broker:
             for authorities, days, line in (

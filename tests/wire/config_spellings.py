@@ -69,6 +69,7 @@ plugins:
     remotes:
       - address: "mqtt://127.0.0.1:1885"
         name: cloud
+        client_id: HOST.cloud
         topics:
           - out: "sensors/#"
             qos: 1
@@ -256,7 +257,8 @@ def a_port_is_a_part_of_an_address(folder):
 def toml_is_answered_with_yaml_that_is_valid_and_has_no_password(folder):
     first, answer = check(folder, TOML, EX_CONFIG).split("\n", 1)
     assert first.startswith("v.yaml:2: this is TOML"), first
-    assert "".join(line for line in answer.splitlines(True) if not line.lstrip().startswith("#")) == YAML, answer
+    written = "".join(line for line in answer.splitlines(True) if not line.lstrip().startswith("#"))
+    assert written == YAML.replace("HOST", os.uname().nodename), answer
     assert ACL in answer and "topsecret" not in answer, answer
     assert answer.count("not translated") == 1 and "Line 8 is not translated: limits.retry_interval" in answer
     (folder / "passwd").write_text("")

@@ -127,11 +127,12 @@ def a_deleted_row_or_another_password_disconnects_but_a_new_salt_does_not(db):
         db.sql("UPDATE users SET salt = 'KCl', password_hash = '%s' WHERE name = '%s'"
                % (hashlib.sha256(password.encode() + b"KCl").hexdigest(), name))
 
-    with site(db, rights_query=None, rights_cache="1s") as broker:
+    with site(db, rights_query=None, rights_cache="1h") as broker:
         db.sql("INSERT INTO users (name) VALUES ('eve')")
         chief = login(broker, "chief")
         chief.subscribed("will/+")
         ann, bob, eve = (login(broker, name, will=p.Will("will/" + name, b"")) for name in ("ann", "bob", "eve"))
+        broker.change(rights_cache="1s")
         set_password("eve", PASSWORD)
         db.sql("DELETE FROM users WHERE name = 'ann'")
         ann.expect_closed(DENIED, timeout=60)

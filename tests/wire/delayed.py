@@ -188,7 +188,7 @@ def rights_may_and_why_use_the_real_topic():
 def the_messages_of_a_revoked_sender_are_dropped_and_no_others():
     """Tokens might know every name, so they must not hide a removal. The token has expired when its message is due."""
     broker, secret = new_broker({"name": "receipts", "topics": ["cmd/#"]}), "s" * 32
-    broker.settings["plugins"].append({"name": "auth", "sources": [
+    broker.settings["plugins"].append({"name": "auth", "all_topics": True, "sources": [
         {"users": write_users(broker, "reader", "fired")},
         {"jwt": {"secret": write(broker, "secret", secret), "acl_claim": "acl"}}]})
     revoked = "banned", "banned-id", "removed", "demoted", "fired"

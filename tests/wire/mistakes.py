@@ -268,7 +268,7 @@ def the_check_reads_a_secret_in_any_encoding_and_finds_a_short_key(broker):
 
 @test
 def a_host_name_with_a_comma_causes_a_warning_that_names_the_option(broker):
-    bridge = 'plugins: [{name: bridge, remotes: [{address: "%s", topics: [{out: a}]}]}]'
+    bridge = 'plugins: [{name: bridge, remotes: [{address: "%s", client_id: a, topics: [{out: a}]}]}]'
     export = 'plugins: [{name: export, to: [{name: x, topics: [a], %s}]}]'
     for text, warning in (
             (bridge % "mqtt://a.test,b.test", "address: .*comma.*other_addresses"),

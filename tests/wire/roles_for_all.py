@@ -149,6 +149,23 @@ def each_kind_of_login_is_refused_unless_something_limits_it():
 
 
 @test
+def all_topics_false_holds_without_a_role():
+    with Site(allow_anonymous=True, all_topics=False) as broker:
+        assert try_login(broker, None) == NOT_AUTHORIZED
+        broker.set_role()
+        change(broker, "role-remove", role="door")
+        assert try_login(broker, None) == NOT_AUTHORIZED
+
+
+@test
+def the_first_role_names_a_user_that_keeps_every_topic():
+    with Site() as broker:
+        add(broker, "early")
+        assert "early" in json.dumps(ask(broker, "role-set", role="door", publish="a"))
+        assert "early" not in json.dumps(ask(broker, "role-set", role="wall", publish="a"))
+
+
+@test
 def a_role_from_a_backup_shows_in_the_log_and_the_health_status():
     with Site() as first, Site(allow_anonymous=True) as second:
         first.set_role()

@@ -119,8 +119,12 @@ def a_reload_brings_a_new_certificate_and_keeps_connections():
 
 @test
 def a_certificate_that_expires_soon_is_in_the_log():
-    with brokers(tls=certified) as (broker, _):
-        assert broker.logged("warn +listener: 127.0.0.1:\\d+: a certificate expires in \\d days"), broker.log()
+    with Authority() as authority:
+        options = authority.certificate("server", days=40)
+        broker = with_clock(Daemon({"listeners": [{"address": "127.0.0.1:0", "tls": options}]}))
+        set_clock(broker, 35 * 86400)
+        with broker:
+            assert broker.logged("warn +listener: 127.0.0.1:\\d+: a certificate expires in \\d days"), broker.log()
 
 
 @test

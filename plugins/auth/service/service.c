@@ -7,6 +7,7 @@
 #include "service/approvals.h"
 #include "service/failure_probe.h"
 #include "service/outage.h"
+#include "service/question.h"
 
 #include <internal/digest.h>
 #include <internal/rights_service.h>
@@ -44,7 +45,7 @@ typedef struct Service {
 	Question controls[N_ASK_KINDS][2];
 	AskKind  last_yes; /* the kind of the newest one */
 
-	/* The last such Question of each user, by name_user(). */
+	/* The last such Question of each user, by question_name_user(). */
 	GHashTable *own_controls[N_ASK_KINDS];
 
 	/* One question for which a client waits, and its first and last failure. */
@@ -60,18 +61,18 @@ typedef struct {
 
 /* A question about a topic, or the data of a Check. */
 struct HttpAsk {
-	Service         *service;
-	Question         question; /* owns its strings */
-	void            *call;     /* of BackendType.send() */
-	char            *identity; /* of a login, for the cache */
-	bool             is_review, is_recheck, needs_cause, blocks_client;
-	bool             is_certified, is_superuser;
-	AskKind          topic_kind; /* follows ASK_SUPERUSER */
-	size_t           group_size; /* of "$share/GROUP/" in the question's topic */
-	RightsAnswer     failure;    /* of its own question, while it asks a control */
-	char            *user;       /* name_user() of its own question, if that is about a topic */
-	guint            key, client; /* of that question, for failure_probe.h */
-	bool             is_last_control;
+	Service     *service;
+	Question     question; /* owns its strings */
+	void        *call;     /* of BackendType.send() */
+	char        *identity; /* of a login, for the cache */
+	bool         is_review, is_recheck, needs_cause, blocks_client;
+	bool         is_certified, is_superuser;
+	AskKind      topic_kind; /* follows ASK_SUPERUSER */
+	size_t       group_size; /* of "$share/GROUP/" in the question's topic */
+	RightsAnswer failure;    /* of its own question, while it asks a control */
+	char        *user; /* question_name_user() of its own question, if that is about a topic */
+	guint        key, client; /* of that question, for failure_probe.h */
+	bool         is_last_control;
 	RightsAnswerFunc done;
 	ServiceHashFunc  on_hash; /* in its place, with Question.wants_hash */
 	void            *data;
@@ -225,62 +226,6 @@ ask_new(Service *service, const char *client_id, const char *username, const cha
 }
 
 static void
-question_clear(Question *question)
-{
-	g_free(question->client_id);
-	g_free(question->username);
-	g_free(question->address);
-	g_free(question->mount);
-	g_free(question->attributes);
-	g_free(question->subject);
-	g_free(question->common_name);
-	g_free((char *) question->about.topic);
-	wipe_free(question->password);
-	wipe_free(question->name_token);
-}
-
-static void
-question_free(void *question)
-{
-	question_clear(question);
-	g_free(question);
-}
-
-/* The same name at another mount point is another user. No mount point has a "#". */
-static char *
-name_user(const Question *question)
-{
-	return g_strconcat(question->mount, "#", question->username, NULL);
-}
-
-/* For a question about a topic, which the service has granted. */
-static void
-question_copy(Question *to, const Question *from)
-{
-	question_clear(to);
-	*to = (Question){
-		.kind = from->kind,
-		.client_id = g_strdup(from->client_id),
-		.username = g_strdup(from->username),
-		.name_token = g_strdup(from->name_token),
-		.address = g_strdup(from->address),
-		.about = {g_strdup(from->about.topic), from->about.qos, from->about.retain},
-		.mount = g_strdup(from->mount),
-		.attributes = g_strdup(from->attributes),
-		.subject = g_strdup(from->subject),
-		.common_name = g_strdup(from->common_name),
-		.listener = from->listener,
-		.was_granted = true};
-}
-
-static guint
-question_hash(const Question *question)
-{
-	return vmq_str_hash(question->client_id) * 31 + vmq_str_hash(question->about.topic) +
-	       question->about.qos * 2u + question->about.retain;
-}
-
-static void
 ask_free(void *data)
 {
 	HttpAsk *ask = data;
@@ -327,7 +272,7 @@ on_control_answer(void *data, const Reply *reply)
 	AskKind          kind = ask->question.kind;
 	VerdictKind      verdict = reply->verdict.kind;
 	const Question  *second = find_second_control(ask);
-	g_autofree char *user = name_user(&ask->question);
+	g_autofree char *user = question_name_user(&ask->question);
 
 	if (verdict == VERDICT_NO && !ask->is_last_control)
 		g_hash_table_remove(service->own_controls[kind], user);
@@ -560,7 +505,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.listener = question->listener;
 	ask->question.about = (VerdictTopic){g_string_free(topic, FALSE), question->qos,
 	                                     is_publish && question->retain};
-	ask->user = name_user(&ask->question);
+	ask->user = question_name_user(&ask->question);
 	ask->is_review = question->is_review;
 	ask->is_recheck = question->is_recheck;
 	ask->needs_cause = question->needs_cause;

@@ -609,8 +609,10 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	}
 	if (!is_allowed_origin(websocket->settings, request)) {
 		answer(websocket, "403 Forbidden", "",
-		       "the origin of its page is not in websocket.origins; a page from a file "
-		       "has none, and needs \"*\" there");
+		       "the origin of its page is not in websocket.origins. Paho needs a proxy to "
+		       "pass "
+		       "Host on with its port. A page from a file has no origin, and needs \"*\" "
+		       "there");
 		return false;
 	}
 	if (protocol == NULL && vmq_http_next_field(request, "Sec-WebSocket-Protocol", &offered)) {

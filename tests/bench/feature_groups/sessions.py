@@ -14,7 +14,7 @@ from lib.cluster import Node, await_whole
 from lib.daemon import Daemon
 from lib.wait import wait_until
 
-AUTH = {"name": "auth", "allow_anonymous": True}
+AUTH = {"name": "auth", "allow_anonymous": True, "all_topics": True}
 # What the console's first page polls at a single node.
 OVERVIEW = ("health status history listeners flapping dead-letters denials queues?by=messages&count=8 "
             "counters?counter=*_dropped_* auth-status").split()
