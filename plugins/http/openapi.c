@@ -80,7 +80,7 @@ static const struct {
 	{"401", "The token is missing or not valid."},
 	{"403", "The token lacks the right."},
 	{"404", "What the request names does not exist, or nobody subscribes to its topic."},
-	{"409", "It exists already, or is in use; or a reply could belong to another request."},
+	{"409", "It exists already, or is in use."},
 	{"413", "The body is too large."},
 	{"415", "The body is not application/json."},
 	{"502", "The device has replied, but the payload is too large for an answer.",

@@ -131,3 +131,9 @@ typedef struct {
 Buf  buf_pool_take(BufPool *pool);          /* an empty buffer, with memory if the pool has some */
 void buf_pool_put(BufPool *pool, Buf *buf); /* takes or frees the memory of `buf` */
 void buf_pool_clear(BufPool *pool);
+
+static inline bool
+bytes_equal(VmqBytes a, VmqBytes b)
+{
+	return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
+}

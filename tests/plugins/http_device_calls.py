@@ -75,7 +75,7 @@ def each_caller_gets_the_reply_with_its_correlation_data(broker):
 def a_device_with_mqtt_3_replies_but_no_will_or_retained_message_does(broker):
     charger = device(broker, 4)
     charger.published("reply/7", b"old", 1, retain=True)
-    waiting = begin(broker)
+    waiting = begin(broker, correlation_data="")
     take(charger)
     broker.client("other", will=p.Will("reply/7", b"offline")).drop()
     charger.published("reply/7", b"")
@@ -83,20 +83,17 @@ def a_device_with_mqtt_3_replies_but_no_will_or_retained_message_does(broker):
 
 
 @test
-def a_reply_without_correlation_data_answers_none_of_two_requests_that_wait_for_it(broker):
+def a_reply_without_correlation_data_counts_only_if_it_contains_the_identifier(broker):
     charger = device(broker, 4)
-    voltage, _ = begin(broker, payload="voltage"), take(charger)
-    temperature, _ = begin(broker, payload="temperature"), take(charger)
-    elsewhere, _ = begin(broker, response_topic="reply/8"), take(charger)
-    charger.published("reply/7", b"230 V")
-    for waiting in voltage, temperature:
-        answer = finish(waiting, 409)
-        assert "one at a time" in answer["error"] and "230 V" not in json.dumps(answer)
-    charger.published("reply/8", b"other")
-    assert finish(elsewhere)["payload"] == "other"
-    alone, _ = begin(broker), take(charger)
-    charger.published("reply/7", b"21 C")
-    assert finish(alone)["payload"] == "21 C"
+    first, _ = begin(broker, correlation_data="request-1"), take(charger)
+    twelfth, _ = begin(broker, correlation_data="request-12"), take(charger)
+    for payload in b"", b"230 V", b"request-12: 21 C", b"request-13, request-1":
+        charger.published("reply/7", payload)
+    assert (finish(first)["payload"], finish(twelfth)["payload"]) == ("request-13, request-1", "request-12: 21 C")
+    for more in {}, {"correlation_data": "short"}:
+        waiting, _ = begin(broker, timeout_s=3, **more), take(charger)
+        charger.published("reply/7", b"short")
+        assert "correlation_data" in finish(waiting, 504)["error"]
 
 
 @test

@@ -2,6 +2,7 @@
 /* request.c - the command "request": publishes a message, and answers with the reply */
 #include "control/messages/request.h"
 
+#include "base/buf.h"
 #include "base/clock.h"
 #include "control/common/ask.h"
 #include "control/common/commands.h"
@@ -26,6 +27,9 @@
 /* Nothing announces the end of an outage, so a call that cannot publish tries again this often. */
 #define RETRY_MS 100
 
+/* A payload could contain a shorter identifier by chance. */
+#define MIN_ID_BYTES 8
+
 typedef enum { CALL_NEW, CALL_SUBSCRIBED, CALL_PUBLISHED, CALL_REPLIED } CallState;
 
 typedef struct {
@@ -37,8 +41,8 @@ typedef struct {
 	VmqAddr           sink;
 	Confirmation     *confirmation;
 	VmqMsg           *reply;
-	bool              has_overlapped; /* with another call that waited on its response topic */
-	GList             link;           /* in `calls` */
+	bool              has_ignored; /* a message without Correlation Data */
+	GList             link;        /* in `calls` */
 } Call;
 
 /* All calls that have subscribed. */
@@ -149,8 +153,25 @@ read_call(Call *call, VmqAnswer *answer)
 
 /* ---- the reply ---- */
 
+/* "order-12" does not contain the identifier "order-1". */
 static bool
-is_reply(const Call *call, const VmqMsg *msg)
+contains_id(VmqBytes payload, VmqBytes id)
+{
+	const uint8_t *end = payload.data + payload.size;
+	bool           is_text = g_utf8_validate_len((const char *) id.data, id.size, NULL);
+	bool           begins_with_digit = is_text && g_ascii_isdigit(id.data[0]);
+	bool           ends_with_digit = is_text && g_ascii_isdigit(id.data[id.size - 1]);
+
+	for (const uint8_t *at = payload.data;
+	     (at = memmem(at, (size_t) (end - at), id.data, id.size)) != NULL; at++)
+		if (!(begins_with_digit && at > payload.data && g_ascii_isdigit(at[-1])) &&
+		    !(ends_with_digit && at + id.size < end && g_ascii_isdigit(at[id.size])))
+			return true;
+	return false;
+}
+
+static bool
+is_reply(Call *call, const VmqMsg *msg)
 {
 	VmqProperty found;
 
@@ -161,11 +182,14 @@ is_reply(const Call *call, const VmqMsg *msg)
 	if (vmq_addr_equal(msg->publisher, THROTTLE_COMMANDS) &&
 	    vmq_property_find(msg_properties(msg), VMQ_PROPERTY_RESPONSE_TOPIC, &found))
 		return false;
-	/* A device with MQTT 3 cannot send Correlation Data. */
-	if (!vmq_property_find(msg_properties(msg), VMQ_PROPERTY_CORRELATION_DATA, &found))
+	if (vmq_property_find(msg_properties(msg), VMQ_PROPERTY_CORRELATION_DATA, &found))
+		return bytes_equal(found.value, call->correlation);
+	/* A device with MQTT 3 cannot send Correlation Data. An empty value asks for any message. */
+	if (call->correlation.size == 0 || (call->correlation.size >= MIN_ID_BYTES &&
+	                                    contains_id(msg_payload(msg), call->correlation)))
 		return true;
-	return found.value.size == call->correlation.size &&
-	       memcmp(found.value.data, call->correlation.data, found.value.size) == 0;
+	call->has_ignored = true;
+	return false;
 }
 
 static void
@@ -186,33 +210,12 @@ on_message(void *data, VmqMsg *msg, G_GNUC_UNUSED const VmqGrant *grant)
 	wake(call);
 }
 
-static void
-note_overlaps(Call *call)
-{
-	const char *topic = vmq_request_get(call->request, "response_topic");
-
-	for (const GList *link = calls.head; link != NULL; link = link->next) {
-		Call *other = link->data;
-
-		if (other->state == CALL_PUBLISHED &&
-		    g_str_equal(vmq_request_get(other->request, "response_topic"), topic))
-			call->has_overlapped = other->has_overlapped = true;
-	}
-}
-
 static VmqAnswerState
 put_reply(const Call *call, VmqAnswer *answer)
 {
 	const VmqMsg *reply = call->reply;
 	VmqBytes      payload = msg_payload(reply);
 
-	if (call->has_overlapped &&
-	    !vmq_property_find(msg_properties(reply), VMQ_PROPERTY_CORRELATION_DATA,
-	                       &(VmqProperty){0}))
-		return fail(answer, VMQ_ERROR_CONFLICT,
-		            "the device may have acted, but its reply has no Correlation Data, and "
-		            "could answer another request with this response_topic: send one at a "
-		            "time, or give each its own response_topic");
 	vmq_answer_line(answer, "reply");
 	vmq_answer_bytes(answer, "topic", msg_topic(reply));
 	vmq_answer_number(answer, "size_bytes", (int64_t) payload.size);
@@ -278,8 +281,6 @@ try_to_publish(Call *call, VmqAnswer *answer)
 	if (!confirmation_is_complete(call->confirmation))
 		return ask_sleep(call->request, call->deadline_ms);
 
-	note_overlaps(call);
-
 	/* A plugin may reply while the message is published. */
 	advance(call, CALL_PUBLISHED);
 
@@ -296,10 +297,19 @@ try_to_publish(Call *call, VmqAnswer *answer)
 static VmqAnswerState
 await_reply(const Call *call, VmqAnswer *answer)
 {
+	static const char no_reply[] =
+		"no reply has come within timeout_s; the device may have got "
+		"the request, but will not be sent it any more";
+	static const char no_match[] =
+		"a reply without Correlation Data was ignored, and no other has come within "
+		"timeout_s; the device may have acted. Pass as correlation_data an identifier of "
+		"at "
+		"least " G_STRINGIFY(MIN_ID_BYTES) " bytes that the device repeats in its payload, "
+						   "or an empty value to take the next message, "
+						   "whatever it answers";
+
 	if (clock_monotonic_ms() >= call->deadline_ms)
-		return fail(answer, VMQ_ERROR_TIMEOUT,
-		            "no reply has come within timeout_s; the device may have got the "
-		            "request, but will not be sent it any more");
+		return fail(answer, VMQ_ERROR_TIMEOUT, call->has_ignored ? no_match : no_reply);
 	if (!core.is_stopping)
 		return ask_sleep(call->request, call->deadline_ms);
 	vmq_answer_error(answer, "this node is stopping; the request was published, and the device "
@@ -371,7 +381,7 @@ static const VmqArgument arguments[] = {
 	{.name = "content_type", .value = "TEXT", .help = "its Content Type"},
 	{.name = "correlation_data",
          .value = "DATA",
-         .help = "its Correlation Data, as text; default: random"},
+         .help = "what identifies the reply; empty: take the next message; default: random"},
 	{.name = "correlation_data_base64", .value = "BASE64", .help = "instead, any bytes"},
 	{.name = "user_properties", .value = "NAME=VALUE,...", .help = "its User Properties"},
 	{.name = "mount_point",
