@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stranded.c - finds data that was stored while the %u of a mount point was plain text */
+/* stranded.c - finds stored data that the configuration does not reach */
 #include "daemon/stranded.h"
 
+#include "conf/conf.h"
 #include "core/common/core.h"
 #include "core/storage/retained.h"
 #include "net/listener/mount.h"
+#include "session/kind.h"
 
 static bool
 is_reached(const Settings *settings, const char *mount)
@@ -56,4 +58,42 @@ stranded_report(const Settings *settings, const Image *image)
 				"true there, or in another listener with the same mount_point",
 				n_sessions, found->len, mount, settings->listeners[i].address);
 	}
+}
+
+static bool
+has_bridge_plugin(const VmqConf *conf)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++)
+		if (g_strcmp0(conf_text(vmq_conf_at(list, i), "name"), "bridge") == 0)
+			return true;
+	return false;
+}
+
+char *
+stranded_find_bridge(const VmqConf *conf, const Image *image)
+{
+	GHashTableIter iter;
+	gpointer       key;
+
+	if (image == NULL || has_bridge_plugin(conf))
+		return NULL;
+	g_hash_table_iter_init(&iter, image->sessions);
+	while (g_hash_table_iter_next(&iter, &key, NULL)) {
+		const ImageSession *stored = key;
+
+		if (stored->client_id != NULL && stored->move == NULL &&
+		    g_strcmp0(stored->mount, INSIDE_MOUNT) == 0 &&
+		    g_str_has_prefix(stored->client_id, BRIDGE_PREFIX) && stored->filters != NULL &&
+		    g_hash_table_size(stored->filters) > 0)
+			return g_strdup_printf(
+				"the journal has the subscriptions of the bridge %s, whose queue "
+				"would "
+				"keep growing without the plugin bridge: add that plugin. To "
+				"remove "
+				"the bridge, start once with \"{name: bridge, remotes: []}\"",
+				stored->client_id + strlen(BRIDGE_PREFIX));
+	}
+	return NULL;
 }

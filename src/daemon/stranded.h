@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stranded.h - finds data that was stored while the %u of a mount point was plain text
- *
- * docs/internals/stored-formats.md says which data that is.
+ * stranded.h - finds stored data that the configuration does not reach
  *
  * Threads: control.
  */
@@ -11,5 +9,8 @@
 #include "daemon/settings.h"
 #include "journal/image.h"
 
-/* Warns of each such mount point that no listener reaches. */
+/* Warns of data that was stored while the %u of a mount point was plain text: docs/internals/stored-formats.md. */
 void stranded_report(const Settings *settings, const Image *image);
+
+/* Returns an error, to be freed, if a bridge has subscriptions but no plugin; or NULL. `image` may be NULL. */
+char *stranded_find_bridge(const VmqConf *conf, const Image *image);

@@ -2,6 +2,8 @@
 /* topics.c - which topics a bridge forwards, and what they are called on the other side */
 #include "common/topics.h"
 
+#include "base/buf.h"
+
 #include <vibemq/broker.h>
 
 /* clang-format off */
@@ -225,28 +227,47 @@ topics_find_qos(const GPtrArray *topics, VmqBytes name)
 	return qos;
 }
 
+/* Finds the topic of the other side that arrives at `side` as `name`, with the prefixes of `topic`. */
+static bool
+find_source(const GPtrArray *topics, const Topic *topic, SideName side, VmqBytes name,
+            GByteArray *result)
+{
+	const char *prefix = topic->prefixes[side];
+
+	if (!topic->is_from[1 - side] ||
+	    memcmp(name.data, prefix, MIN(name.size, strlen(prefix))) != 0)
+		return false;
+	swap_prefix(topic, side, name, result);
+
+	g_autoptr(GByteArray) back = g_byte_array_new();
+	VmqBytes source = {result->data, result->len};
+
+	return vmq_topic_is_valid(source) && topics_translate(topics, 1 - side, source, back) &&
+	       bytes_equal((VmqBytes){back->data, back->len}, name);
+}
+
+bool
+topics_translate_response(const GPtrArray *topics, SideName side, VmqBytes name, GByteArray *result)
+{
+	for (guint i = 0; i < topics->len; i++)
+		if (find_source(topics, topics->pdata[i], side, name, result))
+			return true;
+	return false;
+}
+
 GPtrArray *
 topics_find_sources(const GPtrArray *topics, const char *name)
 {
 	GPtrArray *sources = g_ptr_array_new_with_free_func(g_free);
-	g_autoptr(GByteArray) here = g_byte_array_new();
+	g_autoptr(GByteArray) found = g_byte_array_new();
 
 	for (guint i = 0; i < topics->len; i++) {
-		const Topic *topic = topics->pdata[i];
-
-		if (!topic->is_from[SIDE_REMOTE] ||
-		    strncmp(name, topic->prefixes[SIDE_LOCAL],
-		            MIN(strlen(name), strlen(topic->prefixes[SIDE_LOCAL]))) != 0)
+		if (!find_source(topics, topics->pdata[i], SIDE_LOCAL, vmq_bytes(name), found))
 			continue;
-		swap_prefix(topic, SIDE_LOCAL, vmq_bytes(name), here);
 
-		g_autofree char *there =
-			g_strndup(here->len > 0 ? (char *) here->data : "", here->len);
+		g_autofree char *there = g_strndup((const char *) found->data, found->len);
 
-		if (vmq_topic_is_valid(vmq_bytes(there)) &&
-		    !g_ptr_array_find_with_equal_func(sources, there, g_str_equal, NULL) &&
-		    topics_translate(topics, SIDE_REMOTE, vmq_bytes(there), here) &&
-		    here->len == strlen(name) && memcmp(here->data, name, here->len) == 0)
+		if (!g_ptr_array_find_with_equal_func(sources, there, g_str_equal, NULL))
 			g_ptr_array_add(sources, g_steal_pointer(&there));
 	}
 	return sources;

@@ -46,6 +46,10 @@ Translation topics_explain(const GPtrArray *topics, SideName side, VmqBytes topi
 /* Returns whether that gives TRANSLATION_FOUND. */
 bool topics_translate(const GPtrArray *topics, SideName side, VmqBytes topic, GByteArray *result);
 
+/* Finds the topic of the other side whose messages arrive at `side` under this name. */
+bool topics_translate_response(const GPtrArray *topics, SideName side, VmqBytes topic,
+                               GByteArray *result);
+
 /* Whether the bridge subscribes to this topic at `side`. */
 bool topics_match(const GPtrArray *topics, SideName side, VmqBytes topic);
 

@@ -242,6 +242,8 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 		on_accepted(gate, flight, now_ms);
 	if (is_refused)
 		report_drop(gate, flight->key);
+	else
+		relay_count_sent(&gate->relay->sides[gate->to]);
 	if (is_letter)
 		relay_give_up(gate->relay, gate->from, flight->letter,
 		              vmq_reason_name(packet->ack.reason));

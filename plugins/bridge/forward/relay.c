@@ -64,6 +64,7 @@ relay_free(Relay *relay)
 	echoes_free(relay->echoes);
 	g_free(relay->problem);
 	g_byte_array_unref(relay->topic);
+	buf_free(&relay->properties);
 	g_free(relay);
 }
 
@@ -149,16 +150,25 @@ relay_open(Relay *relay, SideName from, const Message *message)
 		set_open(&relay->sides[from], message->packet_id, true);
 }
 
+/* With MQTT 5, the broker learns of a failure, so that it does not report the message as delivered. */
 static void
-send_ack(RelaySide *to, MqttType type, uint16_t packet_id)
+send_answer(RelaySide *to, MqttType type, uint16_t packet_id, bool has_failed)
 {
 	MqttAck ack = {.packet_id = packet_id};
 
-	if (type == MQTT_PUBACK || type == MQTT_PUBCOMP)
+	if (has_failed && to->terms.protocol == MQTT_V5)
+		ack.reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC;
+	if (type == MQTT_PUBACK || type == MQTT_PUBCOMP || vmq_reason_is_failure(ack.reason))
 		set_open(to, packet_id, false);
 	if (type == MQTT_PUBREL)
 		to->ids[packet_id] &= (uint8_t) ~ID_IS_STRAY;
 	mqtt_encode_ack(&to->out, to->terms.protocol, type, &ack);
+}
+
+static void
+send_ack(RelaySide *to, MqttType type, uint16_t packet_id)
+{
+	send_answer(to, type, packet_id, false);
 }
 
 /* The PUBCOMP is then for the bridge. */
@@ -187,15 +197,21 @@ end_here(RelaySide *to, const Message *message)
 		to->ids[message->packet_id] &= (uint8_t) ~ID_IS_FREE;
 }
 
-void
-relay_skip(Relay *relay, SideName from, const Message *message)
+static void
+answer_here(Relay *relay, SideName from, const Message *message, bool has_failed)
 {
 	if (message->is_own || message->qos == 0)
 		return;
 	if (message->qos == 2)
 		end_here(&relay->sides[1 - from], message);
-	send_ack(&relay->sides[from], message->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
-	         message->packet_id);
+	send_answer(&relay->sides[from], message->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
+	            message->packet_id, has_failed);
+}
+
+void
+relay_skip(Relay *relay, SideName from, const Message *message)
+{
+	answer_here(relay, from, message, false);
 }
 
 static void
@@ -215,7 +231,7 @@ relay_drop(Relay *relay, SideName from, const Message *message, const char *why)
 	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s (for %s, topic=%.*s)",
 	                 relay->name, why, relay_side_name(1 - from), (int) message->topic.size,
 	                 (const char *) message->topic.data);
-	relay_skip(relay, from, message);
+	answer_here(relay, from, message, true);
 }
 
 bool
@@ -236,7 +252,7 @@ relay_give_up(Relay *relay, SideName from, const Message *message, const char *w
 		g_free(relay->problem);
 		relay->problem =
 			g_strconcat("a message for the other broker is a dead letter: ", why, NULL);
-		relay_skip(relay, from, message);
+		answer_here(relay, from, message, true);
 	} else if (relay->is_clean) {
 		relay_drop(relay, from, message, why);
 	} else {
@@ -275,11 +291,18 @@ relay_count_adapted(Relay *relay, const Message *message, const char *how)
 	                 (const char *) message->topic.data);
 }
 
-static void
-send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
+void
+relay_count_sent(RelaySide *to)
 {
 	vmq_counter_add(to->n_messages, 1);
 	to->n_sent++;
+}
+
+static void
+send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
+{
+	if (head->qos == 0)
+		relay_count_sent(to);
 	if (!must_release && (head->qos < 2 || to->held.length == 0)) {
 		mqtt_encode_publish(&to->out, head);
 		return;
@@ -407,7 +430,32 @@ limit_expiry(Relay *relay, const BrokerTerms *terms, const Message *message, Mqt
 	                    "with the longest expiry that the other broker accepts");
 }
 
-/* The result may point into `scratch` and `relay->topic`. */
+/* Gives the Response Topic the name under which a reply comes back. The result may point into `relay`. */
+static VmqBytes
+translate_properties(Relay *relay, SideName from, VmqBytes properties)
+{
+	VmqBytes     rest = properties;
+	MqttProperty one;
+
+	for (const uint8_t *at = rest.data; mqtt_property_next(&rest, &one); at = rest.data) {
+		if (one.id != MQTT_PROP_RESPONSE_TOPIC)
+			continue;
+
+		g_autoptr(GByteArray) name = g_byte_array_new();
+
+		if (!topics_translate_response(relay->topics, from, one.value, name))
+			break;
+		buf_clear(&relay->properties);
+		buf_append(&relay->properties, properties.data, (size_t) (at - properties.data));
+		mqtt_property_append_string(&relay->properties, MQTT_PROP_RESPONSE_TOPIC,
+		                            (VmqBytes){name->data, name->len});
+		buf_append_bytes(&relay->properties, rest);
+		return buf_bytes(&relay->properties);
+	}
+	return properties;
+}
+
+/* The result may point into `scratch` and `relay`. */
 static MqttPublishHead
 make_head(Relay *relay, SideName from, const Message *message, unsigned form, Buf *scratch)
 {
@@ -425,7 +473,8 @@ make_head(Relay *relay, SideName from, const Message *message, unsigned form, Bu
 		.packet_id = message->packet_id,
 		.topic = topic,
 		.payload = message->payload,
-		.properties = mqtt_properties_forwardable(message->properties, scratch),
+		.properties = translate_properties(
+			relay, from, mqtt_properties_forwardable(message->properties, scratch)),
 		.has_expiry = message->has_longest_expiry,
 		.expiry_s = message->has_longest_expiry ? UINT32_MAX : message->expiry_s,
 	};
@@ -513,7 +562,8 @@ on_puback(Relay *relay, SideName name, const MqttAck *ack)
 	bool        has_qos_2 = from->ids[ack->packet_id] & ID_ENDS_HERE;
 
 	if (why == NULL)
-		send_ack(to, has_qos_2 ? MQTT_PUBREC : MQTT_PUBACK, ack->packet_id);
+		send_answer(to, has_qos_2 ? MQTT_PUBREC : MQTT_PUBACK, ack->packet_id,
+		            vmq_reason_is_failure(ack->reason));
 	return why;
 }
 
@@ -526,7 +576,8 @@ on_pubrec(Relay *relay, SideName name, const MqttAck *ack)
 		return why;
 	if (vmq_reason_is_failure(ack->reason)) /* this broker knows nothing of it [MQTT-4.3.3-4] */
 		relay->sides[name].ids[ack->packet_id] |= ID_ENDS_HERE;
-	send_ack(&relay->sides[1 - name], MQTT_PUBREC, ack->packet_id);
+	send_answer(&relay->sides[1 - name], MQTT_PUBREC, ack->packet_id,
+	            vmq_reason_is_failure(ack->reason));
 	return NULL;
 }
 

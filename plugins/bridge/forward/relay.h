@@ -73,7 +73,7 @@ typedef struct {
 	bool was_lost; /* there was a CONNACK without a session since the last relay_begin() */
 	bool        is_new;     /* its session began while this Relay existed */
 	bool        has_strays; /* some of `ids` may wait for that PUBREL */
-	VmqCounter  n_messages; /* that it was sent */
+	VmqCounter  n_messages; /* that it has accepted, or was sent with QoS 0 */
 	uint64_t    n_sent;     /* the same for this bridge alone */
 	uint64_t    n_pings, n_pongs; /* of this connection */
 	unsigned    n_open;           /* its messages that have no PUBACK or PUBCOMP yet */
@@ -93,6 +93,7 @@ typedef struct {
 	char            *problem; /* the last drop or refusal, or NULL; the caller may take it */
 	Echoes          *echoes;  /* NULL: the other broker sends none */
 	GByteArray      *topic;   /* only used during a call */
+	Buf              properties;   /* likewise */
 	const char      *client_id;    /* at the other broker, for tags; the owner sets it */
 	bool             is_disk_full; /* at this broker; the owner sets it */
 	bool             has_closed_queues; /* likewise, see vmq_closed_exist() */
@@ -152,7 +153,7 @@ bool relay_is_too_large(Relay *relay, const Message *message);
  */
 bool relay_forward(Relay *relay, SideName from, const Message *message, unsigned form);
 
-/* These acknowledge a message without sending it. relay_drop() also counts and logs it. */
+/* These answer a message without sending it. relay_drop() answers with a failure, counts and logs it. */
 void relay_skip(Relay *relay, SideName from, const Message *message);
 void relay_drop(Relay *relay, SideName from, const Message *message, const char *why);
 
@@ -167,6 +168,9 @@ void relay_decline(Relay *relay, SideName from, const Message *message);
 
 /* Counts and logs that a message was changed for a limit of the other broker. */
 void relay_count_adapted(Relay *relay, const Message *message, const char *how);
+
+/* A broker has accepted a message with QoS 1 or 2. relay_receive() does not count that. */
+void relay_count_sent(RelaySide *to);
 
 /* A broker has answered a message with this failure. relay_receive() does not count that. */
 void relay_count_refusal(Relay *relay, SideName by, VmqReason reason, const char *topic);
