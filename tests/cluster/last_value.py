@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """last_value.py - a subscriber ends with the retained value, in whatever order the messages reach it"""
+import collections
 import itertools
 import time
 
@@ -83,16 +84,24 @@ def resume(node):
 
 @test
 @config(**ONE_NODE)
-def a_late_message_is_always_delivered_and_only_qos_1_is_repeated(nodes):
+def a_late_message_is_always_delivered_and_only_qos_2_is_not_repeated(nodes):
     apps, spools = [subscriber(nodes[1], "app%d" % qos, options=qos) for qos in range(3)], Spools(nodes[1])
     values = ((b"new", b"old"), (b"", b"old"), (b"new", b""))
+    wanted, got = collections.defaultdict(list), collections.defaultdict(list)
+
+    def has_all():
+        for qos, app in enumerate(apps):
+            for message in read(app):
+                got[qos, message.topic].append((message.payload, message.qos))
+        return got == wanted
     for i, (new_qos, old_qos, (new, old)) in enumerate(itertools.product(range(3), range(3), values)):
         spools.send("b", 2, new, new_qos, "lamp/%d" % i, properties=CONTENT_TYPE)
         spools.send("a", 1, old, old_qos, "lamp/%d" % i)
-        for qos, app in enumerate(apps):
-            wanted = [(new, min(qos, new_qos)), (old, min(qos, old_qos))]
-            wanted += [(new, 1)] * (new_qos == 1 and qos > 0 and old_qos > 0)
-            assert [(message.payload, message.qos) for message in read(app)] == wanted, (new_qos, old_qos, qos, new)
+        for qos in range(3):
+            first = (new, min(qos, new_qos))
+            wanted[qos, "lamp/%d" % i] = [first, (old, min(qos, old_qos))] + [first] * (first[1] < 2)
+        has_all()
+    wait_until(has_all, 30, lambda: {key: (got[key], wanted[key]) for key in wanted if got[key] != wanted[key]})
 
 
 @test

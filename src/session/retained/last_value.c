@@ -2,6 +2,7 @@
 /* last_value.c - makes a subscriber end with the retained message that the store has */
 #include "session/retained/last_value.h"
 
+#include "base/container.h"
 #include "base/hash.h"
 #include "core/common/core.h"
 #include "core/storage/durable.h"
@@ -16,12 +17,16 @@
 #define SHORT_QUEUE 100
 #define PATIENCE_MS 1000
 
+/* QoS 0 promises no duplicates. A busy topic soon has another message, so only one that is quiet so long is repeated. */
+#define QUIET_MS 2000
+
 /* The last message of a topic that a client was sent. */
 typedef struct {
 	VmqStamp stamp;
 	VmqStamp newest; /* Session.newest_value at that time */
 	uint64_t content;
-	bool     is_due; /* it was noted before the workers were asked */
+	int64_t  quiet_ms; /* it is not due before */
+	bool     is_due;   /* it was noted before the workers were asked */
 } Sent;
 
 /*
@@ -32,6 +37,8 @@ typedef struct LateValues {
 	Session    *session; /* NULL: on_workers_done() only has to free this */
 	GHashTable *sent;    /* by topic */
 	int64_t     since_ms;
+	bool        may_be_due; /* a note may have passed its quiet_ms */
+	Timer       quiet;
 	enum { LATE_NOTED, LATE_AWAITS_WORKERS, LATE_DUE } state;
 } LateValues;
 
@@ -83,7 +90,7 @@ note_stamp(Session *session, const VmqMsg *msg)
 static void
 forget_topic(LateValues *late, const Delivery *next)
 {
-	if (late != NULL && next->msg->retain && next->qos > 0 && !next->is_shared) {
+	if (late != NULL && next->msg->retain && !next->is_shared) {
 		g_autofree char *topic = dup_topic(next->msg);
 
 		g_hash_table_remove(late->sent, topic);
@@ -96,6 +103,16 @@ new_notes(void)
 	return g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 }
 
+static void
+on_quiet(Timer *timer)
+{
+	LateValues *late = container_of(timer, LateValues, quiet);
+
+	late->may_be_due = true;
+	worker_at_turn_end(worker_here(), TURN_WORK,
+	                   &session_change_rare(late->session)->continue_scans);
+}
+
 void
 last_value_note_sent(Session *session, const Delivery *delivery)
 {
@@ -106,7 +123,8 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 		return;
 
 	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
-	Sent sent = {msg->stamp, session->newest_value, hash_content(msg)};
+	Sent sent = {msg->stamp, session->newest_value, hash_content(msg),
+	             delivery->qos == 0 ? vmq_now_ms() + QUIET_MS : 0};
 
 	/* During a move, the old node may pass a message on before this node has stored it. */
 	if (is_followed_by(msg, stored) || (session->move == NULL && !is_overtaken(&sent, stored)))
@@ -116,10 +134,12 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 
 	if (rare->late_values == NULL) {
 		rare->late_values = g_new(LateValues, 1);
-		*rare->late_values = (LateValues){session, new_notes(), vmq_now_ms()};
+		*rare->late_values =
+			(LateValues){session, new_notes(), vmq_now_ms(), .quiet.func = on_quiet};
 	}
 	g_hash_table_insert(rare->late_values->sent, dup_topic(msg),
 	                    g_memdup2(&sent, sizeof(sent)));
+	rare->late_values->may_be_due |= delivery->qos > 0;
 	worker_at_turn_end(worker_here(), TURN_WORK, &rare->continue_scans);
 }
 
@@ -132,14 +152,18 @@ repeat(Session *session, const char *topic, const Sent *sent, void (*offer)(Sess
 	g_autoptr(VmqMsg) stored = retained_find(core.retained, vmq_bytes(topic));
 	Matches own = {0}; /* without shared subscriptions and those with No Local */
 
-	if (is_overtaken(sent, stored) && stored->qos == 1 && !msg_is_expired(stored, vmq_now_ms()))
+	if (is_overtaken(sent, stored) && !msg_is_expired(stored, vmq_now_ms()))
 		router_match_own(core.router, vmq_bytes(topic), session->addr, &own);
-	if (own.n > 0 && own.items[0].qos > 0 && !vmq_msg_is_withheld(stored)) {
+
+	uint8_t qos = own.n > 0 ? MIN(own.items[0].qos, stored->qos) : 2;
+
+	/* QoS 2 allows no duplicate, and an offline client gets nothing with QoS 0. */
+	if ((qos == 1 || (qos == 0 && session->outlet != NULL)) && !vmq_msg_is_withheld(stored)) {
 		g_autoptr(VmqMsg) copy = durable_duplicate(stored);
 		VmqGrant grant = match_grant(&own.items[0], own.ids);
 
 		offer(session,
-		      delivery_new(copy, &grant, 1, grant.flags & VMQ_GRANT_RETAIN_AS_PUBLISHED));
+		      delivery_new(copy, &grant, qos, grant.flags & VMQ_GRANT_RETAIN_AS_PUBLISHED));
 	}
 	matches_free(&own);
 }
@@ -148,6 +172,7 @@ void
 late_values_free(LateValues *late)
 {
 	g_hash_table_unref(late->sent);
+	worker_stop_timer(worker_here(), &late->quiet);
 	late->session = NULL;
 	if (late->state != LATE_AWAITS_WORKERS)
 		g_free(late);
@@ -171,8 +196,12 @@ on_workers_done(void *data)
 static void
 make_due(gpointer topic, gpointer value, G_GNUC_UNUSED gpointer unused)
 {
-	g_autoptr(VmqMsg) stored = retained_find(core.retained, vmq_bytes(topic));
 	Sent *sent = value;
+
+	if (vmq_now_ms() < sent->quiet_ms)
+		return;
+
+	g_autoptr(VmqMsg) stored = retained_find(core.retained, vmq_bytes(topic));
 
 	sent->newest = MIN(sent->newest, stored != NULL ? stored->stamp : 0);
 	sent->is_due = true;
@@ -215,10 +244,14 @@ last_value_repeat(Session *session, void (*offer)(Session *, Delivery))
 		late->state = LATE_NOTED;
 	if (g_hash_table_size(late->sent) == 0) {
 		g_clear_pointer(&session_change_rare(session)->late_values, late_values_free);
+	} else if (!late->may_be_due) {
+		if (late->quiet.place == 0)
+			worker_set_timer(worker_here(), &late->quiet, vmq_now_ms() + QUIET_MS / 2);
 	} else if (late->state == LATE_NOTED && !queue_has_segments(&session->queue) &&
 	           (queue_size(&session->queue).n <= SHORT_QUEUE ||
 	            vmq_now_ms() - late->since_ms >= PATIENCE_MS)) {
 		g_hash_table_foreach(late->sent, make_due, NULL);
+		late->may_be_due = false;
 		late->state = LATE_AWAITS_WORKERS;
 		vmq_retire(late, on_workers_done);
 	}

@@ -7,14 +7,14 @@
  * docs/internals/relay.md has the rules and their reasons.
  *
  * Owner:   one session.        Threads: the session's worker only.
- * Memory:  a topic and 32 bytes for each topic whose last message was late.
+ * Memory:  a topic and 40 bytes for each topic whose last message was late.
  */
 #pragma once
 
 #include "queue/delivery.h"
 #include "session/session.h"
 
-/* A retained message is sent with QoS 1 or 2. If it is late, session_pump() runs at the end of the turn. */
+/* A retained message is sent. If it is late, session_pump() runs at the end of the turn. */
 void last_value_note_sent(Session *session, const Delivery *delivery);
 
 /*
