@@ -339,6 +339,7 @@ dist_check_SCRIPTS += tests/plugins/receipts_cluster.py
 dist_check_SCRIPTS += tests/plugins/sparkplug.py
 dist_check_SCRIPTS += tests/plugins/subscribe_hook.py
 dist_check_SCRIPTS += tests/plugins/traps.py
+dist_check_SCRIPTS += tests/plugins/true_answers.py
 dist_check_SCRIPTS += tests/plugins/untrusted_servers.py
 dist_check_SCRIPTS += tests/released/backups.py
 dist_check_SCRIPTS += tests/released/bridge_notes.py

@@ -70,6 +70,16 @@ VMQ_EXPORT bool vmq_operators_are_complete(void);
 VMQ_EXPORT bool vmq_registry_is_behind(void);
 VMQ_EXPORT void vmq_registry_set_behind_check(bool (*is_behind)(void *state), void *state);
 
+/* An HTTP token that may publish. */
+typedef struct {
+	char  *name;   /* as in the log */
+	char  *key;    /* It is stored with a delayed message, and stays the same for this token. */
+	char **topics; /* filters; NULL: any topic */
+} VmqToken;
+
+/* Takes an array of VmqToken. The delayed messages of other tokens are dropped when they are due. NULL: at the end. */
+VMQ_EXPORT void vmq_tokens_set(GArray *tokens);
+
 /* Remembers a failed login for the command "refused". */
 VMQ_EXPORT void vmq_operators_note_refusal(const char *user, const char *address, const char *why);
 

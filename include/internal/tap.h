@@ -19,7 +19,7 @@ VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *exclude
 /* Whether a message is the copy of one with QoS 0, for which no publisher waits. Any worker. */
 VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);
 
-/* A dead letter that is sent again has this bit in the label's digit for the QoS. */
+/* A dead letter that is sent again has this bit in the label's digit for the QoS; with --retain, in the next one, too. */
 #define VMQ_TAP_RESENT 4
 
 /*

@@ -63,7 +63,7 @@ publish(Outbox *outbox, Item *item)
 	MqttPublishHead head = {
 		.protocol = MQTT_V5,
 		.qos = output->has_qos1,
-		.retain = output->retain,
+		.retain = output->retain && item->may_retain,
 		.dup = item->is_dup,
 		.packet_id = output->has_qos1 ? item->packet_id : 0,
 		.topic = item->topic,

@@ -85,6 +85,8 @@ check_token(const GArray *holders, const char *name, const VmqText *text, const 
 	return true;
 }
 
+#define UNNAMED "token_file:"
+
 /* Each holder is a copy of `like`. If that has no name, each token is named after its line. */
 static bool
 read_file(GArray *holders, const char *path, const Holder *like, GError **error)
@@ -111,7 +113,7 @@ read_file(GArray *holders, const char *path, const Holder *like, GError **error)
 			         path, line.number);
 
 		Holder holder = {name != NULL ? g_strdup(name)
-		                              : g_strdup_printf("token_file:%u", line.number),
+		                              : g_strdup_printf(UNNAMED "%u", line.number),
 		                 like->rights, g_strdup(line.text), g_strdupv(like->topics), NULL};
 
 		g_array_append_val(holders, holder);
@@ -374,4 +376,44 @@ access_is_loopback(VmqBytes address)
 	ip = g_inet_address_new_from_string(host);
 	return g_ascii_strcasecmp(host, "localhost") == 0 ||
 	       (ip != NULL && g_inet_address_get_is_loopback(ip));
+}
+
+static void
+clear_token(void *data)
+{
+	VmqToken *token = data;
+
+	g_free(token->name);
+	g_free(token->key);
+	g_strfreev(token->topics);
+}
+
+/* A token with a name may get a new secret. One of token_file may move to another line. */
+static char *
+make_key(const Holder *holder)
+{
+	if (!g_str_has_prefix(holder->name, UNNAMED))
+		return g_strdup(holder->name);
+
+	g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, holder->token, -1);
+
+	return g_strdup_printf(UNNAMED "%.8s", sum);
+}
+
+void
+access_announce(const Access *access)
+{
+	GArray *tokens = g_array_new(FALSE, FALSE, sizeof(VmqToken));
+
+	g_array_set_clear_func(tokens, clear_token);
+	for (guint i = 0; i < access->holders->len; i++) {
+		const Holder *holder = &g_array_index(access->holders, Holder, i);
+
+		if (holder->rights & (ACCESS_CHANGE | ACCESS_PUBLISH))
+			g_array_append_vals(tokens,
+			                    &(VmqToken){g_strdup(holder->name), make_key(holder),
+			                                g_strdupv(holder->topics)},
+			                    1);
+	}
+	vmq_tokens_set(tokens);
 }

@@ -64,6 +64,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Access, access_free)
 /* Warns about files that all users can read or that have no token, and if nobody can ask. */
 void access_warn(const Access *access);
 
+/* Tells the broker which tokens may publish, for their delayed messages. */
+void access_announce(const Access *access);
+
 /* What follows "Bearer" in the field Vibemq-Authorization, or else in Authorization; may be empty. */
 VmqBytes access_get_token(const VmqHttpRequest *request);
 

@@ -700,6 +700,7 @@ reload_tokens(Http *http, const VmqConf *conf)
 	access_free(http->access);
 	http->access = access;
 	access_warn(access);
+	access_announce(access);
 	if (access->needs_token && !access->requires_login && access->holders->len == 0)
 		vmq_option_keep("require_login");
 }
@@ -746,6 +747,7 @@ http_exit(void *state)
 	login_pace_stop();
 	access_free(http->access);
 	emqx_settings_unref(http->emqx);
+	vmq_tokens_set(NULL);
 	running = NULL;
 	g_free(http);
 }
@@ -780,6 +782,7 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 	set_tls(http, tls);
 	running = http;
 	access_warn(http->access);
+	access_announce(http->access);
 	vmq_info("http", "http%s://%s", http->has_tls ? "s" : "", server_get_address(http->server));
 	return http;
 }

@@ -51,6 +51,9 @@ bool publish_is_closed(const VmqDraft *draft);
  */
 VmqReason publish_delayed(const VmqDraft *draft);
 
+/* Whether that would refuse the message for its topic. */
+VmqReason publish_check_topic(const VmqDraft *draft);
+
 /*
  * The same as publish_submit() for a will. If it is retained, `draft->stamp` is when its client was here, and `newest`
  * as in retained_set_will(). If the will `is_kept`, the journal had it until now, and so has room

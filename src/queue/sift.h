@@ -20,6 +20,9 @@
 typedef struct Sifter Sifter;
 typedef struct Sift   Sift;
 
+/* For a dead letter of a bridge, also one that is being resent, the topic of the original counts. */
+bool sift_matches(const char *filter, const VmqMsg *msg);
+
 /* Without a `reason`, the messages are only counted. Copies both arguments. */
 Sifter *sifter_new(const char *filter, const DropReason *reason);
 void    sifter_free(Sifter *sifter); /* after its sifts */

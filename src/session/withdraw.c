@@ -2,10 +2,9 @@
 /* withdraw.c - takes back the messages with certain topics that a session holds outside its queue */
 #include "session/withdraw.h"
 
+#include "queue/sift.h"
 #include "session/burst/burst.h"
 #include "session/for_plugins.h"
-
-#include <vibemq/broker.h>
 
 Withdrawn
 session_withdraw(Session *session, const char *filter, bool is_dry)
@@ -14,12 +13,12 @@ session_withdraw(Session *session, const char *filter, bool is_dry)
 	g_autoptr(GArray) ids = NULL;
 	uint32_t i = 0;
 
-	if (session->has_deferred)
+	if (session->has_deferred && filter != NULL)
 		result.n_withdrawn =
 			burst_drop_matching(session, filter, is_dry ? NULL : &DROP_WITHDRAWN);
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
 		if (flight->delivery.msg == NULL ||
-		    !vmq_filter_matches(filter, msg_topic(flight->delivery.msg)))
+		    (filter != NULL && !sift_matches(filter, flight->delivery.msg)))
 			continue;
 		if (session->outlet != NULL && flight->is_sent) {
 			result.n_in_flight++;

@@ -20,5 +20,5 @@ typedef struct {
 	uint32_t n_in_flight; /* they match, but the present connection has them */
 } Withdrawn;
 
-/* With `is_dry`, it only counts. The session must not be moving otherwise. */
+/* With `is_dry`, it only counts. The session must not be moving otherwise. No `filter`: all that is in flight. */
 Withdrawn session_withdraw(Session *session, const char *filter, bool is_dry);

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""unasked_nodes.py - a command that deletes or ends something fails if a node with sessions was not asked"""
+"""unasked_nodes.py - a command that reads or changes sessions fails if a node with sessions was not asked"""
+import json
+
 from lib.cluster import await_whole
 from lib.control import ask, vibemqctl
-from lib.dead_nodes import connect, find_session, for_test, leave_session, publish, take
+from lib.dead_nodes import Nodes, connect, find_session, leave_session, publish, take
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
+from lib.web import add_http, call
 
 GROUP = "$share/pool/jobs"
 
@@ -24,6 +27,7 @@ def errors(lines):
 @within(180)
 @config(on_disk=True, takeover=False)
 def each_such_command_fails_while_a_dead_node_has_sessions(nodes):
+    leave_session(nodes[1], "there", 2)     # so node1 remembers a connection
     leave_session(nodes[3], "there", 2)
     publish(nodes[3], b"kept")
     crash_and_await(nodes, nodes[3])
@@ -33,7 +37,9 @@ def each_such_command_fails_while_a_dead_node_has_sessions(nodes):
                                ("kick", {"client": "th*", "away": "1s", "end_session": True}),
                                ("kick", {"user": "ann", "end_session": True}),
                                ("kick", {"client": GROUP, "end_session": True}),
-                               ("delayed", {}),
+                               ("delayed", {}), ("clients", {}), ("client", {"client": "there"}), ("find", {}),
+                               ("subscriptions", {}), ("groups", {}), ("queues", {}), ("dead-letters", {}),
+                               ("queue-show", {"queue": "there"}), ("why", {"topic": "a", "to": "there"}),
                                ("delayed-cancel", {"filter": "#"}),
                                ("dead-letters-discard", {"of": GROUP}),
                                ("dead-letters-resend", {"of": GROUP})):
@@ -90,4 +96,29 @@ def the_error_says_how_to_go_on_if_a_node_without_a_map_is_gone(nodes):
     take(find_session(nodes[1], "here"))
 
 
-run(for_test)
+@test
+@within(180)
+@config(on_disk=True, takeover=False, has_http=True)
+def the_api_answers_503_with_the_items_that_it_has(nodes):
+    leave_session(nodes[2], "here", 2)
+    publish(nodes[2], b"kept")
+    many = nodes[1].client("many")
+    for i in range(30):
+        many.subscribed(*("%d/%d/%s" % (i, n, "x" * 200) for n in range(30)))     # their list is sent in parts
+    crash_and_await(nodes, nodes[3])
+    for path in "clients", "clients?client=h*", "queues", "subscriptions":
+        status, answer = call(nodes[1], path)
+        assert status == 503 and '"here"' in json.dumps(answer["items"]), (path, status)
+        assert errors(answer["errors"]) == [("node3", "unavailable")]
+    assert [call(nodes[1], "client?client=" + name)[0] for name in ("here", "nobody")] == [200, 503]
+    many.pinged()
+
+
+def with_nodes(one):
+    nodes = Nodes(**{key: value for key, value in one.config.items() if key != "has_http"})
+    if "has_http" in one.config:
+        add_http(nodes[1])
+    return nodes
+
+
+run(with_nodes)

@@ -59,6 +59,20 @@ def meanwhile(step):
 
 @test
 @within(240)
+def a_client_that_keeps_moving_fails_no_withdrawal_and_evades_no_purge(nodes):
+    turns = itertools.cycle(nodes.nodes[1:])
+    with meanwhile(lambda: connect(next(turns), "restless").socket.close()):
+        wait_until(lambda: ask(nodes[1], "clients"), 60)
+        for _ in range(5):
+            assert not has_failed(ask(nodes[1], "withdraw", filter=BAD))
+        for _ in range(300):
+            assert ask(nodes[1], "queue-purge", queue="restless"), "it has neither found the session nor failed"
+    wait_until(lambda: ask(nodes[1], "kick", client="restless", end_session=True)[0]["type"] == "kicked", 60)
+    wait_until(lambda: ask(nodes[1], "queue-purge", queue="restless") == [], 5)
+
+
+@test
+@within(240)
 @config(on_disk=True)
 def any_node_withdraws_from_all_and_that_outlasts_a_failover(nodes):
     for node in nodes.nodes:

@@ -38,7 +38,7 @@ def get_browser():
 def given(one):
     settings = dict(one.config)
     if settings.pop("is_cluster", False):
-        site = Secured(secured=True)
+        site = Secured(secured=True, **({"takeover": settings.pop("takeover")} if "takeover" in settings else {}))
         for node in site.nodes:
             node.settings.update(settings)
         site.nodes[0].settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})

@@ -2,13 +2,14 @@
 """delayed.py - steps for the tests of delayed messages, which set the broker's clock instead of waiting"""
 import os
 import subprocess
+import time
 
 from lib import control, packet as p
 from lib.daemon import BUILD
 from lib.wait import wait_until
 
 NOT_AUTHORIZED, TOPIC_INVALID, QUOTA_EXCEEDED = 0x87, 0x90, 0x97
-LATER = "$delayed/600/"
+LATER = "$delayed/%d/" % (time.time() + 600)      # Setting the clock does not change a delay in seconds.
 
 
 def waiting(node, **how):

@@ -95,6 +95,22 @@ def a_device_that_has_left_another_node_is_found_and_explained(cluster):
 
 @test
 @within(240)
+@config(is_cluster=True, takeover=False)
+def lists_keep_their_rows_beside_a_dead_node_and_name_it(cluster):
+    cluster[2].client("valve", clean=False, properties=LASTING).subscribed("a", qos=1)
+    cluster[2].client("writer").published("a", b"1", 1)
+    browser = open_page(cluster[1], "Clients")
+    cluster[3].kill()
+    for page in "clients", "queues":
+        browser.evaluate("location.hash = '#/%s'" % page)
+        browser.sees("h1", page.title())
+        browser.sees(".note", "node3")
+        browser.sees("td", "valve")
+        look(browser, page + "-beside-dead-node")
+
+
+@test
+@within(240)
 @config(is_cluster=True, limits={"flapping_count": 3, "flapping_window": "1h"})
 def a_client_that_flaps_on_two_nodes_counts_once(cluster):
     for node in 1, 2:

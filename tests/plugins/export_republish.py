@@ -6,7 +6,7 @@ import pathlib
 import time
 
 from lib import packet as p, tiny
-from lib.control import ask
+from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook, listen, republisher
 from lib.tap import run, test
 from lib.wait import wait_until
@@ -79,6 +79,23 @@ def a_retained_output_beyond_the_limit_becomes_a_dead_letter(_):
             broker.send(b"1", topic=topic)
         broker.await_line(exported=2, dead_letters=1, backlog=0)
         assert "retained" in broker.line()["last_dead_letter"]
+
+
+@test
+def a_resent_result_is_retained_only_on_request(_):
+    select = "SELECT 1 AS out_retain, %s AS out_payload FROM message"
+    for words, stored in ((), "new"), (("--retain",), "old"):
+        with republisher(select=select % "nullif(CAST(payload AS TEXT), 'old')") as broker:
+            client = listen(broker)
+            for payload in b"old", b"new":
+                broker.send(payload, topic="in/a")
+            client.taken("out/a", b"new")
+            broker.await_line(dead_letters=1, backlog=0)
+            broker.export["select"] = select % "payload"
+            broker.reload()
+            vibemqctl(broker, "dead-letters", "resend", "$export/out", *words)
+            client.taken("out/a", b"old")
+            assert ask(broker, "retained", filter="out/a", values=True)[0]["value"] == stored
 
 
 run(lambda _: Hook())

@@ -38,3 +38,11 @@ Add read to HTTP tokens that have publish and payloads, if they need it:
 Correct the items of websocket.origins that can never match:
 Add the plugin auth or allow_anonymous to a loopback WebSocket listener behind a proxy:
 Expect disconnects when a key or a row of PostgreSQL is removed:
+Pass correlation_data to request for devices with MQTT 3:
+Expect 503 from lists of sessions while a node is missing:
+Resend dead letters before you withdraw their topics, if you need them:
+Add --retain to dead-letters resend if a rule should retain the results:
+Expect a retained value twice with QoS 0:
+Write a Response Topic as the publisher's own broker names it:
+Keep the plugin bridge until its last bridge is removed:
+Keep an HTTP token until its delayed messages are due:

@@ -73,14 +73,16 @@ def messages_come_in_the_order_of_their_times_and_then_of_their_arrival(broker):
 
 
 @test
-def qos_retain_properties_and_the_expiry_apply_from_publication(broker):
+def qos_retain_and_properties_apply_from_publication_and_the_expiry_from_the_due_time(broker):
     properties = {"content_type": "text/plain", "response_topic": "reply/7", "correlation_data": b"42"}
     shop, device = broker.client("shop"), broker.client("device")
     device.subscribed("#", qos=2)
-    shop.published(LATER + "a", b"0")
-    shop.published(LATER + "b", b"2", 2, retain=True, properties={**properties, "message_expiry_interval": 300})
+    later = "$delayed/%d/" % (time.time() + 600)
+    shop.published(later + "a", b"0")
+    shop.published(later + "expired", b"1", 1, properties={"message_expiry_interval": 900})
+    shop.published(later + "b", b"2", 2, retain=True, properties={**properties, "message_expiry_interval": 1300})
     assert ask(broker, "retained") == []
-    set_clock(broker, 601)
+    set_clock(broker, 1600)
     device.taken("a", b"0", qos=0)
     got = device.expect_publish("b", b"2", qos=2).properties
     assert 200 < got.pop("message_expiry_interval") <= 300 and got == properties, got
@@ -459,8 +461,57 @@ def publish_takes_delay_s_and_refuses_the_prefix(broker):
     for wrong in {"delay_s": -1}, {"delay_s": 42949670}, {"delay_s": "soon"}, {"delay_s": 1, "topic": "$receipts/a"}:
         assert error_of(broker, "publish", **{"topic": "a", **wrong}).startswith("delay_s: ")
     assert "delayed cancel" in vibemqctl(broker, "publish", "e", "--delay-s", "9000")
+    broker.stop()
     set_clock(broker, 701)
-    assert take(device, 2) == ["a", "b"]
+    broker.start()
+    await_waiting(broker, 1)
+    assert counter(broker, "published_total") == 2
+
+
+@test
+def setting_the_clock_changes_no_delay_in_seconds(broker):
+    device, shop = reader(broker), broker.client("shop")
+    shop.published("$delayed/600/relative", b"", 1)
+    ask(broker, "publish", topic="command", delay_s=600)
+    shop.published(LATER + "absolute", b"", 1)
+    set_clock(broker, 3600)
+    device.taken("absolute")
+    assert [500 < line["due_in_s"] <= 601 for line in waiting(broker)] == [True, True]
+    shop.published("$delayed/2/soon", b"", 1)
+    set_clock(broker, -3600)
+    assert take(device, 1) == ["soon"]
+    assert "Cancelled 1" in vibemqctl(broker, "delayed", "cancel", waiting(broker, filter="command")[0]["id"])
+    assert topics(broker) == ["relative"]
+
+
+@test
+@config(own=True)
+def what_can_never_be_published_is_refused_at_once():
+    with hooked(new_broker()) as broker:
+        for topic in b"$export/a", b"$receipts/a":
+            assert code_for(broker.client("shop"), LATER + "a", b"a=topic:" + topic) >= 0x80
+        assert topics(broker) == []
+
+
+@test
+@config(own=True)
+def the_messages_of_a_removed_token_are_dropped_and_no_others():
+    broker = emqx.add_api(new_broker(), allow_anonymous=True)
+    options = broker.settings["plugins"][-1]
+    options["token_file"] = write(broker, "tokens", "\n".join(map(emqx.token, ("first", "second"))))
+    with broker:
+        for name in "first", "second", "admin", "shop":
+            body = {"topic": "orders/" + name, "delay_s": 600, "retain": True, "payload": "1"}
+            assert web.call(broker, "publish", body, emqx.token(name))[0] == 200
+        write(broker, "tokens", emqx.token("second"))
+        write(broker, "admin", emqx.token("a new secret"))
+        options["tokens"] = [item for item in options["tokens"] if item["name"] != "shop"]
+        broker.stop()
+        set_clock(broker, 602)
+        broker.start()
+        await_waiting(broker, 0)
+        assert sorted(line["topic"] for line in ask(broker, "retained")) == ["orders/admin", "orders/second"]
+        assert counter(broker, "lost_total") == 2
 
 
 @test

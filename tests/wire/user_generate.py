@@ -55,7 +55,8 @@ def a_bad_line_is_named_and_nothing_changes(broker):
         output, error = generate(broker, b"good\n\n" + name + b"\n", status=1)
         assert output == "" and "line 3: " in error and why in error and "nothing was changed" in error, error
         assert "secret" not in error
-    assert "header" in generate(broker, "Username\ngood", status=1)[1]
+    for header in "Username", "device_id", "Client ID", "serial number", "IMEI":
+        assert "header" in generate(broker, header + "\ngood", status=1)[1]
     assert "no users" in generate(broker, "\n", status=1)[1]
     assert "no hashes" in generate(broker, "good", "--algorithm", "md5", status=2)[1]
     assert generate(broker, "good", "--dry-run", "--all-topics") == (

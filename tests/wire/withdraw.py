@@ -183,6 +183,19 @@ def a_withdrawal_that_is_cancelled_or_stopped_loses_no_other_message(broker):
 
 
 @test
+def a_purge_also_deletes_what_is_in_flight_to_an_offline_client(broker):
+    device = broker.client("device", clean=False, properties=LASTING)
+    device.subscribed("$own/#", qos=1)
+    broker.client().published("$own/a", b"1", 1)
+    device.expect(p.PUBLISH)
+    assert {"purged": 0, "still_in_flight": 1}.items() <= ask(broker, "queue-purge", queue="device")[0].items()
+    device.drop()
+    assert {"purged": 1, "still_in_flight": 0}.items() <= ask(broker, "queue-purge", queue="device")[0].items()
+    crash_and_start(broker)
+    broker.client("device", clean=False, properties=LASTING, session_present=1).expect_quiet()
+
+
+@test
 @within(120)
 def what_would_be_sent_again_goes_and_what_a_connection_has_is_listed(broker):
     device = broker.client("device", clean=False, properties=LASTING)

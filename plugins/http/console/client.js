@@ -114,9 +114,9 @@ export function show({id = ''}, signal) {
 				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address,
 					mount_point: sessions.length === 1 && one.mount_point}, update))),
 		one ? sessions.map((line) => presence(line, at(line))) : presence(undefined, at(connections[0])),
-		bans.map((ban) => ban_note(ban, update)), down, errors(answer),
+		bans.map((ban) => ban_note(ban, update)), answer.errors.length ? errors(answer) : down,
 		sessions.map((line) => [describe(line), sessions.length > 1 && h('p', kick_button(line, line.mount_point ?? '', update))]),
-		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer), receipts(latest),
+		!one && !answer.errors.length && note('idle', 'This client is not connected, and has no session.'), lists(answer), receipts(latest),
 		answer.lines.length === MAX_LINES && note('idle', `Only the first of ${count(one?.subscriptions, 'subscription')} are shown.`));
 	});
 	return [h('a.back', {href: link('clients')}, '← Clients'), root];

@@ -79,7 +79,7 @@ export function show({text, state, by, reverse}, signal) {
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
 		const rows = without_repeats(page.rows), n = sum(answer.of('page'), 'total') - page.rows.length + rows.length;
 		patch(total, count(n, 'client'), asked.text ? ' found' : '');
-		patch(trouble, errors(answer), down);
+		patch(trouble, answer.errors.length ? errors(answer) : down);
 		patch(exports, draw_exports(export_names(shown).filter((name) => ('$export/' + name).toLowerCase().includes(asked.text?.toLowerCase() ?? ''))));
 		patch(list, table(Object.entries(COLUMNS).map(sortable), rows,
 			asked.text ? `No client’s identifier, user or address contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));

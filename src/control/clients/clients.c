@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "control/common/commands.h"
+#include "control/common/coverage.h"
 #include "control/common/paging.h"
 #include "control/queues/groups.h"
 #include "control/queues/queue.h"
@@ -120,6 +121,12 @@ clients_put(VmqAnswer *answer, const char *type, const SessionInfo *info)
 	vmq_answer_number(answer, "dropped", (int64_t) info->n_dropped);
 }
 
+static void
+note_if_one(const VmqRequest *request, const char *pattern)
+{
+	((VmqRequest *) request)->means_one = pattern != NULL && strpbrk(pattern, "*?") == NULL;
+}
+
 static VmqAnswerState
 run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -131,6 +138,7 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 	int64_t     away_ms;
 
 	(void) unused;
+	note_if_one(request, pattern);
 	if (!read_network(request, answer, &network) || !read_away(request, answer, &away_ms))
 		return VMQ_ANSWER_DONE;
 	if (queued != NULL &&
@@ -249,6 +257,7 @@ run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer,
 	Progress   *progress = go_on(request);
 
 	(void) unused;
+	note_if_one(request, client);
 	if (topic != NULL && !vmq_topic_is_valid(vmq_bytes(topic))) {
 		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
 		return VMQ_ANSWER_DONE;
@@ -386,9 +395,10 @@ run_client(void *unused, const VmqRequest *request, VmqAnswer *answer,
 	const Session *session = queue_next_named(vmq_request_get(request, "client"), &next);
 
 	(void) unused;
+	((VmqRequest *) request)->means_one = true;
 	if (session == NULL) {
 		put_connections(answer, vmq_request_get(request, "client"));
-		return VMQ_ANSWER_DONE;
+		return coverage_end_search(request, answer, vmq_request_get(request, "client"));
 	}
 	if (begin_session(progress, session))
 		put_details(answer, session);
@@ -517,7 +527,10 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		                                    : sessions_next_of(client, position);
 
 		if (session == NULL)
-			return VMQ_ANSWER_DONE;
+			return coverage_end_search(request, answer,
+			                           client != NULL ? client
+			                           : ends         ? user
+			                                          : NULL);
 
 		SessionInfo info = session_inspect(session);
 
@@ -685,12 +698,12 @@ const VmqCommand clients_commands[] = {
 	{.name = "clients",
          .help = "lists the clients that are connected or have a session",
          .arguments = arguments_of_clients,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_clients},
 	{.name = "client",
          .help = "tells everything about one client: its last connections, and what it did not get",
          .arguments = arguments_of_client,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_RECORD,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_RECORD | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_client},
 	{.name = "kick",
          .help = "disconnects a client, or all clients of a user or a network",
@@ -710,7 +723,7 @@ const VmqCommand clients_commands[] = {
 	{.name = "subscriptions",
          .help = "lists the subscriptions and their clients",
          .arguments = arguments_of_subscriptions,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_subscriptions},
 	{.name = NULL},
 };

@@ -343,7 +343,7 @@ const VmqCommand find_commands[] = {
 	{.name = "find",
          .help = "searches clients by identifier, user, address or state, and sorts them",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_find},
 	{.name = NULL},
 };

@@ -210,7 +210,7 @@ const VmqCommand first_commands[] = {
 	{.name = "clients-first",
          .help = "lists the first clients of each worker, and counts the others",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_first},
 	{.name = NULL},
 };

@@ -810,6 +810,10 @@ run_why(void *unused, const VmqRequest *request, VmqAnswer *answer,
 		return VMQ_ANSWER_LATER;
 
 	const char *to = vmq_request_get(request, "to");
+
+	((VmqRequest *) request)->means_one =
+		to != NULL && vmq_request_get(request, "from") == NULL;
+
 	uint64_t next = question->position;
 	Session    *session = to != NULL ? sessions_next_of(to, &next) : NULL;
 
@@ -852,7 +856,7 @@ const VmqCommand why_commands[] = {
 	{.name = "why",
          .help = "tells whether a client or an export would get a message, and why not",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_why},
 	{.name = NULL},
 };

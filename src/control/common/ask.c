@@ -518,6 +518,12 @@ ask_get_request(const VmqAsk *ask)
 }
 
 bool
+vmq_ask_lacks_nodes(const VmqAsk *ask)
+{
+	return coverage_lacks_nodes(ask->coverage);
+}
+
+bool
 vmq_ask_streams_payloads(const VmqAsk *ask)
 {
 	const Command *command = ask->request.command;

@@ -71,6 +71,6 @@ properties_put_original(const VmqRequest *request, VmqAnswer *answer, VmqBytes r
 		vmq_answer_bytes(answer, "user", publisher.value);
 	vmq_answer_number(answer, "published_qos",
 	                  (label.name.data[VMQ_TAP_ID_SIZE] - '0') & ~VMQ_TAP_RESENT);
-	vmq_answer_switch(answer, "retain", label.name.data[VMQ_TAP_ID_SIZE + 1] == '1');
+	vmq_answer_switch(answer, "retain", label.name.data[VMQ_TAP_ID_SIZE + 1] & 1);
 	properties_put(answer, rest);
 }

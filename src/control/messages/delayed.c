@@ -7,6 +7,7 @@
 #include "control/common/value.h"
 #include "session/delayed/delayed.h"
 #include "session/delayed/schedule.h"
+#include "session/delayed/tokens.h"
 
 #include <internal/control.h>
 #include <vibemq/broker.h>
@@ -42,17 +43,6 @@ has_name(const VmqRequest *request, const char *argument, VmqBytes name)
 	                          memcmp(wanted, name.data, name.size) == 0);
 }
 
-/* An operator's name is that of its token or user, " at ", and its address. */
-static VmqBytes
-get_token(VmqBytes operator_name)
-{
-	const char *text = (const char *) operator_name.data;
-	const char *end =
-		text != NULL ? g_strrstr_len(text, (gssize) operator_name.size, " at ") : NULL;
-
-	return (VmqBytes){operator_name.data, end != NULL ? (size_t) (end - text) : 0};
-}
-
 static bool
 is_chosen(const VmqRequest *request, const Delayed *message)
 {
@@ -61,7 +51,7 @@ is_chosen(const VmqRequest *request, const Delayed *message)
 	return (filter == NULL || vmq_filter_matches(filter, message->draft.topic)) &&
 	       has_name(request, "user", message->username) &&
 	       has_name(request, "client", message->client_id) &&
-	       has_name(request, "token", get_token(message->operator_name)) &&
+	       has_name(request, "token", delayed_get_token_name(message->operator_name)) &&
 	       has_name(request, "mount_point", message->mount);
 }
 
@@ -88,10 +78,12 @@ put_name(VmqAnswer *answer, const char *key, VmqBytes name)
 }
 
 static void
-put_message(const VmqRequest *request, VmqAnswer *answer, DelayedId id, const Delayed *message)
+put_message(const VmqRequest *request, VmqAnswer *answer, const Scheduled *found,
+            const Delayed *message)
 {
-	VmqBytes token = get_token(message->operator_name);
-	char     text[DELAYED_ID_DIGITS + 1];
+	DelayedId id = found->id;
+	VmqBytes  token = delayed_get_token_name(message->operator_name);
+	char      text[DELAYED_ID_DIGITS + 1];
 
 	delayed_print_id(id, text);
 	vmq_answer_line(answer, "delayed");
@@ -101,7 +93,7 @@ put_message(const VmqRequest *request, VmqAnswer *answer, DelayedId id, const De
 		vmq_answer_text(answer, "state", "damaged");
 	else
 		vmq_answer_number(answer, "due_in_s",
-		                  (MAX(id.due_ms - clock_wall_ms(), 0) + 999) / 1000);
+		                  (MAX(found->due_ms - clock_wall_ms(), 0) + 999) / 1000);
 	vmq_answer_number(answer, "qos", message->draft.qos);
 	vmq_answer_switch(answer, "retained", message->draft.retain);
 	vmq_answer_number(answer, "payload_bytes", (int64_t) message->draft.payload.size);
@@ -137,7 +129,7 @@ run_list(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 		*next = schedule_id_after(found->id);
 		delayed_unpack(found->stored, &message);
 		if (is_chosen(request, &message))
-			put_message(request, answer, found->id, &message);
+			put_message(request, answer, found, &message);
 	}
 	return VMQ_ANSWER_MORE;
 }

@@ -285,7 +285,7 @@ const VmqCommand groups_commands[] = {
 	{.name = "groups",
          .help = "lists the groups of shared subscriptions, their backlogs and members",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_groups},
 	{.name = NULL},
 };

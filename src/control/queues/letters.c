@@ -178,7 +178,7 @@ run_resend(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	}
 	for (Session *queue; (queue = next_queue(request, answer, progress)) != NULL;) {
 		put_count(answer, "resending", owner, "resending", waiting_count(queue));
-		resend_all(queue);
+		resend_all(queue, vmq_request_get(request, "retain") != NULL);
 	}
 	return VMQ_ANSWER_DONE;
 }
@@ -210,6 +210,12 @@ static const VmqArgument arguments_of_show[] = {
 	{.name = NULL},
 };
 
+static const VmqArgument arguments_of_resend[] = {
+	OWNER_ARGUMENT,
+	{.name = "retain", .help = "let a rule retain its results, which may replace newer ones"},
+	{.name = NULL},
+};
+
 static const VmqArgument arguments[] = {OWNER_ARGUMENT, {.name = NULL}};
 
 #define CHANGES                                                                \
@@ -218,11 +224,11 @@ static const VmqArgument arguments[] = {OWNER_ARGUMENT, {.name = NULL}};
 
 const VmqCommand letters_commands[] = {
 	{"dead-letters", "counts the messages that exports, bridges and groups have given up", NULL,
-         0, run_list, NULL},
+         VMQ_COMMAND_NEEDS_ALL_NODES, run_list, NULL},
 	{"dead-letters-show", "lists the oldest dead letters with their reasons", arguments_of_show,
-         VMQ_COMMAND_EACH_WORKER, run_show, NULL},
+         VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES, run_show, NULL},
 	{"dead-letters-resend", "gives dead letters back to their export, bridge or group",
-         arguments, CHANGES, run_resend, NULL},
+         arguments_of_resend, CHANGES, run_resend, NULL},
 	{"dead-letters-discard", "deletes the dead letters of an export, a bridge or a group",
          arguments, CHANGES, run_discard, NULL},
 	{.name = NULL},

@@ -3,6 +3,7 @@
 #include "control/queues/queue.h"
 
 #include "control/common/commands.h"
+#include "control/common/coverage.h"
 #include "control/common/properties.h"
 #include "control/common/value.h"
 #include "control/queues/groups.h"
@@ -12,6 +13,7 @@
 #include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/limits/waiting.h"
+#include "session/withdraw.h"
 
 #include <internal/control.h>
 #include <internal/survey.h>
@@ -195,6 +197,7 @@ find_next(const VmqRequest *request, VmqAnswer *answer, uint64_t *position, Sess
 	const char *mount = vmq_request_get(request, "mount_point");
 	Tenants     tenants = TENANTS_ONE;
 
+	((VmqRequest *) request)->means_one = queue_name_is_unique(name);
 	if (owner != NULL && mount == NULL)
 		tenants = queue_count_tenants((VmqRequest *) request, name);
 	if (tenants == TENANTS_PENDING)
@@ -229,7 +232,7 @@ begin_queue(const VmqRequest *request, VmqAnswer *answer, Show *show)
 	if (!find_next(request, answer, &show->position, &session))
 		return VMQ_ANSWER_LATER;
 	if (session == NULL)
-		return VMQ_ANSWER_DONE;
+		return coverage_end_search(request, answer, vmq_request_get(request, "queue"));
 	show->in_flight = waiting_copy_in_flight(
 		session, vmq_request_get(request, "in_flight") != NULL ? n : 0);
 	show->reader = waiting_read(session, n - show->in_flight->len);
@@ -325,15 +328,12 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 {
 	Session *session;
 
-	((VmqRequest *) request)->means_one =
-		queue_name_is_unique(vmq_request_get(request, "queue"));
 	if (!find_next(request, answer, position, &session))
 		return VMQ_ANSWER_LATER;
 	if (session == NULL)
-		return VMQ_ANSWER_DONE;
+		return coverage_end_search(request, answer, vmq_request_get(request, "queue"));
 
-	Waiting  before = waiting_inspect(session);
-	uint32_t n_in_flight = session_inspect(session).n_in_flight;
+	Waiting before = waiting_inspect(session);
 
 	if (!waiting_purge(session)) {
 		vmq_answer_error(
@@ -341,13 +341,17 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 		return VMQ_ANSWER_DONE;
 	}
+
+	Withdrawn in_flight = session_withdraw(session, NULL, false);
+
+	before.n += in_flight.n_withdrawn;
 	vmq_info("control",
 	         "client=%s: an operator has purged %" G_GUINT64_FORMAT " messages from its queue",
 	         vmq_request_get(request, "queue"), before.n);
 	queue_put_name(answer, "purged", session);
 	vmq_answer_number(answer, "purged", (int64_t) before.n);
 	vmq_answer_number(answer, "size_bytes", (int64_t) before.bytes);
-	vmq_answer_number(answer, "still_in_flight", n_in_flight);
+	vmq_answer_number(answer, "still_in_flight", in_flight.n_in_flight);
 	return VMQ_ANSWER_MORE;
 }
 
@@ -375,7 +379,7 @@ const VmqCommand queue_commands[] = {
 	{.name = "queue-show",
          .help = "lists the first messages of a queue, and leaves them there",
          .arguments = arguments_of_show,
-         .flags = VMQ_COMMAND_EACH_WORKER,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_show},
 	{.name = "queue-purge",
          .help = "deletes all messages of a queue; subscriptions stay",

@@ -283,9 +283,7 @@ put_sorted(Merge *merge, const GPtrArray *lines, VmqAnswer *answer)
 	put_totals(answer, lines);
 	for (unsigned i = 0; i < lines->len; i++)
 		if (line_is(lines->pdata[i], "error"))
-			answer_warn(answer, "the queues of %s are missing: %s",
-			            line_text(lines->pdata[i], "node"),
-			            line_text(lines->pdata[i], "error"));
+			pass_on(answer, lines->pdata[i]);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -342,12 +340,12 @@ const VmqCommand queues_commands[] = {
 	{.name = "queues",
          .help = "lists the largest queues of clients, groups, bridges and exports",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_ONE_NODE,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_queues},
 	{.name = "queues-here",
          .help = "lists the largest queues of each worker",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_INTERNAL | VMQ_COMMAND_NEEDS_ALL_NODES,
          .run = run_here},
 	{.name = NULL},
 };

@@ -28,6 +28,7 @@ typedef struct {
 	int64_t  n, bytes, first_bytes; /* the room for this batch */
 	int64_t  sent_ms;
 	uint64_t n_due, unit;
+	bool     retains;
 	char     owner[];
 } Resend;
 
@@ -118,15 +119,20 @@ resend_find_room(const Survey *answered)
 /* ---- the worker of the letters ---- */
 
 static uint8_t *
-dup_as_resent(VmqBytes properties)
+dup_as_resent(VmqBytes properties, bool retains)
 {
 	uint8_t     *copy = g_memdup2(properties.data, properties.size);
 	VmqBytes     rest = properties;
 	MqttProperty first;
 
 	if (mqtt_property_next(&rest, &first) && first.name.size >= VMQ_TAP_LABEL_SIZE &&
-	    g_ascii_isdigit(first.name.data[VMQ_TAP_ID_SIZE]))
-		copy[first.name.data - properties.data + VMQ_TAP_ID_SIZE] |= VMQ_TAP_RESENT;
+	    g_ascii_isdigit(first.name.data[VMQ_TAP_ID_SIZE])) {
+		uint8_t *digits = copy + (first.name.data - properties.data) + VMQ_TAP_ID_SIZE;
+
+		digits[0] |= VMQ_TAP_RESENT;
+		digits[1] =
+			(uint8_t) ((digits[1] & ~VMQ_TAP_RESENT) | (retains ? VMQ_TAP_RESENT : 0));
+	}
 	return copy;
 }
 
@@ -141,11 +147,13 @@ get_expiry_s(const VmqMsg *kept)
 
 /* Returns whether the message has a receiver. */
 static bool
-send_letter(const char *owner, const VmqMsg *kept)
+send_letter(const Resend *resend, const VmqMsg *kept)
 {
+	const char         *owner = resend->owner;
 	DeadLetter          letter = dead_letter_read(kept);
 	bool                is_job = is_group(owner);
-	g_autofree uint8_t *marked = is_job ? NULL : dup_as_resent(letter.properties);
+	g_autofree uint8_t *marked =
+		is_job ? NULL : dup_as_resent(letter.properties, resend->retains);
 
 	if (marked != NULL)
 		letter.properties.data = marked;
@@ -193,7 +201,7 @@ send_batch(Resend *resend, Session *session)
 		bytes += (int64_t) delivery_bytes(first);
 		if (bytes > (n == 0 ? resend->first_bytes : resend->bytes) ||
 		    (journal_is_open() && !journal_has_room((uint64_t) bytes, true)) ||
-		    !send_letter(resend->owner, first->msg))
+		    !send_letter(resend, first->msg))
 			break;
 		vmq_msg_unref(queue_remove(&session->queue, 0).msg);
 		resend->n_due--;
@@ -278,7 +286,7 @@ on_begun(void *data)
 }
 
 void
-resend_all(Session *queue)
+resend_all(Session *queue, bool retains)
 {
 	const char *owner = dead_letters_get_owner(queue);
 	bool        is_running = dead_letters_get_due(queue) > 0;
@@ -289,7 +297,8 @@ resend_all(Session *queue)
 
 	Resend *resend = g_malloc(sizeof(Resend) + strlen(owner) + 1);
 
-	*resend = (Resend){queue->addr, .sent_ms = vmq_now_ms()};
+	*resend = (Resend){queue->addr, .sent_ms = vmq_now_ms(),
+	                   .retains = retains && tap_owns(vmq_bytes(owner))};
 	memcpy(resend->owner, owner, strlen(owner) + 1);
 	vmq_invoke(0, on_begun, resend, g_free);
 }

@@ -28,5 +28,6 @@ JsonObject *resend_find_room(const Survey *answered);
 
 /*
  * Starts to resend all that the dead-letter queue holds now. Call it on the queue's worker thread.
+ * With `retains`, a rule may retain the results, although their topics may have newer ones.
  */
-void resend_all(Session *queue);
+void resend_all(Session *queue, bool retains);

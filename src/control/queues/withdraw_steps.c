@@ -6,7 +6,9 @@
 #include "control/common/coverage.h"
 #include "control/queues/queue.h"
 #include "core/message/returns.h"
+#include "core/plugins/tap.h"
 #include "queue/sift.h"
+#include "session/dead_queue.h"
 #include "session/limits/room.h"
 #include "session/storage/movers.h"
 #include "session/withdraw.h"
@@ -198,10 +200,12 @@ clear_sifting(void *data)
 	g_strfreev(self->keys);
 }
 
-/* Exports, dead letters and the broker's other queues keep their messages. */
+/* Exports, their dead letters and the broker's other queues keep their messages. */
 static bool
 is_wanted(const Sifting *self, const Session *session)
 {
+	if (session->kind == SESSION_DEAD_LETTERS)
+		return !tap_owns(vmq_bytes(dead_letters_get_owner(session)));
 	if (self->scope == SCOPE_GROUPS)
 		return session->kind == SESSION_GROUP_QUEUE || session->is_member;
 	return session->kind == SESSION_CLIENT || session->kind == SESSION_GROUP_QUEUE ||
@@ -217,9 +221,10 @@ put_mover(VmqAnswer *answer, const char *key, bool is_sifted)
 		return;
 	vmq_answer_line(answer, "mover");
 	vmq_answer_text(answer, "key", key);
-	vmq_answer_switch(answer, "moving", mover.is_moving);
+	vmq_answer_text(answer, "client", mover.client_id);
+	vmq_answer_switch(answer, "moving", mover.is_moving && !mover.has_left_clean);
 	vmq_answer_number(answer, "notes", mover.n_notes);
-	vmq_answer_switch(answer, "sifted", is_sifted);
+	vmq_answer_switch(answer, "sifted", is_sifted || mover.has_left_clean);
 }
 
 static void
@@ -343,6 +348,8 @@ begin_sifting(Sifting *self, const VmqRequest *request, VmqAnswer *answer)
 	}
 	if (!self->is_dry && movers_are_watched())
 		returns_watch(self->filter); /* until the movers are no longer watched */
+	if (!self->is_dry && self->scope == SCOPE_ALL)
+		movers_forget_clean(); /* only now have all earlier messages arrived */
 	self->keys = g_strsplit(request_get_or(request, "keys", ""), ",", -1);
 	self->sifter = sifter_new(self->filter, self->is_dry ? NULL : &DROP_WITHDRAWN);
 	return true;

@@ -13,8 +13,9 @@
  * journal is safe. `what` selects the sessions:
  *
  *   all      All that do not move. A line "mover" names each that has moved since the watch began.
- *   movers   Those that `keys` names. Each gets a line "mover", with `sifted` if it is at rest here.
- *   groups   The queues and the members of shared subscriptions.
+ *   movers   Those that `keys` names. Each gets a line "mover", with `sifted` if it is at rest here,
+ *            or has left without a matching message.
+ *   groups   The queues and the members of shared subscriptions, and dead letters.
  *
  * Each queue with matches gets a line "withdrawn". A line "failed" reports what was left out, as an
  * error would keep the later workers from their part.

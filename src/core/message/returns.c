@@ -85,6 +85,12 @@ is_watched(const VmqMsg *msg)
 	return false;
 }
 
+bool
+returns_may_be_wanted(const VmqMsg *msg)
+{
+	return watch.filters == NULL || is_watched(msg);
+}
+
 void
 returns_count(const VmqMsg *msg)
 {

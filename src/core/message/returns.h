@@ -44,6 +44,9 @@ returns_is_failing(const VmqMsg *msg, uint32_t group)
 /* The job returns to its group. This counts only if its topic matches a filter that this worker watches. */
 void returns_count(const VmqMsg *msg);
 
+/* Whether the message matches such a filter, or none is known yet. */
+bool returns_may_be_wanted(const VmqMsg *msg);
+
 /* Adds a filter on this worker. If a return here has not counted since the last call, one counts now. */
 void returns_watch(const char *filter);
 void returns_unwatch_all(void);

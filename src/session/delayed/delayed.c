@@ -12,13 +12,18 @@
 #include "core/watch/trace.h"
 #include "journal/journal.h"
 #include "mqtt/packet.h"
+#include "mqtt/property.h"
 #include "route/dispatch.h"
+#include "session/delayed/prefix.h"
 #include "session/delayed/quota.h"
 #include "session/delayed/schedule.h"
+#include "session/delayed/tokens.h"
 #include "session/errand.h"
 
+#include <internal/compose.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
+#include <vibemq/property.h>
 
 /* One turn publishes at most so many messages, and takes at most so many publish_steps(). */
 #define PUBLISH_AT_ONCE 500
@@ -32,6 +37,8 @@
 
 #define LOG_MS 10000
 
+#define RESERVED_TOPIC "its topic is reserved, or a plugin has made it invalid"
+
 static struct {
 	VmqCounter accepted, published, cancelled, lost;
 } counters;
@@ -39,6 +46,35 @@ static struct {
 static DelayedBanFunc check_bans;
 
 /* ---- accepting ---- */
+
+static char *
+copy_or_null(VmqBytes text)
+{
+	return text.size > 0 ? g_strndup((const char *) text.data, text.size) : NULL;
+}
+
+/* As for the will of an offline session, no service is asked, and a token need not be valid any more. */
+static const char *
+find_revocation(const VmqDraft *draft, const VmqClient *sender)
+{
+	VmqClient absent = access_describe_absent(sender->id, sender->username, sender->listener);
+	g_autofree char *topic = copy_or_null(draft->topic);
+	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
+	                           .topic = topic,
+	                           .qos = draft->qos,
+	                           .retain = draft->retain};
+
+	absent.mount = sender->mount;
+	absent.checked_by = sender->checked_by;
+	absent.has_lost_data = sender->has_lost_data;
+	if (check_bans(sender, sender->mount) != NULL)
+		return "its sender is banned";
+	if (access_is_user_gone(&absent, true))
+		return "its sender cannot log in any more";
+	if (!access_ask(&absent, true, &access))
+		return "its sender may no longer publish to the topic";
+	return NULL;
+}
 
 static const char *
 find_refusal(const VmqMsg *stored)
@@ -68,6 +104,22 @@ name_publisher(const VmqDraft *draft, const char *operator_name)
 DelayedResult
 delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 {
+	VmqReason   reason = publish_check_topic(draft);
+	const char *doom = vmq_reason_is_failure(reason) ? RESERVED_TOPIC
+	                   : delayed_needs_right(draft)  ? find_revocation(draft, draft->client)
+	                                                 : NULL;
+
+	if (doom != NULL) {
+		vmq_counter_add(core.counters.publishes_refused, reason == VMQ_REASON_SUCCESS);
+		vmq_warn_limited(
+			LOG_MS, "delayed",
+			"a delayed message of client=%s was refused, as it would be dropped "
+			"when it is due: %s",
+			name_publisher(draft, operator_name), doom);
+		return (DelayedResult){
+			reason != VMQ_REASON_SUCCESS ? reason : VMQ_REASON_NOT_AUTHORIZED, doom};
+	}
+
 	DelayedId id = schedule_make_id(due_ms);
 	g_autoptr(VmqMsg) stored = delayed_pack(draft, id, operator_name);
 	const char *why = publish_is_closed(draft) /* it cannot be refused when it is due */
@@ -82,8 +134,7 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 		return (DelayedResult){VMQ_REASON_QUOTA_EXCEEDED, why};
 	}
 
-	VmqReason reason = publish_check_room(draft, stored);
-
+	reason = publish_check_room(draft, stored);
 	if (vmq_reason_is_failure(reason))
 		return (DelayedResult){reason, "the disk of the journal is full"};
 
@@ -92,6 +143,11 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 
 	queue_add(&session->queue, delivery_new(stored, &(VmqGrant){0}, 1, false), QUEUE_BACK);
 	schedule_update();
+
+	Scheduled *added = schedule_find(id);
+
+	if (added != NULL && added->stored == stored)
+		added->is_relative = delayed_is_relative(due_ms);
 	errand_wake(errand_of(session), MIN(due_ms - clock_wall_ms(), CLOCK_CHECK_MS));
 	vmq_counter_add(counters.accepted, 1);
 	if (trace_is_on())
@@ -102,6 +158,25 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 
 /* ---- messages that are not published ---- */
 
+/* The receipts of a message have the identifier that the command publish has returned. `delayed` may point into the result. */
+static Buf
+unpack_with_id(const VmqMsg *stored, Delayed *delayed)
+{
+	Buf      properties = {0};
+	char     id[DELAYED_ID_DIGITS + 1];
+	VmqBytes earlier;
+
+	if (!delayed_unpack(stored, delayed) || delayed->operator_name.size == 0 ||
+	    !outcomes_are_on() || !outcomes_want(stored) ||
+	    vmq_property_find_user(delayed->draft.properties, VMQ_ID_PROPERTY, &earlier))
+		return properties;
+	delayed_print_id(delayed->id, id);
+	buf_append_bytes(&properties, delayed->draft.properties);
+	mqtt_property_append_user(&properties, vmq_bytes(VMQ_ID_PROPERTY), vmq_bytes(id));
+	delayed->draft.properties = buf_bytes(&properties);
+	return properties;
+}
+
 /* Plugins get the message as it would have been published. */
 static void
 report(const VmqMsg *stored, VmqOutcomeKind kind, const char *why)
@@ -110,10 +185,11 @@ report(const VmqMsg *stored, VmqOutcomeKind kind, const char *why)
 
 	if (!outcomes_are_on() || !outcomes_want(stored))
 		return;
-	delayed_unpack(stored, &message);
 
+	Buf properties = unpack_with_id(stored, &message);
 	g_autoptr(VmqMsg) msg = vmq_msg_new(&message.draft);
 
+	buf_free(&properties);
 	outcomes_add(&(VmqOutcome){kind, msg, .why = why});
 }
 
@@ -155,35 +231,6 @@ abandon(Errand *errand)
 
 /* ---- publishing ---- */
 
-static char *
-copy_or_null(VmqBytes text)
-{
-	return text.size > 0 ? g_strndup((const char *) text.data, text.size) : NULL;
-}
-
-/* As for the will of an offline session, no service is asked, and a token need not be valid any more. */
-static const char *
-find_revocation(const VmqDraft *draft, const VmqClient *sender)
-{
-	VmqClient absent = access_describe_absent(sender->id, sender->username, sender->listener);
-	g_autofree char *topic = copy_or_null(draft->topic);
-	VmqAccess        access = {.kind = VMQ_ACCESS_PUBLISH,
-	                           .topic = topic,
-	                           .qos = draft->qos,
-	                           .retain = draft->retain};
-
-	absent.mount = sender->mount;
-	absent.checked_by = sender->checked_by;
-	absent.has_lost_data = sender->has_lost_data;
-	if (check_bans(sender, sender->mount) != NULL)
-		return "its sender is banned";
-	if (access_is_user_gone(&absent, true))
-		return "its sender cannot log in any more";
-	if (!access_ask(&absent, true, &access))
-		return "its sender may no longer publish to the topic";
-	return NULL;
-}
-
 static void
 drop(const Scheduled *due, const char *why)
 {
@@ -195,13 +242,29 @@ drop(const Scheduled *due, const char *why)
 	                 why, (int) topic.size, (const char *) topic.data);
 }
 
+/* The expiry counts from the due time. Returns false if it has passed. */
+static bool
+shorten_expiry(VmqDraft *draft, int64_t late_ms)
+{
+	int64_t late_s = late_ms / 1000;
+
+	if (draft->expiry_s == VMQ_NO_EXPIRY || late_s == 0)
+		return true;
+	if (late_s >= draft->expiry_s)
+		return false;
+	draft->expiry_s -= (uint32_t) late_s;
+	return true;
+}
+
 /* Its session is the publisher, so that a slow receiver can throttle that like a client. */
 static void
-publish(const Scheduled *due)
+publish(const Scheduled *due, Delayed message, int64_t now_ms)
 {
-	Delayed message;
-
-	delayed_unpack(due->stored, &message);
+	if (!shorten_expiry(&message.draft, now_ms - due->due_ms)) {
+		vmq_counter_add(core.counters.dropped_expired, 1);
+		report(due->stored, VMQ_OUTCOME_EXPIRED, "it could not be published in time");
+		return;
+	}
 
 	g_autofree char *id = copy_or_null(message.client_id),
 			*user = copy_or_null(message.username);
@@ -216,7 +279,10 @@ publish(const Scheduled *due)
 	                           .listener = g_intern_string(listener),
 	                           .mount = g_intern_string(mount),
 	                           .has_lost_data = message.had_own_grants};
-	const char *why = message.needs_right ? find_revocation(&message.draft, &client) : NULL;
+	const char      *why = message.needs_right
+	                               ? find_revocation(&message.draft, &client)
+	                               : delayed_check_token(message.token_key, message.draft.topic,
+	                                                     due->session->rare->was_moved);
 
 	if (why != NULL) {
 		drop(due, why);
@@ -231,7 +297,7 @@ publish(const Scheduled *due)
 	if (!vmq_reason_is_failure(reason) || reason == VMQ_REASON_QUOTA_EXCEEDED)
 		vmq_counter_add(counters.published, 1);
 	else
-		drop(due, "its topic is reserved, or a plugin has made it invalid");
+		drop(due, RESERVED_TOPIC);
 }
 
 static bool
@@ -259,13 +325,17 @@ publish_due(int64_t now_ms)
 {
 	g_autoptr(GPtrArray) done = g_ptr_array_new();
 	uint64_t   first_step = publish_steps();
-	Scheduled *next = schedule_find((DelayedId){0});
+	Scheduled *next = schedule_next_due(NULL);
 
-	while (next != NULL && next->id.due_ms <= now_ms && !has_to_wait(next) &&
+	while (next != NULL && next->due_ms <= now_ms && !has_to_wait(next) &&
 	       done->len < PUBLISH_AT_ONCE && publish_steps() - first_step < STEPS_AT_ONCE) {
-		publish(next);
+		Delayed message;
+		Buf     properties = unpack_with_id(next->stored, &message);
+
+		publish(next, message, now_ms);
+		buf_free(&properties);
 		g_ptr_array_add(done, next);
-		next = schedule_find(schedule_id_after(next->id));
+		next = schedule_next_due(next);
 	}
 	schedule_remove(done);
 }
@@ -300,16 +370,16 @@ owns_journal(Session *session)
 static int64_t
 work(Errand *errand)
 {
+	int64_t now_ms = clock_wall_ms(); /* first, as the clock may be set ahead at any time */
+
 	queue_fetch(&errand->session->queue);
 	if (schedule_update() == SCHEDULE_LOADING)
 		return 0;
 
-	const Scheduled *first = schedule_find((DelayedId){0});
-	int64_t          now_ms = clock_wall_ms();
+	const Scheduled *first = schedule_next_due(NULL);
 
-	if (first == NULL || first->id.due_ms > now_ms)
-		return first != NULL ? MIN(first->id.due_ms - now_ms, CLOCK_CHECK_MS)
-		                     : CLOCK_CHECK_MS;
+	if (first == NULL || first->due_ms > now_ms)
+		return first != NULL ? MIN(first->due_ms - now_ms, CLOCK_CHECK_MS) : CLOCK_CHECK_MS;
 	if (has_to_wait(first))
 		return RETRY_MS;
 	if (owns_journal(first->session))

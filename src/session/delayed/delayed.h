@@ -10,6 +10,7 @@
  *	label.h      a message as it is stored
  *	quota.h      the limits, and each sender's share of them
  *	schedule.h   a worker's messages, ordered by their due time
+ *	tokens.h     the HTTP tokens that have sent messages
  *
  * Threads: any worker. Each has its own messages.
  */
@@ -23,7 +24,7 @@ typedef const char *(*DelayedBanFunc)(const VmqClient *client, const char *mount
 void delayed_start(DelayedBanFunc find_ban); /* on control, after errands_start() */
 
 typedef struct {
-	VmqReason   reason; /* Success, Quota exceeded, or as publish_check_room() */
+	VmqReason   reason; /* Success, or why it was refused */
 	const char *why;    /* a static text for a failure */
 	DelayedId   id;
 } DelayedResult;

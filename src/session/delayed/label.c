@@ -4,6 +4,7 @@
 
 #include "mqtt/packet.h"
 #include "mqtt/property.h"
+#include "session/delayed/tokens.h"
 
 #define TIME_DIGITS  12
 #define LABEL_DIGITS 34
@@ -63,6 +64,13 @@ append_pair(Buf *properties, const char *first, const char *second)
 	mqtt_property_append_user(properties, vmq_bytes(name), vmq_bytes(value));
 }
 
+bool
+delayed_needs_right(const VmqDraft *draft)
+{
+	return draft->client != NULL && !client_is_inside(draft->client) &&
+	       !vmq_addr_is_none(draft->publisher);
+}
+
 VmqMsg *
 delayed_pack(const VmqDraft *draft, DelayedId id, const char *operator_name)
 {
@@ -80,13 +88,12 @@ delayed_pack(const VmqDraft *draft, DelayedId id, const char *operator_name)
 	delayed_print_id(id, label);
 	g_snprintf(label + DELAYED_ID_DIGITS, sizeof(label) - DELAYED_ID_DIGITS, "%x%x%08x",
 	           draft->qos & 3u, flags, draft->expiry_s);
-	if (draft->client != NULL && !client_is_inside(client) &&
-	    !vmq_addr_is_none(draft->publisher))
+	if (delayed_needs_right(draft))
 		g_snprintf(label + LABEL_DIGITS, LOGIN_DIGITS + 1, "%04x", client->checked_by);
 	append_pair(&properties, label, operator_name);
 	append_pair(&properties, client->id, client->username);
 	append_pair(&properties, client->listener, client->address);
-	append_pair(&properties, client->mount, NULL);
+	append_pair(&properties, client->mount, delayed_find_token_key(operator_name));
 	buf_append_bytes(&properties, draft->properties);
 	if (sizeof(VmqMsg) + draft->topic.size + buf_size(&properties) + draft->payload.size <
 	    MQTT_MAX_REMAINING)
@@ -131,6 +138,7 @@ delayed_unpack(const VmqMsg *stored, Delayed *delayed)
 	                     .listener = pairs[2].name,
 	                     .address = pairs[2].value,
 	                     .mount = pairs[3].name,
+	                     .token_key = pairs[3].value,
 	                     .has_client = flags & FLAG_CLIENT,
 	                     .had_own_grants = flags & FLAG_OWN_GRANTS,
 	                     .needs_right = needs_right,

@@ -9,7 +9,7 @@
  *	the label               the operator who sent it with a command
  *	the client identifier   the user name
  *	the listener            the client's address
- *	the mount point         empty
+ *	the mount point         the key of the operator's HTTP token
  *
  * What does not apply is empty. The label has 34 hexadecimal digits: 12 for the due time, 12 for a
  * serial number, 1 for the QoS, 1 for flags, and 8 for the Message Expiry Interval. The first 24
@@ -37,12 +37,15 @@ typedef struct {
 typedef struct {
 	DelayedId id;
 	VmqDraft  draft; /* without `client` */
-	VmqBytes  operator_name, client_id, username, listener, address, mount;
+	VmqBytes  operator_name, client_id, username, listener, address, mount, token_key;
 	bool      has_client;
 	bool      had_own_grants; /* see client_has_own_grants() */
 	bool      needs_right;    /* the client has sent it, and not a plugin in its name */
 	uint16_t  checked_by;
 } Delayed;
+
+/* What Delayed.needs_right will be. */
+bool delayed_needs_right(const VmqDraft *draft);
 
 /* Makes the message that is stored. `operator_name` may be NULL. Returns NULL if it is too large. */
 VmqMsg *delayed_pack(const VmqDraft *draft, DelayedId id, const char *operator_name);

@@ -49,7 +49,9 @@ delayed_parse_prefix(VmqBytes *topic, int64_t now_ms)
 int64_t
 delayed_get_start_ms(void)
 {
-	return clock_wall_ms() + 1;
+	int64_t start_ms = clock_wall_ms() + 1;
+
+	return start_ms + !delayed_is_relative(start_ms);
 }
 
 int64_t

@@ -39,3 +39,10 @@ const char *delayed_skip_prefix(const char *topic);
 
 /* The time from which a delay counts. It is rounded up, so that no message is published early. */
 int64_t delayed_get_start_ms(void);
+
+/* Whether a due time has come from a delay in seconds. Unlike a Unix time, that never begins at a whole second. */
+static inline bool
+delayed_is_relative(int64_t due_ms)
+{
+	return due_ms % 1000 != 0;
+}

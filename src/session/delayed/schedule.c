@@ -2,6 +2,7 @@
 /* schedule.c - the delayed messages of one worker, ordered by their due time */
 #include "session/delayed/schedule.h"
 
+#include "journal/steady.h"
 #include "session/delayed/quota.h"
 #include "session/errand.h"
 
@@ -10,14 +11,20 @@
 /* The most messages that one call indexes for a queue: a few milliseconds. */
 #define INDEX_AT_ONCE 2000
 
+/* A smaller difference between two readings of the clocks may come from a thread that stood still. */
+#define LEAST_STEP_MS 1000
+
 typedef struct {
 	Session   *session;
 	GSequence *messages; /* of Scheduled, for the first places of the queue */
 } Index;
 
-/* Both are NULL while this worker has no session for delayed messages. */
+/* These are NULL while this worker has no session for delayed messages. */
 static _Thread_local GSList *indexes;
-static _Thread_local GTree  *by_id; /* DelayedId -> Scheduled */
+static _Thread_local GTree  *by_id;  /* DelayedId -> Scheduled */
+static _Thread_local GTree  *by_due; /* each Scheduled is its own key */
+
+static _Thread_local int64_t skew_ms; /* the steady_skew_ms() for which Scheduled.due_ms holds */
 
 static int
 compare_ids(gconstpointer a, gconstpointer b)
@@ -27,6 +34,16 @@ compare_ids(gconstpointer a, gconstpointer b)
 	                                                           : one->serial - other->serial;
 
 	return (difference > 0) - (difference < 0);
+}
+
+static int
+compare_due(gconstpointer a, gconstpointer b)
+{
+	const Scheduled *one = a, *other = b;
+
+	if (one->due_ms != other->due_ms)
+		return one->due_ms > other->due_ms ? 1 : -1;
+	return compare_ids(&one->id, &other->id);
 }
 
 /* The random start keeps the identifiers of different workers and processes apart. */
@@ -52,6 +69,7 @@ free_message(void *data)
 	delayed_quota_count(&delayed, msg_bytes(message->stored), message->session->rare->was_moved,
 	                    -1);
 	g_tree_remove(by_id, &message->id);
+	g_tree_remove(by_due, message);
 	vmq_msg_unref(message->stored);
 	g_free(message);
 }
@@ -74,9 +92,11 @@ append(Index *index, VmqMsg *stored)
 
 	Scheduled *message = g_new(Scheduled, 1);
 
-	*message = (Scheduled){delayed.id, vmq_msg_ref(stored), index->session,
-	                       g_sequence_append(index->messages, message)};
+	*message = (Scheduled){delayed.id,     delayed.id.due_ms,
+	                       false,          vmq_msg_ref(stored),
+	                       index->session, g_sequence_append(index->messages, message)};
 	g_tree_insert(by_id, &message->id, message);
+	g_tree_insert(by_due, message, message);
 	delayed_quota_count(&delayed, msg_bytes(stored), index->session->rare->was_moved, 1);
 	return true;
 }
@@ -144,8 +164,10 @@ schedule_add_session(Session *session)
 	Index *index = g_new(Index, 1);
 
 	*index = (Index){session, g_sequence_new(free_message)};
-	if (indexes == NULL)
+	if (indexes == NULL) {
 		by_id = g_tree_new(compare_ids);
+		by_due = g_tree_new(compare_due);
+	}
 	indexes = g_slist_append(indexes, index);
 }
 
@@ -159,8 +181,10 @@ schedule_remove_session(const Session *session)
 	g_sequence_free(((Index *) link->data)->messages);
 	g_free(link->data);
 	indexes = g_slist_delete_link(indexes, link);
-	if (indexes == NULL)
-		g_clear_pointer(&by_id, g_tree_unref);
+	if (indexes != NULL)
+		return;
+	g_clear_pointer(&by_id, g_tree_unref);
+	g_clear_pointer(&by_due, g_tree_unref);
 }
 
 Session *
@@ -175,11 +199,30 @@ schedule_find_session(void)
 	return NULL;
 }
 
+static void
+follow_clock(void)
+{
+	int64_t step_ms = steady_skew_ms() - skew_ms;
+
+	if (ABS(step_ms) < LEAST_STEP_MS)
+		return;
+	skew_ms += step_ms;
+	for (Scheduled *at = schedule_find((DelayedId){0}); at != NULL;
+	     at = schedule_find(schedule_id_after(at->id))) {
+		if (!at->is_relative)
+			continue;
+		g_tree_remove(by_due, at);
+		at->due_ms += step_ms;
+		g_tree_insert(by_due, at, at);
+	}
+}
+
 ScheduleState
 schedule_update(void)
 {
 	ScheduleState worst = SCHEDULE_COMPLETE;
 
+	follow_clock();
 	for (const GSList *link = indexes; link != NULL && worst != SCHEDULE_LOADING;
 	     link = link->next) {
 		ScheduleState state = update(link->data);
@@ -193,6 +236,18 @@ Scheduled *
 schedule_find(DelayedId from)
 {
 	GTreeNode *node = by_id != NULL ? g_tree_lower_bound(by_id, &from) : NULL;
+
+	return node != NULL ? g_tree_node_value(node) : NULL;
+}
+
+Scheduled *
+schedule_next_due(const Scheduled *previous)
+{
+	if (by_due == NULL)
+		return NULL;
+
+	GTreeNode *node =
+		previous != NULL ? g_tree_upper_bound(by_due, previous) : g_tree_node_first(by_due);
 
 	return node != NULL ? g_tree_node_value(node) : NULL;
 }

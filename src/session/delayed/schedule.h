@@ -16,6 +16,8 @@
 typedef struct {
 	/* A message with a damaged label gets an identifier that is never due. */
 	DelayedId id;
+	int64_t   due_ms;      /* by the wall clock as it is set now */
+	bool      is_relative; /* setting the clock does not change its delay; not stored */
 	VmqMsg   *stored;
 	Session  *session;
 
@@ -35,7 +37,7 @@ void schedule_remove_session(const Session *session);
 /* Returns a session that can take further messages, or NULL. */
 Session *schedule_find_session(void);
 
-/* Also removes the second copy of a message, which a restore can bring. */
+/* Also removes the second copy of a message, which a restore can bring, and follows a setting of the clock. */
 ScheduleState schedule_update(void);
 
 /* Returns a new identifier, which follows this worker's earlier ones with the same due time. */
@@ -43,6 +45,9 @@ DelayedId schedule_make_id(int64_t due_ms);
 
 /* Returns the first message whose identifier is not below `from`, or NULL. */
 Scheduled *schedule_find(DelayedId from);
+
+/* Returns the message that is due after `previous`, or the first one for NULL. NULL: there is none. */
+Scheduled *schedule_next_due(const Scheduled *previous);
 
 static inline DelayedId
 schedule_id_after(DelayedId id)

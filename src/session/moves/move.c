@@ -6,6 +6,7 @@
 #include "core/storage/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
+#include "session/moves/departures.h"
 #include "session/moves/loan.h"
 #include "session/outcomes/report.h"
 #include "session/retained/last_value.h"
@@ -32,6 +33,8 @@ start_moving(Session *session, const VmqMoveOps *ops, void *data)
 	closing_open(session);
 	session->move = g_new(SessionMove, 1);
 	*session->move = (SessionMove){.ops = ops, .data = data};
+	if (session->left != NULL)
+		departures_count(session->owner.client_id, session->owner.username, 1);
 	movers_note(session);
 }
 
@@ -230,6 +233,7 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 	will_settle(session->will, OUTCOME_MOVED);
 	describe(session, each, data);
 	loan_end_lending();
+	movers_note_leaving(session);
 	session_hollow(session, move);
 	start_moving(session, ops, data);
 	return VMQ_LEAVE_DONE;

@@ -5,6 +5,7 @@
 #include "core/common/core.h"
 #include "core/message/returns.h"
 #include "core/storage/durable.h"
+#include "session/moves/departures.h"
 #include "session/session_priv.h"
 
 #include <vibemq/hash.h>
@@ -13,7 +14,9 @@
 
 typedef struct {
 	BackupKey key;
+	char     *client_id;
 	unsigned  n_notes;
+	bool      has_left_clean;
 	GArray   *addrs; /* of VmqAddr: the session may return before its last move has ended */
 } Listed;
 
@@ -32,6 +35,7 @@ free_listed(void *data)
 	Listed *listed = data;
 
 	g_array_unref(listed->addrs);
+	g_free(listed->client_id);
 	g_free(listed);
 }
 
@@ -122,20 +126,63 @@ has_room(void)
 	return false;
 }
 
+/* Whether it has no message that a withdrawal may be looking for. A queue on disk is not read for that. */
+static bool
+is_clean(const Session *session)
+{
+	const Delivery *queued;
+	const InFlight *flight;
+
+	if (session->has_deferred || session->kind == SESSION_DEAD_LETTERS ||
+	    queue_has_segments(&session->queue))
+		return false;
+	for (uint32_t i = 0; (queued = queue_peek_in_memory(&session->queue, i)) != NULL; i++)
+		if (returns_may_be_wanted(queued->msg))
+			return false;
+	for (uint32_t i = 0; (flight = window_next(&session->window, &i)) != NULL;)
+		if (flight->delivery.msg != NULL && returns_may_be_wanted(flight->delivery.msg))
+			return false;
+	return true;
+}
+
+void
+movers_note_leaving(const Session *session)
+{
+	if (!movers_are_watched())
+		return;
+	movers_note(session);
+
+	BackupKey key = key_of(session);
+	Listed   *listed = find(key.text);
+
+	if (listed != NULL)
+		listed->has_left_clean = is_clean(session);
+}
+
+void
+movers_forget_clean(void)
+{
+	for (guint i = 0; list.in_order != NULL && i < list.in_order->len; i++)
+		((Listed *) list.in_order->pdata[i])->has_left_clean = false;
+}
+
 void
 movers_note(const Session *session)
 {
 	if (!movers_are_watched())
 		return;
-	n_notes_of_groups += session->is_member || session->kind == SESSION_GROUP_QUEUE;
+	n_notes_of_groups +=
+		(session->is_member || session->kind == SESSION_GROUP_QUEUE) && !is_clean(session);
 
 	BackupKey key = key_of(session);
 	Listed   *listed = find(key.text);
 
 	if (listed == NULL && !has_room())
 		return;
-	if (listed == NULL)
+	if (listed == NULL) {
 		listed = add(&key);
+		listed->client_id = g_strdup(session->owner.client_id);
+	}
 	listed->n_notes++;
 	for (unsigned i = listed->addrs->len; i-- > 0;) {
 		VmqAddr addr = g_array_index(listed->addrs, VmqAddr, i);
@@ -157,9 +204,15 @@ Mover
 movers_find(const char *key)
 {
 	const Listed *listed = find(key);
-	Mover         mover = {.n_notes = listed != NULL ? listed->n_notes : 0};
 
-	for (unsigned i = 0; listed != NULL && i < listed->addrs->len; i++) {
+	if (listed == NULL)
+		return (Mover){0};
+
+	Mover mover = {.client_id = listed->client_id,
+	               .has_left_clean = listed->has_left_clean,
+	               .n_notes = listed->n_notes};
+
+	for (unsigned i = 0; i < listed->addrs->len; i++) {
 		const Session *session = session_find_at(g_array_index(listed->addrs, VmqAddr, i));
 
 		if (session != NULL && movers_is_moving(session))
@@ -210,6 +263,8 @@ session_stop_moving(Session *session)
 
 	if (move == NULL)
 		return;
+	if (session->left != NULL)
+		departures_count(session->owner.client_id, session->owner.username, -1);
 	movers_note(session);
 	move->ops->on_end(move->data);
 	g_free(move);

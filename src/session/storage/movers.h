@@ -22,7 +22,11 @@ bool movers_are_watched(void);
 /* A move of the session begins, goes on, or ends. Does nothing unless somebody watches. */
 void movers_note(const Session *session);
 
-/* How often a member or the queue of a shared subscription was noted, on all workers. Any thread. */
+/* The same, just before a session leaves. It sets Mover.has_left_clean, and movers_forget_clean() clears that for all. */
+void movers_note_leaving(const Session *session);
+void movers_forget_clean(void);
+
+/* How often a member or the queue of a shared subscription was noted with messages to withdraw, on all workers. Any thread. */
 uint64_t movers_count_of_groups(void);
 
 /* Whether the session is leaving or arriving. */
@@ -39,7 +43,9 @@ const char *movers_get_key(unsigned i);
 
 typedef struct {
 	const Session *at_rest; /* it is here, with all its messages; NULL: it is not */
+	const char    *client_id;
 	bool           is_moving;
+	bool           has_left_clean; /* at its last leaving, it had no message to withdraw */
 	unsigned       n_notes; /* rises whenever a move begins or ends; 0: it is not listed */
 } Mover;
 

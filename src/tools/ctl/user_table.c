@@ -434,6 +434,12 @@ read_json(UserTable *table, const char *text)
 
 /* ---- a list of names ---- */
 
+/* Such as "username", "Device ID", "serial_number" or "IMEI". A bare "device", "user" or "sensor" may be a real name. */
+#define HEADER_OF_NAMES                                                                       \
+	"^((user|login|account|client|device|thing|sensor|gateway|node|serial|mac)[ _-]?"     \
+	"(ids?|names?|no|number|address|eui)|ids?|names?|users|devices|clients|login|serial|" \
+	"sn|imei|iccid|mac|uuid|dev[ _-]?eui)$"
+
 /* A table, a header or a comment must not become users. The broker checks the rest of a name. */
 static const char *
 find_name_fault(const char *name, bool is_first)
@@ -444,8 +450,8 @@ find_name_fault(const char *name, bool is_first)
 		       "line, and \"user add\" takes any name";
 	if (*name == '#')
 		return "begins with #, but the list has no comments: remove the line";
-	if (is_first && (find_column(name, "username") == COLUMN_USER ||
-	                 find_column(name, "name") == COLUMN_USER))
+	if (is_first &&
+	    g_regex_match_simple(HEADER_OF_NAMES, name, G_REGEX_CASELESS | G_REGEX_RAW, 0))
 		return "looks like a header, but the list has none: remove the line";
 	if (!g_utf8_validate(name, -1, NULL))
 		return "is not UTF-8: save the file as UTF-8";
