@@ -6,8 +6,9 @@
 #include "session/burst/burst.h"
 #include "session/for_plugins.h"
 
-Withdrawn
-session_withdraw(Session *session, const char *filter, bool is_dry)
+/* No `filter` and a `group` of 0 each stand for all. */
+static Withdrawn
+take_back(Session *session, const char *filter, uint32_t group, bool is_dry)
 {
 	Withdrawn result = {0};
 	g_autoptr(GArray) ids = NULL;
@@ -18,6 +19,8 @@ session_withdraw(Session *session, const char *filter, bool is_dry)
 			burst_drop_matching(session, filter, is_dry ? NULL : &DROP_WITHDRAWN);
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
 		if (flight->delivery.msg == NULL ||
+		    (group != 0 &&
+		     !(flight->delivery.is_shared && flight->delivery.group == group)) ||
 		    (filter != NULL && !sift_matches(filter, flight->delivery.msg)))
 			continue;
 		if (session->outlet != NULL && flight->is_sent) {
@@ -36,4 +39,16 @@ session_withdraw(Session *session, const char *filter, bool is_dry)
 	if (!is_dry && result.n_withdrawn > 0 && session->outlet != NULL)
 		session_pump_later(session);
 	return result;
+}
+
+Withdrawn
+session_withdraw(Session *session, const char *filter, bool is_dry)
+{
+	return take_back(session, filter, 0, is_dry);
+}
+
+Withdrawn
+session_withdraw_in_flight(Session *session, uint32_t group)
+{
+	return take_back(session, NULL, group, false);
 }

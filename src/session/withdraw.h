@@ -20,5 +20,8 @@ typedef struct {
 	uint32_t n_in_flight; /* they match, but the present connection has them */
 } Withdrawn;
 
-/* With `is_dry`, it only counts. The session must not be moving otherwise. No `filter`: all that is in flight. */
+/* With `is_dry`, it only counts. The session must not be moving otherwise. */
 Withdrawn session_withdraw(Session *session, const char *filter, bool is_dry);
+
+/* The same for all messages in flight, or only for the jobs of a `group` that is not 0. */
+Withdrawn session_withdraw_in_flight(Session *session, uint32_t group);

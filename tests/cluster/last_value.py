@@ -106,6 +106,15 @@ def a_late_message_is_always_delivered_and_only_qos_2_is_not_repeated(nodes):
 
 @test
 @config(**ONE_NODE)
+def a_repetition_with_qos_0_waits_for_a_client_that_reconnects(nodes):
+    app = subscriber(nodes[1], options=0, **SESSION)
+    Spools(nodes[1]).swap()
+    app.drop()
+    resume(nodes[1]).expect_publish("lamp", b"new", timeout=30)
+
+
+@test
+@config(**ONE_NODE)
 def groups_and_no_local_get_each_message_once(nodes):
     apps = [subscriber(nodes[1], "member", "$share/g/lamp"), subscriber(nodes[1], "bridge", options=1 | NO_LOCAL)]
     spools = Spools(nodes[1])

@@ -4,12 +4,13 @@
 import json
 import os
 import subprocess
+import time
 
 from lib import emqx, packet as p
 from lib.bridges import Guarded, Site
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
-from lib.delayed import reader
+from lib.delayed import reader, send_many
 from lib.paired import add_journal
 from lib.tap import PATIENCE, run, test, within
 from lib.wait import wait_until
@@ -90,6 +91,23 @@ def withdraw_deletes_the_dead_letters_of_a_bridge_and_a_group():
         hub.denies = lambda message: False
         vibemqctl(site, "dead-letters", "resend", "bridge.far")
         site.await_bridge(sent=1, dead_letters=0, backlog=0)
+
+
+@test
+@within(120)
+def letters_that_are_being_resent_do_not_evade_a_withdrawal():
+    with Guarded() as hub, Site(hub.port, {"out": "cmd/#"}, settings={"workers": 1}) as site:
+        add_journal(site)
+        hub.denies = lambda message: True
+        site.await_bridge()
+        send_many(site.client("shop"), ["cmd/bad" if i % 10 else "cmd/good" for i in range(12000)], bytes(2000))
+        site.await_bridge(dead_letters=12000)
+        hub.denies = lambda message: time.sleep(0.001)      # It is slow, so that a backlog stays.
+        ask(site, "dead-letters-resend", of="bridge.far")
+        ask(site, "withdraw", filter="cmd/bad")
+        line, = ask(site, "withdraw", filter="cmd/bad", dry_run=True, total=True)
+        assert line["withdrawn"] == 0, line
+        site.await_bridge(dead_letters=0, backlog=0)
 
 
 @test

@@ -196,6 +196,24 @@ def a_purge_also_deletes_what_is_in_flight_to_an_offline_client(broker):
 
 
 @test
+def purging_or_ending_a_group_deletes_its_jobs_in_flight_to_offline_members(broker):
+    for command, arguments in (("queue-purge", {"queue": "$share/g/a"}),
+                               ("kick", {"client": "$share/g/a", "end_session": True})):
+        member = broker.client(command, clean=False, properties=LASTING)
+        member.subscribed("$share/g/a", "own", qos=2)
+        for topic in "a", "own":
+            broker.client().published(topic, b"1", 2)
+            member.expect_publish(topic, b"1")
+        member.drop()
+        assert "error" not in [line["type"] for line in ask(broker, command, **arguments)]
+        member = broker.client(command, clean=False, properties=LASTING, session_present=1)
+        packets = member.receive(), member.receive()
+        assert [packet.topic for packet in packets if packet.type == p.PUBLISH] == ["own"], packets
+        member.disconnect()
+        broker.client(command).disconnect()
+
+
+@test
 @within(120)
 def what_would_be_sent_again_goes_and_what_a_connection_has_is_listed(broker):
     device = broker.client("device", clean=False, properties=LASTING)

@@ -10,6 +10,7 @@
 #include "session/inspect.h"
 #include "session/limits/consumer.h"
 #include "session/limits/waiting.h"
+#include "session/withdraw.h"
 
 #include <internal/control.h>
 #include <internal/dead_letters.h>
@@ -225,6 +226,7 @@ remove_member(const char *name, Session *member, VmqAnswer *answer)
 {
 	SessionOwner owner = session_inspect(member).owner;
 
+	session_withdraw_in_flight(member, router_find_group(core.router, name));
 	session_drop_filter(member, name);
 	vmq_info("control", "client=%s: an operator has unsubscribed it from group=%s",
 	         owner.client_id, name);

@@ -10,6 +10,7 @@
 #include "core/common/core.h"
 #include "mqtt/property.h"
 #include "net/listener/listener.h"
+#include "route/router.h"
 #include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/limits/waiting.h"
@@ -322,36 +323,79 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 
 /* ---- queue purge ---- */
 
+static void
+put_purged(VmqAnswer *answer, const Session *session, Waiting queued, Withdrawn in_flight)
+{
+	queue_put_name(answer, "purged", session);
+	vmq_answer_number(answer, "purged", (int64_t) (queued.n + in_flight.n_withdrawn));
+	vmq_answer_number(answer, "size_bytes", (int64_t) queued.bytes);
+	vmq_answer_number(answer, "still_in_flight", in_flight.n_in_flight);
+}
+
+static VmqAnswerState
+refuse_moving(VmqAnswer *answer)
+{
+	vmq_answer_error(answer,
+	                 "the queue is moving between nodes, and was not purged: try again");
+	vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+	return VMQ_ANSWER_DONE;
+}
+
+/* The jobs that offline members have in flight would be sent again. Sets *position to UINT64_MAX at the end. */
+static VmqAnswerState
+purge_members(const char *name, VmqAnswer *answer, uint64_t *position)
+{
+	uint32_t group = router_find_group(core.router, name);
+
+	for (; !vmq_answer_is_full(answer); vmq_answer_charge(answer, 1)) {
+		Session *member = group != 0 ? sessions_next_with_groups(position) : NULL;
+
+		if (member == NULL) {
+			*position = UINT64_MAX;
+			break;
+		}
+		if (member->kind != SESSION_CLIENT || !session_has_filter(member, name))
+			continue;
+		if (member->move != NULL)
+			return refuse_moving(answer);
+
+		Withdrawn in_flight = session_withdraw_in_flight(member, group);
+
+		vmq_answer_charge(answer, member->window.n);
+		if (in_flight.n_withdrawn + in_flight.n_in_flight > 0)
+			put_purged(answer, member, (Waiting){0}, in_flight);
+	}
+	return VMQ_ANSWER_MORE;
+}
+
 static VmqAnswerState
 run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
           uint64_t *position)
 {
-	Session *session;
+	const char *name = vmq_request_get(request, "queue");
+	const char *mount = request_get_or(request, "mount_point", GROUP_QUEUE_MOUNT);
+	uint64_t   *next_member = vmq_request_get_state(request, sizeof(uint64_t), NULL);
+	Session    *session;
 
+	if (*next_member != UINT64_MAX && g_str_equal(mount, GROUP_QUEUE_MOUNT) &&
+	    groups_have(name))
+		return purge_members(name, answer, next_member);
 	if (!find_next(request, answer, position, &session))
 		return VMQ_ANSWER_LATER;
 	if (session == NULL)
-		return coverage_end_search(request, answer, vmq_request_get(request, "queue"));
+		return coverage_end_search(request, answer, name);
 
 	Waiting before = waiting_inspect(session);
 
-	if (!waiting_purge(session)) {
-		vmq_answer_error(
-			answer, "the queue is moving between nodes, and was not purged: try again");
-		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
-		return VMQ_ANSWER_DONE;
-	}
+	if (!waiting_purge(session))
+		return refuse_moving(answer);
 
-	Withdrawn in_flight = session_withdraw(session, NULL, false);
+	Withdrawn in_flight = session_withdraw_in_flight(session, 0);
 
-	before.n += in_flight.n_withdrawn;
 	vmq_info("control",
 	         "client=%s: an operator has purged %" G_GUINT64_FORMAT " messages from its queue",
-	         vmq_request_get(request, "queue"), before.n);
-	queue_put_name(answer, "purged", session);
-	vmq_answer_number(answer, "purged", (int64_t) before.n);
-	vmq_answer_number(answer, "size_bytes", (int64_t) before.bytes);
-	vmq_answer_number(answer, "still_in_flight", in_flight.n_in_flight);
+	         name, before.n + in_flight.n_withdrawn);
+	put_purged(answer, session, before, in_flight);
 	return VMQ_ANSWER_MORE;
 }
 

@@ -10,6 +10,7 @@
 #include "mqtt/property.h"
 #include "queue/cache.h"
 #include "session/limits/room.h"
+#include "session/storage/movers.h"
 
 #include <internal/tap.h>
 #include <vibemq/log.h>
@@ -222,7 +223,8 @@ visit(void *data)
 	Session *session = session_find_at(resend->queue);
 
 	resend->n_due = session != NULL ? dead_letters_get_due(session) : 0;
-	if (resend->n_due > 0 && journal_is_safe(resend->unit))
+	/* A withdrawal may have sifted the queue that they would go to. */
+	if (resend->n_due > 0 && journal_is_safe(resend->unit) && !movers_are_watched())
 		send_batch(resend, session);
 	if (resend->n_due > 0 && vmq_now_ms() - resend->sent_ms > LOG_MS)
 		vmq_warn_limited(

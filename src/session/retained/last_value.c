@@ -25,7 +25,7 @@ typedef struct {
 	VmqStamp stamp;
 	VmqStamp newest; /* Session.newest_value at that time */
 	uint64_t content;
-	int64_t  quiet_ms; /* it is not due before */
+	int64_t  quiet_ms; /* it is not due before; 0 with QoS 1 */
 	bool     is_due;   /* it was noted before the workers were asked */
 } Sent;
 
@@ -123,8 +123,9 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 		return;
 
 	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
+	bool has_qos0 = delivery->qos == 0 || (stored != NULL && stored->qos == 0);
 	Sent sent = {msg->stamp, session->newest_value, hash_content(msg),
-	             delivery->qos == 0 ? vmq_now_ms() + QUIET_MS : 0};
+	             has_qos0 ? vmq_now_ms() + QUIET_MS : 0};
 
 	/* During a move, the old node may pass a message on before this node has stored it. */
 	if (is_followed_by(msg, stored) || (session->move == NULL && !is_overtaken(&sent, stored)))
@@ -139,7 +140,7 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 	}
 	g_hash_table_insert(rare->late_values->sent, dup_topic(msg),
 	                    g_memdup2(&sent, sizeof(sent)));
-	rare->late_values->may_be_due |= delivery->qos > 0;
+	rare->late_values->may_be_due |= !has_qos0;
 	worker_at_turn_end(worker_here(), TURN_WORK, &rare->continue_scans);
 }
 
@@ -218,7 +219,9 @@ take_due(const Session *session, LateValues *late, GHashTable *due)
 		forget_topic(late, queue_peek_in_memory(&session->queue, i));
 	g_hash_table_iter_init(&iter, late->sent);
 	while (g_hash_table_iter_next(&iter, &topic, &sent)) {
-		if (((const Sent *) sent)->is_due || session->outlet == NULL) {
+		/* An offline client would not get a repetition with QoS 0, so that waits for its return. */
+		if (session->outlet != NULL ? ((const Sent *) sent)->is_due
+		                            : ((const Sent *) sent)->quiet_ms == 0) {
 			g_hash_table_iter_steal(&iter);
 			g_hash_table_insert(due, topic, sent);
 		}
@@ -244,8 +247,8 @@ last_value_repeat(Session *session, void (*offer)(Session *, Delivery))
 		late->state = LATE_NOTED;
 	if (g_hash_table_size(late->sent) == 0) {
 		g_clear_pointer(&session_change_rare(session)->late_values, late_values_free);
-	} else if (!late->may_be_due) {
-		if (late->quiet.place == 0)
+	} else if (!late->may_be_due || session->outlet == NULL) {
+		if (late->quiet.place == 0 && session->outlet != NULL)
 			worker_set_timer(worker_here(), &late->quiet, vmq_now_ms() + QUIET_MS / 2);
 	} else if (late->state == LATE_NOTED && !queue_has_segments(&session->queue) &&
 	           (queue_size(&session->queue).n <= SHORT_QUEUE ||

@@ -126,23 +126,28 @@ has_room(void)
 	return false;
 }
 
-/* Whether it has no message that a withdrawal may be looking for. A queue on disk is not read for that. */
+/* Whether it has a message in memory that a withdrawal may be looking for. */
 static bool
-is_clean(const Session *session)
+has_wanted(const Session *session)
 {
 	const Delivery *queued;
 	const InFlight *flight;
 
-	if (session->has_deferred || session->kind == SESSION_DEAD_LETTERS ||
-	    queue_has_segments(&session->queue))
-		return false;
 	for (uint32_t i = 0; (queued = queue_peek_in_memory(&session->queue, i)) != NULL; i++)
 		if (returns_may_be_wanted(queued->msg))
-			return false;
+			return true;
 	for (uint32_t i = 0; (flight = window_next(&session->window, &i)) != NULL;)
 		if (flight->delivery.msg != NULL && returns_may_be_wanted(flight->delivery.msg))
-			return false;
-	return true;
+			return true;
+	return false;
+}
+
+/* A queue on disk is not read for this. */
+static bool
+is_clean(const Session *session)
+{
+	return !session->has_deferred && session->kind != SESSION_DEAD_LETTERS &&
+	       !queue_has_segments(&session->queue) && !has_wanted(session);
 }
 
 void
@@ -171,8 +176,10 @@ movers_note(const Session *session)
 {
 	if (!movers_are_watched())
 		return;
-	n_notes_of_groups +=
-		(session->is_member || session->kind == SESSION_GROUP_QUEUE) && !is_clean(session);
+	/* The jobs that a member has got since it was sifted are in memory. */
+	n_notes_of_groups += session->kind == SESSION_GROUP_QUEUE
+	                             ? !is_clean(session)
+	                             : session->is_member && has_wanted(session);
 
 	BackupKey key = key_of(session);
 	Listed   *listed = find(key.text);
