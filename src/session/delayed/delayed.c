@@ -23,7 +23,6 @@
 #include <internal/compose.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
-#include <vibemq/property.h>
 
 /* One turn publishes at most so many messages, and takes at most so many publish_steps(). */
 #define PUBLISH_AT_ONCE 500
@@ -158,17 +157,24 @@ delayed_keep(const VmqDraft *draft, int64_t due_ms, const char *operator_name)
 
 /* ---- messages that are not published ---- */
 
+static bool
+has_id(VmqBytes properties)
+{
+	for (MqttProperty one; mqtt_property_next(&properties, &one);)
+		if (one.id == MQTT_PROP_USER && bytes_equal(one.name, vmq_bytes(VMQ_ID_PROPERTY)))
+			return true;
+	return false;
+}
+
 /* The receipts of a message have the identifier that the command publish has returned. `delayed` may point into the result. */
 static Buf
 unpack_with_id(const VmqMsg *stored, Delayed *delayed)
 {
-	Buf      properties = {0};
-	char     id[DELAYED_ID_DIGITS + 1];
-	VmqBytes earlier;
+	Buf  properties = {0};
+	char id[DELAYED_ID_DIGITS + 1];
 
 	if (!delayed_unpack(stored, delayed) || delayed->operator_name.size == 0 ||
-	    !outcomes_are_on() || !outcomes_want(stored) ||
-	    vmq_property_find_user(delayed->draft.properties, VMQ_ID_PROPERTY, &earlier))
+	    !outcomes_are_on() || !outcomes_want(stored) || has_id(delayed->draft.properties))
 		return properties;
 	delayed_print_id(delayed->id, id);
 	buf_append_bytes(&properties, delayed->draft.properties);
