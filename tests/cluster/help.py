@@ -23,7 +23,8 @@ def for_test(one):
     nodes = Nodes(**{"n": 1, **one.config})
     for node in nodes.nodes:
         node.settings["plugins"] += [{"name": "receipts", "topics": ["cmd/#"]},
-                                     {"name": "auth", "allow_anonymous": True, "all_topics": True}, {"name": "bridge"}, {"name": "export"}]
+                                     {"name": "auth", "allow_anonymous": True, "all_topics": True},
+                                     {"name": "bridge"}, {"name": "export"}]
     return nodes
 
 

@@ -94,7 +94,7 @@ class MosquittoProject(Project):
             printf 'persistence true\\npersistence_location /mosquitto/data/\\n' >mosquitto.conf
             printf 'listener 1883\\npassword_file /mosquitto/config/passwd\\n' >>mosquitto.conf
             mosquitto_passwd -c -b passwd old %s
-            echo 'plugins: [{name: auth, all_topics: true}]' >../conf.d/old-users.yaml""" % PASSWORD)
+            mkdir ../conf.d; echo 'plugins: [{name: auth, all_topics: true}]' >../conf.d/old-users.yaml""" % PASSWORD)
         broker["image"] = MOSQUITTO_IMAGE
         broker["volumes"] += ["./config:/mosquitto/config:ro", "data:/mosquitto/data"]
         config["volumes"]["data"] = None

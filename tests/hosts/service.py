@@ -44,7 +44,8 @@ def form_cluster(stack):
         install(host)
         host.write(from_readme(r"`(/etc/vibemq/conf\.d/.*?)`"), from_readme(r"(?s)```yaml\n(.*?)```"))
         host.run(from_readme(r"((?:    echo .*\n)+)"))
-        host.write("/etc/vibemq/conf.d/test-clients.yaml", "plugins: [{name: auth, allow_anonymous: true, all_topics: true}]\n")
+        host.write("/etc/vibemq/conf.d/test-clients.yaml",
+                   "plugins: [{name: auth, allow_anonymous: true, all_topics: true}]\n")
     hosts[0].run(from_readme(r"    (openssl rand .*)"))
     secret = from_readme(r"secret_file: /(\S+)")
     for host in hosts[1:]:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""true_answers.py - receipts, counts and replies are true across a bridge, and have the identifiers that an API returns"""
+"""true_answers.py - receipts, counts and replies are true across a bridge, and receipts have an API's identifier"""
 import json
 import os
 import subprocess

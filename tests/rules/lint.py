@@ -21,6 +21,7 @@ FOLDERS = (".ci", "contrib", "docs", "etc", "include", "man", "plugins", "src", 
 PACKAGES = "contrib/docker/mosquitto:contrib/mosquitto2vibemq"      # where scripts find theirs
 # Headers that need the include path of a certain source.
 INCLUDED_BY = {"include/internal/libpq.h": "plugins/auth/postgresql/pg_pool.c",
+               "tests/unit/auth_fixture.h": "tests/unit/test-auth.c",
                "tests/unit/bridge_sim.h": "tests/unit/test-bridge-gate.c"}
 ANALYZER_STEPS = 20000      # for each function; clang's default takes ten times as long
 CLANG_FORMAT = ("clang-format", "--dry-run", "--Werror", "--ferror-limit=1")

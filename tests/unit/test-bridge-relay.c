@@ -201,15 +201,15 @@ START_TEST(what_a_broker_will_never_take_is_dropped)
 {
 	setup(false, false);
 	check(HERE, "34 { 'a' 0001 [ ] \"2\" }", THERE, "34 { 'x/a' 0001 [ ] \"2\" }");
-	check(THERE, "50 { 0001 87 }", HERE, "50 { 0001 }");
-	check(HERE, "62 { 0001 }", HERE, "70 { 0001 }");
+	check(THERE, "50 { 0001 87 }", HERE, "50 { 0001 83 }");
+	check(HERE, "62 { 0001 }", HERE, "70 { 0001 }"); /* from a broker that ignores the code */
 
 	relay->sides[THERE].terms.max_packet_size = 10;
-	check(HERE, "32 { 'a' 0002 [ ] \"too long\" }", HERE, "40 { 0002 }");
+	check(HERE, "32 { 'a' 0002 [ ] \"too long\" }", HERE, "40 { 0002 83 }");
 
 	/* A subscription of an earlier configuration. */
 	check(THERE, "32 { 'y/a' 0002 [ ] }", THERE, "40 { 0002 }");
-	check(THERE, "32 { 'x' 0002 [ ] }", THERE, "40 { 0002 }");
+	check(THERE, "32 { 'x' 0002 [ ] }", THERE, "40 { 0002 83 }");
 	teardown();
 }
 END_TEST
