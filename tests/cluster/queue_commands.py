@@ -43,7 +43,7 @@ def sealed_messages_are_shown_and_purged_after_a_move(nodes):
         leave(worker)
         lines = ask(nodes[1], "queue-show", queue="backend", values=True, count=20)
         assert [int(line["value"]) for line in lines] == list(range(1, 21)) and lines[-1]["in_segment"]
-    assert wait_until(lambda: ask(nodes[1], "queue-purge", queue="backend")[0].get("purged"), 60)[0] == 399
+    assert wait_until(lambda: ask(nodes[1], "queue-purge", queue="backend")[0].get("purged"), 60)[0] == 400
     assert ask(nodes[1], "queues")[0]["messages"] == 0
 
 
