@@ -210,7 +210,7 @@ def the_broker_is_not_root_but_gets_the_files_of_root(box):
     if os.getuid() != 0:
         skip("needs root")
     os.mkdir(box.path("bin"))
-    for name in "auth", "persist":
+    for name in "auth", "bridge", "persist":
         share_plugin(name, box.path("bin"))
     os.chmod(shutil.copy(BUILD + "/vibemqd", box.path("bin")), 0o755)
     for folder, mode in ("", 0o755), ("run", 0o1777), ("mosquitto", 0o700), ("mosquitto/data", 0o700):

@@ -102,6 +102,8 @@ class Settings:
 
     def _own_plugins(self, journal: Optional[str], cluster: Optional[Cluster]) -> list[Section]:
         plugins: list[Section] = [{"name": "persist", "path": journal}] if journal else []
+        if journal and "bridge" not in self.plugins:
+            plugins.append({"name": "bridge"})      # it ends the subscriptions of a bridge that was removed
         if cluster:
             plugins.append(self._cluster(cluster))
         if tokens := variables.secret(variables.TOKEN):
