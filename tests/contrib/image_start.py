@@ -135,8 +135,9 @@ def a_single_broker_with_a_mounted_configuration_keeps_its_data(image):
 @test
 def the_word_cluster_does_not_take_the_journal_away(image):
     add(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false"), "anna")
-    for plugin in ("{name: bridge, remotes: [{name: cluster, client_id: a, address: 'mqtt://127.0.0.1:1', "
-                   "topics: [{out: a}]}]}", "{name: cluster, enabled: false}", CLUSTER):
+    bridge = ("{name: bridge, remotes: [{name: cluster, client_id: a, address: 'mqtt://127.0.0.1:1', "
+              "topics: [{out: a}]}]}")
+    for plugin in bridge, "{name: bridge}, {name: cluster, enabled: false}", "{name: bridge}, " + CLUSTER:
         image.write(CONFIG, OWN_CONFIG + "plugins: [%s]\n" % plugin)
         assert users(image.restart(VIBEMQ_ALLOW_ANONYMOUS="false")) == ["anna"], plugin
 

@@ -159,7 +159,7 @@ ask_peers(unsigned n)
 		g_byte_array_set_size(peer_get_dialled(get_peer(i))->sent, 0);
 	cost_start();
 
-	VmqAsk *asked = begin_ask("{\"command\":\"clients\"}", 0, &reply);
+	VmqAsk *asked = begin_ask("{\"command\":\"denials\"}", 0, &reply);
 
 	for (unsigned i = 1; i < n; i++)
 		answer_command(get_peer(i));

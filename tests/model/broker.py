@@ -232,7 +232,7 @@ class Session:
         """Excuse.STORED_VALUE in excuses.py: the stored message came first, with QoS 0 or before a reconnect."""
         stored = self.broker.stored.get(came.topic, came)
         own = [one for filter, one in self.filters.items() if matches(filter, came.topic) and not one.no_local]
-        if came.stamp < stored.stamp <= self.newest_stamp and stored.qos == 1 and any(one.qos for one in own):
+        if came.stamp < stored.stamp <= self.newest_stamp and own and min(stored.qos, max(o.qos for o in own)) < 2:
             repetition = Delivery(stored, {self: self.broker.terms(stored, own)}, False, self.broker.count())
             repetition.is_ordered = False
             self.expect(repetition)

@@ -21,8 +21,7 @@ class Excuse(enum.Enum):
         "as far as its queue has room. A consumer that joins within a minute may get the rest."
     QOS_1_IN_FAILURE = REPEATED, GUARANTEES, \
         "In any failure, a QoS 0 message can be lost, and a QoS 1 message can arrive twice."
-    STORED_VALUE = REPEATED, GUARANTEES, \
-        "It repeats a message only if the message was published with QoS 1 and is delivered with QoS 1."
+    STORED_VALUE = REPEATED, GUARANTEES, "The broker then sends the stored message again."
     GROUP_WITHOUT_KEY = LATE, QUEUES, "two messages from one device can be processed in any order"
     OTHER_PUBLISHER = LATE, GUARANTEES, "Two publishers have no common order"
     KEYED_IN_CRASH = LATE, QUEUES, \

@@ -313,11 +313,10 @@ class Ledger:
         debt = session.owe(message, max(one.qos for one in matching))
         if debt.qos == 0 and not session.is_connected:
             excuse([debt], Excuse.QOS_0_WHILE_ABSENT)
-        if any(one.qos and not one.no_local for one in matching):
-            if overtaken and message.qos == 1:
-                excuse([debt], Excuse.STORED_VALUE)
-            if message.topic not in self.mixed_topics:
-                session.promised[message.topic] = debt
+        if overtaken and debt.qos < 2 and not all(one.no_local for one in matching):
+            excuse([debt], Excuse.STORED_VALUE)
+        if any(one.qos and not one.no_local for one in matching) and message.topic not in self.mixed_topics:
+            session.promised[message.topic] = debt
         return debt
 
     def owe_group(self, group, message):

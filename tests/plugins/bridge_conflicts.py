@@ -6,6 +6,7 @@ import threading
 
 from lib import packet as p
 from lib.cloud import shut
+from lib.control import ask
 from lib.mosquitto import Mosquitto
 from lib.paired import Barrier, Wire, add_journal, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
@@ -30,11 +31,14 @@ class Lock(Wire):
 
 
 def cross(pair, ours, theirs, qos):
-    n_sent = pair.site.bridge()["sent"]
+    def count_taken():
+        return ask(pair.site, "clients", client="bridge.far")[0]["sent"]
+    n_taken = count_taken()
     pair.line.is_open.clear()
     pair.retain(pair.far, theirs, qos)
     pair.retain(pair.site, ours, qos)
-    pair.site.await_bridge(sent=n_sent + len(ours))
+    pair.site.until(lambda: count_taken() >= n_taken + len(ours))
+    pair.site.await_idle()      # the bridge has written them
     pair.line.is_open.set()
 
 

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """bridge_notes.py - a bridge finds the notes and the sessions that it has had in a release"""
+import json
 import os
+import subprocess
 import tempfile
 
 from lib.cluster import Node, all_retained
 from lib.control import ask, vibemqctl, with_control
+from lib.daemon import BUILD
 from lib.journal import broker_on_disk
 from lib.proxy import Proxy
 from lib.tap import run
@@ -54,11 +57,21 @@ def check_outage(folder, release, site, notes):
             wait_until(lambda: subscriptions(hub) == before, 30, lambda: (before, subscriptions(hub)))
 
 
+def copy_without_subscriptions(journal):
+    """A broker starts on the copy without the plugin bridge, which would rename the notes."""
+    tool, copy = os.path.join(BUILD, "vibemq-journal"), journal + "-copy"
+    lines = subprocess.check_output([tool, "dump", journal], text=True).splitlines(True)
+    os.mkdir(copy)
+    subprocess.run([tool, "load", copy], check=True, text=True, capture_output=True,
+                   input="".join(line for line in lines if json.loads(line)["type"] != "subscribe"))
+    return copy
+
+
 @for_releases("bridge.tar.xz")
 def retained_changes_of_an_outage_reach_both_brokers(folder, release):
     restore(release, "bridge.tar.xz", folder, lambda to: write_outage(to, release))
     backup = os.path.join(folder, "backup")
-    with with_control(broker_on_disk(os.path.join(folder, "site"))) as bare:
+    with with_control(broker_on_disk(copy_without_subscriptions(os.path.join(folder, "site")))) as bare:
         vibemqctl(bare, "backup", backup)
         stored, n_retained = all_retained(bare, "$bridge/#"), len(all_retained(bare, "#"))
 
