@@ -157,6 +157,7 @@ class Session:
         self.waiting, self.queue = Waiting(), Queue(name, lambda: broker.get_queue_limit(self.expiry))
         self.scanned = {}               # by filter: the subscription whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
+        self.paused = {}                # by topic, the stored messages that may be repeated after a pause
         self.newest_stamp = 0           # of the retained messages that came, the last subscription or restart
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
@@ -193,11 +194,13 @@ class Session:
         else:
             delivery = self.take_first(packet)
             if not packet.qos:
+                if delivery.message.retain and not delivery.group:
+                    self.allow_repetition(delivery.message, 0)
                 return None
             flight = self.flights[packet.id] = Flight(delivery, packet.qos, self)
             assert len(self.flights) <= self.max_inflight, "more are in flight than max_inflight"
         if flight.delivery.message.retain and not flight.delivery.group:
-            self.allow_repetition(flight.delivery.message)
+            self.allow_repetition(flight.delivery.message, flight.qos)
         flight.connection, flight.counts = self.connection, True
         n = sum(f.counts for f in self.flights.values()) if self.most < 100 else 0
         assert n <= self.most, "%d in flight, more than may be" % n         # [MQTT-3.3.4-9]
@@ -216,6 +219,7 @@ class Session:
                 if flight.qos == packet.qos or not self.broker.has_journal]
 
     def take_first(self, packet):
+        self.end_pause(packet)
         delivery = self.find(packet)
         if delivery.is_ordered:
             assert not self.is_late(delivery), "something newer came before"
@@ -228,14 +232,30 @@ class Session:
         self.newest_stamp = max(self.newest_stamp, delivery.message.stamp)
         return delivery
 
-    def allow_repetition(self, came):
+    def allow_repetition(self, came, qos):
         """Excuse.STORED_VALUE in excuses.py: the stored message came first, with QoS 0 or before a reconnect."""
         stored = self.broker.stored.get(came.topic, came)
         own = [one for filter, one in self.filters.items() if matches(filter, came.topic) and not one.no_local]
-        if came.stamp < stored.stamp <= self.newest_stamp and own and min(stored.qos, max(o.qos for o in own)) < 2:
-            repetition = Delivery(stored, {self: self.broker.terms(stored, own)}, False, self.broker.count())
-            repetition.is_ordered = False
-            self.expect(repetition)
+        if not came.stamp < stored.stamp <= self.newest_stamp:
+            return
+        if qos == 0 or stored.qos == 0 or not any(one.qos for one in own):
+            self.paused[came.topic] = stored
+        elif self.broker.terms(stored, own)[0] == 1:
+            self.expect_repetition(stored, self.broker.terms(stored, own))
+
+    def expect_repetition(self, stored, terms):
+        repetition = Delivery(stored, {self: terms}, False, self.broker.count())
+        repetition.is_ordered = False
+        self.expect(repetition)
+
+    def end_pause(self, packet):
+        """A repetition that has waited for a quiet topic can come at any step, with the subscriptions of that time."""
+        stored = self.paused.get(packet.topic)
+        if stored and stored.payload == packet.payload and packet.qos < 2 and not any(
+                one.is_like(self, packet) for one in self.waiting.by_payload.get(packet.payload, ())):
+            del self.paused[packet.topic]
+            ids = sorted(packet.properties.get("subscription_identifier", ()))
+            self.expect_repetition(stored, (packet.qos, packet.retain, ids))
 
     def find(self, packet):
         """The delivery that it is. If several look the same, the one with which the others can still be right."""
