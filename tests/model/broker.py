@@ -157,7 +157,7 @@ class Session:
         self.waiting, self.queue = Waiting(), Queue(name, lambda: broker.get_queue_limit(self.expiry))
         self.scanned = {}               # by filter: the subscription whose retained messages may not all have been sent
         self.last = {}                  # by line of messages: the number of the last that came
-        self.paused = {}                # by topic, the stored messages that may be repeated after a pause
+        self.paused = {}                # by topic and payload, the stored messages that may be repeated after a pause
         self.newest_stamp = 0           # of the retained messages that came, the last subscription or restart
         self.unreleased = {}            # QoS 2 messages of the client's by packet identifier
         self.connection = 0             # a number that rises with every connection; 0: away
@@ -238,9 +238,9 @@ class Session:
         own = [one for filter, one in self.filters.items() if matches(filter, came.topic) and not one.no_local]
         if not came.stamp < stored.stamp <= self.newest_stamp:
             return
-        if qos == 0 or stored.qos == 0 or not any(one.qos for one in own):
-            self.paused[came.topic] = stored
-        elif self.broker.terms(stored, own)[0] == 1:
+        if qos == 0 or stored.qos != 1 or not any(one.qos for one in own):
+            self.paused[stored.topic, stored.payload] = stored
+        else:
             self.expect_repetition(stored, self.broker.terms(stored, own))
 
     def expect_repetition(self, stored, terms):
@@ -250,10 +250,10 @@ class Session:
 
     def end_pause(self, packet):
         """A repetition that has waited for a quiet topic can come at any step, with the subscriptions of that time."""
-        stored = self.paused.get(packet.topic)
-        if stored and stored.payload == packet.payload and packet.qos < 2 and not any(
+        stored = self.paused.get((packet.topic, packet.payload))
+        if stored and packet.qos < 2 and not any(
                 one.is_like(self, packet) for one in self.waiting.by_payload.get(packet.payload, ())):
-            del self.paused[packet.topic]
+            del self.paused[packet.topic, packet.payload]
             ids = sorted(packet.properties.get("subscription_identifier", ()))
             self.expect_repetition(stored, (packet.qos, packet.retain, ids))
 
@@ -691,6 +691,8 @@ class Broker:
 
     def note_winner(self, message):
         """Of the retained messages that several clients have published at once, the broker has stored this one."""
+        for session in self.sessions.values():      # Any of them may have got another message of the race last.
+            session.paused[message.topic, message.payload] = message
         self.retained[message.topic] = self.stored[message.topic] = message
 
     def expire(self, message):

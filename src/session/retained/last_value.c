@@ -17,7 +17,7 @@
 #define SHORT_QUEUE 100
 #define PATIENCE_MS 1000
 
-/* QoS 0 promises no duplicates. A busy topic soon has another message, so only one that is quiet so long is repeated. */
+/* QoS 0 and 2 promise no duplicates. A busy topic soon has another message, so only one that is quiet so long is repeated. */
 #define QUIET_MS 2000
 
 /* The last message of a topic that a client was sent. */
@@ -25,7 +25,7 @@ typedef struct {
 	VmqStamp stamp;
 	VmqStamp newest; /* Session.newest_value at that time */
 	uint64_t content;
-	int64_t  quiet_ms; /* it is not due before; 0 with QoS 1 */
+	int64_t  quiet_ms; /* it is not due before; 0 if it need not wait */
 	bool     is_due;   /* it was noted before the workers were asked */
 } Sent;
 
@@ -123,9 +123,9 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 		return;
 
 	g_autoptr(VmqMsg) stored = retained_find(core.retained, msg_topic(msg));
-	bool has_qos0 = delivery->qos == 0 || (stored != NULL && stored->qos == 0);
+	bool must_wait = delivery->qos == 0 || (stored != NULL && stored->qos != 1);
 	Sent sent = {msg->stamp, session->newest_value, hash_content(msg),
-	             has_qos0 ? vmq_now_ms() + QUIET_MS : 0};
+	             must_wait ? vmq_now_ms() + QUIET_MS : 0};
 
 	/* During a move, the old node may pass a message on before this node has stored it. */
 	if (is_followed_by(msg, stored) || (session->move == NULL && !is_overtaken(&sent, stored)))
@@ -140,7 +140,7 @@ last_value_note_sent(Session *session, const Delivery *delivery)
 	}
 	g_hash_table_insert(rare->late_values->sent, dup_topic(msg),
 	                    g_memdup2(&sent, sizeof(sent)));
-	rare->late_values->may_be_due |= !has_qos0;
+	rare->late_values->may_be_due |= !must_wait;
 	worker_at_turn_end(worker_here(), TURN_WORK, &rare->continue_scans);
 }
 
